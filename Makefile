@@ -51,9 +51,17 @@ check: $(READY)  ## lint, format, import layers, types
 	$(BIN)/mypy gxsim docs/json_schema.py
 	$(BIN)/python docs/check_types.py
 
-e2e: $(READY)  ## random trials against a real control plane; or SEEDS=0-39 JOBS=3 LOAD=1
-	$(BIN)/python -m tests.e2e run --seeds $(or $(SEEDS),0-9) --jobs $(or $(JOBS),2) $(if $(LOAD),--load)
-	$(if $(SEEDS)$(LOAD),,$(BIN)/python -m tests.e2e plan)
+TRIALS = $(BIN)/python -m tests.e2e run --jobs $(or $(JOBS),2)
+
+e2e: $(READY)  ## random trials against a real control plane; or SEEDS=0-39 JOBS=3, with QUESTION=size|headroom|fix, DENSE=1 or LOAD=1
+	$(TRIALS) --seeds $(or $(SEEDS),0-9) $(if $(LOAD),--load) $(if $(QUESTION),--$(QUESTION)) $(if $(DENSE),--dense)
+ifeq ($(SEEDS)$(LOAD)$(QUESTION)$(DENSE),)
+	$(TRIALS) --seeds 0-1 --dense
+	$(TRIALS) --seeds 0-1 --size
+	$(TRIALS) --seeds 0-1 --headroom
+	$(TRIALS) --seeds 0-3 --fix
+	$(BIN)/python -m tests.e2e plan
+endif
 
 e2e-clients: $(READY)  ## real kubelets and clients, as root, in 15 minutes; or SEED=7 APPLICATIONS=4 MINUTES=20
 	$(BIN)/python -m tests.e2e.clients $(if $(SEED),--seed $(SEED)) \

@@ -13,13 +13,17 @@ from tests.e2e.api import APIError
 from tests.e2e.benchmark import compare_placement
 from tests.e2e.control_plane import ControlPlane, HarnessError, find_or_install_programs
 from tests.e2e.devices import compare_device_placement, run_device_trials
+from tests.e2e.generator import Question, Series
 from tests.e2e.helm_plan import OWN_CHART, PlanTrial
 from tests.e2e.load import USAGE
-from tests.e2e.scoring import find_errors, summarise
+from tests.e2e.promises import list_warned, summarise_promises
+from tests.e2e.scoring import summarise
 from tests.e2e.terminal import interrupt_on_stop_signals, say
 from tests.e2e.trial import (
     INVALID_ATTEMPTS,
     RECORD,
+    PromiseTrial,
+    Trial,
     count_invalid_attempts,
     load_trial,
     predict_again,
@@ -34,9 +38,11 @@ MAX_ATTEMPTS = 3  # per seed; only an invalid attempt is repeated, and its outco
 
 def run_trials(options):
     """Run the trials of ``options.seeds`` on ``options.jobs`` control planes, and return the exit code."""
+    series = Series(options.question, options.dense)
+    if series.is_dense and series.question is Question.LOAD:
+        raise HarnessError("--load has clusters of its own; omit --dense")
     find_or_install_programs()
-    prefix = "load" if options.load else "seed"
-    idle_planes, folders = SimpleQueue(), {seed: options.out / f"{prefix}-{seed}" for seed in options.seeds}
+    idle_planes, folders = SimpleQueue(), {seed: options.out / f"{series.name}-{seed}" for seed in options.seeds}
 
     def run_seed(seed):
         plane = idle_planes.get()
@@ -46,11 +52,11 @@ def run_trials(options):
                 try:
                     if not plane.is_ready():
                         plane.start_api()
-                    return report(run_trial(plane, seed, folders[seed], is_live=options.live, has_load=options.load))
+                    return report(run_trial(plane, seed, folders[seed], series, is_live=options.live))
                 except (HarnessError, APIError) as error:
                     if plane.is_closed:
                         break
-                    say(f"seed {seed}: INVALID: {error}")
+                    say(f"{series.name} {seed}: INVALID: {error}")
                     record_invalid_attempt(folders[seed], error)
             return None
         finally:
@@ -119,25 +125,39 @@ def compare_devices(options):
 
 
 def report(trial):
-    errors = find_errors(trial.prediction, trial.outcome)
-    verdict = "WRONG: " + "; ".join(f"{error} ({name})" for error, name in errors) if errors else "right"
-    remark = "" if trial.prediction.is_definite else " (several possible outcomes)"
-    say(f"seed {trial.seed}: {trial.action.kind} at {trial.cpu_load:.0%} load: {verdict}{remark}")
+    pods = f", up to {trial.max_pods} pods per node" if trial.max_pods else ""
+    say(f"{trial.series} {trial.seed}: {trial.action.kind} at {trial.cpu_load:.0%} load{pods}: {describe(trial)}")
     return trial
+
+
+def describe(trial):
+    """Return the verdict on *trial*, and what qualifies it."""
+    errors = trial.errors
+    verdict = "WRONG: " + "; ".join(f"{error} ({name})" for error, name in errors) if errors else "right"
+    if isinstance(trial, Trial):
+        return verdict if trial.prediction.is_definite else f"{verdict} (several possible outcomes)"
+    if trial.observation is None:
+        return verdict if errors else "nothing to test"
+    warned = list_warned(trial.promise, trial.observation)
+    return f"{verdict} (Pending, as warned: {', '.join(warned)})" if warned else verdict
 
 
 def report_summary(trials, folders):
     """Print the summary of the valid *trials*, and return the exit code. *folders* has one folder per seed."""
-    results = [(trial.prediction, trial.outcome) for trial in trials]
+    results = [(trial.prediction, trial.outcome) for trial in trials if isinstance(trial, Trial)]
+    promises = [(trial.promise, trial.observation) for trial in trials if isinstance(trial, PromiseTrial)]
     unscored = len(folders) - len(trials)
-    say("\n".join(["", *summarise(results, unscored)]))
+    if results or not promises:
+        say("\n".join(["", *summarise(results, unscored)]))
+    if promises:
+        say("\n".join(["", *summarise_promises(promises, 0 if results else unscored)]))
     if loads := [trial.cpu_load for trial in trials]:
         say(f"Requested CPU: {min(loads):.0%} to {max(loads):.0%}")
     if under_load := [folder for folder in folders if (folder / RECORD).exists() and (folder / USAGE).exists()]:
         right = sum(predict_steady_state(folder) == load_trial(folder).outcome.replicas for folder in under_load)
         say(f"Replicas right by the steady state, which --load uses: {right} of {len(under_load)}")
     say(f"Invalid attempts: {sum(map(count_invalid_attempts, folders))}. Seeds without a valid trial: {unscored}")
-    return 2 if unscored else int(any(find_errors(*result) for result in results))
+    return 2 if unscored else int(any(trial.errors for trial in trials))
 
 
 def parse_numbers(text):
@@ -153,9 +173,17 @@ def main():
     run.add_argument("--seeds", type=parse_numbers, required=True, help="such as 0-39 or 3,17")
     run.add_argument("--jobs", type=int, default=1, choices=range(1, 17), metavar="N", help="control planes at a time")
     run.add_argument("--live", action="store_true", help="predict with --live instead of from the snapshot")
-    run.add_argument("--load", action="store_true", help="run the trials of HPAs under a changing load")
+    questions = run.add_mutually_exclusive_group()
+    for question, text in (
+        (Question.LOAD, "run the trials of HPAs under a changing load"),
+        (Question.SIZE, "add the nodes that size --survive node plans, then fail a node"),
+        (Question.HEADROOM, "add as many replicas as headroom counts, then one more"),
+        (Question.FIX, "apply the fixes of drain, lose or whatif, then act"),
+    ):
+        questions.add_argument(f"--{question}", dest="question", action="store_const", const=question, help=text)
+    run.add_argument("--dense", action="store_true", help="fill the nodes with many small pods")
     run.add_argument("--out", type=Path, default=Path("out/e2e"), help="where to save the trials (default: out/e2e)")
-    run.set_defaults(command=run_trials)
+    run.set_defaults(command=run_trials, question=Question.EFFECT)
     score = commands.add_parser("score", help="predict saved trials again; needs no control plane")
     score.add_argument("folder", type=Path)
     score.add_argument("--saved", action="store_true", help="score the saved predictions instead")

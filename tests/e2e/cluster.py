@@ -9,8 +9,19 @@ from functools import partial
 
 from tests.e2e.api import APIError, Informer, has_condition, is_terminating, object_path
 from tests.e2e.control_plane import APISERVER, CONTROLLERS, ETCD, LEADER_LEASES, SCHEDULER, HarnessError
-from tests.e2e.generator import DRAIN_TIMEOUT_S, NAMESPACE, PRIORITIES, SUBJECT, Kind, generate_action, generate_cluster
-from tests.e2e.kubelets import NODE_LEASES, NOT_FOUND, Kubelets
+from tests.e2e.generator import (
+    DRAIN_TIMEOUT_S,
+    NAMESPACE,
+    PRIORITIES,
+    SUBJECT,
+    Kind,
+    NodeUsage,
+    copy_node,
+    generate_action,
+    generate_cluster,
+    parse_milli,
+)
+from tests.e2e.kubelets import NODE_LEASES, NOT_FOUND, SELECTED_NODE, Kubelets
 from tests.e2e.scoring import Outcome
 
 MAX_LAG_S = 1.0  # of the kubelets or the observer; a pod takes at least twice as long to become Ready
@@ -65,11 +76,12 @@ class Cluster:
 
     # ---- setup --------------------------------------------------------------------------------------------------
 
-    def prepare(self, seed, version):
-        """Build the cluster of *seed* for Kubernetes *version*, and return its Action."""
-        self.build(generate_cluster(seed, version))
-        nodes = sorted(node["metadata"]["name"] for node in self.kubelets.nodes.list())
-        return generate_action(seed, self.workloads[SUBJECT], self.nodes_of(SUBJECT) or nodes, nodes)
+    def prepare(self, seed, version, series):
+        """Build the cluster of *seed* in *series* for Kubernetes *version*, and return its Action."""
+        self.build(generate_cluster(seed, version, series))
+        usages = self.list_node_usages()
+        subject_nodes = self.nodes_of(SUBJECT) or [usage.name for usage in usages]
+        return generate_action(seed, self.workloads[SUBJECT], subject_nodes, usages, series)
 
     def build(self, objects):
         """Create *objects*, scale down the workloads that do not fit, and wait until every pod is available."""
@@ -95,9 +107,22 @@ class Cluster:
 
     def cpu_load(self):
         """Return the share of the nodes' CPU that pods request."""
-        requests = [pod["spec"]["containers"][0]["resources"]["requests"]["cpu"] for pod in self.kubelets.pods.list()]
-        allocatable = [node["status"]["allocatable"]["cpu"] for node in self.kubelets.nodes.list()]
-        return sum(map(_cores, requests)) / sum(map(_cores, allocatable))
+        requested_milli = sum(map(_requested_milli, self.kubelets.pods.list()))
+        return requested_milli / sum(map(_allocatable_milli, self.kubelets.nodes.list()))
+
+    def list_node_usages(self):
+        """Return the NodeUsage of each node, in order of name."""
+        usages = []
+        for node in self.kubelets.nodes.list():
+            name = node["metadata"]["name"]
+            pods = [pod for pod in self.kubelets.pods.list() if pod["spec"].get("nodeName") == name]
+            free_milli = _allocatable_milli(node) - sum(map(_requested_milli, pods))
+            movable = [pod for pod in pods if _owner_kind(pod) == "ReplicaSet" and not _claim_names(pod)]
+            single_replicas = sum(self.workloads[_workload(pod)]["spec"]["replicas"] == 1 for pod in movable)
+            usages.append(
+                NodeUsage(name, len(pods), free_milli, tuple(map(_requested_milli, movable)), single_replicas)
+            )
+        return sorted(usages, key=lambda usage: usage.name)
 
     def _scale_down_until_available(self):
         """Remove one round of Pending pods by scaling down, and return True once all replicas are available."""
@@ -115,6 +140,32 @@ class Cluster:
         is_available = all(obj["status"].get("availableReplicas", 0) == obj["spec"]["replicas"] for obj in current)
         return is_available and self._serving_services() == running
 
+    # ---- following an answer ------------------------------------------------------------------------------------
+
+    def add_nodes(self, likes):
+        """Add a copy of each node that *likes* names, and wait until the copies are Ready."""
+        nodes = {node["metadata"]["name"]: node for node in self.kubelets.nodes.list()}
+        for number, like in enumerate(likes, start=1):
+            self.client.create(copy_node(nodes[like], f"new-{number}"))
+        count = len(nodes) + len(likes)
+        self.plane.wait_for(lambda: len(self.kubelets.nodes.list()) == count and self._are_nodes_ready(), "new nodes")
+
+    def settle(self):
+        """Wait until the cluster is quiet, and return the Pending pods by workload."""
+        self.kubelets.changed_s = time.monotonic()
+        self.plane.wait_for(lambda: self._is_quiet(self.quiet_s), "the cluster to become quiet", timeout_s=180.0)
+        return _by_key(self._count_pending())
+
+    def count_pinned(self, node):
+        """Return how many pods of each workload are Pending and have a local volume on *node*."""
+        claims = self.client.get(f"/api/v1/namespaces/{NAMESPACE}/persistentvolumeclaims")["items"]
+        on_node = {
+            claim["metadata"]["name"]
+            for claim in claims
+            if claim["metadata"].get("annotations", {}).get(SELECTED_NODE) == node
+        }
+        return _by_key(Counter(_workload(pod) for pod in self._list_pending() if on_node & _claim_names(pod)))
+
     # ---- the action ---------------------------------------------------------------------------------------------
 
     def perform(self, action):
@@ -125,7 +176,7 @@ class Cluster:
         steps, drain = self._fault_steps(action), None
         if self.plane.exits or not self._is_quiet(SETUP_QUIET_S) or not self._are_nodes_ready():
             raise HarnessError("the cluster changed during the prediction")
-        monitor = OutageMonitor(self._serving_services())
+        monitor, pods_before = OutageMonitor(self._serving_services()), self.kubelets.pods.list()
         self.kubelets.max_lag_s, self.kubelets.changed_s = 0.0, time.monotonic()
         if action.kind is Kind.DRAIN:
             flags = ["--ignore-daemonsets", f"--timeout={DRAIN_TIMEOUT_S}s"]
@@ -153,8 +204,9 @@ class Cluster:
         return Outcome(
             downtime_s={_key(name): round(time_s, 1) for name, time_s in sorted(monitor.downtime_s.items())},
             still_down=sorted(map(_key, monitor.down)),
-            pending={_key(name): pods for name, pods in sorted(self._count_pending().items())},
+            pending=_by_key(self._count_pending()),
             drain_finishes=None if drain is None else self._has_drained(drain),
+            deleted=_by_key(self._count_deleted(pods_before)),
         )
 
     def events(self):
@@ -210,9 +262,16 @@ class Cluster:
             if endpoint["conditions"]["ready"] and self.kubelets.is_serving(endpoint["targetRef"]["uid"])
         }
 
+    def _list_pending(self):
+        return [pod for pod in self.kubelets.pods.list() if "nodeName" not in pod["spec"] and not is_terminating(pod)]
+
     def _count_pending(self):
-        pods = self.kubelets.pods.list()
-        return Counter(_workload(pod) for pod in pods if "nodeName" not in pod["spec"] and not is_terminating(pod))
+        return Counter(map(_workload, self._list_pending()))
+
+    def _count_deleted(self, pods_before):
+        remaining = {pod["metadata"]["uid"] for pod in self.kubelets.pods.list() if not is_terminating(pod)}
+        scheduled = (pod for pod in pods_before if "nodeName" in pod["spec"])
+        return Counter(_workload(pod) for pod in scheduled if pod["metadata"]["uid"] not in remaining)
 
     def _is_quiet(self, quiet_s):
         """Return True if nothing has changed for *quiet_s*, and no pod is about to be scheduled, start or stop."""
@@ -225,7 +284,7 @@ class Cluster:
         if node is None:
             return has_condition(pod, "PodScheduled", "False")
         if node in self.kubelets.failed_nodes:
-            return is_terminating(pod) or pod["metadata"]["ownerReferences"][0]["kind"] == "DaemonSet"
+            return is_terminating(pod) or _owner_kind(pod) == "DaemonSet"
         return has_condition(pod, "Ready") and not is_terminating(pod)
 
     def _are_nodes_ready(self):
@@ -276,8 +335,25 @@ def _key(name):
     return f"{NAMESPACE}/{name}"
 
 
-def _cores(quantity):
-    return int(quantity.removesuffix("m")) / 1000 if quantity.endswith("m") else int(quantity)
+def _by_key(counts):
+    return {_key(name): count for name, count in sorted(counts.items())}
+
+
+def _owner_kind(pod):
+    return pod["metadata"]["ownerReferences"][0]["kind"]
+
+
+def _claim_names(pod):
+    volumes = pod["spec"].get("volumes", ())
+    return {volume["persistentVolumeClaim"]["claimName"] for volume in volumes if "persistentVolumeClaim" in volume}
+
+
+def _requested_milli(pod):
+    return parse_milli(pod["spec"]["containers"][0]["resources"]["requests"]["cpu"])
+
+
+def _allocatable_milli(node):
+    return parse_milli(node["status"]["allocatable"]["cpu"])
 
 
 def _age_s(timestamp):

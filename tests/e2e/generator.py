@@ -15,6 +15,7 @@ TOLERATION_S = 5  # of a NotReady or unreachable node, instead of 300
 DRAIN_TIMEOUT_S = 33  # between two of kubectl's retries, which are 5 s apart
 POLICY_PERIOD_S = 4  # of an HPA's scaling policies
 FAILURE_AFTER_LOAD_S = 15
+AGENT_MILLI = 100  # the CPU request of the DaemonSet
 
 
 class Kind(StrEnum):
@@ -34,6 +35,79 @@ class Kind(StrEnum):
 LOAD_KINDS = (Kind.LOAD_STEP, Kind.LOAD_FALL, Kind.FAILURE_UNDER_LOAD)  # these have seeds of their own
 # The last digit of a seed selects the kind, so any ten consecutive seeds cover all kinds.
 KINDS = (*(kind for kind in Kind if kind not in LOAD_KINDS), Kind.DRAIN, Kind.CONTROL_PLANE_OUTAGE)
+
+
+class Question(StrEnum):
+    EFFECT = "effect"  # what does the action do?
+    LOAD = "load"  # what do the HPAs do?
+    SIZE = "size"  # with which new nodes do all pods fit after a node failure?
+    HEADROOM = "headroom"  # how many more replicas fit?
+    FIX = "fix"  # what prevents the harm of the action?
+
+
+GROWTH_KINDS = (Kind.SCALE_UP, Kind.ROLLING_UPDATE)
+KINDS_BY_QUESTION = {
+    Question.EFFECT: KINDS,
+    Question.LOAD: LOAD_KINDS,
+    Question.SIZE: (Kind.NODE_FAILURE,),
+    Question.HEADROOM: (Kind.SCALE_UP,),
+    Question.FIX: (Kind.DRAIN, Kind.NODE_FAILURE, *GROWTH_KINDS),
+}
+DENSE_KINDS = (Kind.DRAIN, Kind.NODE_FAILURE, Kind.DRAIN, Kind.ROLLING_UPDATE)
+
+
+@dataclass(frozen=True)
+class Packing:
+    """The range of the share of CPU that workloads request, and the choices for their requests and replicas."""
+
+    cpu_load: tuple[float, float]
+    cpu_milli: tuple[int, ...] = (200, 300, 500, 700, 1000, 1400)
+    replicas: tuple[int, ...] = (1, 1, 2, 2, 3, 3, 4, 6)
+
+
+ORDINARY, TIGHT = Packing((0.6, 0.95)), Packing((0.8, 0.95))
+DENSE = Packing((0.8, 0.95), cpu_milli=(50, 100, 100, 150, 200, 300, 700), replicas=(1, 1, 2, 3, 6, 6, 9, 12))
+
+
+@dataclass(frozen=True)
+class Series:
+    """A sequence of trials. A seed gives a different cluster in each. *is_dense* means many small pods per node."""
+
+    question: Question = Question.EFFECT
+    is_dense: bool = False
+
+    @property
+    def name(self):
+        name = "seed" if self.question is Question.EFFECT else self.question.value
+        return f"dense-{name}" if self.is_dense else name
+
+    @property
+    def packing(self):
+        if self.is_dense:
+            return DENSE
+        return ORDINARY if self.question is Question.EFFECT else TIGHT
+
+    def kind_of(self, seed):
+        kinds = DENSE_KINDS if self.is_dense and self.question is Question.EFFECT else KINDS_BY_QUESTION[self.question]
+        return kinds[seed % len(kinds)]
+
+    def random_stream(self, purpose, seed):
+        # Published results depend on the names of the default series' streams.
+        return random.Random(f"{purpose}/{seed}" if self == DEFAULT_SERIES else f"{self.name} {purpose}/{seed}")
+
+
+DEFAULT_SERIES = Series()
+
+
+@dataclass(frozen=True)
+class NodeUsage:
+    """What runs on a node. A pod is movable if it belongs to a Deployment and has no volume."""
+
+    name: str
+    pods: int
+    free_milli: int
+    movable_milli: tuple[int, ...] = ()  # the CPU request of each movable pod
+    single_replicas: int = 0  # movable pods that are their workload's only one
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -56,37 +130,50 @@ class Action:
     load_factor: float | None = None
 
 
-def kind_of(seed):
-    return KINDS[seed % len(KINDS)]
-
-
-def generate_cluster(seed, kubelet_version):
-    """Return the objects of a cluster of 5 to 8 nodes whose workloads request 60 to 95% of its CPU."""
-    rng = random.Random(f"cluster/{seed}")
+def generate_cluster(seed, kubelet_version, series=DEFAULT_SERIES):
+    """Return the objects of a cluster of 5 to 8 nodes, whose workloads follow the Packing of *series*."""
+    rng, packing = series.random_stream("cluster", seed), series.packing
     cpus = [rng.choice((4, 4, 4, 2, 6)) for _ in range(rng.randint(5, 8))]
     objects = [_node(number, cpu, kubelet_version) for number, cpu in enumerate(cpus)]
     objects += [_object("scheduling.k8s.io/v1/PriorityClass", name, value=value) for name, value in PRIORITIES.items()]
     late_binding = {"provisioner": "rancher.io/local-path", "volumeBindingMode": "WaitForFirstConsumer"}
     objects.append(_object("storage.k8s.io/v1/StorageClass", STORAGE_CLASS, **late_binding))
-    agent = _workload_spec("agent", 100, 64, ready_s=1)
+    agent = _workload_spec("agent", AGENT_MILLI, 64, ready_s=1)
     agent["template"]["spec"]["priorityClassName"] = "high"
     objects.append(_object("apps/v1/DaemonSet", "agent", NAMESPACE, spec=agent))
-    free_milli, names = rng.uniform(0.6, 0.95) * 1000 * sum(cpus) - 100 * len(cpus), []
-    while free_milli >= 200:
+    free_milli, names = rng.uniform(*packing.cpu_load) * 1000 * sum(cpus) - AGENT_MILLI * len(cpus), []
+    while free_milli >= min(packing.cpu_milli):
         name = f"app-{len(names):02}"
-        cpu_milli = rng.choice([size for size in (200, 300, 500, 700, 1000, 1400) if size <= free_milli])
-        replicas = min(rng.choice((1, 1, 2, 2, 3, 3, 4, 6)), int(free_milli // cpu_milli))
-        workload, *others = _application(rng, name, replicas, cpu_milli, names, None if names else kind_of(seed))
+        cpu_milli = rng.choice([size for size in packing.cpu_milli if size <= free_milli])
+        replicas = min(rng.choice(packing.replicas), int(free_milli // cpu_milli))
+        subject_of = None if names else series.kind_of(seed)
+        workload, *others = _application(rng, name, replicas, cpu_milli, names, subject_of)
+        if subject_of:
+            _adapt_subject(workload, series.question, subject_of)
         objects += [*others, workload]
         free_milli -= workload["spec"]["replicas"] * cpu_milli
         names.append(name)
     return objects
 
 
-def generate_action(seed, subject, subject_nodes, nodes):
-    """Choose the action for a running cluster. *subject* is the manifest of ``SUBJECT``, on *subject_nodes*."""
-    rng, kind = random.Random(f"action/{seed}"), kind_of(seed)
+def generate_action(seed, subject, subject_nodes, usages, series=DEFAULT_SERIES):
+    """Choose the action for a running cluster, whose nodes have the NodeUsages *usages*.
+
+    *subject* is the manifest of ``SUBJECT``, on *subject_nodes*.
+    """
+    rng, kind = series.random_stream("action", seed), series.kind_of(seed)
+    nodes = [usage.name for usage in usages]
+    if series.question is Question.SIZE:
+        return Action(kind=kind, node=_find_hardest_node(seed, usages))
+    if series.question is Question.HEADROOM:  # the answer decides how many replicas are added
+        return Action(kind=kind, manifest=subject)
+    if series.question is Question.FIX and kind in GROWTH_KINDS:
+        return Action(kind=kind, manifest=_outgrow_cluster(rng, kind, subject, usages))
     if kind in (Kind.DRAIN, Kind.NODE_FAILURE):
+        if series.question is Question.FIX:  # most outages that a patch prevents are those of a single replica
+            return Action(kind=kind, node=max(usages, key=lambda usage: (usage.single_replicas, usage.pods)).name)
+        if series.is_dense:
+            return Action(kind=kind, node=max(usages, key=lambda usage: usage.pods).name)
         return Action(kind=kind, node=rng.choice(nodes))
     if kind is Kind.REBOOT:  # back before the node is NotReady, before its pods are evicted, or afterwards
         return Action(kind=kind, node=rng.choice(subject_nodes), node_down_s=rng.choice((3, 10, 20, 20)))
@@ -108,8 +195,49 @@ def generate_action(seed, subject, subject_nodes, nodes):
         [container] = manifest["spec"]["template"]["spec"]["containers"]
         requests = container["resources"]["requests"]
         container["image"] = container["image"].replace(":1", ":2")
-        requests["cpu"] = f"{int(int(requests['cpu'].removesuffix('m')) * rng.choice((1, 1.5, 2)))}m"
+        requests["cpu"] = f"{int(parse_milli(requests['cpu']) * rng.choice((1, 1.5, 2)))}m"
     return Action(kind=kind, manifest=manifest)
+
+
+def copy_node(node, name):
+    """Return a new node with the size and zone of the running *node*."""
+    cpus, version = int(node["status"]["capacity"]["cpu"]), node["status"]["nodeInfo"]["kubeletVersion"]
+    new_node = _node(0, cpus, version)
+    new_node["metadata"] = {"name": name, "labels": node["metadata"]["labels"] | {HOSTNAME: name}}
+    return new_node
+
+
+def parse_milli(quantity):
+    return int(quantity.removesuffix("m")) if quantity.endswith("m") else 1000 * int(quantity)
+
+
+def _adapt_subject(workload, question, kind):
+    """Change the manifest of ``SUBJECT`` so that the answer to *question* can be tested."""
+    spec = workload["spec"]
+    if question in (Question.HEADROOM, Question.FIX) and workload["kind"] == "StatefulSet":
+        spec["podManagementPolicy"] = "Parallel"  # one by one, dozens of new pods would take minutes
+    if question is Question.FIX and kind in GROWTH_KINDS:
+        # whatif names the nodes to add for Pending pods, but not for pods that preempt others.
+        spec["template"]["spec"]["priorityClassName"] = "low"
+
+
+def _find_hardest_node(seed, usages):
+    """Return the node with the most CPU to reschedule for an even *seed*, and that with the largest pod otherwise."""
+    measure = max if seed % 2 else sum
+    return max(usages, key=lambda usage: measure((0, *usage.movable_milli))).name
+
+
+def _outgrow_cluster(rng, kind, subject, usages):
+    """Return *subject* with more replicas than the free CPU holds, or with pods too large for any node's free CPU."""
+    manifest = copy.deepcopy(subject)
+    requests = manifest["spec"]["template"]["spec"]["containers"][0]["resources"]["requests"]
+    if kind is Kind.SCALE_UP:
+        fitting = sum(usage.free_milli // parse_milli(requests["cpu"]) for usage in usages)
+        manifest["spec"]["replicas"] += fitting + rng.randint(1, 6)
+    else:
+        largest_milli = max(parse_milli(requests["cpu"]), *(usage.free_milli for usage in usages))
+        requests["cpu"] = f"{largest_milli + 100}m"
+    return manifest
 
 
 def generate_load_cluster(seed, kubelet_version):
@@ -141,7 +269,7 @@ def generate_load_cluster(seed, kubelet_version):
 
 def generate_load_action(seed, subject_nodes):
     """Choose the change of load on ``SUBJECT``, which runs on *subject_nodes*, and any node failure after it."""
-    rng, kind = random.Random(f"load action/{seed}"), LOAD_KINDS[seed % len(LOAD_KINDS)]
+    rng, kind = random.Random(f"load action/{seed}"), Series(Question.LOAD).kind_of(seed)
     low, high = {Kind.LOAD_STEP: (1.3, 4.0), Kind.LOAD_FALL: (0.15, 0.75), Kind.FAILURE_UNDER_LOAD: (1.2, 2.5)}[kind]
     factor = round(rng.uniform(low, high), 2)
     if kind is Kind.FAILURE_UNDER_LOAD:

@@ -31,7 +31,7 @@ class LoadedCluster(Cluster):
         self._deployments.close()
         super().close()
 
-    def prepare(self, seed, version):
+    def prepare(self, seed, version, series):
         """Build the cluster of *seed*, wait until its HPAs see their metrics, and return its Action."""
         objects, demand_milli = generate_load_cluster(seed, version)
         hpas = [obj for obj in objects if obj["kind"] == "HorizontalPodAutoscaler"]

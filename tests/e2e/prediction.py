@@ -75,13 +75,21 @@ def predict(action, source, run=run_gxsim):
     return read_prediction(answer)
 
 
-def write_question(action, folder):
-    """Write the files that gxsim needs besides the cluster into *folder*, and return the command's arguments."""
+def write_model(folder):
+    """Write the Model of the harness into *folder*, and return the options that read it."""
+    return ["-f", _write_document(folder, "Model", MODEL)]
+
+
+def write_question(action, folder, advice_options=("--no-advise",)):
+    """Write the files that gxsim needs besides the cluster into *folder*, and return the command's arguments.
+
+    *advice_options* are passed to ``drain`` and ``lose``.
+    """
     if action.load_factor:
         return _write_load_question(action, folder)
-    model = ["-f", _write_document(folder, "Model", MODEL)]
+    model = write_model(folder)
     if action.kind is Kind.DRAIN:
-        return ["drain", action.node, "--timeout", f"{DRAIN_TIMEOUT_S}s", "--no-advise", *model]
+        return ["drain", action.node, "--timeout", f"{DRAIN_TIMEOUT_S}s", *advice_options, *model]
     if action.kind is Kind.SCALE_UP:
         metadata, replicas = action.manifest["metadata"], action.manifest["spec"]["replicas"]
         return ["whatif", "--scale", f"{metadata['namespace']}/{metadata['name']}={replicas}", *model]
@@ -90,7 +98,7 @@ def write_question(action, folder):
         return ["whatif", "--apply", folder / "change.json", *model]
     duration = {} if action.node_down_s is None else {"duration": f"{action.node_down_s}s"}
     if not action.component:
-        return ["lose", action.node, *(["--for", duration["duration"]] if duration else []), "--no-advise", *model]
+        return ["lose", action.node, *(["--for", duration["duration"]] if duration else []), *advice_options, *model]
     faults = [
         {"kind": "NodeChaos", "action": "node-stop", "selector": {"nodes": [action.node]}}
         | {"at": f"{1 + action.node_at_s}s", **duration},

@@ -24,7 +24,8 @@ class Error(StrEnum):
 class Outcome:
     """What really happened. Keys are ``namespace/name``. ``drain_finishes`` is None unless a node was drained.
 
-    ``replicas`` holds the final count of each workload whose HPA has changed it.
+    ``replicas`` holds the final count of each workload whose HPA has changed it. ``deleted`` counts the pods that ran
+    before the action and were evicted, preempted or replaced.
     """
 
     downtime_s: dict[str, float]
@@ -32,6 +33,7 @@ class Outcome:
     pending: dict[str, int]
     drain_finishes: bool | None = None
     replicas: dict[str, int] = field(default_factory=dict)
+    deleted: dict[str, int] = field(default_factory=dict)
 
 
 @dataclass(frozen=True, kw_only=True)

@@ -1,14 +1,19 @@
 """The rules by which a trial is right or wrong. These tests need no control plane."""
 
+import hashlib
+import json
+from dataclasses import astuple
+
 import pytest
 
-from tests.e2e.generator import LOAD_KINDS, Kind, generate_action, generate_cluster, kind_of
+from tests.e2e.generator import DEFAULT_SERIES, LOAD_KINDS, SUBJECT, Kind, NodeUsage, generate_action, generate_cluster
 from tests.e2e.scoring import Error, Outcome, Prediction, find_errors, summarise
 
 UNAFFECTED = Outcome(downtime_s={}, still_down=[], pending={})
 BRIEF_OUTAGE = Outcome(downtime_s={"web": 3.0}, still_down=[], pending={})
 PERMANENT_OUTAGE = Outcome(downtime_s={"web": 30.0}, still_down=["web"], pending={"web": 1})
 DOWN, AT_RISK = Prediction(goes_down={"web": [True]}), Prediction(goes_down={"web": [False, True]})
+NODES = [NodeUsage(name, pods=1, free_milli=0) for name in "abc"]
 
 
 @pytest.mark.parametrize(
@@ -49,8 +54,8 @@ def test_a_seed_without_a_valid_trial_counts_and_is_not_right():
 
 @pytest.mark.parametrize("first", [0, 8, 13])
 def test_twenty_seeds_stop_each_component(first):
-    seeds = [seed for seed in range(first, first + 20) if kind_of(seed) is Kind.CONTROL_PLANE_OUTAGE]
-    components = {generate_action(seed, {}, ["a"], ["a"]).component for seed in seeds}
+    seeds = [seed for seed in range(first, first + 20) if DEFAULT_SERIES.kind_of(seed) is Kind.CONTROL_PLANE_OUTAGE]
+    components = {generate_action(seed, {}, ["a"], NODES).component for seed in seeds}
     assert components == {"etcd", "kube-apiserver", "kube-controller-manager"}
 
 
@@ -59,5 +64,15 @@ def test_without_alternatives_only_the_described_run_counts():
 
 
 def test_seeds_cover_all_kinds_and_fix_the_cluster():
-    assert {kind_of(seed) for seed in range(10)} == set(Kind) - set(LOAD_KINDS)
+    assert {DEFAULT_SERIES.kind_of(seed) for seed in range(10)} == set(Kind) - set(LOAD_KINDS)
     assert generate_cluster(3, "v1.34.0") == generate_cluster(3, "v1.34.0") != generate_cluster(4, "v1.34.0")
+
+
+def test_published_seeds_keep_their_clusters_and_actions():
+    trials = []
+    for seed in (80, *range(1080, 1120)):
+        objects = generate_cluster(seed, "v1.34.3")
+        workloads = {obj["metadata"]["name"]: obj for obj in objects if obj["kind"] in ("Deployment", "StatefulSet")}
+        action = generate_action(seed, workloads[SUBJECT], ["a", "b"], NODES)
+        trials.append([objects, *astuple(action)[:8]])
+    assert hashlib.sha256(json.dumps(trials).encode()).hexdigest()[:16] == "d780f5ad3d3dd69d"
