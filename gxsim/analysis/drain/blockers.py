@@ -7,7 +7,7 @@ from typing import Any, NamedTuple
 
 import numpy as np
 
-from gxsim.analysis.drain.evictions import NEW_NODE, NOT_ON_UNCORDON, find_evicted_pods, index_pod_outcomes
+from gxsim.analysis.drain.evictions import NEW_NODE, NOT_ON_UNCORDON, UNCORDON, find_evicted_pods, index_pod_outcomes
 from gxsim.analysis.inputs.edit import Patch
 from gxsim.analysis.outage.effects import Effect
 from gxsim.analysis.outage.failed_jobs import is_recreated_with_node
@@ -138,6 +138,19 @@ def confirm_obstacles(obstacles: Sequence[Obstacle], pods: Table) -> Iterator[Ob
         if not (obstacle.cause in (NO_CAPACITY, Cause.VOLUME_ZONE) and obstacle.pod in rescheduled)
         and not (obstacle.cause in RESOLVED_BY_UNCORDON and obstacle.pod in unrecovered)
     )
+
+
+def find_unpredicted_pods(predicted: Sequence[Obstacle], pods: Table, run: CompletedRun) -> Iterator[Obstacle]:
+    """Yield an obstacle for each pod in the eviction table *pods* that finds no node, but is not among *predicted*.
+
+    Where pods compete for the last capacity, the prediction and the *run* may leave different ones Pending.
+    """
+    known = {obstacle.pod for obstacle in predicted}
+    outcomes = run.tables["pods"].typed_rows()
+    reasons = {pod_key_in_row(outcome): outcome["why"] for outcome in outcomes if outcome["cause"] == NO_CAPACITY}
+    for row in pods.rows():
+        if row["cause"] == NO_CAPACITY and row["until"] == UNCORDON and row["pod"] not in known:
+            yield Obstacle(row["node"], row["pod"], NO_CAPACITY, reasons[row["pod"]], remedy="")
 
 
 def find_unrecovered_pods(pods: Table, uncordoned: CompletedRun, profile: SchedulerProfile) -> Iterator[Obstacle]:

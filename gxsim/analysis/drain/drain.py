@@ -15,6 +15,7 @@ from gxsim.analysis.drain.blockers import (
     find_control_plane_blockers,
     find_lost_file_obstacles,
     find_terminating_pods,
+    find_unpredicted_pods,
     find_unrecovered_pods,
     observe_drain_run,
     predict_obstacles,
@@ -245,6 +246,7 @@ def _simulate_plan(
     predicted_obstacles = [obstacle for node in order for obstacle in predicted[node]]
     obstacles = [
         *confirm_obstacles(predicted_obstacles, pods),
+        *find_unpredicted_pods(predicted_obstacles, pods, drains.run),
         *find_lost_file_obstacles(observed),
         *unrecovered,
         *(eviction.obstacle for eviction in blocked_evictions),

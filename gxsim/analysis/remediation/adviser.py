@@ -69,6 +69,7 @@ OUTSIDE_MANIFESTS = frozenset(
         Remedy.FORCE_DELETE,
         Remedy.RESTORE,
         Remedy.UNCORDON,
+        Remedy.AWAIT_NODE,
         Remedy.ZONAL_CONTROL_PLANE,
         Remedy.DNS_HEALTH_CHECKS,
         Remedy.LOAD_BALANCER,
@@ -176,10 +177,7 @@ class Adviser:
         if trials.is_affordable and not find_replay(self._event, self._advice):
             unhelped = (cause for position, cause in causes.items() if not fixes[position].helps_today)
             stopgap = find_stopgap(self._get_start(), self._judge, unhelped, self._event)
-        is_drain = any(cause.failure is Disruption.DRAIN for cause in causes.values())
-        return Recommendations(
-            self._count_shared(fixes, others), stopgap, is_drain, ambiguous_workloads(self._case.cluster)
-        )
+        return Recommendations(self._count_shared(fixes, others), stopgap, ambiguous_workloads(self._case.cluster))
 
     def _without_parts(self, troubles: Sequence[Trouble]) -> Sequence[Trouble]:
         """Leave out the members whose only clients are other members, such as the database of a Fabric peer."""
@@ -217,7 +215,10 @@ class Adviser:
         is_searched = self._is_thorough or find_replay(self._event, advice)
         if not is_searched or cause.harm is not Harm.OUTAGE or proposal.known or impact.verdict is Verdict.BLOCKED:
             return None
-        return find_planned_fix(advice, cause)
+        planned = find_planned_fix(advice, cause)
+        if planned and isinstance(planned[1], Untried) and proposal.new_nodes:
+            return None  # without a trial, the planner does not see that its pods find no node
+        return planned
 
     def _recommend(self, troubles: Sequence[Trouble], proposal: Proposal) -> RiskFix:
         """Recommend *proposal*, which is for the first of *troubles*, for all of them."""
@@ -225,9 +226,8 @@ class Adviser:
         places = tuple(dict.fromkeys(filter(None, map(self._find_place, troubles, proposals))))
         outcome = Untried.NOT_ASKED if proposal.changes or proposal.known else None
         if any(other.name != proposal.name for other in proposals):
-            then = tuple(replace(step, name=EACH) if step.name == proposal.name else step for step in proposal.then)
-            proposal = replace(proposal, name=EACH, then=then)
-        return RiskFix(proposal, places, outcome)
+            proposal = proposal.rename({proposal.name: EACH})
+        return RiskFix(proposal.rename(self._judge.applications.deployment_keys), places, outcome)
 
     def _count_shared(self, fixes: Sequence[RiskFix], others: Sequence[Trouble]) -> tuple[RiskFix, ...]:
         """Mark the *fixes* that repeat an earlier one, and count the workloads among *others* that each one covers."""
@@ -253,6 +253,8 @@ class Adviser:
     def _list_proposals(self, cause: RootCause) -> Iterator[Proposal]:
         """Yield the proposals for *cause*, the more specific ones first."""
         impact = cause.lead.impact
+        if cause.own and (waiting := _propose_waiting(impact)):
+            yield waiting
         if cause.own and impact.obstacle and impact.obstacle.remedy:
             yield _convert_recorded_remedy(impact.obstacle.remedy, cause.object)
         hits_any_pod = not HITS_ANY_POD.isdisjoint(list_reason_codes(impact.reason))
@@ -333,6 +335,14 @@ def propose_for_races(races: Table) -> list[Proposal]:
         if race["outcome"] == Outcome.GOES_DOWN and not race["value"]:
             services.setdefault(race["preempted_by"] or None, []).append(race["object"])
     return [propose_for_preemption(Preempted(listed(names, 2), by)) for by, names in services.items()]
+
+
+def _propose_waiting(impact: Impact) -> Proposal | None:
+    """Return what to do while a pod that is missing in a drain stays with its local volume. Its peers still serve."""
+    obstacle = impact.obstacle
+    if not (obstacle and impact.missing_pods and ReasonCode.DRAIN_LOCAL_VOLUME in list_reason_codes(impact.reason)):
+        return None
+    return Proposal(Remedy.AWAIT_NODE, str(impact.object), {"node": obstacle.node})
 
 
 def _convert_recorded_remedy(remedy: TypedCell | str, subject: ObjectRef) -> Proposal:

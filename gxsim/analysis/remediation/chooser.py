@@ -203,7 +203,10 @@ class RemedyChooser:
         impact, codes = cause.lead.impact, set(list_reason_codes(cause.lead.impact.reason))
         if weakness := self._find_weakness(cause, codes):
             return Choice(BY_WEAKNESS[weakness], self._propose_for_weakness(weakness, cause), weakness)
-        if remedy := self._find_plain_remedy(cause, codes):
+        remedy = self._find_plain_remedy(cause, codes)
+        if remedy is Remedy.DECLARE_START and (start := cause.worst.unknown_start):
+            return Choice(remedy, Proposal.from_text(start.fix, start.workload))
+        if remedy:
             return self._with_failover_timeout(_choose_plainly(remedy, cause), cause)
         if isinstance(impact.payload, Overloaded):
             proposal = propose_for_overload(impact.payload.overload.cause)

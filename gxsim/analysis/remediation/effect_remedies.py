@@ -22,6 +22,9 @@ ACTIONS = {
     Effect.SKEWED: "add matchLabelKeys: [pod-template-hash] to its topologySpreadConstraints",
     Effect.PVC_REJECTED: "correct the PVC, or raise the quota or limit that the message names, and reapply it",
     Effect.LOSES_VOTER: "keep the Raft log on a PV, and remove and re-add a member that has lost it",
+    Effect.REJECTS_PODS: (
+        "keep a pod of {name} Ready on another node, or set failurePolicy: Ignore if pods may start without the webhook"
+    ),
     Effect.NO_PODS: "correct the selector of Service {name}, or deploy the pods that it selects",
 }
 DESCRIBE_PATHS = "describe populations and paths in a Model, and add dataPlane: [traffic] to the Scenario"

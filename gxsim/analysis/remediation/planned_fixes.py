@@ -64,13 +64,15 @@ def _describe_recovery(action: Row) -> Proposal:
 def _build_proposal(advice: Advice) -> Proposal:
     name = advice.target.key if advice.target else advice.subject.name
     new_nodes = Counter(fix.target.name for fix in advice.fixes if fix.kind is Remedy.ADD_NODE)
-    steps = [
-        Proposal(Remedy.ADD_NODE, name, {"node": like}, like=like, times=count) for like, count in new_nodes.items()
-    ]
-    steps += filter(None, map(_describe_cluster_fix, advice.fixes))
+    steps = list(filter(None, map(_describe_cluster_fix, advice.fixes)))
     if advice.change.changes:
         remedy = Remedy.REPLICA_IF_STATELESS if STATELESS_CONDITION in advice.caveats else Remedy.CHANGE
         steps.append(Proposal(remedy, name, fixes=advice.fixes, changes=advice.change.changes))
+    # The fixes of a plan share their new nodes. A simulated one names them as what it needs, so that none counts twice.
+    if advice.after_s is None or not steps:
+        steps[:0] = (
+            Proposal(Remedy.ADD_NODE, name, {"node": like}, like=like, times=count) for like, count in new_nodes.items()
+        )
     caveats = [text for text in advice.caveats if text not in (STATELESS_CONDITION, NOT_SIMULATED)]
     remains = ". ".join(text[0].upper() + text[1:] for text in caveats)
     return replace(steps[0], then=tuple(steps[1:]), remains=remains) if steps else Proposal(Remedy.UNKNOWN, name)

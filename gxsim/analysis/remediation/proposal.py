@@ -151,6 +151,11 @@ class Proposal(TypedCell):
         steps = (*self.then, first, *other.then)
         return replace(self, then=steps, remains=remains, workloads=self.workloads | other.workloads)
 
+    def rename(self, names: Mapping[str, str]) -> "Proposal":
+        """Return these steps with each name that is in *names* replaced by its value."""
+        then = tuple(step.rename(names) for step in self.then)
+        return replace(self, name=names.get(self.name, self.name), then=then)
+
     def without_setting(self) -> "Proposal":
         """Return the steps for the workloads that the leading setting does not edit, or all if there are no others."""
         if not (self.edited and self.then):

@@ -59,12 +59,11 @@ class Stopgap(NamedTuple):
 class Recommendations:
     """The *fixes* for the risks of one screen, in their order, and what to do during an outage until they are made.
 
-    If it *is_drain*, a permanent outage ends with the uncordon. Workloads of several kinds share the *ambiguous* keys.
+    Workloads of several kinds share the *ambiguous* keys.
     """
 
     fixes: tuple[RiskFix, ...] = ()
     stopgap: Stopgap | None = None
-    is_drain: bool = False
     ambiguous: frozenset[str] = frozenset()
 
     @property

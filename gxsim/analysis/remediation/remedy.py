@@ -91,6 +91,7 @@ class Remedy(Enum):
     NODE = "Add a node"
     MATCHING_NODE = "Add a node that {name} may use"
     UNCORDON = "Uncordon {name}"
+    AWAIT_NODE = "Uncordon {node} as soon as you can, and drain no other node until the pod is Ready again"
     NODE_UP = "Repair {name}"
     CONTROL_PLANE = "Run {size} healthy control-plane nodes"
     ZONAL_CONTROL_PLANE = "Run {size} healthy control-plane nodes in different zones"

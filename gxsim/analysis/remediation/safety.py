@@ -88,6 +88,8 @@ def check_edit(obj: Workload | PodDisruptionBudget | HorizontalPodAutoscaler) ->
     if isinstance(obj, Workload) and not obj.is_reconciled:
         return None
     owner = (obj.operator_owner or obj.owner) if isinstance(obj, Workload) else obj.owner
+    if isinstance(obj, Workload) and owner and (owner.kind, owner.name) == ("StatefulSet", obj.name):
+        return None  # it only stands in for a StatefulSet that the input lacks
     return Objection(ObjectionCode.OPERATOR_OWNED, f"{owner.kind} {owner.name}") if owner else None
 
 

@@ -179,6 +179,17 @@ class Applications:
         rows = self._graph.workloads.get(vertex)
         return self._classifier.state.owners[rows[0]].workload if rows else None
 
+    @cached_property
+    def deployment_keys(self) -> dict[str, str]:
+        """The key of each Deployment that the input lacks, by the key of each ReplicaSet that stands in for it."""
+        keys = {}
+        for vertex, rows in self._graph.workloads.items():
+            for row in rows:
+                owner = self._classifier.state.owners[row]
+                if owner.kind == "ReplicaSet" and owner.key != vertex.key:
+                    keys[owner.key] = vertex.key
+        return keys
+
     def _identify(self, ref: ObjectRef) -> Application:
         vertex = Vertex(ref.kind, ref.namespace, ref.name)
         if ref.kind in (ENTRY, CHANNEL):

@@ -177,6 +177,13 @@ def export_hint(beginning: InputSummary, kinds: Collection[str]) -> str:
     return f"Use gxsim snapshot, or run {command}"
 
 
+def with_purpose(purpose: str, instruction: str) -> str:
+    """Begin *instruction* with the clause *purpose*, unless it starts with a purpose, condition or fact of its own."""
+    if instruction.startswith(("To ", "If ", "The ")):
+        return instruction
+    return f"{purpose}, {instruction[:1].lower()}{instruction[1:]}"
+
+
 def note_caveats(notes: Sequence[Note]) -> Iterator[str]:
     """Yield one sentence per category of the *notes* that belong beside the verdict."""
     yield from _describe_essential_notes(notes)

@@ -380,7 +380,7 @@ def with_accepted_risks(sentence: str, assessment: Assessment) -> str:
     return f"{sentence.removesuffix('.')} ({counted(assessment.accepted_risks, 'accepted risk')})."
 
 
-def suite_facts(assessment: Assessment) -> Iterator[str]:
+def suite_facts(assessment: Assessment, risks: Sequence[Risk] = ()) -> Iterator[str]:
     """Yield a line that names the suites and their expired exceptions, and one on how to decide possible clients."""
     suite = assessment.judge.suite
     if suite.files:
@@ -391,7 +391,7 @@ def suite_facts(assessment: Assessment) -> Iterator[str]:
         yield Essential(sentence) if expired else sentence
     if suite.exceptions and assessment.fails and (unmatched := assessment.judge.unmatched_exceptions()):
         yield f"Exceptions that match no object: {listed([*dict.fromkeys(item.object for item in unmatched)], 2)}."
-    yield from map(Essential, unknown_start_facts(assessment))
+    yield from map(Essential, unknown_start_facts(assessment, risks))
     undecided = [item.impact for item in assessment.judgements if item.fails and not item.unknown_start]
     doubts = [impact for impact in undecided if impact.effect is Effect.AT_RISK]
     if not doubts or assessment.applications_with(Status.VIOLATED):
@@ -440,7 +440,7 @@ def with_assessment(answer: Answer, assessment: Assessment | None) -> Answer:
     judged = replace(
         answer,
         headline=with_accepted_risks(" ".join(filter(None, sentences)), assessment),
-        facts=[*_status_facts(assessment, answer.risks), *suite_facts(assessment), *answer.facts],
+        facts=[*_status_facts(assessment, answer.risks), *suite_facts(assessment, answer.risks), *answer.facts],
         fixes=() if is_settled else answer.fixes,
         next_command=() if is_settled else answer.next_command,
         caveats=[*suite_caveats(assessment), *answer.caveats],

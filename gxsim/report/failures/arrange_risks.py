@@ -26,10 +26,13 @@ class ArrangedRisks(NamedTuple):
     has_patches: bool = False
 
 
-def arrange_risks(risks: Iterable[Risk], adviser: Adviser | None, *, try_fixes: bool = True) -> ArrangedRisks:
+def arrange_risks(
+    risks: Iterable[Risk], adviser: Adviser | None, *, try_fixes: bool = True, are_numbered: bool = True
+) -> ArrangedRisks:
     """Rank and merge *risks*, and ask the *adviser* for their fixes.
 
     Only the fixes of those that get a block are simulated, and none without *try_fixes*. A headline needs no adviser.
+    Unless the risks *are_numbered* on the screen, no fix refers to the number of another.
     """
     ranked = rank_risks(risks)
     if adviser is None:
@@ -39,7 +42,7 @@ def arrange_risks(risks: Iterable[Risk], adviser: Adviser | None, *, try_fixes: 
     others = [risk for risk in merged if risk not in leading]
     troubles = [_list_troubles([risk]) for risk in leading]
     recommendations = adviser.recommend(troubles, _list_troubles(others), try_fixes=try_fixes)
-    with_fixes = dict(zip(leading, _with_fixes(leading, recommendations), strict=True))
+    with_fixes = dict(zip(leading, _with_fixes(leading, recommendations, are_numbered=are_numbered), strict=True))
     for risk in others:
         if risk.parts and risk.trouble is not None:
             with_fixes[risk] = _with_plain_fix(risk, adviser)
@@ -57,8 +60,8 @@ def _with_plain_fix(risk: Risk, adviser: Adviser) -> Risk:
     return _with_fixes([risk], adviser.recommend([_list_troubles([risk])], try_fixes=False))[0]
 
 
-def _with_fixes(risks: Sequence[Risk], recommendations: Recommendations) -> list[Risk]:
-    texts = describe_fixes(recommendations).blocks
+def _with_fixes(risks: Sequence[Risk], recommendations: Recommendations, *, are_numbered: bool = True) -> list[Risk]:
+    texts = describe_fixes(recommendations, are_numbered=are_numbered).blocks
     fixed = []
     for risk, text, fix in zip(risks, texts, recommendations.fixes, strict=True):
         # The file of a finding is no place for a new node.

@@ -3,7 +3,7 @@
 import math
 import shlex
 from collections import Counter
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from typing import NamedTuple
 
 from gxsim.analysis.base.fix_locations import FixLocation
@@ -21,7 +21,6 @@ from gxsim.report.common.locations import describe_location
 from gxsim.report.text.formatting import UNTIL_REPAIR, approximate_duration, counted, listed
 
 MAX_PLACES = 2
-UNTIL_UNCORDON = "until uncordon"
 HARMS = (ObjectionCode.HARMFUL, ObjectionCode.WORSE, ObjectionCode.PREEMPTS, ObjectionCode.BLOCKS_REPLACEMENT)
 UNTRIED = {
     Untried.NOT_ASKED: NOT_SIMULATED,
@@ -52,12 +51,12 @@ class FixTexts(NamedTuple):
     notes: tuple[str, ...] = ()
 
 
-def describe_fixes(recommendations: Recommendations) -> FixTexts:
-    """Word the *recommendations* for the risks of one screen."""
-    endless = UNTIL_UNCORDON if recommendations.is_drain else UNTIL_REPAIR
-    blocks, first_with_nodes = [], dict[str, int]()
-    for number, fix in enumerate(recommendations.fixes, 1):
-        sentences = [*_describe_action(fix, endless), *_describe_needs(fix, number, first_with_nodes)]
+def describe_fixes(recommendations: Recommendations, *, are_numbered: bool = True) -> FixTexts:
+    """Word the *recommendations* for the risks of one screen. They refer to each other by number if they have one."""
+    blocks, first_with_nodes = [], dict[str, str]()
+    labels = [f"fix {number}" if are_numbered else "a fix above" for number in range(1, len(recommendations.fixes) + 1)]
+    for label, fix in zip(labels, recommendations.fixes, strict=True):
+        sentences = [*_describe_action(fix, labels), *_describe_needs(fix, label, first_with_nodes)]
         where = "" if fix.same_as is not None else _describe_places(fix)
         options = format_options(fix.outcome.fixes, recommendations.ambiguous) if isinstance(fix.outcome, Gain) else ""
         blocks.append(FixText(" ".join(as_sentence(sentence) for sentence in sentences if sentence), where, options))
@@ -75,7 +74,7 @@ def describe_setting(setting: PlannedSetting, subject: ObjectRef) -> FixText:
 def summarise_fix(fix: RiskFix) -> tuple[str, str, list[str]]:
     """Word *fix* for a row of a table: its action, its gain, and the sentences on its price."""
     action = ". ".join(step.action for step in fix.proposal.joined_steps)
-    sentences = [_describe_downside(fix.proposal), *_describe_needs(fix, 1, {})]
+    sentences = [_describe_downside(fix.proposal), *_describe_needs(fix, "", {})]
     gain = _describe_gain(fix.outcome) if isinstance(fix.outcome, Gain) else NOT_SIMULATED
     if isinstance(fix.outcome, Objection):
         gain = "none yet"
@@ -90,11 +89,11 @@ def _describe_downside(proposal: Proposal) -> str:
     return f"{opening} {proposal.known.entry.downside}"
 
 
-def _describe_action(fix: RiskFix, endless: str) -> list[str]:
-    """Give the steps of *fix* with what they gain, then their conditions."""
-    proposal, remark = fix.proposal, _describe_outcome(fix, endless)
+def _describe_action(fix: RiskFix, labels: Sequence[str]) -> list[str]:
+    """Give the steps of *fix* with what they gain, then their conditions. *labels* name the fixes of the screen."""
+    proposal, remark = fix.proposal, _describe_outcome(fix)
     if fix.same_as is not None:
-        return [_with_remark(f"Make the change of fix {fix.same_as + 1}, which covers this too", remark)]
+        return [_with_remark(f"Make the change of {labels[fix.same_as]}, which covers this too", remark)]
     *steps, last = (step.action for step in proposal.joined_steps)
     conditions = dict.fromkeys(step.condition for step in proposal.steps)
     sentences = [*steps, _with_remark(last, remark), *conditions, proposal.remains]
@@ -110,9 +109,11 @@ def _with_remark(sentence: str, remark: str) -> str:
     return f"{sentence} ({remark})" if remark else sentence
 
 
-def _describe_outcome(fix: RiskFix, endless: str) -> str:
+def _describe_outcome(fix: RiskFix) -> str:
     if isinstance(fix.outcome, Gain):
-        return f"downtime {_describe_gain(fix.outcome, endless)}"
+        if fix.outcome.before_s == math.inf:  # the title says how long that is
+            return f"cuts the downtime to {_describe_downtime_after(fix.outcome)}"
+        return f"downtime {_describe_gain(fix.outcome)}"
     if fix.proposal.known and fix.proposal.known.obstacle:
         return f"{NOT_SIMULATED}, because {fix.proposal.known.obstacle}"
     return UNTRIED[fix.outcome] if isinstance(fix.outcome, Untried) else ""
@@ -122,11 +123,11 @@ def _describe_downtime_after(gain: Gain) -> str:
     return approximate_duration(gain.after_s) if gain.after_s else WITHOUT_OUTAGE[gain.remaining_errors]
 
 
-def _describe_gain(gain: Gain, endless: str = UNTIL_REPAIR) -> str:
+def _describe_gain(gain: Gain) -> str:
     after = _describe_downtime_after(gain)
     if gain.before_s is None:
         return f"afterwards: {after}"
-    return f"{endless if gain.before_s == math.inf else approximate_duration(gain.before_s)} → {after}"
+    return f"{UNTIL_REPAIR if gain.before_s == math.inf else approximate_duration(gain.before_s)} → {after}"
 
 
 def _describe_obstacle(obstacle: Objection) -> str:
@@ -137,8 +138,8 @@ def _describe_obstacle(obstacle: Objection) -> str:
     return f"In a simulation, that was not enough: {obstacle}"
 
 
-def _describe_needs(fix: RiskFix, number: int, first_with_nodes: dict[str, int]) -> Iterator[str]:
-    """Yield a sentence on the quota and one on the nodes that *fix* needs. It is in the block with this *number*.
+def _describe_needs(fix: RiskFix, label: str, first_with_nodes: dict[str, str]) -> Iterator[str]:
+    """Yield a sentence on the quota and one on the nodes that *fix* needs. Later fixes refer to it by *label*.
 
     Several fixes can share their nodes, so *first_with_nodes* notes which block has asked for them.
     """
@@ -149,8 +150,12 @@ def _describe_needs(fix: RiskFix, number: int, first_with_nodes: dict[str, int])
     likes = Counter(item.target.name for item in fix.outcome.fixes if item.kind is Remedy.ADD_NODE)
     if likes := likes - Counter(fix.proposal.new_nodes):
         nodes = _describe_nodes(likes)
-        first = first_with_nodes.setdefault(nodes, number)
-        yield f"It needs {nodes}" if first == number else f"It shares the new nodes of fix {first}"
+        yield (
+            f"It shares the new nodes of {first_with_nodes[nodes]}"
+            if nodes in first_with_nodes
+            else f"It needs {nodes}"
+        )
+        first_with_nodes.setdefault(nodes, label)
 
 
 def _describe_nodes(likes: Counter[str]) -> str:

@@ -165,6 +165,15 @@ SOLE_RULES = {
     CONSTRAINT_LABELS[Constraint.CORDON]: "all are cordoned",
     CONSTRAINT_LABELS[Constraint.TAINT]: "each has a taint that it does not tolerate",
 }
+BUILT_IN_CONTROLLERS = (
+    "Deployment",
+    "StatefulSet",
+    "DaemonSet",
+    "ReplicaSet",
+    "ReplicationController",
+    "Job",
+    "CronJob",
+)
 STARTUPS = (ReasonCode.SLOW_REPLACEMENT, ReasonCode.SLOW_RESTART)
 DELAYS = (*WAITS, *STARTUPS, ReasonCode.EVICTIONS_RATE_LIMITED)
 # The start of a sentence that must keep its case: the name of an object or a setting.
@@ -266,9 +275,16 @@ def _describe(reason: Reason, *, are_several: bool) -> str:
     if template is None:
         return as_sentence(brief_text(reason), [reason.object])
     template = re.sub(r"<((?:[^|{]|\{.*?\})*)\|(.*?)>", r"\2" if are_several else r"\1", template)
-    owner = f"The {details.get('owner_kind', 'controller')}"
+    owner = _name_controller(details.get("owner_kind", ""))
     everyone = "both" if details.get("count") == 2 else f"all {details.get('count')}"
     return f"{reason.with_details(owner=owner, everyone=everyone).fill(template).rstrip('.')}."
+
+
+def _name_controller(kind: str) -> str:
+    """Name what replaces the pods of a *kind* of workload. Few readers know a custom kind, such as Domain."""
+    if kind in BUILT_IN_CONTROLLERS:
+        return f"The {kind}"
+    return "The operator" if kind else "The controller"
 
 
 def _with_resource_labels(reason: Reason) -> Reason:

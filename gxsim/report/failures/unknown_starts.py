@@ -5,6 +5,7 @@ from collections.abc import Iterator, Sequence
 from gxsim.analysis.targets.assessment import Assessment
 from gxsim.analysis.targets.judge import Judgement, Status
 from gxsim.analysis.targets.unknown_starts import UnknownStart
+from gxsim.report.common.risk import Risk
 from gxsim.report.text.formatting import duration, listed
 from gxsim.report.text.grid import Grid, Heading, row
 
@@ -19,8 +20,11 @@ def describe_unknown_start(judgement: Judgement, start: UnknownStart) -> str:
     return f"{start.workload.name}: {start.cause}" if judgement.impact.dependency else start.cause
 
 
-def unknown_start_facts(assessment: Assessment) -> Iterator[str]:
-    """Yield the reason or the fix for targets that only a crash back-off or an unknown start time leaves undecided."""
+def unknown_start_facts(assessment: Assessment, risks: Sequence[Risk] = ()) -> Iterator[str]:
+    """Yield the reason or the fix for targets that only a crash back-off or an unknown start time leaves undecided.
+
+    The fix is left out if it is that of the first of *risks*.
+    """
     if assessment.applications_with(Status.VIOLATED):
         return
     if callers := [judgement.application for judgement in assessment.judgements if _may_miss_by_backoff(judgement)]:
@@ -28,7 +32,9 @@ def unknown_start_facts(assessment: Assessment) -> Iterator[str]:
         yield f"If a liveness probe checks the backend, CrashLoopBackOff prolongs the outage of {names}."
     for judgement in assessment.unknown_starts.values():
         if judgement.fails and judgement.unknown_start:
-            yield f"{judgement.unknown_start.fix}."
+            fix, first = judgement.unknown_start.fix, risks[0].proposal if risks else None
+            if first is None or first.action != fix:
+                yield f"{fix}."
             return
 
 

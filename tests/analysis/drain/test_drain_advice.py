@@ -1,14 +1,19 @@
 """A drain gives advice only on the outages that it reports."""
 
+import sys
+from dataclasses import replace
+
 import pytest
 
 from gxsim.analysis.drain.drain import drain
 from gxsim.analysis.drain.upgrade import upgrade
+from gxsim.analysis.remediation.advice_tables import skip_trials
 from gxsim.analysis.remediation.remedy import Remedy
 from gxsim.commands.failures.drain.report.screen import drain_answer, upgrade_answer
 from gxsim.simulation.reasons import ReasonCode
 from tests.support.answers import reason_codes
 from tests.support.builders import deployment, node, running, service, snapshot, write_list
+from tests.support.cases.remedy_clusters import load, store
 
 NODES = [node(name, ready=True) for name in "ab"]
 WEB = [*running(deployment("shop/web", cpu="100m"), "a"), service("shop/web")]
@@ -31,7 +36,7 @@ def test_a_workload_without_a_service_gets_advice_if_it_stays_down(tmp_path):
     plan = drain(write_cluster(tmp_path, nodeSelector={"kubernetes.io/hostname": "a"}), "a", advise=True)
     assert set(plan.advice["advice"].columns["object"]) == {"shop/web", "shop/controller"}
     [fix] = [risk.fix for risk in drain_answer(plan).risks if risk.short_name == "controller"]
-    assert "until uncordon →" in fix
+    assert "cuts the downtime to" in fix
 
 
 def upgrade_full_cluster(tmp_path, **pod_spec):
@@ -62,3 +67,27 @@ def test_a_pinned_workload_gets_no_replica_that_would_stay_pending_too(tmp_path)
     pinned, web, _ = answer.risks
     assert ReasonCode.SELECTOR_MATCHES_NO_NODE in reason_codes(pinned)
     assert ("replicas" in pinned.fix, "replicas" in web.fix) == (False, True)
+
+
+def test_a_pod_that_only_the_run_leaves_pending_gets_its_cause_and_a_node(tmp_path, monkeypatch):
+    monkeypatch.setattr(sys.modules[drain.__module__], "predict_obstacles", lambda *_: [])
+    nodes = [node("a", ready=True, cpu="4"), node("b", ready=True, cpu="3")]
+    api = running(deployment("shop/api", cpu="2"), "ab")
+    plan = drain(write_list(tmp_path / "cluster.json", snapshot(*nodes, *api, service("shop/api"))), "a")
+    [risk] = drain_answer(plan).risks
+    assert "free CPU" in risk.why
+    assert len(risk.proposal.new_nodes) == 1
+
+
+def test_a_member_on_a_local_volume_waits_for_its_node(tmp_path):
+    members = store("shop/files", "minio/minio:1", "abcd", is_local=True)
+    [risk] = drain_answer(drain(load(*members), "a")).risks
+    assert risk.proposal.remedy is Remedy.AWAIT_NODE
+
+
+def test_an_outage_for_lack_of_capacity_needs_a_node_even_without_a_trial(tmp_path):
+    nodes = [node("a", ready=True, cpu="4"), node("b", ready=True, cpu="1")]
+    api = running(deployment("shop/api", cpu="2"), "a")
+    plan = drain(write_list(tmp_path / "cluster.json", snapshot(*nodes, *api, service("shop/api"))), "a")
+    [risk] = drain_answer(replace(plan, advice=skip_trials(plan.advice))).risks
+    assert risk.proposal.new_nodes == ["a"]

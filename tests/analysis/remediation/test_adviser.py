@@ -107,7 +107,7 @@ def test_a_migration_whose_pods_are_rejected_has_no_gain():
     limit_range = k8s.resource("LimitRange", "shop/tiny", spec={"limits": [limit]})
     recommendations = recommend(load(*postgres(), limit_range), "shop/db")
     assert isinstance(recommendations.fixes[0].outcome, Objection)
-    assert "→" not in describe_fixes(recommendations).blocks[0].fix
+    assert "downtime" not in describe_fixes(recommendations).blocks[0].fix
 
 
 def test_one_setting_for_several_risks_is_named_once_with_its_count():
@@ -147,7 +147,7 @@ def test_lose_survive_and_check_advise_alike():
     for result in results:
         (risk,) = (risk for risk in render(result).risks if risk.proposal and risk.proposal.known)
         assert risk.proposal.known.argument == "instances:pg/main"
-        assert "until repair → ~" in risk.fix
+        assert "cuts the downtime to ~" in risk.fix
 
 
 @pytest.mark.slow
@@ -269,7 +269,7 @@ def test_a_temporary_failure_gives_no_credit_for_moving_the_primary():
     shop = ROOT / "docs" / "example" / "shop.yaml"
     [permanent] = render(gxsim.lose(shop, "worker-2")).risks
     [temporary] = render(gxsim.lose(shop, "worker-2", duration_s=3600)).risks
-    assert "→ ~65s" in permanent.fix
+    assert "to ~65s" in permanent.fix
     assert "~1h → ~65s" in temporary.fix
 
 

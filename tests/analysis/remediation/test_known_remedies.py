@@ -15,7 +15,7 @@ from gxsim.analysis.runs.runner import SimulationStart
 from gxsim.errors import Argument, ScenarioError
 from gxsim.loader.custom_resources.scaled_workloads import list_remedies
 from gxsim.loader.operators.documents import read_profiles
-from gxsim.model.k8s.remedy_entry import LOCAL_VOLUME, NO_FAILOVER, ONE_COPY, STUCK_POD, VOLUME_DOWN
+from gxsim.model.k8s.remedy_entry import LOCAL_VOLUME, NO_FAILOVER, ONE_COPY, OPERATOR_DOWN, STUCK_POD, VOLUME_DOWN
 from tests.support import builders as k8s
 from tests.support.cases import operator_clusters as ops
 from tests.support.cases import remedy_clusters as clusters
@@ -316,3 +316,30 @@ def test_only_a_single_pod_moves_its_local_volume():
     for on, names in (("a", ["replicated-volume"]), ("ab", [])):
         case = load(*objects, *store("shop/files", "files:1", on, is_local=True))
         assert list_names(case, "shop/files", LOCAL_VOLUME) == names
+
+
+def test_the_parts_of_harbor_share_one_remedy_in_each_namespace():
+    parts = {"ci/registry": "registry-photon", "ci/database": "harbor-db", "uat/registry": "registry-photon"}
+    case = load(*(obj for key, image in parts.items() for obj in store(key, f"goharbor/{image}:v2")))
+    targets = {key: [str(remedy.target) for remedy in find(case, key)] for key in parts}
+    assert targets == {"ci/registry": ["ci/database"], "ci/database": ["ci/database"], "uat/registry": ["uat/registry"]}
+
+
+@pytest.mark.parametrize(
+    ("on", "owners", "names"),
+    [
+        ("a", [], ["operator-replicas"]),
+        ("ad", [], []),
+        ("a", [k8s.owner_reference("ClusterServiceVersion", "cnpg")], []),  # OLM would revert the edit.
+    ],
+    ids=["single", "redundant", "owned"],
+)
+def test_only_a_single_operator_that_nothing_owns_gets_a_replica(on, owners, names):
+    containers = [k8s.container(image="ghcr.io/x/cloudnative-pg:1")]
+    operator = k8s.deployment("ops/cnpg", containers=containers, metadata={"ownerReferences": owners})
+    case = load(*clusters.cnpg("abc", ""), *k8s.running(operator, on))
+    assert list_names(case, "pg/main", OPERATOR_DOWN) == names
+
+
+def test_no_operator_is_scaled_that_the_input_lacks():
+    assert find(load(*clusters.cnpg("abc", "")), "pg/main", OPERATOR_DOWN) == []

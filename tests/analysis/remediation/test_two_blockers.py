@@ -157,7 +157,7 @@ def is_cleared(before, after):
     An outage may remain if the fix said that it leaves one of seconds.
     """
     headline = screen(after).partition("\n\n")[0]
-    if re.search(r"→ ~\d+s\)", read_advice(screen(before))) and re.search(r"for [\d~-]+s\.", headline):
+    if re.search(r"(→|to) ~\d+s\)", read_advice(screen(before))) and re.search(r"for [\d~-]+s\.", headline):
         return True
     return not after.verdict.is_error and (before.verdict.is_error or not HARMS.search(headline))
 

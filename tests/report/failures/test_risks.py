@@ -11,6 +11,7 @@ from gxsim.analysis.outage.effects import Effect, ErrorCause, FailedConnections
 from gxsim.analysis.outage.impact import HOST, Impact
 from gxsim.analysis.outage.impact_classes import ImpactClass, get_classifier
 from gxsim.analysis.remediation.adviser import Adviser
+from gxsim.analysis.remediation.fixes import ObjectionCode
 from gxsim.analysis.runs.runner import SimulationStart
 from gxsim.analysis.targets.assessment import Assessment
 from gxsim.analysis.targets.importance import ORDINARY
@@ -314,3 +315,35 @@ def test_long_names_wrap_and_leave_the_cause_whole(width):
     text = screen(result, width=width)
     assert max(map(len, text.splitlines())) <= width
     assert render(result).risks[0].why in unwrapped(text)
+
+
+def export_only_pods(manifest, template_hash=""):
+    """Return the nodes and the one pod of *manifest*, as ``kubectl get nodes,pods`` exports them."""
+    [pod] = [obj for obj in b.running(manifest, "a") if obj["kind"] == "Pod"]
+    if template_hash:
+        pod["metadata"]["labels"]["pod-template-hash"] = template_hash
+        pod["metadata"]["ownerReferences"] = [b.owner_reference("ReplicaSet", f"web-{template_hash}")]
+    return b.snapshot(b.node("a", cpu="2", ready=True), b.node("b", cpu="4", ready=True), pod)
+
+
+def test_a_replica_set_without_its_deployment_is_named_after_that():
+    objects = export_only_pods(b.deployment("shop/web"), "6986fbfdf")
+    [risk] = render(gxsim.lose(objects, "a")).risks
+    assert (risk.name, risk.proposal.name) == ("shop/web", "shop/web")
+
+
+def test_a_stateful_set_that_the_input_lacks_is_no_operator():
+    [risk] = render(gxsim.lose(export_only_pods(b.stateful_set("shop/db")), "a")).risks
+    assert not risk.proposal.has_objection(ObjectionCode.OPERATOR_OWNED)
+
+
+@pytest.mark.parametrize(("namespace", "is_named"), [("shop", True), ("shop-staging", False)])
+def test_the_headline_of_an_outage_names_the_lost_data_of_production(namespace, is_named):
+    container = b.container(image="redis:7", volumeMounts=[{"name": "data", "mountPath": "/data"}])
+    volumes = {"volumes": [{"name": "data", "emptyDir": {}}]}
+    cache = b.running(b.deployment(f"{namespace}/cache", containers=[container], pod_spec=volumes), "a")
+    web = [*b.running(b.deployment("shop/web"), "a"), b.service("shop/web")]
+    nodes = [b.node("a", cpu="2", ready=True), b.node("b", cpu="4", ready=True)]
+    result = gxsim.lose(b.snapshot(*nodes, *web, *cache, b.service(f"{namespace}/cache")), "a", advise=False)
+    assert len(result.empty_dirs) == 1
+    assert (f"data of {namespace}/cache" in render(result).headline) == is_named

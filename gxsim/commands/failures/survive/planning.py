@@ -93,4 +93,5 @@ def propose_for_spot(reclaims: Iterable[Damage], judge: Judge) -> Proposal | Non
     important = [impact for impact in ranked if not judge.importance.of(impact.object).is_minor] or ranked
     vertices = (vertex for impact in important for vertex in applications.workloads(impact.object))
     state, workloads = judge.classifier.state, list(filter(None, map(applications.find_workload, vertices)))
-    return propose_on_demand_node(state, workloads) or propose_leaving_spot(state, workloads)
+    proposal = propose_on_demand_node(state, workloads) or propose_leaving_spot(state, workloads)
+    return proposal.rename(applications.deployment_keys) if proposal else None

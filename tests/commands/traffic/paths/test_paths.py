@@ -225,3 +225,20 @@ def test_users_and_pods_leave_a_removed_node(tmp_path):
     total = tables["paths"][-1]
     assert (total["rate"], total["answered_percent"]) == (pytest.approx(20, rel=0.05), 100)
     assert {row["node"] for row in tables["traffic_nodes"]} == set("bcd")
+
+
+# ---- fixes
+
+
+@pytest.mark.slow
+def test_only_outages_that_fail_requests_get_a_fix_and_it_is_that_of_run():
+    nodes = [builders.node("a", cpu="2", ready=True), builders.node("b", cpu="4", ready=True)]
+    workloads = [obj for name in ("web", "wiki") for obj in builders.running(builders.deployment(f"shop/{name}"), "a")]
+    cluster = builders.snapshot(*nodes, *workloads, builders.service("shop/web"), builders.service("shop/wiki"))
+    fault = {"kind": "NodeChaos", "action": "node-stop", "selector": {"nodes": ["a"]}, "at": "1m"}
+    scenario = builders.document("Scenario", "stop", horizon="10m", faults=[fault])
+    traffic = builders.document("Model", "users", populations=[{"name": "users", "rate": 2}], paths=[PAGE])
+    fixes = [fix.text for fix in render(gxsim.paths([*cluster, scenario, traffic])).fixes]
+    [of_run] = render(gxsim.run([*(obj for obj in cluster if "wiki" not in obj["metadata"]["name"]), scenario])).risks
+    assert fixes[0].startswith(of_run.fix)
+    assert not any("wiki" in text for text in fixes)

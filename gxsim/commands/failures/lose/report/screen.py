@@ -25,6 +25,7 @@ from gxsim.commands.failures.lose.result import AREA_KINDS, LossAnswer
 from gxsim.kube.state.selection import pods_on_unknown_nodes
 from gxsim.loader.node_pools.node_sets import NodeSetKind, describe_node_set
 from gxsim.loader.scenario.targets import KINDS, ObjectTarget
+from gxsim.model.base.object_ref import ObjectRef
 from gxsim.model.k8s.names import is_in_namespace, name_in
 from gxsim.report.common.advice import recovery_fixes, recovery_grids
 from gxsim.report.common.answer import Answer, Detail, Essential, FixLine
@@ -215,10 +216,11 @@ def _headline(result: LossAnswer, shown: Sequence[Impact], risks: Sequence[Risk]
     if result.duration_s is not None:
         subject += f" for {human_duration(result.duration_s)}"
     if clause := _user_clause(result, MAX_HEADLINE_LENGTH - len(f"{subject} .")):
-        return with_load(f"{subject} {clause}.", result.case.cluster.load)
+        return _with_lost_data(with_load(f"{subject} {clause}.", result.case.cluster.load), result)
     assert result.judged is not None
     if outages := describe_event(result.judged.judge, risks, partial(_describe_length, result)):
-        return outages.complete(subject, lambda sentence: with_load(sentence, result.case.cluster.load))
+        headline = outages.complete(subject, lambda sentence: with_load(sentence, result.case.cluster.load))
+        return headline if risks[0].stake.loses_data else _with_lost_data(headline, result)
     if result.taken_down:
         return f"The changes take down {listed(result.taken_down, 2)} even before the failure."
     down = _down_now(result)
@@ -228,6 +230,15 @@ def _headline(result: LossAnswer, shown: Sequence[Impact], risks: Sequence[Risk]
     if down:
         return f"{effect}; {subject[0].lower()}{subject[1:]} {_lesser_clause(result, shown)}."
     return with_load(f"{subject} {_lesser_clause(result, shown)}.", result.case.cluster.load)
+
+
+def _with_lost_data(headline: str, result: LossAnswer) -> str:
+    """Add to the *headline* of an outage the important workloads that restart without their data."""
+    assert result.judged is not None
+    judge, keys = result.judged.judge, set(result.empty_dirs.columns["workload"])
+    emptied = (ObjectRef(*workload) for workload in judge.classifier.graph.workloads if workload.key in keys)
+    names = [str(ref) for ref in emptied if not judge.importance.of(ref).is_minor]
+    return f"{headline} The data of {listed(names, 2)} is lost." if names else headline
 
 
 def _down_now(result: LossAnswer) -> list[str]:

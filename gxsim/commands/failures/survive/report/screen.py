@@ -349,7 +349,7 @@ def _facts(result: Survival, risks: Sequence[Risk]) -> Iterator[str]:
     yield from _describe_spot_outages(result)
     if warnings := _list_quorum_warnings(result, risks):
         yield describe_quorum_risks(warnings)
-    yield from suite_facts(result.assessment)
+    yield from suite_facts(result.assessment, risks)
     named = {judgement.impact.name for risk in risks if risk.root_cause for judgement in risk.root_cause.judgements}
     unnamed = (f"{name}: {cause}." for name, cause in result.already_down.items() if name not in named)
     if risks or result.harmful():  # otherwise the table lists them

@@ -356,7 +356,7 @@ def _list_outage_risks(result: PathsAnswer) -> list[Risk]:
         impact = risk.impacts[0]
         if impact.is_down and not is_route(impact) and not risk.keys <= result.harmless:
             risks.append(risk)
-    return arrange_risks(risks, create_adviser(run, summary.judged.judge)).risks
+    return arrange_risks(risks, create_adviser(run, summary.judged.judge), are_numbered=False).risks
 
 
 def _risk_fix(risk: Risk, command: Sequence[str]) -> FixLine:
