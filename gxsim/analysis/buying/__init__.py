@@ -4,10 +4,12 @@
 the failure. With one node fewer, some pod is.
 
 Start with ``buyer``, which adds nodes until a ``shortage`` ends. ``offers`` are the nodes to choose from, and their
-``market`` describes them as numbers. ``trial_nodes`` adds them to a copy of the cluster.
+``market`` describes them as numbers. ``trial_nodes`` adds them to a copy of the cluster. A fix buys from the
+``copy_market``.
 
 This package decides:
 
 - Which nodes are on offer? ``build_offers`` in ``offers``.
+- Which shape and zone does the next node have? ``NodeMarket.add_cheapest`` in ``market``.
 - How many nodes are bought, and where? ``NodeBuyer`` in ``buyer``.
 """

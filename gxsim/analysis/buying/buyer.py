@@ -176,8 +176,7 @@ class NodeBuyer:
             useful = self._cluster.select_offers((gains > 0) & (self._market.max_counts > counts), None)
             if not useful.any():
                 break
-            cheapest = min(np.flatnonzero(useful).tolist(), key=lambda offer: self._costs[offer] / gains[offer])
-            counts = self._add_in_any_zone(counts, cheapest, useful, 1)
+            counts = self._market.add_cheapest(counts, useful, self._costs / np.where(useful, gains, 1))
         return counts
 
     def _grow(self, counts: Counts) -> None:
@@ -201,16 +200,10 @@ class NodeBuyer:
             estimates = self._estimate_nodes(shortage) * 2 ** max(0, len(tries) - 2)
             needed = np.minimum(estimates, market.max_counts - counts) * useful
             if len(tries) <= SINGLE_SHAPE_TRIES:
-                cheapest = min(np.flatnonzero(useful).tolist(), key=lambda offer: needed[offer] * self._costs[offer])
-                counts = self._add_in_any_zone(counts, cheapest, useful, int(needed[cheapest]))
+                counts = market.add_cheapest(counts, useful, needed * self._costs, needed)
             else:
                 counts = tuple((needed + counts).tolist())
         self.best = counts
-
-    def _add_in_any_zone(self, counts: Counts, offer: int, useful: OfferMask, nodes: int) -> Counts:
-        """Add so many *nodes* with the shape of *offer*, spread over the zones in which that shape is *useful*."""
-        offers = [other for other in self._market.find_same_shape(offer) if useful[other]]
-        return self._market.adjust(counts, offers, nodes)
 
     def _estimate_nodes(self, shortage: PendingPods) -> Ints:
         """Estimate, for each offer, how many of its nodes would hold the Pending pods."""

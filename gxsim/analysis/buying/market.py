@@ -7,12 +7,12 @@ from functools import cached_property
 from itertools import compress
 
 import numpy as np
+from numpy.typing import NDArray
 
 from gxsim.analysis.binpacking.patterns import Floats, Ints
 from gxsim.analysis.buying.offers import Offer
 from gxsim.errors import ScenarioError
 from gxsim.kube.state import ClusterState
-from gxsim.loader.control_plane.nodes import has_control_plane_label
 from gxsim.loader.node_pools.membership import name_pools, round_shape
 from gxsim.loader.nodes.machine_types import machine_type_of
 from gxsim.loader.nodes.prices import Price, checked_price, monthly_cost
@@ -47,12 +47,6 @@ def weigh_nodes(nodes: Sequence[Node]) -> Floats:
         return np.asarray(costs + TIE_BREAK * costs.max(), float)
     cpu_milli = np.array([node.allocatable.get("cpu", 0) for node in nodes])
     return np.asarray(costs + TIE_BREAK * cpu_milli / max(cpu_milli.max(), 1), float)
-
-
-def find_cheapest_node(nodes: Sequence[Node]) -> Node:
-    """Return the one of *nodes* whose copy is the cheapest single purchase. A worker wins a tie."""
-    weighed = zip(weigh_nodes(nodes).tolist(), nodes, strict=True)
-    return min(weighed, key=lambda entry: (entry[0], has_control_plane_label(entry[1].labels)))[1]
 
 
 @dataclass(frozen=True)
@@ -104,6 +98,17 @@ class NodeMarket:
     def count_in_zone(self, offer: int, counts: Sequence[int]) -> int:
         """Count the new nodes of *offer* in *counts*, and the existing ones in its pool and zone."""
         return self._zone_sizes[offer] + counts[offer]
+
+    def add_cheapest(
+        self, counts: Counts, useful: NDArray[np.bool_], costs: Floats, needed: Ints | None = None
+    ) -> Counts:
+        """Return *counts* with further nodes of the cheapest *useful* shape, in the zones that have the fewest.
+
+        For each offer, *needed* is the number of its nodes that it would take, by default one, and *costs* their cost.
+        """
+        cheapest = min(np.flatnonzero(useful).tolist(), key=costs.__getitem__)
+        offers = [offer for offer in self.find_same_shape(cheapest) if useful[offer]]
+        return self.adjust(counts, offers, 1 if needed is None else int(needed[cheapest]))
 
     def adjust(self, counts: Counts, offers: Sequence[int], delta: int) -> Counts:
         """Return *counts* with *delta* nodes added to *offers* (removed if negative), keeping their zones even."""

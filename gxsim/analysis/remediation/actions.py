@@ -22,6 +22,7 @@ ACTIONS = {
     ObjectionCode.BARE_POD: _DEPLOYMENT,
     ObjectionCode.STATIC_POD: "Put the manifest of the static pod {name} on a second node",
     ObjectionCode.VOLUMES_TOGETHER: "Recreate one pod of {name} and its PVC elsewhere, once the others have its data",
+    ObjectionCode.MEMBERS_TOGETHER: "Keep {name} apart from the other members of its quorum, or add members",
     ObjectionCode.ONE_PRIMARY: "Set up a failover for {name}, so that another pod takes over from the primary",
     ObjectionCode.MAY_BE_STORE: _REPLICATE,
     ObjectionCode.SEPARATE_STATE: _REPLICATE,

@@ -39,8 +39,9 @@ from gxsim.analysis.remediation.plan import (
     WorkloadFixes,
 )
 from gxsim.analysis.remediation.plan_nodes import find_nodes_for_failures
-from gxsim.analysis.remediation.problems import Problem, adds_replica
+from gxsim.analysis.remediation.problems import Problem
 from gxsim.analysis.remediation.propose import THIRD_SITE, lacks_third_zone
+from gxsim.analysis.remediation.redundancy import adds_replica
 from gxsim.analysis.remediation.remedy import Remedy
 from gxsim.analysis.remediation.replica_trials import WantedReplicas, find_scaled_owner
 from gxsim.analysis.remediation.safety import find_label_condition

@@ -73,6 +73,7 @@ class ObjectionCode(Enum):
     DEPENDENT = "the root cause is {}"
     PINNED = "its node constraints allow no other node"
     VOLUMES_TOGETHER = "the volumes of its pods are in one place"
+    MEMBERS_TOGETHER = "it fails together with other members of its quorum"
     PREEMPTED = "pods of higher priority preempt it"
     OUT_OF_MEMORY = "rescheduled pods exhaust the memory of its node"
     BACKGROUND = "it is background software, and only pauses"

@@ -1,10 +1,12 @@
 """Ask ``Unblocker`` for the nodes without which a trial of the planner fails a check. The planner then tries them.
 
-Each function returns, for each new node, the name of the node in the input that it copies.
+Each function gives, for each new node, the name of the node in the input that it copies.
 """
 
-from collections.abc import Collection, Sequence
+from collections.abc import Collection, Iterator, Sequence
+from operator import gt
 
+from gxsim.analysis.buying.copy_market import CopyMarket
 from gxsim.analysis.gaps.assumed_cluster import has_assumed_nodes
 from gxsim.analysis.remediation.causes import Unavailability
 from gxsim.analysis.remediation.proposal import Proposal
@@ -12,7 +14,8 @@ from gxsim.analysis.remediation.remedy import Remedy
 from gxsim.analysis.remediation.replica_trials import WantedReplicas
 from gxsim.analysis.remediation.trial import ANY_KIND, Trial
 from gxsim.analysis.remediation.unblock import Unblocker, can_use_new_node
-from gxsim.kube.state import CPU, MEMORY, NO_OWNER, PENDING, ClusterState, pod_top_owner, pod_workload_key
+from gxsim.kube.state import NO_OWNER, PENDING, ClusterState, pod_top_owner, pod_workload_key
+from gxsim.loader.node_pools.membership import round_shape
 from gxsim.loader.scenario.targets import ObjectTarget
 from gxsim.model.k8s.selectors import LabelSelector
 
@@ -64,19 +67,18 @@ def find_nodes_for_failures(
     return _list_originals(trial, proposal)
 
 
-def find_nodes_against_harm(
-    trial: Trial, failures: Sequence[Unavailability], targets: Sequence[ObjectTarget]
-) -> list[str]:
-    """Return the nodes for the pods that *failures* leave Pending, or else the largest node that *targets* run on.
+def propose_relief_nodes(trial: Trial, targets: Sequence[ObjectTarget]) -> Iterator[list[str]]:
+    """Yield single nodes to try in turn, like those that *targets* run on. Each is larger than the one before.
 
-    Pods that use more than they request run out of memory or CPU although the scheduler has placed them all.
+    Pods that use more than they request run out of memory or CPU although the scheduler has placed them all. Only a
+    simulation tells whether a node is large enough for them.
     """
-    if nodes := find_nodes_for_failures(trial, failures):
-        return nodes
     state = trial.start.state
     rows = {int(state.pod_node[pod]) for target in targets for pod in trial.list_pods(target)} - {PENDING}
-    by_size = sorted(rows, key=lambda row: (state.allocatable[row, MEMORY], state.allocatable[row, CPU], row))
-    return _find_originals(trial, [state.nodes[row].name for row in by_size[-1:]])
+    nodes = [state.nodes[row] for row in sorted(rows)]
+    while like := CopyMarket(state, nodes, trial.case.profile).buy_one():
+        yield _find_originals(trial, [like.name])
+        nodes = [node for node in nodes if any(map(gt, round_shape(node), round_shape(like)))]
 
 
 def _list_originals(trial: Trial, proposal: Proposal | None) -> list[str]:

@@ -35,12 +35,13 @@ from gxsim.analysis.remediation.fixes import (
 )
 from gxsim.analysis.remediation.plan import Advice, MeasuredTrial, Plan, PlannedSetting, Verification
 from gxsim.analysis.remediation.plan_nodes import (
-    find_nodes_against_harm,
     find_nodes_against_preemption,
     find_nodes_for_failures,
     find_nodes_for_pods,
+    propose_relief_nodes,
 )
-from gxsim.analysis.remediation.problems import Problem, adds_replica, apply_evidence
+from gxsim.analysis.remediation.problems import Problem, apply_evidence
+from gxsim.analysis.remediation.redundancy import adds_replica
 from gxsim.analysis.remediation.remedy import Remedy
 from gxsim.analysis.remediation.safety import check_quota
 from gxsim.analysis.remediation.scopes import AllFailures, Scope
@@ -129,12 +130,14 @@ class _Setback(NamedTuple):
     """The result of a check: the *objections* to single tasks, or *harm* that cannot be traced to one yet.
 
     *size* measures it, to tell whether a new node helps. *find_nodes* names the nodes that may, as the ones to copy.
+    If it names none, those of *relief_nodes* are tried in turn.
     """
 
     objections: Mapping[_Task, Objection] = {}
     harm: Objection | None = None
     size: int = 0
     find_nodes: Callable[[], Sequence[str]] | None = None
+    relief_nodes: Callable[[], Iterable[Sequence[str]]] = tuple
 
 
 Check = Callable[[Trial, Sequence[_Task]], _Setback | None]
@@ -433,13 +436,27 @@ class Planner:
         needy = list(setback.objections) or [task for task in tasks if _takes_capacity(task)] or tasks
         if not (setback.find_nodes and self._can_retry) or self._fits_without_spread(needy, tasks, check):
             return False
-        nodes = list_new_nodes(setback.find_nodes(), self._try(tasks).fixes)
-        if not nodes or ((rest := check(self._try(tasks, nodes), tasks)) and rest.size >= setback.size):
+        likes = setback.find_nodes()
+        nodes = self._find_helpful_nodes([likes] if likes else setback.relief_nodes(), setback, tasks, check)
+        if not nodes:
             return False
         for task in needy:
             task.rejected.setdefault(task.fixes, setback.harm or setback.objections[task])
             task.nodes += nodes
         return True
+
+    def _find_helpful_nodes(
+        self, choices: Iterable[Sequence[str]], setback: _Setback, tasks: Sequence[_Task], check: Check
+    ) -> Fixes:
+        """Return the copies of the first of *choices* with which *check* finds less than *setback*, if any."""
+        for likes in filter(None, choices):
+            nodes = list_new_nodes(likes, self._try(tasks).fixes)
+            rest = check(self._try(tasks, nodes), tasks)
+            if rest is None or rest.size < setback.size:
+                return nodes
+            if not self._can_retry:
+                break
+        return ()
 
     def _fits_without_spread(self, needy: Sequence[_Task], tasks: Sequence[_Task], check: Check) -> bool:
         """Return True if the *needy* tasks have their node, and only the rollout of a spread would need another."""
@@ -591,8 +608,9 @@ class Planner:
         failures = _list_failures(changing, trial)
         if isinstance(scope, AllFailures):
             failures += (Unavailability((trial.start.state.node_index[node],)) for node in self.base.costliest_nodes)
-        find_nodes = partial(find_nodes_against_harm, trial, failures, _list_targets(changing))
-        return _Setback(harm=harm[0], size=len(harm), find_nodes=find_nodes)
+        find_nodes = partial(find_nodes_for_failures, trial, failures)
+        relief_nodes = partial(propose_relief_nodes, trial, _list_targets(changing))
+        return _Setback(harm=harm[0], size=len(harm), find_nodes=find_nodes, relief_nodes=relief_nodes)
 
     def _fixed_workloads(self, tasks: Sequence[_Task]) -> set[str]:
         """Return the keys of the workloads to which *tasks* may add pods."""

@@ -9,6 +9,7 @@ from gxsim.analysis.remediation.causes import Preempted
 from gxsim.analysis.remediation.fixes import TOLERATION_S, Fix, Fixes, Objection, ObjectionCode
 from gxsim.analysis.remediation.plan import Advice
 from gxsim.analysis.remediation.propose import list_maximums
+from gxsim.analysis.remediation.redundancy import adds_replica, find_redundancy_obstacle
 from gxsim.analysis.remediation.remedy import Remedy
 from gxsim.analysis.remediation.safety import check_fixes, check_replaceable, list_single_pod_objections
 from gxsim.analysis.remediation.second_replica import needs_confirmation
@@ -127,8 +128,9 @@ class Problem:
         elif hazard := check_fixes(state, model, [Fix(candidates.spread, target)], self.pod):
             is_spread = hazard.code is ObjectionCode.ALREADY_SET
             obstacles.append(self._explain_failed_spread(hazard, workload.replicas) if is_spread else hazard)
-        if candidates.has_pinned_volumes(subject):
-            obstacles.append(Objection(ObjectionCode.VOLUMES_TOGETHER))
+        obstacle = find_redundancy_obstacle(candidates.describe_loss(subject), workload, state, model)
+        if obstacle and obstacle not in obstacles:
+            obstacles.append(obstacle)
         if candidates.is_pinned(workload.template):
             obstacles.append(Objection(ObjectionCode.PINNED))
         if not obstacles and self.awaits_confirmation():
@@ -152,10 +154,6 @@ class Problem:
             is_unconfirmed = self.needs_confirmation and adds_replica(fixes)
             if fixes and not is_unconfirmed and not check_fixes(run.state, run.health.model, fixes, self.pod):
                 yield fixes
-
-
-def adds_replica(fixes: Fixes) -> bool:
-    return any(fix.kind == Remedy.REPLICA for fix in fixes)
 
 
 def apply_evidence(problems: Sequence[Problem]) -> None:

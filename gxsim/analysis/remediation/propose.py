@@ -10,7 +10,7 @@ from math import ceil, isfinite
 
 import numpy as np
 
-from gxsim.analysis.buying.market import find_cheapest_node
+from gxsim.analysis.buying.copy_market import CopyMarket
 from gxsim.analysis.placement.blocker_labels import describe_blockers, resource_label
 from gxsim.analysis.placement.new_node import NewNodePredictor
 from gxsim.analysis.remediation.actions import choose_action, describe_grounds
@@ -39,6 +39,12 @@ from gxsim.analysis.remediation.neighbours import find_neighbour
 from gxsim.analysis.remediation.node_copies import find_allowed_by_pod_rules, find_large_enough
 from gxsim.analysis.remediation.preemption import propose_for_preemption
 from gxsim.analysis.remediation.proposal import Proposal
+from gxsim.analysis.remediation.redundancy import (
+    adds_replica,
+    find_redundancy_obstacle,
+    is_scaled_to_one,
+    list_redundancy_fixes,
+)
 from gxsim.analysis.remediation.remedy import Remedy
 from gxsim.analysis.remediation.safety import (
     check_edit,
@@ -73,7 +79,6 @@ from gxsim.kube.state.volume_nodes import (
     describe_volume_topology,
     disk_nodes,
     find_pinning_volumes,
-    pinning_volumes,
     volume_nodes,
 )
 from gxsim.loader.node_pools.membership import is_tainted_control_plane
@@ -289,45 +294,41 @@ def _add_redundancy(cause: TooFewPods, state: ClusterState, model: Model) -> Pro
     assert workload is not None
     if objection := check_spread(state, workload):
         return _decision(state, name, workload, objection)
-    ready, target = _count_ready(state, [row]), _target_of(workload)
-    lacks_pods = ready < state.owners[row].replicas
     if cause.is_quorum and len(cause.failed) == 1:  # no member is spare, wherever it runs
-        if lacks_pods:
+        if _count_ready(state, [row]) < state.owners[row].replicas:
             return Proposal(Remedy.REPAIR_PODS, name)
         return Proposal(Remedy.THIRD_MEMBER if len(cause.pods) < 3 else Remedy.NO_SPARE_MEMBER, name)
-    if len(cause.pods) == 1 and workload.replicas > 1:
-        if ready > 1:
-            return _decision(state, name, workload, Objection(ObjectionCode.ONE_PRIMARY))
-        pods = active_pods_of(state, row)
-        if (state.pod_node[pods] == PENDING).any():
-            return Proposal(Remedy.SCHEDULE_PODS, name)
-        if len(pods) < state.owners[row].replicas and check_quota(state, workload):
-            return Proposal(Remedy.QUOTA, name, {"limit": ""})
-        if lacks_pods or not state.cluster.find_hpas(workload):
-            return Proposal(Remedy.REPAIR_PODS, name)
-        fixes: Fixes = (Fix(Remedy.REPLICA, target),)  # Its HPA has scaled it down to one pod.
-        hazard = check_fixes(state, model, fixes, pod)
-        return _decision(state, name, workload, hazard) if hazard else _change(state, workload, fixes)
-    spread = Fix(Remedy.ZONE_SPREAD if cause.is_zonal else Remedy.SPREAD, target)
-    details = {"domain": "zone" if cause.is_zonal else "node"}
+    if len(cause.pods) == 1 and workload.replicas > 1 and not is_scaled_to_one(cause, workload, state):
+        return _explain_only_pod(state, name, row)
     if workload.replicas < 2 and (hazards := list_single_pod_objections(state, model, pod, is_quorum=cause.is_quorum)):
         return _with_other_members(_decision(state, name, workload, *hazards), workload, state, model)
-    if sum(bool(pinning_volumes(state, failed)) for failed in cause.failed) > 1:
-        return _decision(state, name, workload, Objection(ObjectionCode.VOLUMES_TOGETHER))
+    if objection := find_redundancy_obstacle(cause, workload, state, model):
+        return _decision(state, name, workload, objection)
     if not cause.gets_node and (confinement := _find_confinement(state, workload, is_zonal=cause.is_zonal)):
         return confinement
-    objection = check_fixes(state, model, [spread], pod)
-    is_set = objection is not None and objection.code is ObjectionCode.ALREADY_SET
-    if objection and not is_set:
-        return _decision(state, name, workload, objection)
-    if workload.replicas < 2:
-        fixes = (Fix(Remedy.REPLICA, target), *(() if is_set else (spread,)))
-        if quota := check_quota(state, workload):
-            return replace(_decision(state, name, workload, quota), fixes=fixes, replicas=2)
-        return _change(state, workload, fixes)
-    if objection:
-        return Proposal(Remedy.REBALANCE, name, {**details, "setting": objection.object}, objections=(objection,))
-    return _change(state, workload, (spread,))
+    for fixes in list_redundancy_fixes(cause, _target_of(workload), workload, state, model):
+        objection = check_fixes(state, model, fixes, pod)
+        if objection is None:
+            if adds_replica(fixes) and (quota := check_quota(state, workload)):
+                return replace(_decision(state, name, workload, quota), fixes=fixes, replicas=2)
+            return _change(state, workload, fixes)
+    assert objection is not None  # the causes that have no fix have returned above
+    if objection.code is ObjectionCode.ALREADY_SET:
+        details = {"domain": "zone" if cause.is_zonal else "node", "setting": objection.object}
+        return Proposal(Remedy.REBALANCE, name, details, objections=(objection,))
+    return _decision(state, name, workload, objection)
+
+
+def _explain_only_pod(state: ClusterState, name: str, row: int) -> Proposal:
+    """Return the fix for the owner in *row*, which has several replicas although clients reach only one pod."""
+    owner, pods = state.owners[row], active_pods_of(state, row)
+    if _count_ready(state, [row]) > 1:
+        return _decision(state, name, owner.workload, Objection(ObjectionCode.ONE_PRIMARY))
+    if (state.pod_node[pods] == PENDING).any():
+        return Proposal(Remedy.SCHEDULE_PODS, name)
+    if len(pods) < owner.replicas and check_quota(state, owner.workload):
+        return Proposal(Remedy.QUOTA, name, {"limit": ""})
+    return Proposal(Remedy.REPAIR_PODS, name)
 
 
 def _with_other_members(proposal: Proposal, workload: Workload, state: ClusterState, model: Model) -> Proposal:
@@ -534,9 +535,9 @@ def _free_own_node(cause: Unschedulable, state: ClusterState, model: Model, elig
 
 
 def _propose_first_node(cause: Unschedulable, state: ClusterState, eligible: set[int]) -> Proposal:
-    """Return the cheapest copy of one of the *eligible* nodes that takes the pod, or else why no copy would.
+    """Return a copy of one of the *eligible* nodes that takes the pod, or else why no copy would.
 
-    This is only the first step. ``Unblocker`` lets the ``NodeBuyer`` choose the nodes for all pods.
+    This is only the first step. ``Unblocker`` buys the nodes for all pods from the same market.
     """
     name = cause.name
     models = eligible.difference(cause.failed) if cause.is_zonal else eligible
@@ -556,7 +557,9 @@ def _propose_first_node(cause: Unschedulable, state: ClusterState, eligible: set
         return Proposal(Remedy.POD_RULES, name)
     nodes, refusal = [state.nodes[row] for row in sorted(models)], _find_refusal_at_limit(cause, state)
     of_full_pool = [node for node in nodes if refusal and _is_in_pool(state, node, refusal)]
-    return _describe_new_nodes(cause, state, find_cheapest_node(of_full_pool or nodes), refusal)
+    like = CopyMarket(state, of_full_pool or nodes).buy_one()
+    assert like is not None  # all are workers
+    return _describe_new_nodes(cause, state, like, refusal)
 
 
 def _propose_other_nodes(state: ClusterState, name: str, template: PodTemplate) -> Proposal:

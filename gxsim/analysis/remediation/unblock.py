@@ -13,16 +13,16 @@ from collections import Counter, defaultdict
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from functools import cached_property, partial
-from itertools import chain, compress
+from itertools import compress
 from typing import NamedTuple
 
 import numpy as np
 
 from gxsim.analysis.buying.buyer import NodeBuyer, OfferMask
-from gxsim.analysis.buying.market import Counts, NodeMarket, weigh_nodes
-from gxsim.analysis.buying.offers import Offer, list_copies
+from gxsim.analysis.buying.copy_market import CopyMarket
+from gxsim.analysis.buying.market import Counts
 from gxsim.analysis.buying.shortage import PendingPods
-from gxsim.analysis.buying.trial_nodes import add_offered_nodes, find_accepting_offers
+from gxsim.analysis.buying.trial_nodes import find_accepting_offers
 from gxsim.analysis.gaps.assumed_cluster import has_assumed_nodes
 from gxsim.analysis.placement.admission_denials import describe_quota_limits
 from gxsim.analysis.placement.blocker_labels import describe_blockers
@@ -49,7 +49,7 @@ from gxsim.analysis.runs.reschedule import (
 )
 from gxsim.kube.apiserver.pod_requests import Quantities
 from gxsim.kube.controllers.admission.node_name import selects_node
-from gxsim.kube.scheduler import Decision, SchedulerProfile, trial_state
+from gxsim.kube.scheduler import Decision, SchedulerProfile
 from gxsim.kube.state import ClusterState, pod_workload_key
 from gxsim.kube.state.volume_nodes import disk_nodes, pinning_volumes
 from gxsim.model.catalogue.reservations import is_placeholder
@@ -488,46 +488,35 @@ class _StepSearch:
     # ---- buying
 
     @cached_property
-    def _copies(self) -> tuple[list[Offer], list[Offer]]:
-        state = self._state
-        return list_copies(list(compress(state.nodes, state.node_exists)), state.cluster)
-
-    @cached_property
-    def _market(self) -> NodeMarket:
-        offers, probe = [*chain(*self._copies)], trial_state(self._state, with_history=False)
-        add_offered_nodes(probe, offers, self._profile)
-        return NodeMarket(offers, probe, np.array([offer.max_nodes for offer in offers]))
-
-    def _to_likes(self, counts: Counts) -> Likes:
-        offers = zip(self._market.offers, counts, strict=True)
-        return tuple(sorted(offer.like for offer, count in offers for _ in range(count)))
+    def _copies(self) -> CopyMarket:
+        return CopyMarket(self._state, compress(self._state.nodes, self._state.node_exists), self._profile)
 
     def _need_of(self, shortage: PendingPods) -> _Need:
         return next(need for need in self._needs if need.shortage is shortage)
 
     def _buy(self) -> bool:
         """Choose nodes again for every failure that needs them. Return False if the trials run out first."""
-        market = self._market
+        market = self._copies.market
         while True:
-            buyer = NodeBuyer(self, market, weigh_nodes([offer.node for offer in market.offers]))
+            buyer = NodeBuyer(self, market, self._copies.costs)
             buyer.buy(market.nothing)
             buyer.economise()
             if buyer.best is not None:
-                self._likes = self._to_likes(buyer.best)
+                self._likes = self._copies.list_originals(buyer.best)
                 return True
             assert buyer.largest is not None
             shortage = buyer.shortages[buyer.largest]
             assert shortage is not None
             cause, first_step, _ = self._need_of(shortage)
             if self.trials_left <= 0:
-                self._likes = max(self._likes, self._to_likes(buyer.largest), key=len)
+                self._likes = max(self._likes, self._copies.list_originals(buyer.largest), key=len)
                 self._unmet = self._need_of(shortage)
                 return False
             blocker = describe_blockers(cause.fit_error)
             self._decide(Proposal(Remedy.NO_NODE_HELPS, cause.name, {"node": first_step.like}, blocker=blocker))
 
     def find_shortage(self, counts: Counts) -> PendingPods | None:
-        likes = self._to_likes(counts)
+        likes = self._copies.list_originals(counts)
         needs = (self._find_need(likes, failure) for failure in self._binding)
         return next((need.shortage for need in needs if need), None)
 
@@ -538,7 +527,7 @@ class _StepSearch:
     def select_offers(self, candidates: OfferMask, shortage: PendingPods | None) -> OfferMask:
         """Return the *candidates* whose new node would take the first pod of *shortage*, preferring common shapes."""
         assert shortage is not None
-        need, market = self._need_of(shortage), self._market
+        need, market = self._need_of(shortage), self._copies.market
         useful = candidates & find_accepting_offers(shortage, market.offers)
         useful &= [not need.cause.failure.takes_down(self._state, offer.node) for offer in market.offers]
         if need.first_step.remedy is Remedy.POOL_SIZE:  # Only the limit of this pool keeps its autoscaler from helping.
@@ -546,9 +535,7 @@ class _StepSearch:
             useful &= np.array(market.pool_names[market.present :]) == pool
         for offer in compress(market.offers, useful):
             self._served[offer.like].append(need)
-        if useful[: len(self._copies[0])].any():
-            useful[len(self._copies[0]) :] = False
-        return useful & (self.trials_left > 0)
+        return self._copies.prefer_common(useful) & (self.trials_left > 0)
 
     def _take_planned_nodes(self) -> bool:
         """Replace the new nodes with those that ``size`` plans, if they end the same failures. Return True if so."""

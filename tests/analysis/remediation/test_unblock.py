@@ -220,7 +220,7 @@ def test_the_chooser_and_the_planner_add_as_many_nodes_as_the_loop():
 
 def test_nothing_is_rescheduled_for_a_failure_without_pending_pods(monkeypatch):
     objects = k8s.snapshot(*NODES, *app("web", "ab"), k8s.service("shop/web"))
-    monkeypatch.setattr(unblock, "trial_state", None)
+    monkeypatch.setattr(unblock, "CopyMarket", None)
     assert gxsim.lose(objects, "a", advise=False).propose_for_pending() is None
 
 

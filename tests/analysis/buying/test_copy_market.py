@@ -1,0 +1,69 @@
+"""A fix that needs one node names the same one, whether or not it has searched for further steps."""
+
+import pytest
+
+import gxsim
+from gxsim.analysis.buying.copy_market import CopyMarket
+from gxsim.analysis.remediation import planner
+from gxsim.analysis.remediation.causes import Unschedulable
+from gxsim.analysis.remediation.plan_nodes import propose_relief_nodes
+from gxsim.analysis.remediation.propose import propose_fix
+from gxsim.analysis.remediation.remedy import Remedy
+from gxsim.analysis.remediation.trial import Trial
+from gxsim.analysis.remediation.unblock import Unblocker
+from gxsim.loader.scenario.targets import ObjectTarget
+from gxsim.model.k8s.fit_error import FitError
+from tests.support import builders as b
+
+UNEVEN_ZONES = [b.node("a1", zone="a"), b.node("a2", zone="a"), b.node("b1", zone="b")]
+SIZES = [b.node("large", cpu="8", memory="32Gi"), b.node("medium", memory="16Gi"), b.node("small", cpu="2")]
+
+
+def buy_one(nodes):
+    state = gxsim.place(nodes).state
+    return CopyMarket(state, state.nodes).buy_one()
+
+
+@pytest.mark.parametrize(
+    ("nodes", "like"),
+    [
+        pytest.param(SIZES, "small", id="the smallest shape"),
+        pytest.param(UNEVEN_ZONES, "b1", id="the zone with the fewest nodes"),
+        pytest.param([b.node("a", memory="9Gi", control_plane=True), b.node("b")], "b", id="a worker"),
+    ],
+)
+def test_one_node(nodes, like):
+    assert buy_one(nodes).name == like
+
+
+def test_nothing_is_bought_without_a_node_to_copy():
+    assert CopyMarket(gxsim.place(SIZES).state, []).buy_one() is None
+
+
+def test_the_first_step_names_the_node_that_the_search_buys():
+    placed = gxsim.place([*UNEVEN_ZONES, b.deployment("shop/web", 4, cpu="3")])
+    state, case = placed.state, placed.case
+    [pod] = state.pending_pods()
+    first_step = propose_fix(Unschedulable.of_pod(state, pod, FitError(0), range(3)), state, case.model)
+    searched = Unblocker(state, case.model, case.profile).propose_for_pending([pod])
+    assert first_step.like == searched.like == "b1"
+
+
+def test_relief_nodes_grow_and_copy_only_nodes_that_the_workload_uses():
+    web = b.running(b.deployment("shop/web", 2, cpu="100m"), ["large", "medium"])
+    trial = Trial(gxsim.load(b.snapshot(*SIZES, *web)), ())
+    target = ObjectTarget(kind="Deployment", name="web", namespace="shop")
+    assert list(propose_relief_nodes(trial, [target])) == [["medium"], ["large"]]
+
+
+@pytest.mark.slow
+def test_a_plan_takes_the_first_relief_node_that_helps(monkeypatch):
+    nodes = [b.node("a"), b.node("b", cpu="6"), b.node("tainted", taints=[{"key": "batch", "effect": "NoSchedule"}])]
+    used = {"web": "3Gi", "api": "2Gi"}
+    usage = [{"namespace": "shop", "workload": name, "cpu": "50m", "memory": size} for name, size in used.items()]
+    cluster = [*nodes, b.document("Model", usage=usage)]
+    for key, replicas in (("shop/web", 1), ("shop/api", 2)):
+        cluster += b.deployment(key, replicas, cpu="100m", memory="256Mi"), b.service(key)
+    monkeypatch.setattr(planner, "propose_relief_nodes", lambda *_: [["tainted"], ["a"], ["b"]])
+    plan = gxsim.survive(cluster, sizes=1, score=False, advise=True).plan
+    assert [fix.target.name for fix in plan.fixes if fix.kind is Remedy.ADD_NODE] == ["a"]
