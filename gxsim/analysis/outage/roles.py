@@ -9,6 +9,7 @@ from collections.abc import Collection, Iterable
 import numpy as np
 from numpy.typing import NDArray
 
+from gxsim.analysis.outage.impact import Impact
 from gxsim.kube.state import NO_OWNER, ClusterState, pod_top_owners
 from gxsim.kube.state.operators import group_pods, managed_groups, managed_pods
 from gxsim.kube.state.roles import follows_role, group_terms, leader_services, role_change_times_s
@@ -132,3 +133,9 @@ def _same_controller_mask(state: ClusterState, pods: Iterable[int]) -> NDArray[n
     controllers = {index: top_controller(state.owners[index]) for index in np.unique(top).tolist() if index != NO_OWNER}
     same = {controllers[top[pod]] for pod in pods if top[pod] != NO_OWNER}
     return np.isin(top, [index for index, controller in controllers.items() if controller in same])
+
+
+def affects_only_reads(impact: Impact) -> bool:
+    """Return True if *impact* takes down only the Service of a store's standbys, and not the store itself."""
+    codes = ReasonCode.LAST_STANDBY_PROMOTED, ReasonCode.NO_STANDBY_LEFT
+    return isinstance(impact.reason, Reason) and impact.reason.code in codes

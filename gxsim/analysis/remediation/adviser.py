@@ -236,7 +236,9 @@ class Adviser:
             known = fix.proposal.known
             first = next(at for at, other in enumerate(fixes) if other.proposal.known == known)
             if known and first < position:
-                fix = replace(fix, same_as=first)
+                # The earlier fix does not cover a risk that it did not help in the trial.
+                fails_only_here = isinstance(fix.outcome, Objection) and isinstance(fixes[first].outcome, Gain)
+                fix = fix if fails_only_here else replace(fix, same_as=first)
             elif known:
                 proposals = (self.propose(trouble)[0] for trouble in others)
                 names = {other.name for other in proposals if other.known == known} - {fix.proposal.name}

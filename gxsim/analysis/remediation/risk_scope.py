@@ -10,6 +10,7 @@ from gxsim.analysis.outage.failure_sweep import FailureSweep
 from gxsim.analysis.outage.impact import Impact
 from gxsim.analysis.outage.observed_run import ObservedRun
 from gxsim.analysis.outage.outages import WORKLOAD, OutageSubject, RunSubjects
+from gxsim.analysis.outage.roles import affects_only_reads
 from gxsim.analysis.remediation.candidates import FixCandidates
 from gxsim.analysis.remediation.causes import Unavailability, find_worst_failure
 from gxsim.analysis.remediation.fixes import Objection, replicated_workloads
@@ -51,6 +52,7 @@ class _Watch(NamedTuple):
     nodes: tuple[str, ...]
     is_zonal: bool
     hits_victims: bool  # False if they only depend on something on those nodes, such as a copy of their volume
+    bystanders: frozenset[str]  # victims only because the fix changes them too
 
 
 class RiskFailures:
@@ -75,7 +77,8 @@ class RiskFailures:
         state, failure = self._base.start.state, self.find_failure(cause)
         impacts = [judgement.impact for judgement in cause.own or cause.dependants]
         workloads = {vertex.key for impact in impacts for vertex in self._judge.applications.workloads(impact.object)}
-        victims = {impact.name for impact in impacts} | workloads | {target.key for target in changed}
+        harmed = {impact.name for impact in impacts} | workloads
+        victims = harmed | {target.key for target in changed}
         roots = victims | {str(impact.root_object) for impact in impacts} | {str(cause.object)}
         hits_victims = not _find_hosts(state, workloads).isdisjoint(failure.nodes)
         names = tuple(state.nodes[row].name for row in failure.nodes)
@@ -89,7 +92,9 @@ class RiskFailures:
             impact_class=cause.lead.impact.impact_class,
             target=next(iter(changed), None),
         )
-        self._watches[advice] = _Watch(frozenset(victims), frozenset(roots), names, failure.is_zonal, hits_victims)
+        self._watches[advice] = _Watch(
+            frozenset(victims), frozenset(roots), names, failure.is_zonal, hits_victims, frozenset(victims - harmed)
+        )
         candidates = FixCandidates(
             self._baseline,
             lambda: self._base.start,
@@ -189,7 +194,9 @@ def _list_down(run: ObservedRun, watch: _Watch) -> set[str]:
 
 
 def _select_victims(impacts: Iterable[Impact], watch: _Watch) -> list[Impact]:
-    return [impact for impact in impacts if impact.is_downtime and impact.name in watch.victims]
+    """Select the downtime of the victims. A read replica that is migrated with its primary is a cause of its own."""
+    down = (impact for impact in impacts if impact.is_downtime and impact.name in watch.victims)
+    return [impact for impact in down if not (impact.name in watch.bystanders and affects_only_reads(impact))]
 
 
 def _select_own(impacts: Iterable[Impact], watch: _Watch) -> list[Impact]:

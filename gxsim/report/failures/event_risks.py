@@ -6,6 +6,7 @@ from functools import cached_property
 
 from gxsim.analysis.outage.effects import Effect
 from gxsim.analysis.outage.impact import Impact, is_route
+from gxsim.analysis.outage.roles import affects_only_reads
 from gxsim.analysis.targets.applications import CONTROL_PLANE_APPLICATION
 from gxsim.analysis.targets.assessment import Assessment
 from gxsim.analysis.targets.judge import Judgement, Status
@@ -20,11 +21,8 @@ from gxsim.report.failures.impacts import full_title
 from gxsim.report.failures.risks import build_risk, name_subject
 from gxsim.report.text.formatting import listed
 from gxsim.simulation.dependencies.graph import CHANNEL, CONTROL_PLANE, DNS, GROUP, PATH
-from gxsim.simulation.reasons import Reason, ReasonCode
 
 Identity = tuple[ObjectRef, Effect]
-# These take down only the Service for reads, so the workload must not stand for it.
-STANDBY_CODES = (ReasonCode.LAST_STANDBY_PROMOTED, ReasonCode.NO_STANDBY_LEFT)
 MAX_SETTLED_NAMES = 3
 
 
@@ -113,7 +111,7 @@ class EventRisks:
             subject: Hashable = impact.object
             if impact.object.kind == PATH:
                 subject = PATH
-            elif not (is_route(impact) or _serves_only_reads(impact)):
+            elif not (is_route(impact) or affects_only_reads(impact)):
                 subject = find_workload(self._judge, impact.object)
             groups.setdefault((subject, impact.effect, impact.is_preexisting), []).append(impact)
         return [sorted(group, key=_rank_within_workload) for group in groups.values()]
@@ -140,7 +138,7 @@ class EventRisks:
         if protected := find_protected_workload(self._judge, row.mechanism):
             application, name = self._judge.applications.of(protected), name_subject(self._judge, protected)
             risk = replace(risk, subject=protected, application=application, name=name)
-        elif is_route(row.impact) or _serves_only_reads(row.impact):
+        elif is_route(row.impact) or affects_only_reads(row.impact):
             risk = replace(risk, name=full_title(row.impact))
         return with_status(self._judge, risk, cause) if cause and not cause.worst.is_settled else risk
 
@@ -158,10 +156,6 @@ def _is_passing_pause(risk: Risk) -> bool:
     """Return True if background software recovers by itself, and neither misses a target nor harms anything else."""
     is_harmless = risk.stake.status is Status.UNTARGETED and not (risk.stake.is_permanent or risk.victims)
     return is_harmless and all(impact.is_pause and not impact.is_permanent for impact in risk.impacts)
-
-
-def _serves_only_reads(impact: Impact) -> bool:
-    return isinstance(impact.reason, Reason) and impact.reason.code in STANDBY_CODES
 
 
 def _rank_within_workload(impact: Impact) -> tuple[float, bool]:

@@ -19,6 +19,7 @@ from gxsim.commands.report.render import render
 from gxsim.loader.scenario.targets import ObjectTarget
 from gxsim.model.base.object_ref import ObjectRef
 from tests.support import builders as k8s
+from tests.support.cases.remedy_clusters import DISKS, store
 from tests.support.paths import ROOT
 
 WEB = ObjectRef("Deployment", "shop", "web")
@@ -156,3 +157,20 @@ def test_only_a_thorough_search_tries_fixes_at_any_cost(monkeypatch, is_large, i
     guard = object() if has_guard else None
     trials = RiskTrials(advice.start, result.judged.judge, result.unavailability, advice, guard=guard)
     assert trials.is_affordable == is_affordable
+
+
+@pytest.mark.slow
+def test_a_read_replica_does_not_hide_what_its_primary_gains():
+    zones = {"a1": "a", "a2": "a", "b1": "b"}
+    nodes = [k8s.node(name, zone=zone, cpu="8" if zone == "a" else "4", ready=True) for name, zone in zones.items()]
+    release, image = {"app.kubernetes.io/instance": "prod"}, "bitnami/postgresql:17"
+    primary = store("shop/primary", image, ["a1"], labels=release | {"app": "primary"}, is_local=True)
+    replica = {"labels": release | {"app": "read"}, "env": {"POSTGRES_REPLICATION_MODE": "slave"}, "is_local": True}
+    clients = []
+    for name, host in (("web", "primary"), ("reports", "read")):
+        container = k8s.container(env=[{"name": "DB_URL", "value": f"postgres://{host}:80"}])
+        clients += k8s.running(k8s.deployment(f"shop/{name}", containers=[container]), ["a1", "b1"])
+    objects = k8s.snapshot(*nodes, DISKS, *clients, *primary, *store("shop/read", image, ["a2"], **replica))
+    fixes = {risk.name: risk.fix for risk in render(gxsim.lose(objects, "zone/a")).risks}
+    assert "to ~65s" in fixes["shop/primary"]
+    assert "did not shorten the outage" in fixes["shop/read"]
