@@ -381,3 +381,10 @@ def test_a_round_without_a_report_is_refused() -> None:
 )
 def test_a_collapse_does_not_undo_a_rate_that_the_same_work_sustained(names: tuple[str, str], rate: float) -> None:
     assert fit(measured(600, name=names[0]), measured(350, 1000, name=names[1])).used.round.rate == rate
+
+
+@pytest.mark.parametrize(("kept_up", "used"), [(100.0, 2), (180.0, 1)])
+def test_a_round_that_kept_up_is_used_only_if_it_beats_the_round_at_capacity(kept_up: float, used: int) -> None:
+    result = fit(measured(kept_up), measured(150.0, 300.0))
+    assert (result.used.round.number, result.used.shows) == (used, CAPACITY)
+    assert ("fell behind" in result.reason) == (used == 1)

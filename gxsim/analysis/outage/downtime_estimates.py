@@ -214,7 +214,7 @@ class _Outages:
         impact = self._attribute(vertex, cause, FAILS)
         if vertex in self._timings:
             impact = replace(impact, reason=_relocate(self._timings[vertex].reason, self._place), dependency=None)
-            if self._downtimes_s[cause] >= self._downtimes_s[vertex] + MIN_PROLONGATION_S and cause != vertex:
+            if self._downtimes_s[cause] >= self._downtimes_s[vertex] + MIN_PROLONGATION_S:
                 own = self._build_outage(vertex, vertex, FAILS)
                 impact = replace(impact, own_outage=None if own.is_permanent else own)
             if impact.own_outage is None:

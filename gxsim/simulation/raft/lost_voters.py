@@ -52,7 +52,7 @@ class LostVoters:
     """Controller that compares the log location of each starting member pod with its voter's original one."""
 
     def __init__(self, groups: Sequence[ConsensusGroup]):
-        self.groups = [group for group in groups if group.namespace]
+        self.groups = [group for group in groups if group.namespace]  # the others have no pods to follow
 
     def reconcile(self, state: ClusterState, now: float) -> bool:
         for group in self.groups:

@@ -133,6 +133,13 @@ def test_an_operator_is_a_gap_unless_it_is_simulated(objects, reason, gaps):
     assert list_gaps(*objects, reason=reason) == gaps
 
 
+@pytest.mark.parametrize(("kind", "cause"), [("Database", "Database"), ("", "main")])
+def test_an_operator_is_named_by_its_kind_or_else_by_its_name(kind, cause):
+    case = gxsim.load(b.snapshot(*NODES, *b.running(owned(web(), kind), "a")))
+    gaps = [note.gap for note in find_gap_notes(case, build_unscheduled_state(case), ()) if note.gap]
+    assert [gap.cause for gap in gaps if gap.reason is GapReason.OPERATOR_OWNED] == [cause]
+
+
 def store(peer="db-1", replicas=3, kind="StatefulSet", image="example.org/store:1", field="containers", **spec):
     containers = {field: [b.container("first", image, args=[f"--join={peer}.db"])]}
     return b.workload(kind, "shop/db", replicas, pod_spec=containers, **spec)

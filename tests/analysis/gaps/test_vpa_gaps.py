@@ -156,6 +156,13 @@ def test_without_real_nodes_nothing_is_too_large():
         assert list(find_vpa_notes(start.case, start.state)) == []
 
 
+@pytest.mark.parametrize(("has_placeholder_nodes", "notes"), [(False, 1), (True, 0)])
+def test_nodes_known_only_by_name_have_no_size_to_exceed(has_placeholder_nodes, notes):
+    case = gxsim.load([*NODES, *web(), vpa("20Gi")])
+    start = SimulationStart(replace(case, cluster=replace(case.cluster, has_placeholder_nodes=has_placeholder_nodes)))
+    assert len(list(find_vpa_notes(start.case, start.state))) == notes
+
+
 def test_a_vpa_without_a_namespace_counts_beside_other_objects_and_bare_pods(tmp_path):
     autoscaler = b.with_metadata(vpa("20Gi"), namespace=None)
     lookalike = vpa("20Gi") | {"kind": "Rightsizer", "apiVersion": "example.org/v1"}

@@ -312,3 +312,16 @@ def test_exceptions_for_estimates_accept_the_simulated_outages(tmp_path, small_b
     assert [damage.method for damage in result.damages if damage.label == "e"] == ["estimated"]
     exceptions = propose_exceptions(result.judge, result.assessment.failures, last_day="2999-01-01")
     assert not with_exceptions(complete, exceptions).assessment.has_outage
+
+
+@pytest.mark.parametrize(("toleration_s", "is_prolonged"), [(330, False), (600, True)])
+def test_only_a_dependency_that_is_down_much_longer_prolongs_an_outage(tmp_path, toleration_s, is_prolonged):
+    objects = []
+    for node in "ab":
+        objects += [*app(f"web-{node}", node), *app(f"api-{node}", node, tolerations=tolerating(toleration_s))]
+    needs = [need("Deployment/web-b", "api-b")]
+    nodes = [b.node(name, ready=True) for name in "abc"]
+    estimator, sweep, failures = create_estimator(write(tmp_path, objects, nodes, needs=needs))
+    sweep.evaluate(failures["a"])
+    [web] = [impact for impact in estimator.estimate(failures["b"]).services if impact.name == "default/web-b"]
+    assert (web.own_outage is not None, web.origin is not None) == (is_prolonged, is_prolonged)

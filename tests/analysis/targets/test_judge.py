@@ -138,6 +138,12 @@ def test_a_bench_suite_relaxes_nothing(status):
         (exception("prod/cart"), down(360, WEB, dependency=CART), Status.VIOLATED),
         (exception("*"), Impact(STORE, Effect.STARTS_EMPTY), Status.VIOLATED),
         (exception("prod/store", "data-loss"), Impact(STORE, Effect.STARTS_EMPTY), Status.ACCEPTED),
+        (exception("prod/cart", takesDown=["*"]), down(360, STORE, dependency=CART), Status.ACCEPTED),
+        (
+            exception("prod/cart", "data-loss", takesDown=["*"]),
+            Impact(STORE, Effect.STARTS_EMPTY, dependency=CART),
+            Status.VIOLATED,
+        ),
     ],
 )
 def test_exceptions(status, accepted, impact, expected):

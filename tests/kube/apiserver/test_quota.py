@@ -18,6 +18,7 @@ from gxsim.kube.apiserver.quota import (
     check_quotas,
     object_usage,
     parse_quota,
+    quota_headroom,
     subtract_usage,
     usage_by_quota,
     usage_for_quota,
@@ -199,3 +200,13 @@ def test_a_request_above_a_default_limit_is_invalid_not_forbidden() -> None:
         'Pod "p" is invalid: spec.containers[0].resources.requests: Invalid value: "2": '
         "must be less than or equal to cpu limit of 1"
     )
+
+
+@pytest.mark.parametrize(("max_pods", "fitting", "limiting"), [("10", 3, "compute"), ("3", 2, "count")])
+def test_the_tightest_limit_decides_how_many_pods_fit(max_pods: str, fitting: int, limiting: str) -> None:
+    limits = {"compute": {"requests.cpu": "2"}, "count": {"pods": max_pods}}
+    quotas = [parse_quota({"metadata": {"name": name}, "spec": {"hard": hard}}) for name, hard in limits.items()]
+    pod = builders.pod("shop/web", cpu="500m")
+    one_pod = {scoped.name: usage_for_quota(scoped, pod) for scoped in quotas}
+    count, denial = quota_headroom(quotas, one_pod, one_pod)
+    assert (count, denial.exceeded_quota) == (fitting, limiting)

@@ -222,3 +222,17 @@ def test_a_synchronous_pair_is_told_to_add_a_member(tmp_path):
     for answer in render(gxsim.lose(case, "a")), render(gxsim.survive(case, sizes=1, jobs=1, score=False)):
         assert fixes(answer).count("Run 3 members") == 1
         assert not any("No fix" in fact for fact in answer.facts)
+
+
+@pytest.mark.parametrize(
+    ("args", "voters"),
+    [
+        pytest.param((), 1, id="persistent"),
+        pytest.param(("--save", "", "--appendonly", "no"), 0, id="a cache"),
+        pytest.param(("--save", "", "--appendonly", "no", "--cluster-enabled", "yes"), 1, id="a cache with a leader"),
+    ],
+)
+def test_a_redis_replicates_if_it_has_data_or_a_leader_to_lose(tmp_path, args, voters):
+    case = d.load(tmp_path, d.store(d.container("redis:7", args=args)))
+    [store] = find_stores(build_unscheduled_state(case))
+    assert len(store.voters) == voters

@@ -171,3 +171,9 @@ def test_a_note_says_that_cilium_reads_an_ip_block_in_another_way(image: str, is
 def test_an_action_that_the_api_does_not_have_is_refused() -> None:
     with pytest.raises(ScenarioError, match=r"spec.ingress\[0\].action: .*Accept"):
         build_cluster([Document(admin("a", "Allow"), "a.yaml")], strict=True)
+
+
+@pytest.mark.parametrize(("names", "verb"), [("a", "does"), ("ab", "do")])
+def test_the_verb_agrees_with_the_number_of_isolating_policies(names: str, verb: str) -> None:
+    policies = [obj("NetworkPolicy", name, "{podSelector: {}}") for name in names]
+    assert f" {verb} not allow " in verdicts([*BASE, *policies])[0].why

@@ -163,6 +163,13 @@ def test_inline_values_override_values_from_and_a_target_path_overrides_both(hel
     assert line_at(only_deployment(case).at(MEMORY)) == ("apps/web.yaml", "memory: 5Gi")
 
 
+@pytest.mark.slow_variations
+@pytest.mark.parametrize(("is_optional", "unrendered"), [(True, []), (False, [("web", "MISSING_SOURCE")])])
+def test_an_absent_config_map_of_values_is_skipped_only_if_it_is_optional(helm, is_optional, unrendered):
+    release = helm_release(valuesFrom=[{"kind": "ConfigMap", "name": "absent", "optional": is_optional}])
+    assert causes(load(chart() | {"apps/web.yaml": release}, "apps")) == unrendered
+
+
 @pytest.mark.slow
 @pytest.mark.parametrize(("names", "expected"), [(["prod.yaml"], 1), (["values.yaml", "prod.yaml"], 3)])
 def test_values_files_replace_the_defaults_of_the_chart(helm, names, expected):

@@ -8,6 +8,7 @@ import pytest
 
 from gxsim.monitoring.base.exporter import ScrapeEndpoint
 from gxsim.monitoring.base.run import MonitoredRun
+from gxsim.monitoring.exporters.kube_state.pod_status import pod_uid
 from gxsim.monitoring.exporters.kube_state.server import KUBE_STATE_OBJECTS
 from tests.support.cases.monitoring import CLUSTER, JOB, plain, run_of
 from tests.support.paths import TESTS
@@ -148,3 +149,9 @@ def test_statuses_at_the_start_are_those_of_a_real_cluster(tmp_path, name):
             real[key], simulated[key] = item["status"].get(field, 0), sums(run, f"{kind}_{metric}", 0, **labels)[0]
     assert real
     assert simulated == real
+
+
+def test_each_simulated_pod_has_a_uid_of_its_own(node_loss):
+    uids = [pod_uid(node_loss, pod) for pod in range(len(node_loss.state.pod_names))]
+    assert all(uids)
+    assert len(set(uids)) == len(uids)

@@ -109,6 +109,12 @@ def test_a_job_that_runs_longer_than_those_before_it_may_go_on(tmp_path: Path) -
     assert failed(found) == [("default/backup", None)]
 
 
+@pytest.mark.parametrize(("since", "is_overdue"), [("21:19", True), ("21:20", False), ("21:21", False)])
+def test_a_job_is_overdue_once_it_has_outlasted_the_longest(tmp_path: Path, since: str, is_overdue: bool) -> None:
+    found = answer(tmp_path, "22:00", cron_job(), finished(8, 20), *running("backup-9", since, CRON))
+    assert (("unknown", "Job default/backup-9", None) in notes(found)) == is_overdue
+
+
 def test_a_cron_job_without_a_finished_job_is_named_itself(tmp_path: Path) -> None:
     assert failed(answer(tmp_path, "04:00", cron_job())) == [("default/backup", None)]
 

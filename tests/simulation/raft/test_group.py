@@ -136,3 +136,14 @@ def test_the_voters_tell_the_story_of_the_transcript(path: Path, request: pytest
 
 def test_there_are_transcripts() -> None:
     assert TRANSCRIPTS
+
+
+@pytest.mark.parametrize(("ahead", "is_writable"), [(0, True), (1, True), (2, False)])
+def test_voters_in_a_later_term_do_not_count_towards_a_write(ahead: int, is_writable: bool) -> None:
+    profile = RaftProfile(tick_s=0.1, persist_s=0.0)
+    group = RaftCluster(profile, uniform_delays(0.001, 3), np.random.default_rng(0))
+    group.run(10 * profile.election_timeout_s)
+    followers = [voter for voter in group.voters if voter.id != group.leader]
+    for voter in followers[:ahead]:
+        group.voters[voter.id] = voter._replace(term=voter.term + 1)
+    assert group.is_writable() == is_writable

@@ -10,6 +10,7 @@ from gxsim.analysis.scenario.result import Result
 from gxsim.report.text.formatting import latency
 from gxsim.simulation.raft.group import RaftCluster
 from gxsim.simulation.raft.profiles import PROFILES, RaftProfile
+from gxsim.simulation.raft.write_stalls import is_too_slow
 from tests.support.answers import screen
 from tests.support.cases.consensus import ALARM, ETCD, changes_s, play, slow, workload
 from tests.support.messages import Like
@@ -64,3 +65,12 @@ def test_a_fault_that_is_refused_to_the_end_is_told(tmp_path: Path) -> None:
 @pytest.mark.parametrize(("seconds", "text"), [(0.999, "999ms"), (0.9996, "1s"), (3.002, "3s"), (1234.0, "1234s")])
 def test_a_long_latency_is_written_in_seconds(seconds: float, text: str) -> None:
     assert latency(seconds) == text
+
+
+@pytest.mark.parametrize(
+    ("nodes", "delay", "expected"), [("ab", "20s", True), ("a", "20s", False), ("ab", "1s", False)]
+)
+def test_a_group_is_too_slow_if_every_majority_is(tmp_path: Path, nodes: str, delay: str, expected: bool) -> None:
+    result = play(tmp_path, slow(nodes, delay, None))
+    etcd = result.case.model.consensus_groups[0]
+    assert is_too_slow(result.state, etcd, result.timeline.horizon_s) == expected

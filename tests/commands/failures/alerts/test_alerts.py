@@ -59,6 +59,11 @@ def test_no_notification_leaves_an_alertmanager_on_the_lost_node(scenario):
     assert "alertmanager-0 is on the failed node b" in failure["why_not"]
 
 
+def test_no_alert_fires_for_as_long_as_prometheus_is_on_the_failed_node(scenario):
+    failure = only(gxsim.alerts(scenario([rule(NOT_READY)], stop("a", duration="10m"))).alert_failures)
+    assert failure["why_not"].endswith(" is down for 10m")
+
+
 def test_a_parent_route_is_named_that_loses_the_alert_to_its_child(scenario):
     routing = {"route": {"receiver": "pager", "routes": [{"receiver": "chat", "routes": [{"receiver": "pager"}]}]}}
     answer = gxsim.alerts(scenario([rule(NOT_READY)], stop("c"), routing=routing))

@@ -117,6 +117,12 @@ def test_a_delivery_replaces_a_retired_node_only_if_it_is_in_time(write, deliver
     assert [plan.count_nodes(month) for month in (1, 2, 3)] == [3, 3, 3 + len(orders)]
 
 
+def test_a_purchase_is_put_down_to_the_retirement_of_its_own_month(write):
+    plan = forecast(write(*NODES, WEB), months=4, remove_node=["a@2027-03", "b@2027-05"]).plan
+    purchases = [step for step in plan.steps if step.kind is StepKind.NODES]
+    assert [(step.month, [event.value for event in step.events]) for step in purchases] == [(2, ["a"]), (4, ["b"])]
+
+
 def test_a_pod_that_cannot_leave_a_retired_node_is_a_decision_and_keeps_its_capacity(write):
     pinned = b.stateful_set("shop/db", 1, cpu="1", pod_spec={"nodeSelector": {"kubernetes.io/hostname": "a"}})
     plan = forecast(write(*NODES, pinned), months=1, remove_node="a@2027-02").plan
