@@ -1,10 +1,11 @@
 """Word the decision on a preemption from its preemptor. Which of two workloads must run is not gxsim's choice."""
 
-from collections.abc import Iterable
+from collections import Counter
+from collections.abc import Iterable, Sequence
 
 from gxsim.analysis.placement.blocker_labels import constraint_label
 from gxsim.analysis.remediation.causes import Preempted
-from gxsim.analysis.remediation.proposal import Proposal
+from gxsim.analysis.remediation.proposal import Proposal, count_nodes
 from gxsim.analysis.remediation.remedy import Remedy
 from gxsim.analysis.runs.preemption import Preemptor
 from gxsim.model.k8s.fit_error import Violation
@@ -19,7 +20,8 @@ def propose_for_preemption(cause: Preempted) -> Proposal:
     if preemptor is None:
         return Proposal(Remedy.COMPETING_PODS, cause.name)
     priority = f"PriorityClass {preemptor.priority_class}" if preemptor.priority_class else "its higher priority"
-    details = {"priority": priority, "why": _describe_motive(preemptor), "options": _describe_options(preemptor)}
+    options = _describe_options(preemptor, cause.new_nodes)
+    details = {"priority": priority, "why": _describe_motive(preemptor), "options": options}
     remains = "" if preemptor.is_essential or preemptor.workload.kind == "DaemonSet" else WITHOUT_PREEMPTION
     return Proposal(Remedy.PRIORITY, preemptor.workload.with_kind, details, remains=remains, subject=preemptor.workload)
 
@@ -39,10 +41,15 @@ def _describe_motive(preemptor: Preemptor) -> str:
     return " and ".join(motives) or "to get a node"
 
 
-def _describe_options(preemptor: Preemptor) -> str:
+def _describe_options(preemptor: Preemptor, new_nodes: Sequence[str]) -> str:
     name = preemptor.workload.with_kind
     if preemptor.workload.kind == "DaemonSet":
         return f"Let the victims of {name} run elsewhere, because it needs a pod on every node"
+    if len(new_nodes) > 1:
+        nodes = listed([f"{count_nodes(count)} like {like}" for like, count in Counter(new_nodes).items()])
+        if preemptor.conflicts:
+            return f"Relax the rules of {name} ({name_constraints(preemptor.conflicts)}), or add {nodes}"
+        return f"Add {nodes} for {name} and its victims, or lower its requests"
     if preemptor.conflicts:
         return f"Relax the rules of {name} ({name_constraints(preemptor.conflicts)}), or add a node that it may use"
     if preemptor.shortages:

@@ -119,7 +119,7 @@ class Proposal(TypedCell):
         return f"{self.moves}. Otherwise, {text[0].lower()}{text[1:]}" if self.moves else text
 
     def _fill(self, template: str) -> str:
-        values = {"name": self.name, "changes": format_changes(self.changes), "new_nodes": _count_nodes(self.times)}
+        values = {"name": self.name, "changes": format_changes(self.changes), "new_nodes": count_nodes(self.times)}
         details = dict(self.details)
         if self.is_decision and "action" in details:  # it is the same for all workloads, apart from their names
             details["action"] = details["action"].replace("{name}", self.name)
@@ -193,7 +193,8 @@ class Proposal(TypedCell):
         return is_same and [change[1:] for change in self.changes] == [change[1:] for change in other.changes]
 
 
-def _count_nodes(count: int) -> str:
+def count_nodes(count: int) -> str:
+    """Return ``a node`` or, for example, ``3 nodes``."""
     return "a node" if count == 1 else f"{count} nodes"
 
 
@@ -215,7 +216,7 @@ def _join_new_nodes(steps: Sequence[Proposal]) -> list[Proposal]:
 def _join_group(first: Proposal, *others: Proposal) -> Proposal:
     if not others:
         return first
-    kinds = [first.details["node"], *(f"{_count_nodes(step.times)} like {step.like}" for step in others)]
+    kinds = [first.details["node"], *(f"{count_nodes(step.times)} like {step.like}" for step in others)]
     total = first.times + sum(step.times for step in others)
     blocker = "; ".join(filter(None, [first.blocker, f"{total} nodes in all" if total > 2 else ""]))
     details = {**first.details, "node": listed(kinds, len(kinds))}

@@ -28,7 +28,7 @@ from gxsim.analysis.placement.admission_denials import describe_quota_limits
 from gxsim.analysis.placement.blocker_labels import describe_blockers
 from gxsim.analysis.placement.new_node import GetsNode, NewNodePredictor, is_fargate_pod
 from gxsim.analysis.placement.required_quotas import RequiredQuotas, find_rejected_workloads
-from gxsim.analysis.remediation.causes import BlockingPdb, Cause, Unavailability, Unschedulable
+from gxsim.analysis.remediation.causes import BlockingPdb, Cause, Preempted, Unavailability, Unschedulable
 from gxsim.analysis.remediation.fixes import Fix
 from gxsim.analysis.remediation.mix_trials import MixTrial
 from gxsim.analysis.remediation.proposal import Proposal
@@ -322,10 +322,27 @@ class SharedUnblocker:
             return replace(shared, then=(), remains="", workloads=frozenset()).followed_by(own)
         return own
 
+    def propose_for_preemption(self, cause: Preempted) -> Proposal:
+        """Return the decision on the preemptor in *cause*, with the nodes that the Pending pods need in all."""
+        needed = self._without_surge if cause.by else None
+        if needed is None or not needed.new_nodes:
+            return self._alone.propose_fix(cause)
+        decision = self._alone.propose_fix(cause._replace(new_nodes=tuple(needed.new_nodes)))
+        return replace(decision, remains=". ".join(filter(None, [needed.remains, decision.remains])))
+
     def propose_for_rejected(self) -> Proposal | None:
         """Return the shared steps if they begin with a quota."""
         shared = self._shared
         return shared if shared and shared.remedy is Remedy.RAISE_QUOTA else None
+
+    @cached_property
+    def _without_surge(self) -> Proposal | None:
+        """The steps after which the lacking pods have a node. Victims need none for a rollout of their own."""
+        unblocker = self._unblocker
+        if not (self._lacking or self._others) or has_assumed_nodes(unblocker.state.cluster):
+            return None
+        trial = ReplicaTrial(unblocker.state, unblocker.model, [WantedReplicas(row) for row in self._lacking])
+        return replace(unblocker, state=trial.state).propose_for_pending((*self._others, *trial.pending))
 
     @cached_property
     def _rejected(self) -> set[str]:

@@ -168,7 +168,7 @@ def _new_unready_finding(change: Change, row: UnreadyRow, old: UnreadyRow | None
     if change.has_assumed_nodes and (error := _fit_error(why)) and Constraint.RESOURCE in error.constraints:
         finding = replace(finding, fix=Proposal(Remedy.LARGER_NODE, name))
     if key not in change.edits and (preemptor := change.rollout.find_preemptor([key])):
-        finding = replace(finding, fix=change.new.propose_fix(Preempted(name, preemptor)))
+        finding = replace(finding, fix=change.unblocker.propose_for_preemption(Preempted(name, preemptor)))
     doubt = ""
     if any(refusal["is_unknown"] and str(refusal["workload"]) == name for refusal in change.rollout.pool_refusals):
         doubt = " unless a node is added"
