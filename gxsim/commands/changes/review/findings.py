@@ -423,7 +423,8 @@ CATALOGUE = {
         "Pods are preempted",
         "Decide whether {name} or the workload that preempts it must run, or add a node",
         commands=(DIFF,),
-        warning="The change preempts more pods than a plain restart would.",
+        warning="The change preempts more pods than a plain restart would, or a preempted pod stays Pending after a "
+        "plain restart too, or in some scheduling orders.",
     ),
     "held": Rule(
         "A rollout is paused or waits for pod deletion, or a CronJob or Job is suspended",

@@ -25,11 +25,12 @@ from gxsim.commands.changes.diff.rules.rollout_scale import RolloutClass, classi
 from gxsim.commands.changes.diff.rules.surge import surge_findings
 from gxsim.commands.changes.diff.rules.unready_pods import unready_findings
 from gxsim.commands.changes.diff.rules.workload import WorkloadChange
-from gxsim.commands.changes.review.base.change import Change
+from gxsim.commands.changes.review.base.change import Change, ClusterView
 from gxsim.commands.changes.review.base.next_pod import rollout_bounds, workload_size
 from gxsim.commands.changes.review.findings import ERROR, INFO, WARNING, Finding, Key, qualified_name
 from gxsim.kube.datastores.catalog import has_store_files
 from gxsim.kube.kubelet.node_local_data import can_restore_data, data_directories, empty_dirs, find_misplaced_data
+from gxsim.kube.state import pod_top_owners
 from gxsim.kube.state.selection import service_pod_mask
 from gxsim.model.base.object_ref import ObjectRef
 from gxsim.model.spec.suite import DATA_LOSS, Disruption
@@ -165,7 +166,7 @@ def _disruption_of(outage: RolloutInterruption) -> Disruption | None:
 def propose_for_downtime(change: Change, outage: RolloutInterruption) -> Proposal | None:
     """Return the fix for *outage*, if the pods behind a Service are preempted, or all replaced at once."""
     if outage.is_direct and (preemptor := change.rollout.find_preemptor(_workloads_behind(change, outage.name))):
-        return change.new.propose_fix(Preempted(outage.name, preemptor))
+        return change.unblocker.propose_for_preemption(Preempted(outage.name, preemptor))
     if outage.is_direct and not (outage.is_permanent or outage.ends_with_drain):
         for key in _workloads_behind(change, outage.name):
             if key not in change.replaced or change.new.workloads[key].workload.recreated_by:
@@ -203,6 +204,12 @@ def _replaces_stall(change: Change, outage: RolloutInterruption) -> bool:
 
 
 def race_findings(change: Change) -> Iterator[Finding]:
+    """Report the harm to bystanders for which other scheduling orders have to be simulated."""
+    yield from _outage_race_findings(change)
+    yield from _pending_victim_findings(change)
+
+
+def _outage_race_findings(change: Change) -> Iterator[Finding]:
     """Report Services that stay up in the simulated rollout, but go down if pods are scheduled in another order.
 
     This is only information if a plain restart of the same pods can cause it too.
@@ -227,11 +234,53 @@ def race_findings(change: Change) -> Iterator[Finding]:
             )
 
 
+def _pending_victim_findings(change: Change) -> Iterator[Finding]:
+    """Warn of preempted pods that stay Pending after a plain restart too, or only in another scheduling order.
+
+    Neither is an error of the change, but the workload lacks these pods until someone adds capacity.
+    """
+    races = {
+        (race["kind"], *race["object"].split("/")): race
+        for race in find_preemption_races(change.rollout, Outcome.PENDING)
+    }
+    victims = {victim.key for victim, _ in change.rollout.preemptors}
+    if not change.changes_nodes:  # nothing but preemption displaces the pods of a bystander
+        victims.update(races)
+    bystanders = [key for key in sorted(victims) if key in change.new.workloads and key not in change.edits]
+    for key in bystanders:
+        before, in_restart, after = (_count_pending(side, key) for side in (change.old, change.restarted, change.new))
+        race = races.get(key)
+        most = race["max"] if race else after
+        if most <= before or after > max(before, in_restart):  # the latter is an error of the rule not-ready
+            continue
+        name, preemptor = qualified_name(key), change.rollout.find_preemptor([key])
+        remark = ", as after any restart" if in_restart > before else ""
+        if race and not race["min"]:
+            remark = f" ({race['runs_affected']} of {race['runs']} orders)"
+        verb, pods = "can leave" if race else "leaves", counted(most - before, "pod")
+        summary = f"the rollout {verb} {pods} of {name} Pending{remark}"
+        if most >= len(change.new.pods[key]) + after:
+            summary = f"the rollout {verb} {name} down permanently{remark}"
+        text = f"preemption {verb} {pods} Pending{remark}"
+        finding = _finding(key, "preempted", WARNING, (str(before), str(most)), text, summary)
+        yield replace(finding, fix=change.unblocker.propose_for_preemption(Preempted(name, preemptor)))
+
+
+def _count_pending(side: ClusterView, key: Key) -> int:
+    owners = pod_top_owners(side.state)[side.state.pending_pods()]
+    return owners.tolist().count(side.owner_rows.get(key))
+
+
+def find_preemption_races(rollout: RolloutResult, outcome: Outcome) -> list[Mapping[str, Any]]:
+    """Return the rows of the table ``races`` on *outcome*. Other orders are tried only if new pods may preempt."""
+    races = combine_races([orders.runs.races for orders in rollout.orders if orders.can_preempt])
+    return [race for race in races.typed_rows() if race["outcome"] == outcome]
+
+
 def _find_outage_races(rollout: RolloutResult) -> dict[str, Mapping[str, Any]]:
     """Map each Service that goes down in only some scheduling orders to its row of the table ``races``."""
-    races = combine_races([orders.runs.races for orders in rollout.orders if orders.can_preempt])
-    outages = races.where(lambda race: race["outcome"] == Outcome.GOES_DOWN and race["kind"] == SERVICE)
-    return {race["object"]: race for race in outages.typed_rows()}
+    races = find_preemption_races(rollout, Outcome.GOES_DOWN)
+    return {race["object"]: race for race in races if race["kind"] == SERVICE}
 
 
 def _workloads_behind(change: Change, name: str) -> tuple[Key, ...]:
@@ -262,7 +311,7 @@ def _preempted_and_held_findings(change: Change) -> Iterator[Finding]:
         text = f"{counted(row['pods'], 'pod')} preempted by {cause.by}"
         states = str(baseline.get(row["workload"], 0)), str(row["pods"])
         finding = _finding(key, "preempted", WARNING, states, text, f"{cause.name}: {text}")
-        yield replace(finding, fix=change.new.propose_fix(cause))
+        yield replace(finding, fix=change.unblocker.propose_for_preemption(cause))
     held = {row["workload"] for row in change.restart.held}
     for row in (row for row in change.rollout.held if row["workload"] not in held):
         key, text = row["workload"].key, f"not all pods get the new template ({row['why']})"

@@ -3,20 +3,23 @@
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import replace
 from functools import cached_property
+from math import inf
 
 from gxsim.analysis.outage.effects import Effect
 from gxsim.analysis.outage.find_impacts import find_impacts
-from gxsim.analysis.outage.impact import is_route
+from gxsim.analysis.outage.impact import Impact, is_route, object_ref
+from gxsim.analysis.runs.races import Outcome
 from gxsim.analysis.targets.root_causes import JudgedFailure
 from gxsim.analysis.targets.suite import Suite
 from gxsim.commands.changes.diff.rules.removal import RECREATED
-from gxsim.commands.changes.diff.rules.rollout import propose_for_downtime
+from gxsim.commands.changes.diff.rules.rollout import find_preemption_races, propose_for_downtime
 from gxsim.commands.changes.review.base.change import Change
 from gxsim.commands.changes.review.findings import ERROR, EXPECTATION, INFO, WARNING, Finding, Key
 from gxsim.commands.changes.review.suite.acceptance import create_judge
 from gxsim.commands.changes.review.suite.downtimes import Observation, observe_judgement
 from gxsim.commands.changes.review.suite.expectation_rules import ExpectedRow, expectation_finding, summarise_target
 from gxsim.model.spec.suite import Disruption
+from gxsim.simulation.reasons import Reason, ReasonCode
 
 
 class RolloutJudgement:
@@ -33,11 +36,22 @@ class RolloutJudgement:
     def _observations(self) -> dict[str, Observation]:
         """The worst downtime of each object that has a target, by name."""
         observed = [impact for find in self._change.rollout.impact_finders for impact in find()]
+        observed = self._with_other_orders(observed)
         impacts = [impact for impact in find_impacts(observed, self.judge.classifier) if impact.is_downtime]
         rollout = JudgedFailure("rollout", Disruption.ROLLOUT, self.judge.judge(impacts, Disruption.ROLLOUT))
         targeted = [judgement for judgement in rollout.judgements if judgement.target]
         targeted.sort(key=lambda judgement: (judgement.status, judgement.downtime_s or 0.0))
         return {judgement.impact.name: observe_judgement(self.judge, judgement, rollout) for judgement in targeted}
+
+    def _with_other_orders(self, observed: list[Impact]) -> list[Impact]:
+        """Return the *observed* impacts with the outages that are permanent in another scheduling order."""
+        if not self.judge.suite.targets:
+            return observed
+        races = find_preemption_races(self._change.rollout, Outcome.STAYS_DOWN)
+        subjects = [object_ref(race["object"], race["kind"]) for race in races if not race["value"]]
+        reason = Reason(ReasonCode.SCHEDULING_ORDER)
+        permanent = [Impact(subject, Effect.DOWN, reason, downtime_s=inf) for subject in subjects]
+        return [*permanent, *(impact for impact in observed if impact.object not in subjects)]
 
     @cached_property
     def _misses(self) -> dict[str, Observation]:
