@@ -207,9 +207,9 @@ def test_advice_begins_with_the_database_whose_other_pods_lack_its_data(worker_d
 @pytest.mark.slow
 def test_nothing_is_tried_for_pods_whose_probes_ask_the_database(worker_drained) -> None:
     advice = {row["object"]: row for row in worker_drained.tables["advice"].rows()}
-    for name in ("backend-testnet/outbox-submitter-metrics", "backend-testnet/svc-identity"):
+    for name in ("backend-mainnet/outbox-submitter-metrics", "backend-mainnet/svc-identity"):
         assert not advice[name]["is_tried"]
-        assert "backend-testnet/postgres-primary" in advice[name]["caveat"]
+        assert "backend-mainnet/postgres-primary" in advice[name]["caveat"]
 
 
 @pytest.mark.slow
