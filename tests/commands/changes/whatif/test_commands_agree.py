@@ -22,7 +22,7 @@ SEEDS = range(examples(24, few=10))
 def test_drain_and_whatif_find_the_same_outages(tmp_path, seed):
     cluster = random_cluster(seed)
     case, node = gxsim.load(cluster.write(tmp_path)), random.Random(seed).choice(cluster.workers)
-    plan, removal = gxsim.drain(case, node, with_range=False), gxsim.whatif(case, remove_node=node)
+    plan, removal = gxsim.drain(case, node), gxsim.whatif(case, remove_node=node)
     difference = removal.difference
     down = [row for row in plan.away.rows() if row["state"] == "fails"]
     permanent = {row["service"] for row in down if row["lasts"]}
