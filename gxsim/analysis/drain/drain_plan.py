@@ -24,6 +24,7 @@ from gxsim.analysis.inputs.edit import Patch
 from gxsim.analysis.outage.observed_run import ObservedRun
 from gxsim.analysis.outage.roles import failover_remarks
 from gxsim.analysis.placement.unschedulable import explain_node_autoscaling
+from gxsim.analysis.remediation.proposal import Proposal
 from gxsim.analysis.runs.races import PENDING_AT_END
 from gxsim.analysis.runs.runner import CompletedRun
 from gxsim.kube.kubelet.node_local_data import empty_dirs
@@ -157,6 +158,12 @@ class DrainPlan(MaintenancePlan):
     def done(self) -> bool:
         """True if every drain completes within the timeout."""
         return all(end is not None for end in self.nodes.columns["ends_s"])
+
+    @property
+    def pending_fix(self) -> Proposal | None:
+        """The steps after which every evicted pod finds a node. None if all do, or no such steps are known."""
+        remedies = (obstacle["remedy"] for obstacle in self.obstacles.typed_rows())
+        return next((remedy for remedy in remedies if isinstance(remedy, Proposal) and remedy.workloads), None)
 
     @property
     def commands(self) -> list[str]:

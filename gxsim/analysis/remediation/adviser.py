@@ -112,6 +112,8 @@ class Adviser:
         The ``advice`` attribute of the result of that event.
     unrecovered
         The table of a Scenario's run that says why pods are down at its end. Its remedies are the last resort.
+    for_pending
+        The steps after which all Pending pods of the event find a node. They replace a node for a single workload.
     """
 
     def __init__(
@@ -122,9 +124,11 @@ class Adviser:
         event: Unavailability | None = None,
         advice: Mapping[str, Table] = {},
         unrecovered: Table | None = None,
+        for_pending: Proposal | None = None,
     ):
         self._judge, self._start, self._event, self._advice = judge, start, event, advice
         self._unrecovered = unrecovered or UNRECOVERED.table(())
+        self._for_pending = for_pending
         self._case, self._state = judge.classifier.case, judge.classifier.state
         self._chooser, self._finder = RemedyChooser(judge, event), RemedyFinder(self._state, self._case.objects)
         self._proposals: dict[int, tuple[Trouble, tuple[Proposal, ...]]] = {}  # hashing a RootCause is slow
@@ -135,7 +139,7 @@ class Adviser:
             return (trouble,)
         if id(trouble) not in self._proposals:
             cause = self._find_cause(trouble)
-            proposals = tuple(dict.fromkeys(self._list_proposals(cause)))
+            proposals = tuple(dict.fromkeys(map(self._share_nodes, self._list_proposals(cause))))
             self._proposals[id(trouble)] = trouble, proposals or (self._propose_last_resort(cause),)
         return self._proposals[id(trouble)][1]
 
@@ -273,6 +277,13 @@ class Adviser:
             yield Proposal.from_text(cause.remedy, cause.object)
         if choice.kind is Remedy.UNKNOWN and (proposal := self._chooser.propose_node(cause)):
             yield proposal
+
+    def _share_nodes(self, proposal: Proposal) -> Proposal:
+        """Return the nodes for all Pending pods in place of a *proposal* that only adds nodes for some of them."""
+        shared, only_adds_nodes = self._for_pending, all(step.like for step in proposal.steps)
+        if shared and only_adds_nodes and proposal.name in shared.workloads and shared.new_nodes:
+            return shared
+        return proposal
 
     def _propose_last_resort(self, cause: RootCause) -> Proposal:
         heals = cause.harm is Harm.OUTAGE and cause.lead.downtime_s not in (None, math.inf)

@@ -54,7 +54,7 @@ class ObjectionCode(Enum):
     # The simulation speaks against it.
     INVALID = "it cannot be simulated: {}"
     REPLACES_NAMED_PODS = "it replaces pods that a fault names"
-    NOT_READY = "not all its pods get ready"
+    NOT_READY = "some of its new pods stay Pending or never become Ready"
     HIDES_BROKEN_PODS = "it only replaces pods that are not ready"
     WORSE = "worse for {}"
     PREEMPTS = "its rollout preempts {}"

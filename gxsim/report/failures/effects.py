@@ -454,7 +454,7 @@ WORDINGS: dict[Effect, Wording | Callable[[Impact], Wording]] = {
     Effect.DRAINED: lambda impact: Wording(f"drained{_format_elapsed(impact, ' in {}')}"),
     Effect.EVICTION_DELAYED: Wording("eviction is delayed"),
     Effect.RETURNS_TO_NODE: Wording("returns to the node"),
-    Effect.DELETED_BY_FORCE: Wording("stalls the upgrade, and is then deleted by force"),
+    Effect.DELETED_BY_FORCE: Wording("stalls the drain, and is then deleted by force"),
     Effect.PVC_REJECTED: _pvc_rejected,
     Effect.ROLLOUT_STUCK: Wording("rollout stuck", clause=f"the rollout of {NAMES} is stuck"),
     Effect.ROLLOUT_STALLS: _rollout_stalls,

@@ -91,3 +91,13 @@ def test_an_outage_for_lack_of_capacity_needs_a_node_even_without_a_trial(tmp_pa
     plan = drain(write_list(tmp_path / "cluster.json", snapshot(*nodes, *api, service("shop/api"))), "a")
     [risk] = drain_answer(replace(plan, advice=skip_trials(plan.advice))).risks
     assert risk.proposal.new_nodes == ["a"]
+
+
+def test_outages_for_lack_of_capacity_share_the_nodes_for_all_pending_pods(tmp_path):
+    nodes = [node("a", ready=True, cpu="8"), node("b", ready=True, cpu="1")]
+    objects = snapshot(*nodes)
+    for name in ("shop/api", "shop/search"):
+        objects += [*running(deployment(name, cpu="2"), "a"), service(name)]
+    plan = drain(write_list(tmp_path / "cluster.json", objects), "a", advise=False)
+    [risk] = drain_answer(plan).risks
+    assert (risk.proposal.workloads, risk.proposal.new_nodes) == ({"shop/api", "shop/search"}, ["a"])

@@ -144,7 +144,7 @@ def test_a_change_that_takes_the_room_of_another_service_is_no_advice(lose):
     cluster = node(0, "a", cpu="100m") + node(1, "a", cpu="200m") + deployment("web", [1])
     cluster += deployment("cart", [1], spec=", tolerations: [{operator: Exists}]")
     cart = next(row for row in rows(lose(cluster, "node-1", "-o", "rows")) if row["object"] == "shop/cart")
-    assert "a second replica and spread over nodes (not all its pods get ready)" in cart["tried"]
+    assert "a second replica and spread over nodes (some of its new pods stay Pending" in cart["tried"]
     assert cart["options"] == "--with node=node-1 --with replica=shop/cart --with spread=shop/cart"
 
 
@@ -328,7 +328,7 @@ def test_spread_whose_rollout_gets_stuck_is_no_advice(lose):
     """node-1 has room for all four pods, and node-2 for none."""
     cluster = node(0, "a", cpu="400m") + node(1, "a", cpu="400m") + node(2, "a", cpu="50m") + deployment("api", [0] * 4)
     (row,) = rows(lose(cluster, "node-0", "--for", "6h", "-o", "rows"))
-    assert "spread over nodes (not all its pods get ready)" in row["tried"]
+    assert "spread over nodes (some of its new pods stay Pending or never become Ready)" in row["tried"]
 
 
 @pytest.mark.slow

@@ -168,7 +168,7 @@ def test_drain_writes_the_same_page_each_time_beside_its_patches(cluster, tmp_pa
     assert {"patches", "result.json", "tables"} < {path.name for path in (tmp_path / "x").iterdir()}
     seen = in_chromium(page, EXPLORE, tmp_path)
     assert (seen["errors"], seen["overflow"], seen["first"]) == ([], 0, ["cart"])
-    assert seen["sections"][:4] == ["timeline", "applications", "blocks", "plan"]
+    assert seen["sections"][:4] == ["timeline", "applications", "blocks", "capacity"]
     assert "PDB" in seen["opened"][0]
 
 

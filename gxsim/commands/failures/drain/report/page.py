@@ -5,6 +5,7 @@ from collections.abc import Iterator, Sequence
 from functools import partial
 
 from gxsim.analysis.drain.upgrade_plan import UpgradePlan
+from gxsim.analysis.outage.find_impacts import is_race
 from gxsim.analysis.outage.impact import CLUSTER, Impact
 from gxsim.analysis.targets.applications import Application
 from gxsim.analysis.targets.assessment import Assessment
@@ -26,6 +27,7 @@ from gxsim.report.page.cluster_report import ApplicationRow, Finding, render_rep
 from gxsim.report.text.formatting import counted
 from gxsim.report.text.grid import Cell
 from gxsim.report.text.name_lists import use_name_lists
+from gxsim.simulation.dependencies.graph import NODE
 
 MAX_FIRST_STEPS = 4
 
@@ -40,7 +42,7 @@ def drain_files(plan: Plan, changed_by: Sequence[str] = ()) -> dict[str, str]:
     answer, assessment = explain_gaps(report), plan.judged
     assert assessment is not None
     wording = DrainWording(plan, assessment.judge)
-    event = "upgrade" if isinstance(plan, UpgradePlan) else "drain"
+    event = "rolling drain" if isinstance(plan, UpgradePlan) else "drain"
     page = render_report(
         "drain.html.j2",
         answer,
@@ -62,7 +64,8 @@ def application_rows(wording: DrainWording, assessment: Assessment, risks: Seque
     for item in sorted(
         assessment.judgements, key=lambda item: weigh_impact(assessment.judge, item.impact, item.status).rank
     ):
-        if item.impact.object != CLUSTER and (item.fails or item.impact.is_harm):
+        is_about_node = item.impact.object.kind == NODE and is_race(item.impact)
+        if item.impact.object != CLUSTER and not is_about_node and (item.fails or item.impact.is_harm):
             harms[item.application].append(item)
     for application, judgements in harms.items():
         findings = []
@@ -103,11 +106,11 @@ def _locate_cause(plan: Plan, cause: RootCause) -> BranchStart:
         downtimes = [service.downtime for service in plan.observed.services if service.name in names]
         downtimes += [group.downtime for group in plan.observed.quorums if group.name in names]
         nodes += [node for downtime in downtimes for node in downtime.all_nodes]
-    planned, is_upgrade = plan.nodes.columns["node"], isinstance(plan, UpgradePlan)
+    planned = plan.nodes.columns["node"]
     nodes = [node for node in planned if node in nodes or len(planned) == 1]
     if not nodes:
-        return BranchStart(counted(len(planned), "node"), "are upgraded" if is_upgrade else "are drained")
-    return BranchStart(nodes[0], "is upgraded" if is_upgrade else "is drained", tuple(nodes[1:]))
+        return BranchStart(counted(len(planned), "node"), "are drained")
+    return BranchStart(nodes[0], "is drained", tuple(nodes[1:]))
 
 
 def _list_first_steps(plan: Plan, answer: Answer) -> list[str]:

@@ -40,12 +40,13 @@ class DrainRisks:
         for position, risk in enumerate(risks):
             if proposal := proposals.get(risk.impacts[0].object) or propose_for_drained_pool(risk.impacts[0]):
                 risks[position] = replace(risk, trouble=proposal)
-        event = None
+        event, for_pending = None, None
         if isinstance(plan, DrainPlan):
+            for_pending = plan.pending_fix
             event = Unavailability(
                 tuple(self._judge.classifier.state.node_index[name] for name in plan.nodes.columns["node"])
             )
-        return arrange_risks(risks, Adviser(self._judge, event=event, advice=plan.advice))
+        return arrange_risks(risks, Adviser(self._judge, event=event, advice=plan.advice, for_pending=for_pending))
 
     def list_facts(self) -> Iterator[str]:
         """Yield a warning that unblocking the drain sets off lasting harm, and the risks that need no fix."""

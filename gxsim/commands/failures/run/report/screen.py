@@ -116,11 +116,12 @@ def about_run(result: Result) -> tuple[str, ...]:
 
 
 def _explain_command(summary: RunSummary) -> tuple[str, ...]:
-    """Suggest tracing the worst Service outage, if the run can be repeated from the input options alone."""
+    """Suggest tracing a Service of the first risk, if the run can be repeated from the input options alone."""
     result = summary.result
     if not summary.services_down or result.command[1:2] != ("run",) or {"--seed", "--with"} & set(result.command):
         return ()
-    worst = summary.services_down[0]
+    keys = summary.risks[0].keys if summary.risks else frozenset()
+    worst = next((impact for impact in summary.services_down if impact.name in keys), summary.services_down[0])
     assert worst.outage is not None
     longest = max(worst.outage.intervals, key=lambda interval: interval.to_s - interval.from_s)
     return "explain", f"{worst.object.namespace}/svc/{worst.object.name}", "--at", f"{math.floor(longest.from_s) + 1}s"
