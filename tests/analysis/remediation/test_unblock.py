@@ -198,10 +198,10 @@ def test_explain_offers_a_setting_before_a_node():
     assert list_steps(gxsim.explain([*NODES, tainted, web], "web").fix) == [(Remedy.HONOR_TAINTS, "", 1)]
 
 
-@pytest.mark.parametrize(("limit", "value"), [("MAX_TRIALS", 4), ("MAX_SHARED_MOVES", 4 * 3)])
+@pytest.mark.parametrize(("limit", "value"), [("MAX_TRIALS", 4), ("MAX_SHARED_MOVES", 4 * 6)])
 def test_a_workload_beyond_the_shared_budget_gets_a_first_step_that_says_so(monkeypatch, limit, value):
     monkeypatch.setattr(unblock, limit, value)
-    unblocker = build_unblocker(*NODES, *app("web", "aab", cpu="4"))
+    unblocker = build_unblocker(*NODES, *app("web", "aaaabb", cpu="2"))
     after = simulate_rescheduling(unblocker.state, (0, 1), unblocker.profile)
     cause = Unschedulable.of_pod(after.state, after.pending[0].pod, after.pending[0].fit_error, (0, 1))
     workloads = WorkloadUnblocker(unblocker)
