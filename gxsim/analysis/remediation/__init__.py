@@ -16,6 +16,7 @@ This package decides:
 - Which steps leave no pod Pending? ``Unblocker`` in ``unblock``; ``pending_fixes`` applies it to simulated runs.
   It tries ``spread_settings`` first, and takes its nodes from the package ``buying``, with ``mix_trials``.
   ``replica_trials`` gives it the pods that do not exist yet, and ``plan_nodes`` the questions of the planner.
+- Does a workload get a second replica or a spread constraint? ``list_redundancy_fixes`` in ``redundancy``.
 - Is there evidence that a workload can run twice? ``needs_confirmation`` in ``second_replica``.
 - When does the default screen leave out the trials? ``skip_trials_if_large`` in ``advice_tables``.
 - Which outages need a fix? ``Goals`` in ``goals``.
