@@ -277,6 +277,10 @@ def load(
     - ECK's ``Elasticsearch`` and ``Kibana``: ``zoneAwareness``, ``monitoring``, or a Service with its own selector.
     - ``OpenTelemetryCollector``: a sidecar with ``resources``, or a ``hostPort`` outside a DaemonSet.
 
+    **helmfile.** helmfile prints no namespace unless the chart sets one, so two releases can yield objects of the same
+    name. The answer is then UNKNOWN. Pipe in one namespace at a time, as in
+    ``helmfile -l namespace=shop template | gxsim survive -f -``.
+
     Examples
     --------
     >>> case = gxsim.load("shop.yaml")
