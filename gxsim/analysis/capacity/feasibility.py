@@ -49,6 +49,11 @@ def failure_kind(nodes: Nodes, zone: str) -> str:
     return "zone" if zone else {0: "", 1: "node"}.get(len(nodes), "nodes")
 
 
+def name_failure(state: ClusterState, nodes: Nodes, zone: str) -> str:
+    """Name the failed *zone*, or else the failed *nodes*."""
+    return f"zone {zone}" if zone else " and ".join(state.nodes[node].name for node in nodes)
+
+
 def find_unattached_pods(state: ClusterState) -> list[int]:
     """Return the indices of the scheduled pods that cannot start because their volume is attached to another node.
 
@@ -122,7 +127,7 @@ def find_shortage_after(
         by_priority=streams is None,
     )
     if pods := [decision.pod for decision in rescheduled.pending]:
-        failure = f"zone {zone}" if zone else " and ".join(state.nodes[node].name for node in nodes)
+        failure = name_failure(state, nodes, zone)
         pinned = sum(not owner_blocker(state, pod) for pod in set(pods_on_nodes(state, nodes)).difference(moving))
         return PendingPods(rescheduled.state, profile, pods, failure, zone, pinned, nodes)
     return None

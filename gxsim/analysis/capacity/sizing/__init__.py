@@ -4,7 +4,7 @@ Start with ``problem``, which returns a ``result``. ``mix_search`` finds nodes t
 to remove. Both check each candidate with the simulated scheduler, and compare it with the best packing.
 New nodes join the ``running_cluster``, and ``control_plane_pods`` get none.
 ``verification`` then simulates each saving, and ``limit`` explains why fewer nodes are not enough.
-``orders`` checks the plan in other orders of pods.
+``orders`` checks the plan in other orders of pods, and ``terminating_pods`` while the failed pods still exist.
 
 This package decides:
 

@@ -50,6 +50,7 @@ from gxsim.analysis.capacity.sizing.result import (
 )
 from gxsim.analysis.capacity.sizing.running_cluster import build_running_case
 from gxsim.analysis.capacity.sizing.spare_nodes import AutoscaledExpansion, StayUpExpansion, drop_spare_nodes
+from gxsim.analysis.capacity.sizing.terminating_pods import find_blocked_replacements
 from gxsim.analysis.capacity.spare_replicas import RedundancySaving
 from gxsim.analysis.edits.stalled_rollouts import finish_stalled_rollouts
 from gxsim.analysis.inputs.input_summary import rejected_pods_table
@@ -69,6 +70,7 @@ from gxsim.loader.case import Case
 from gxsim.loader.nodes.node_shape import DEFAULTS, split_shape
 from gxsim.loader.nodes.prices import Price, assume_common_currency, checked_price, monthly_cost
 from gxsim.model.base.notes import ASSUMED, LEFT_OUT, UNKNOWN, NoGap, Note, NoteCode
+from gxsim.model.base.table import Table
 from gxsim.model.k8s.node import Node, zone_of
 from gxsim.model.k8s.volume_drivers import ZONE
 from gxsim.model.spec.suite import Disruption
@@ -151,17 +153,18 @@ class SizingProblem:
         search = self._search(*self._build_offers(answer.survive))
         return search.find_redundancy_saving(answer.state, answer.counts, answer.survive)
 
-    def check_orders(self, answer: Sizing) -> Sizing:
-        """Return *answer* with its ``order_check``, if it has a plan that survives failures."""
+    def check_failures(self, answer: Sizing) -> Sizing:
+        """Return *answer* with its ``order_check`` and ``blocked_replacements``, if its plan survives failures."""
         if answer.state is None or answer.is_interrupted or answer.lacks_n_minus_1 or not any(answer.survive):
-            return answer
-        if answer.order_check:  # The search for removals has tried the orders.
             return answer
         search = self._search(*self._build_offers(answer.survive))
         try:
-            return replace(answer, order_check=search.check_orders(answer, answer.state))
+            blocked = search.find_blocked_replacements(answer.state, answer.survive)
+            # The search for removals has tried the orders already.
+            order_check = answer.order_check or search.check_orders(answer, answer.state)
         except KeyboardInterrupt:
             return replace(answer, is_interrupted=True)
+        return replace(answer, order_check=order_check, blocked_replacements=blocked)
 
     def find_pod_moves(self) -> ClearingMoves | None:
         """Return moves of running pods after which the Pending pods fit on the present nodes, if there are any."""
@@ -371,6 +374,10 @@ class _OfferSearch:
             return OrderCheck(recommended=recommended)
         safe = replace(safe, added=build_mix_rows(self._offers, SCHEDULED, safe.counts))
         return OrderCheck(recommended=recommended, safe=safe, limited_pool=self._find_limited_pool(safe.counts))
+
+    def find_blocked_replacements(self, state: ClusterState, tolerance: FailureTolerance) -> Table:
+        """Tabulate the replacements that Terminating pods keep Pending in *state*."""
+        return find_blocked_replacements(state, self._case.profile, tolerance, self._ignored)
 
     def _find_limited_pool(self, counts: Counts) -> str:
         """Return a node pool whose limit the new nodes *counts* exceed, or an empty string."""

@@ -143,6 +143,9 @@ class Sizing(CommandResult):
     order_check : OrderCheck or None
         With ``survive``: the workloads that a failure leaves Pending if pods are scheduled in another order, and a
         larger plan that held in every order. The tables ``order_checks`` and ``order_shortages`` have the same.
+    blocked_replacements : Table or None
+        With ``survive``: the workloads whose anti-affinity keeps a replacement Pending while the old pod is
+        Terminating. No plan buys nodes for that.
     fragile_workloads : tuple of str
         The workloads whose large pods fit after a failure only until rollouts spread other pods over the new nodes.
     control_plane_workloads : mapping
@@ -254,6 +257,7 @@ class Sizing(CommandResult):
     idle: Table | None = field(default=None, repr=False, compare=False)
     scale_down: Table | None = field(default=None, repr=False, compare=False)
     order_check: "OrderCheck | None" = field(default=None, repr=False)
+    blocked_replacements: Table | None = None
 
     @property
     def tables(self) -> Mapping[str, Table]:
@@ -337,6 +341,7 @@ class Sizing(CommandResult):
             is_uncertain=self.lacks_usage or len(self.currencies) > 1,
             has_warnings=self.has_doubtful_requests
             or self.depends_on_order
+            or bool(self.blocked_replacements)
             or any((self.overuse, self.is_interrupted, self.new_architectures, self.control_plane_workloads)),
         )
         verdict = max(verdict, self.reserve_check.verdict)

@@ -227,7 +227,7 @@ def size(
         answer = replace(answer, is_loss_asked=any(tolerance)).with_raised_quotas(changed.raised_quotas)
         answer = _with_overload(answer, changed.case)
         if answer.is_loss_asked and not is_edited:
-            answer = problem.check_orders(answer)
+            answer = problem.check_failures(answer)
         is_resized = is_edited or (changed.right_sizing and changed.right_sizing.resizes)
         if (is_resized or targets.has_targets) and verifier and answer.state and not answer.verification:
             planned = verifier.prepare(answer.planned or changed.case)

@@ -1,0 +1,56 @@
+"""Find the replacements that a Terminating pod keeps out of its zone, however many nodes there are.
+
+A pod on an unreachable node stays Terminating, and still counts for required anti-affinity. No purchase helps against
+that, so a plan assumes that the pod is gone, and the answer names the workloads for which that matters.
+"""
+
+from collections import Counter
+from collections.abc import Collection
+
+from gxsim.analysis.binpacking.kinds import FailureTolerance
+from gxsim.analysis.capacity.feasibility import enumerate_failures, list_displaced_pods, name_failure
+from gxsim.analysis.runs.reschedule import is_reschedulable, repels_beyond_node, simulate_rescheduling
+from gxsim.kube.scheduler import Decision, SchedulerProfile
+from gxsim.kube.scheduler.nodes import NodeTable
+from gxsim.kube.state import ClusterState, pod_workload_key
+from gxsim.model.base.table import Column, Table, TableSchema
+from gxsim.model.k8s.fit_error import Constraint
+
+ANTI_AFFINITY = (Constraint.POD_ANTI_AFFINITY, Constraint.EXISTING_POD_ANTI_AFFINITY)
+BLOCKED_REPLACEMENTS = TableSchema(
+    "blocked_replacements",
+    "With --survive: workloads whose new pods stay Pending while anti-affinity counts the pods of the failed nodes",
+    (
+        Column("failure", str, "The failed nodes or zone"),
+        Column("workload", str, "Namespace and name of the workload"),
+        Column("pods", int, "Its Pending pods"),
+    ),
+    given_by=("gxsim size",),
+)
+
+
+def find_blocked_replacements(
+    state: ClusterState, profile: SchedulerProfile, survive: FailureTolerance, ignored: Collection[str]
+) -> Table:
+    """Build the table ``blocked_replacements`` for *state*, in which all pods fit once the failed ones are gone.
+
+    Pods in *ignored* may stay Pending.
+    """
+    node_table, rows = NodeTable(state), []
+    for nodes, zone in enumerate_failures(state, survive):
+        displaced = list_displaced_pods(state, nodes, zone)
+        if not any(repels_beyond_node(state.template_of(pod), node_table) for pod in displaced):
+            continue
+        moving = [pod for pod in displaced if is_reschedulable(state, pod, nodes)]
+        after = simulate_rescheduling(state, nodes, profile, moving=moving)
+        repelled = [decision.pod for decision in after.pending if _is_repelled(decision)]
+        counts = Counter(
+            pod_workload_key(after.state, pod) for pod in repelled if after.state.pod_key(pod) not in ignored
+        )
+        failure = name_failure(state, nodes, zone)
+        rows += [{"failure": failure, "workload": name, "pods": pods} for name, pods in sorted(counts.items())]
+    return BLOCKED_REPLACEMENTS.table(rows)
+
+
+def _is_repelled(decision: Decision) -> bool:
+    return decision.fit_error is not None and not decision.fit_error.constraints.isdisjoint(ANTI_AFFINITY)
