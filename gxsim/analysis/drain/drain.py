@@ -225,6 +225,7 @@ def _simulate_plan(
             drains.run.timeline,
             lambda other: replay(other).timeline,
             from_s=BEGIN_S,
+            draining=nodes,
             decides_verdict=None not in drains.ends,  # whatever else goes wrong, a blocked drain sets the exit code
         )
         orders = choose_worst_order(orders, start, namespace)

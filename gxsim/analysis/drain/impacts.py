@@ -28,13 +28,13 @@ from gxsim.analysis.outage.connection_errors import find_stale_dns_errors
 from gxsim.analysis.outage.detectors import detect_run
 from gxsim.analysis.outage.effects import DrainOutage, Effect, InterruptedJob, MissingPods, PodObstacle, UnselectedPods
 from gxsim.analysis.outage.find_impacts import find_impacts, outage_impacts, race_impacts, with_order_shares
-from gxsim.analysis.outage.impact import CLUSTER, Impact, object_ref
+from gxsim.analysis.outage.impact import Impact, object_ref
 from gxsim.analysis.outage.impact_classes import ImpactClassifier
 from gxsim.analysis.outage.observed_run import ObservedRun
 from gxsim.analysis.outage.unprobed_starts import find_unprobed_starts
 from gxsim.kube.state import ClusterState, pod_workload_key
 from gxsim.kube.state.selection import workloads_without_service
-from gxsim.model.base.object_ref import ObjectRef
+from gxsim.model.base.object_ref import CLUSTER, ObjectRef
 from gxsim.model.base.table import Table
 from gxsim.simulation.dependencies.graph import CHANNEL, CONTROL_PLANE, DNS, ENTRY, GROUP, NODE, PATH, SERVICE
 from gxsim.simulation.dependencies.health import Health

@@ -382,8 +382,14 @@ def _find_worst_order(
     is_decided: bool,
 ) -> OrderRuns:
     """Repeat the *first* run of the upgrade in other scheduling orders, with a budget of their own."""
+    draining = [start.state.nodes[turn.node].name for turn in first.turns]
     orders = try_orders(
-        start, first.run.timeline, lambda other: replay(other).timeline, from_s=0.0, decides_verdict=not is_decided
+        start,
+        first.run.timeline,
+        lambda other: replay(other).timeline,
+        from_s=0.0,
+        draining=draining,
+        decides_verdict=not is_decided,
     )
     return choose_worst_order(orders, start, namespace)
 

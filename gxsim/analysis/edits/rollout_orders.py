@@ -29,7 +29,7 @@ class RolloutOrders:
         def rerun(start: SimulationStart) -> Timeline:
             return ManifestRollout(self._case, start, self._removed_nodes).timeline
 
-        return try_orders(self.start, self._timeline, rerun, from_s=APPLY_AT_S)
+        return try_orders(self.start, self._timeline, rerun, from_s=APPLY_AT_S, draining=self._removed_nodes)
 
     def with_runs(self, runs: OrderRuns) -> "RolloutOrders":
         """Return a copy that takes over *runs*, which include the order of this rollout."""

@@ -12,12 +12,11 @@ from gxsim.kube.state import ClusterState
 from gxsim.loader.case import Case
 from gxsim.loader.scenario.suites import SuiteFile, find_expiry_day, parse_suite
 from gxsim.model.base.notes import Gap, GapReason
-from gxsim.model.base.object_ref import ObjectRef
+from gxsim.model.base.object_ref import CLUSTER, ObjectRef
 from gxsim.model.spec.suite import GAP_RULES, Accepted, matches_name
 from gxsim.util.memory_files import LIVE_FILE
 
 APP = "app:"
-CLUSTER = ObjectRef("Cluster", "", "cluster")  # stands for the objects of a gap that has none
 
 
 @dataclass(frozen=True, slots=True)

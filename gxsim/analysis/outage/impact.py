@@ -21,7 +21,6 @@ from gxsim.simulation.storage.surviving_copies import Recovery
 
 HOST = "Host"  # a host name of a route, in the route's namespace
 WORKLOAD = "Workload"  # a workload known only by name; ``find_impacts`` fills in its kind
-CLUSTER = ObjectRef("Cluster", "", "cluster")  # for what concerns no single object
 MAX_ELECTION_S = 60.0  # assumed: a shorter loss of quorum is a leader election
 # Among the impacts of one class, these kinds come first and in this order.
 LEADING_KINDS = (CONTROL_PLANE.kind, PATH, ENTRY, HOST, GROUP, DNS.kind, CHANNEL)

@@ -25,7 +25,7 @@ from gxsim.analysis.runs.work_budget import WorkBudget, count_work
 from gxsim.kube.state import PENDING, PHASE_PENDING, pod_workload_key, pod_workload_kind
 from gxsim.kube.state.timeline import Timeline
 from gxsim.model.base.notes import ASSUMED, Note
-from gxsim.model.base.object_ref import ObjectRef
+from gxsim.model.base.object_ref import CLUSTER, ObjectRef
 from gxsim.model.base.table import Column, Table, TableSchema
 from gxsim.model.k8s.names import is_in_namespace
 from gxsim.simulation.dependencies.graph import NODE, SERVICE
@@ -49,17 +49,19 @@ class Outcome(StrEnum):
     STAYS_DOWN = "stays down"
     DOWN_UNTIL_REPAIR = "is down until repair"
     DRAINED = "is drained"  # a node
+    BLOCKED = "has a blocked drain"  # the cluster, whichever node it is
     PENDING = "Pending pods"  # of a workload, at the end
     PENDING_BEFORE_REPAIR = "Pending pods before repair"
 
 
 SERVICE_OUTCOMES = (Outcome.GOES_DOWN, Outcome.STAYS_DOWN, Outcome.DOWN_UNTIL_REPAIR)
+DRAIN_OUTCOMES = (Outcome.DRAINED, Outcome.BLOCKED)
 POD_OUTCOMES = (Outcome.PENDING, Outcome.PENDING_BEFORE_REPAIR)
 RACES = TableSchema(
     "races",
     "Outcomes that differ between runs, because pods compete for capacity and reach the scheduler in any order",
     (
-        Column("object", str, "Name of the Service, workload, consensus group or node", "Object"),
+        Column("object", str, "Name of the Service, workload, consensus group or node, or cluster", "Object"),
         Column("outcome", str, f"One of: {', '.join(Outcome)}", "Outcome"),
         Column("value", int, "Its value in the run that the other tables describe: 0 or 1, or a number of pods"),
         Column("min", int, "Minimum over all runs", "Min"),
@@ -194,6 +196,7 @@ def try_orders(
     *,
     from_s: float,
     repair_s: float | None = None,
+    draining: Collection[str] = (),
     only_with_preemption: bool = False,
     budget: WorkBudget | None = None,
     decides_verdict: bool = True,
@@ -201,6 +204,7 @@ def try_orders(
     """Repeat the run *timeline*, which began at *start* and is disturbed from *from_s* on, in other orders of pods.
 
     *rerun* simulates the same disturbance from another start. *repair_s* is when a temporary failure ends.
+    *draining* names the nodes that are meant to be drained.
     *only_with_preemption* skips the search if no pod can be preempted. Order then decides how long a Service is down,
     but not whether it goes down.
 
@@ -223,7 +227,7 @@ def try_orders(
 
     def measure(order: int, run: Timeline, competition: Competition) -> None:
         health = Health(run, start.case.model)
-        outcomes[order] = Counter(_list_outcomes(health, baseline, from_s, repair_s))
+        outcomes[order] = Counter(_list_outcomes(health, baseline, from_s, repair_s, draining))
         search.record(frozenset(outcomes[order].items()), is_tight=search.is_tight or competition.is_tight)
         down = [str(ref) for outcome, ref in outcomes[order] if outcome is Outcome.GOES_DOWN and ref.kind == SERVICE]
         preemptors.update(find_service_preemptors(health, [name for name in down if name not in preemptors]))
@@ -257,9 +261,8 @@ def _find_share(races: Table, names: Collection[str], outcome: Outcome) -> Order
 
 
 def find_blocked_share(races: Table) -> OrderShare | None:
-    """Return how often a drain is blocked that is so in the run that is shown; None if it is in every order."""
-    drains = [race for race in races.rows() if race["outcome"] == Outcome.DRAINED and not race["value"]]
-    return max((OrderShare(race["runs"] - race["runs_affected"], race["runs"]) for race in drains), default=None)
+    """Return how often a drain is blocked, as in the run that is shown; None if one is in every order."""
+    return _find_share(races, [str(CLUSTER)], Outcome.BLOCKED)
 
 
 def pending_at_end_table(timeline: Timeline) -> Table:
@@ -270,14 +273,14 @@ def pending_at_end_table(timeline: Timeline) -> Table:
 
 def combine_races(steps: Sequence[Table]) -> Table:
     """Merge the ``races`` tables of consecutive changes. Only the last one says what stays down or Pending."""
-    passing = (Outcome.GOES_DOWN, Outcome.DRAINED)
+    passing = (Outcome.GOES_DOWN, *DRAIN_OUTCOMES)
     races = [race for step in steps for race in step.typed_rows() if step is steps[-1] or race["outcome"] in passing]
     return RACES.table(sorted(races, key=lambda race: list(Outcome).index(race["outcome"])))
 
 
 def races_in_namespace(races: Table, namespace: str) -> Table:
-    """Keep the rows of *races* about nodes and about objects in *namespace*; all rows if it is empty."""
-    return races.where(lambda race: race["outcome"] == Outcome.DRAINED or is_in_namespace(race["object"], namespace))
+    """Keep the rows of *races* about drains and about objects in *namespace*; all rows if it is empty."""
+    return races.where(lambda race: race["outcome"] in DRAIN_OUTCOMES or is_in_namespace(race["object"], namespace))
 
 
 def race_objects(races: Table, *outcomes: Outcome) -> list[str]:
@@ -292,7 +295,7 @@ def races_verdict(races: Table) -> Verdict:
 
 
 def _list_outcomes(
-    health: Health, baseline: Callable[[], Health], from_s: float, repair_s: float | None
+    health: Health, baseline: Callable[[], Health], from_s: float, repair_s: float | None, draining: Collection[str]
 ) -> Iterator[tuple[Outcome, ObjectRef]]:
     """Yield each outcome of one run with its object, and Pending pods once per pod."""
     timeline = health.timeline
@@ -305,8 +308,11 @@ def _list_outcomes(
             yield Outcome.STAYS_DOWN, subject
         if repair_s is not None and any(part.from_s < repair_s <= part.to_s for part in outage.intervals):
             yield Outcome.DOWN_UNTIL_REPAIR, subject
-    for node in dict.fromkeys(event.name for event in timeline.events if event.reason == "NodeDrained"):
+    drained = dict.fromkeys(event.name for event in timeline.events if event.reason == "NodeDrained")
+    for node in drained:
         yield Outcome.DRAINED, ObjectRef(NODE, "", node)
+    if not all(node in drained for node in draining):
+        yield Outcome.BLOCKED, CLUSTER
     for workload in _pending_workloads(timeline, timeline.horizon_s):
         yield Outcome.PENDING, workload
     if repair_s is not None:

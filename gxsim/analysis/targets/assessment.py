@@ -13,7 +13,7 @@ from gxsim.analysis.gaps.accepted_gaps import AcceptedGaps, list_gap_patterns
 from gxsim.analysis.inputs.input_summary import InputSummary
 from gxsim.analysis.outage.damage import Damage
 from gxsim.analysis.outage.effects import Effect, Meaning
-from gxsim.analysis.outage.impact import CLUSTER, LEADING_KINDS, Impact, object_ref
+from gxsim.analysis.outage.impact import LEADING_KINDS, Impact, object_ref
 from gxsim.analysis.targets.applications import Application
 from gxsim.analysis.targets.importance import IMPORTANCE_COLUMNS
 from gxsim.analysis.targets.judge import (
@@ -37,7 +37,7 @@ from gxsim.analysis.targets.root_causes import (
 from gxsim.analysis.targets.unseen import AbsentBackend, UnseenOutcome, find_absent_backends, judge_unseen
 from gxsim.kube.state import PENDING
 from gxsim.model.base.notes import UNSEEN_PODS, Action, Gap
-from gxsim.model.base.object_ref import ObjectRef
+from gxsim.model.base.object_ref import CLUSTER, ObjectRef
 from gxsim.model.base.table import Column, Table, TableSchema, or_inf
 from gxsim.model.spec.suite import Disruption
 from gxsim.simulation.dependencies.graph import SERVICE

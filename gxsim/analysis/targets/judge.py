@@ -15,7 +15,7 @@ from functools import cached_property
 from gxsim.analysis.base.verdict import Verdict
 from gxsim.analysis.outage.data_recovery import DiskContents
 from gxsim.analysis.outage.effects import Effect, FailedConnections, Meaning, StoreLoss
-from gxsim.analysis.outage.impact import CLUSTER, Impact, is_behind_proxy, is_route
+from gxsim.analysis.outage.impact import Impact, is_behind_proxy, is_route
 from gxsim.analysis.outage.impact_classes import ImpactClassifier
 from gxsim.analysis.outage.overloads import list_undecided_workloads
 from gxsim.analysis.runs.failures import FailureKind
@@ -29,7 +29,7 @@ from gxsim.kube.datastores.catalog import has_store_files
 from gxsim.kube.kubelet.start_evidence import ASSUMED_START_S
 from gxsim.loader.objects.ingresses import find_backends
 from gxsim.model.base.notes import Gap, GapReason
-from gxsim.model.base.object_ref import ObjectRef
+from gxsim.model.base.object_ref import CLUSTER, ObjectRef
 from gxsim.model.base.table import TypedCell
 from gxsim.model.spec.suite import DATA_LOSS, EXPLICIT_RULES, UNAVAILABLE, WRITES_LOST, Accepted, Disruption
 from gxsim.simulation.dependencies.graph import SERVICE, service_vertex

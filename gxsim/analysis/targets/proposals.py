@@ -11,11 +11,12 @@ from dataclasses import replace
 from datetime import date, timedelta
 from typing import NamedTuple
 
-from gxsim.analysis.outage.impact import CLUSTER, HOST, is_route
+from gxsim.analysis.outage.impact import HOST, is_route
 from gxsim.analysis.targets.exceptions import takes_down
 from gxsim.analysis.targets.judge import ANY_FAILURE_RULE, Judge, Judgement, Status, list_rules
 from gxsim.analysis.targets.root_causes import Harm, JudgedFailure, RootCause, find_root_causes
 from gxsim.model.base.notes import Gap, GapReason
+from gxsim.model.base.object_ref import CLUSTER
 from gxsim.model.spec.suite import DATA_LOSS, Accepted, Disruption
 from gxsim.simulation.dependencies.graph import PATH, SERVICE
 from gxsim.simulation.reasons import brief_text

@@ -10,7 +10,7 @@ from gxsim.analysis.outage.failure_sweep import FailureSweep
 from gxsim.analysis.outage.find_impacts import with_order_shares
 from gxsim.analysis.outage.impact_classes import ImpactClass, ImpactClassifier, get_classifier
 from gxsim.analysis.runs.failures import Failure
-from gxsim.analysis.runs.races import POD_OUTCOMES, OrderRuns, Outcome, Outcomes, races_in_namespace
+from gxsim.analysis.runs.races import DRAIN_OUTCOMES, POD_OUTCOMES, OrderRuns, Outcome, Outcomes, races_in_namespace
 from gxsim.analysis.runs.runner import SimulationStart
 from gxsim.analysis.runs.work_budget import DEFAULT_WORK, WorkBudget
 from gxsim.analysis.targets.applications import Applications
@@ -57,12 +57,12 @@ def choose_worst_order(runs: OrderRuns, start: SimulationStart, namespace: str =
 
 def _weigh_order(
     classifier: ImpactClassifier, importance: Importance, namespace: str, outcomes: Outcomes
-) -> tuple[int, list[int], list[int], int]:
-    """Return a key that grows with blocked drains, then lasting outages, then any outages, and then Pending pods."""
-    drained, lasting, down, pending = 0, list[int](), list[int](), 0
+) -> tuple[bool, list[int], list[int], int]:
+    """Return a key that grows with a blocked drain, then lasting outages, then any outages, and then Pending pods."""
+    is_blocked, lasting, down, pending = False, list[int](), list[int](), 0
     for (outcome, subject), count in outcomes.items():
-        if outcome is Outcome.DRAINED:
-            drained += 1
+        if outcome in DRAIN_OUTCOMES:
+            is_blocked = is_blocked or outcome is Outcome.BLOCKED
         elif subject.namespace and not is_in_namespace(str(subject), namespace):
             continue
         elif outcome in POD_OUTCOMES:
@@ -72,7 +72,7 @@ def _weigh_order(
             vertex = Vertex(subject.kind, subject.namespace, subject.name)
             if classifier.classify_outage(vertex, is_permanent=is_lasting) is not ImpactClass.BACKGROUND:
                 (lasting if is_lasting else down).append(-importance.of(subject).importance_class)
-    return -drained, sorted(lasting, reverse=True), sorted(down, reverse=True), pending
+    return is_blocked, sorted(lasting, reverse=True), sorted(down, reverse=True), pending
 
 
 def compare_orders(

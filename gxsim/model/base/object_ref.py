@@ -43,3 +43,6 @@ class KindAndName(TypedCell):
 
     def __str__(self) -> str:
         return self.ref.with_kind
+
+
+CLUSTER = ObjectRef("Cluster", "", "cluster")  # for what concerns no single object

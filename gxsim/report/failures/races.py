@@ -11,7 +11,7 @@ from gxsim.report.common.proposals import proposal_fix
 from gxsim.report.text.formatting import counted
 from gxsim.report.text.grid import Grid, Heading, row
 
-ORDER_MATTERS = "Pods compete for room, so their scheduling order matters."
+ORDER_MATTERS = "The outcome depends on the order in which pods are scheduled."
 
 
 def race_clause(races: Table) -> str:
@@ -25,7 +25,7 @@ def race_clause(races: Table) -> str:
 def race_facts(races: Table, *, is_worst_shown: bool = True) -> Iterator[str]:
     """Yield a sentence that explains the shares of orders, and one on what goes down only in other orders."""
     outages = [race for race in races.rows() if race["outcome"] in SERVICE_OUTCOMES]
-    if is_worst_shown and len(races):
+    if is_worst_shown and set(races.columns["outcome"]) - {Outcome.DRAINED}:  # that row only tells which node blocks
         yield Essential(f"{ORDER_MATTERS} This is the worst of {max(races.columns['runs'])} orders.")
         outages = [race for race in outages if not race["value"]]
     if not outages:

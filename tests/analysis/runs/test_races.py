@@ -169,6 +169,14 @@ def test_a_drain_that_is_blocked_in_some_order_exits_with_1(tmp_path, spare_cpu,
     assert (result.exit_code, "blocked by a PDB (shop/large) in" in result.stdout) == (exit_code, bool(exit_code))
 
 
+@pytest.mark.slow
+def test_an_upgrade_that_is_blocked_at_varying_nodes_is_blocked_in_every_order(tmp_path):
+    objects = [*app("db", "1", ["a"]), *app("web", "1", ["a", "b"]), builders.pdb("shop/db", minAvailable=1)]
+    plan = gxsim.upgrade(write_cluster(tmp_path, {"a": "8", "b": "4", "c": "4"}, *objects), advise=False)
+    assert plan.is_blocked
+    assert {impact.order_share for impact in plan.impacts if impact.verdict is Verdict.BLOCKED} == {None}
+
+
 @pytest.fixture
 def recorded(monkeypatch):
     """The searches to which an order was reported, once for each order."""

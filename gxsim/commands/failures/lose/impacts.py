@@ -14,10 +14,10 @@ from gxsim.analysis.outage.find_impacts import (
     race_impacts,
     with_order_shares,
 )
-from gxsim.analysis.outage.impact import CLUSTER, WORKLOAD, Impact, object_ref
+from gxsim.analysis.outage.impact import WORKLOAD, Impact, object_ref
 from gxsim.analysis.outage.impact_classes import ImpactClassifier
 from gxsim.commands.failures.lose.result import LossAnswer
-from gxsim.model.base.object_ref import ObjectRef
+from gxsim.model.base.object_ref import CLUSTER, ObjectRef
 from gxsim.simulation.dependencies.graph import CONTROL_PLANE, SERVICE
 from gxsim.simulation.dependencies.outages import OutageKind
 from gxsim.simulation.results import ranges

@@ -48,7 +48,9 @@ class DamageSearch:
         lasts_an_hour = sweep.duration_s is None and sweep.baseline.timeline.horizon_s == DURATION_S
         if not lasts_an_hour or sweep.begin_s != BEGIN_S:
             return {}
-        return {failure: damage.metrics["service_impact"] for failure, damage in self.simulated.items()}
+        # The score takes every failure in the first scheduling order, which one with races may not describe.
+        reusable = (damage for damage in self.simulated.values() if damage.races is None)
+        return {damage.failure: damage.metrics["service_impact"] for damage in reusable}
 
     def estimate_work(self, failures: Iterable[Failure]) -> int:
         """Estimate the work of simulating those of *failures* that are not simulated yet."""

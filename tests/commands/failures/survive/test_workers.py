@@ -11,6 +11,7 @@ from typer.testing import CliRunner
 
 import gxsim
 from benchmarks.production import write_cluster
+from gxsim.analysis.outage.failure_sweep import FailureSweep
 from gxsim.analysis.runs.parallel import map_runs
 from gxsim.cli import app
 from tests.support.dask_cluster import local_dask_cluster
@@ -72,7 +73,13 @@ def test_the_parent_takes_over_from_a_spawned_worker_that_is_killed(monkeypatch)
 
 def test_dask_gives_the_same_answer_although_a_worker_is_killed(snapshot, serial, tmp_path, monkeypatch):
     expected = gxsim.survive(snapshot, jobs=1, **SINGLE_FAILURES)
-    monkeypatch.delattr("gxsim.analysis.outage.failure_sweep.FailureSweep._simulate_damage")  # only workers have it
+    simulate = FailureSweep._simulate_damage
+
+    def simulate_only_other_orders(sweep, failure):
+        assert sweep.start.case.pod_order, "the first order is left to the workers"
+        return simulate(sweep, failure)
+
+    monkeypatch.setattr(FailureSweep, "_simulate_damage", simulate_only_other_orders)
     with local_dask_cluster(tmp_path) as (address, workers):
         assert answer(snapshot, "--dask", address) == serial
 

@@ -18,9 +18,10 @@ from gxsim.analysis.drain.impacts import TRAFFIC_KINDS
 from gxsim.analysis.drain.upgrade_plan import UpgradePlan
 from gxsim.analysis.outage.effects import DrainOutage, UnselectedPods
 from gxsim.analysis.outage.find_impacts import is_race
-from gxsim.analysis.outage.impact import CLUSTER, Impact, is_route
+from gxsim.analysis.outage.impact import Impact, is_route
 from gxsim.analysis.targets.judge import Judge
 from gxsim.analysis.targets.mechanisms import FailureSite, MechanismFinder
+from gxsim.model.base.object_ref import CLUSTER
 from gxsim.report.failures.impact_rows import (
     ImpactRow,
     describe_row,

@@ -6,7 +6,7 @@ from functools import partial
 
 from gxsim.analysis.drain.upgrade_plan import UpgradePlan
 from gxsim.analysis.outage.find_impacts import is_race
-from gxsim.analysis.outage.impact import CLUSTER, Impact
+from gxsim.analysis.outage.impact import Impact
 from gxsim.analysis.targets.applications import Application
 from gxsim.analysis.targets.assessment import Assessment
 from gxsim.analysis.targets.judge import Judgement
@@ -16,6 +16,7 @@ from gxsim.commands.failures.drain.report.drain_outages import DrainWording, Pla
 from gxsim.commands.failures.drain.report.drain_timeline import build_timeline
 from gxsim.commands.failures.drain.report.risks import describe_safeguards
 from gxsim.commands.failures.drain.report.screen import drain_answer, upgrade_answer
+from gxsim.model.base.object_ref import CLUSTER
 from gxsim.model.spec.suite import Disruption
 from gxsim.report.common.answer import Answer, FixLine, verdict_tone
 from gxsim.report.common.gaps import explain_gaps
