@@ -145,6 +145,16 @@ def size(
     No plan buys control-plane nodes. If a workload needs another one, the answer names it and sizes the workers. The
     answer warns if the capacity for a large pod lasts only until rollouts spread other pods over the new nodes.
 
+    Some nodes may only let a replica restart whose peers keep serving. The answer then also gives the count without
+    them. Such a workload keeps its quorum, or half of its replicas, and has no HPA. With ``--load``, every replica is
+    needed. While a reserve is missed, ``size`` offers no node for removal. If an exception accepts the miss, that pool
+    neither gets nor loses nodes. If a ResourceQuota rejects pods today, ``size`` tells you how far to raise it, and
+    keeps capacity for those pods.
+
+    cluster-autoscaler's ``--max-nodes-total``, ``--cores-total`` and ``--memory-total`` limit the whole cluster,
+    including the nodes that it does not scale. gxsim reads them from its Deployment, and treats them like the limit of
+    a pool. In a large cluster, the search for the causes of idle capacity ends early, and calls the rest ``unsplit``.
+
     Examples
     --------
     >>> result = gxsim.size("shop.yaml", "m5.xlarge", new_nodes=True)
