@@ -58,6 +58,20 @@ def test_users_who_cannot_cross_a_partition_lead_the_risks_of_a_run(shop, tmp_pa
     assert ("users in west", "100% of new connections fail for ~10m") in others
 
 
+def test_a_missed_target_precedes_the_users_whom_it_does_not_harm(shop, tmp_path):
+    suite = own(tmp_path, "Suite", "suite.json", expect=["unavailable(shop/batch) < 1s"])
+    batch = saved(tmp_path, "batch.json", *application("batch", "a"))
+    answer = render(gxsim.lose([*shop, batch, suite], "a", advise=False))
+    assert answer.risks[0].name == "shop/batch"
+    assert answer.headline.index("shop/batch") < answer.headline.index("stops all requests")
+
+
+def test_the_headline_of_a_run_begins_with_its_first_risk():
+    answer = render(gxsim.run("gx/node-drain"), with_fixes=False)
+    assert answer.risks[0].harm == "drain blocked"
+    assert answer.headline.index("is blocked") < answer.headline.index("all requests fail")
+
+
 def test_a_drain_says_what_users_notice(shop):
     answer = render(gxsim.drain(shop, ["a"]), with_fixes=False)
     assert answer.headline == "Draining a stops all requests until uncordon."

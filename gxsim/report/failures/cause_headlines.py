@@ -7,13 +7,13 @@ from dataclasses import replace
 from gxsim.analysis.base.verdict import Verdict
 from gxsim.analysis.gaps.assumed_cluster import has_assumed_nodes
 from gxsim.analysis.inputs.input_summary import InputSummary
-from gxsim.analysis.outage.user_harms import HarmKind, UserHarm, find_user_harms, has_modelled_outage
+from gxsim.analysis.outage.user_harms import HarmKind, UserHarm, has_modelled_outage
 from gxsim.analysis.targets.assessment import Assessment
 from gxsim.analysis.targets.root_causes import Harm, RootCause
 from gxsim.analysis.targets.stakes import Urgency
 from gxsim.model.spec.suite import Disruption
 from gxsim.report.common.risk import Risk
-from gxsim.report.failures.headlines import describe_problem, find_leading_outage, join_actions
+from gxsim.report.failures.headlines import describe_problem, find_leading_outage, join_actions, list_user_harms
 from gxsim.report.failures.user_harms import describe_user_harms
 from gxsim.report.text.formatting import UNTIL_REPAIR, approximate_duration
 
@@ -95,5 +95,5 @@ def _list_user_harms(assessment: Assessment, risk: Risk) -> list[UserHarm]:
         is_same = failure.kind is cause.failure and (not cause.failed or failure.name == cause.failed[0])
         impacts = [item.impact for item in failure.judgements if not item.is_settled] if is_same else []
         if impacts and bool(impacts[0].recovery) == bool(cause.lead.impact.recovery):
-            return find_user_harms(impacts, assessment.judge.classifier.model)
+            return list_user_harms(assessment.judge, risk, impacts)
     return []

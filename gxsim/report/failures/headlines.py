@@ -1,15 +1,19 @@
 """Give the headline the subject of the first block."""
 
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterable, Sequence
 from dataclasses import replace
 from typing import NamedTuple
 
-from gxsim.analysis.outage.effects import Effect
+from gxsim.analysis.inputs.input_summary import InputSummary
+from gxsim.analysis.outage.effects import Effect, FailedRequests
+from gxsim.analysis.outage.impact import Impact
+from gxsim.analysis.outage.user_harms import HarmKind, UserHarm, find_user_harms, has_modelled_outage
 from gxsim.analysis.targets.applications import Application
 from gxsim.analysis.targets.judge import Judge
 from gxsim.report.capacity.names import MAX_TWO_LINES, first_that_fits
 from gxsim.report.common.risk import Risk, describe_shares
 from gxsim.report.failures.dependants import describe_hosts, name_object
+from gxsim.report.failures.user_harms import describe_remaining, describe_user_harms
 from gxsim.report.text.formatting import counted, listed, plural
 from gxsim.simulation.dependencies.graph import GROUP
 
@@ -36,6 +40,25 @@ class EventWords(NamedTuple):
 def find_leading_outage(risks: Sequence[Risk]) -> Risk | None:
     """Return the first of *risks* in which something is certainly down, or which harms the users of a Model."""
     return next((risk for risk in risks if risk.stake.is_down or risk.stake.user_harm), None)
+
+
+def has_part_in(risk: Risk, harm: UserHarm) -> bool:
+    """Return True if *risk* brings about some of *harm*. Simulated requests do not record why they fail."""
+    if isinstance(harm.impacts[0].payload, FailedRequests) and risk.stake.user_harm:
+        return True
+    suffered = (*risk.impacts, *(judgement.impact for judgement in risk.dependants))
+    return not {impact.object for impact in suffered}.isdisjoint(impact.object for impact in harm.impacts)
+
+
+def list_user_harms(judge: Judge, risk: Risk | None, impacts: Iterable[Impact]) -> list[UserHarm]:
+    """Return what an event with *impacts* does to users: lost data, the harms of *risk*, and then the others.
+
+    Each harm has its size in the whole event, since several risks may stop different requests.
+    """
+    harms = find_user_harms(impacts, judge.classifier.model)
+    if risk is None:
+        return harms
+    return sorted(harms, key=lambda harm: (harm.kind is not HarmKind.DATA, not has_part_in(risk, harm)))
 
 
 def name_in_headline(judge: Judge, risk: Risk, max_length: int = MAX_QUALIFIED_NAME) -> str:
@@ -92,11 +115,45 @@ def join_actions(judge: Judge, first: Risk, outage: Risk, action: str) -> str:
     return f"{describe_problem(judge, [replace(first, dependants=())], '')}, and {action}"
 
 
-def describe_event(judge: Judge, risks: Sequence[Risk], describe_length: Callable[[Risk], str]) -> EventWords | None:
+class UserWording(NamedTuple):
+    """What it takes to say how an event with *impacts* harms the users of a Model, in about *max_length* characters.
+
+    *describe_end* returns the phrase for a harm that does not end by itself, such as "until repair".
+    """
+
+    impacts: Sequence[Impact]
+    describe_end: Callable[[UserHarm], str]
+    beginning: InputSummary | None
+    max_length: int
+
+
+def describe_event(
+    judge: Judge, risks: Sequence[Risk], describe_length: Callable[[Risk], str], users: UserWording | None = None
+) -> EventWords | None:
     """Say what one event does, beginning with the first of its *risks*. Return None if nothing goes down.
 
-    *describe_length* returns the phrase for how long an outage lasts.
+    *describe_length* returns the phrase for how long an outage lasts. With *users*, what they notice stands for it.
     """
+    harms = list_user_harms(judge, risks[0], users.impacts) if users and risks else []
+    if users and has_modelled_outage(harms):
+        return _describe_user_outage(judge, risks[0], describe_length, users, harms)
+    return _describe_outages(judge, risks, describe_length)
+
+
+def _describe_user_outage(
+    judge: Judge, first: Risk, describe_length: Callable[[Risk], str], users: UserWording, harms: Sequence[UserHarm]
+) -> EventWords:
+    """Word the *harms* to users. The *first* risk precedes them if it has no part in them."""
+    opening = ""
+    if not any(has_part_in(first, harm) for harm in harms):
+        opening = f"{describe_problem(judge, [replace(first, dependants=())], describe_length(first))}, and "
+    remark, end = describe_remaining(harms, users.impacts), users.describe_end(harms[0])
+    clause = describe_user_harms(harms, end, users.max_length - len(opening + remark), users.beginning)
+    brief = describe_user_harms(harms[:1], end, beginning=users.beginning)
+    return EventWords(opening + clause + remark, brief=opening + brief + remark)
+
+
+def _describe_outages(judge: Judge, risks: Sequence[Risk], describe_length: Callable[[Risk], str]) -> EventWords | None:
     outages = [risk for risk in risks if risk.stake.is_down]
     if not outages:
         return None

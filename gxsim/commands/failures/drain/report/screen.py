@@ -10,7 +10,6 @@ from gxsim.analysis.drain.blockers import NO_API_SERVER, NODE_DOWN, PREEMPTED
 from gxsim.analysis.drain.drain_plan import DrainPlan
 from gxsim.analysis.drain.upgrade_plan import NOT_READY, UpgradePlan
 from gxsim.analysis.outage.impact import IMPACTS, Impact, worst_verdict
-from gxsim.analysis.outage.user_harms import find_user_harms, has_modelled_outage
 from gxsim.analysis.remediation.remedy import Remedy
 from gxsim.analysis.runs.races import find_blocked_share, races_in_namespace
 from gxsim.analysis.targets.stakes import Urgency
@@ -25,7 +24,6 @@ from gxsim.commands.failures.drain.report.table import detail_grids
 from gxsim.loader.node_pools.node_sets import NodeSetKind, describe_node_set
 from gxsim.model.base.notes import ABOUT_CONTROL_PLANE_NODES, ABOUT_OUTAGES
 from gxsim.model.base.table import Table
-from gxsim.model.spec.model import Model
 from gxsim.report.capacity.names import first_that_fits, join_nodes
 from gxsim.report.common.advice import recovery_fixes, recovery_grids
 from gxsim.report.common.answer import Answer, Detail, Essential, FixLine, Standalone
@@ -35,8 +33,10 @@ from gxsim.report.common.short_node_names import with_short_node_names
 from gxsim.report.failures.applications import with_assessment
 from gxsim.report.failures.headlines import (
     EventWords,
+    UserWording,
     describe_event,
     describe_problem,
+    list_user_harms,
     name_in_headline,
 )
 from gxsim.report.failures.impact_table import impact_details
@@ -46,7 +46,6 @@ from gxsim.report.failures.races import race_clause, race_facts, race_fixes, rac
 from gxsim.report.failures.stores import with_store_notes
 from gxsim.report.failures.unknown_starts import describe_unprobed
 from gxsim.report.failures.user_fixes import load_caveats
-from gxsim.report.failures.user_harms import describe_remaining, describe_user_harms
 from gxsim.report.sections.node_pools import pool_facts, pool_fixes, pool_grids
 from gxsim.report.text.formatting import counted, duration, listed, time_range
 from gxsim.simulation.dependencies.graph import GROUP
@@ -54,6 +53,7 @@ from gxsim.simulation.reasons import Cause
 from gxsim.simulation.upgrade import NO_API, NOT_BACK
 
 RUN_FIELDS = ("duration_s", "fastest_duration_s", "slowest_duration_s", "seed", "runs", "done_runs")
+MAX_HARM_LENGTH = 60  # what the subject leaves of one line
 BLOCKERS = {Cause.PDB: "a PDB", NODE_DOWN: "a node that is down", NO_API_SERVER: "an API server outage"}
 STOP_REASONS = {NOT_BACK: "it is not Ready after its reboot", NO_API: "the API server is down"}
 
@@ -167,8 +167,10 @@ def _answer(
 ) -> Answer:
     """Build the Answer for a drain or an upgrade. *fields* are further fields of it, such as the headline."""
     assert plan.observed.classifier is not None
+    assert plan.judged is not None
     advice, impacts, races = plan.advice if with_fixes else {}, plan.impacts, _races(plan, plan.namespace)
-    harms, arranged = find_user_harms(impacts, _get_model(plan)), risks.arrange(with_fixes=with_fixes)
+    harms = list_user_harms(plan.judged.judge, next(iter(_drop_blockers(risks.all)), None), impacts)
+    arranged = risks.arrange(with_fixes=with_fixes)
     has_new_limit = any(risk.proposal and risk.proposal.has_step(Remedy.POOL_SIZE) for risk in arranged.risks)
     answer = Answer(
         verdict=plan.verdict,
@@ -238,15 +240,13 @@ def _with_unsealing(headline: str, plan: UpgradePlan) -> str:
 
 
 def _describe_harm(plan: Plan, risks: Sequence[Risk]) -> EventWords:
-    """Say what *plan* does to users, or else to the first of *risks*. The clause is "" if it does no harm."""
+    """Say what *plan* harms, beginning with the first of *risks*. The clause is "" if it does no harm."""
     judged, impacts = plan.judged, plan.impacts
-    harmed = [risk for risk in risks if risk.stake.urgency is not Urgency.BLOCKS_DRAIN]
+    harmed = _drop_blockers(risks)
     erased = [risk for risk in harmed if risk.impacts[0].verdict is Verdict.DATA_LOSS]
-    if clause := _describe_user_outage(plan, impacts):
-        return EventWords(clause)
     if judged and erased:  # that sets the verdict, whatever its rank
         return EventWords(describe_problem(judged.judge, erased, ""))
-    if judged and (outages := describe_event(judged.judge, harmed, partial(_describe_length, plan))):
+    if judged and (outages := describe_event(judged.judge, harmed, partial(_describe_length, plan), _word_users(plan))):
         return outages
     worst = [impact for impact in impacts if impact.verdict is worst_verdict(impacts)]
     clause = overload_clause(worst, outage_end(plan), plan.beginning) or race_clause(_races(plan, plan.namespace))
@@ -280,17 +280,15 @@ def _describe_length(plan: Plan, risk: Risk) -> str:
     return f"{length} plus the time that it is blocked" if lasts_while_blocked(impact) else length
 
 
-def _get_model(plan: Plan) -> Model:
-    return plan.observed.classifier.model if plan.observed.classifier else Model()
+def _drop_blockers(risks: Sequence[Risk]) -> list[Risk]:
+    return [risk for risk in risks if risk.stake.urgency is not Urgency.BLOCKS_DRAIN]
 
 
-def _describe_user_outage(plan: Plan, impacts: Sequence[Impact]) -> str:
-    """Describe the outage of the Model's users or ledgers. Return "" if there is none, or its length is open."""
-    harms = find_user_harms(impacts, _get_model(plan))
-    if not has_modelled_outage(harms) or any(map(lasts_while_blocked, impacts)):
-        return ""
-    until = outage_end_of(plan, harms[0].impacts[0])
-    return describe_user_harms(harms[:1], until, beginning=plan.beginning) + describe_remaining(harms, impacts)
+def _word_users(plan: Plan) -> UserWording | None:
+    """Return the wording of what the Model's users notice, or None if a blocker leaves its length open."""
+    if any(map(lasts_while_blocked, plan.impacts)):
+        return None
+    return UserWording(plan.impacts, lambda harm: outage_end_of(plan, harm.impacts[0]), plan.beginning, MAX_HARM_LENGTH)
 
 
 def _blockage(plan: Plan, risks: Sequence[Risk]) -> str:

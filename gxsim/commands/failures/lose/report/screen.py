@@ -10,7 +10,6 @@ from gxsim.analysis.base.verdict import Verdict
 from gxsim.analysis.outage.effects import Effect, Pauses, StoreLoss
 from gxsim.analysis.outage.impact import IMPACTS, Impact, is_route, worst_verdict
 from gxsim.analysis.outage.quorum_loss import KeptQuorum, find_kept_quorums
-from gxsim.analysis.outage.user_harms import find_user_harms, has_modelled_outage
 from gxsim.analysis.remediation.adviser import Adviser
 from gxsim.analysis.remediation.remedy import Remedy
 from gxsim.analysis.targets.mechanisms import MechanismFinder
@@ -40,7 +39,7 @@ from gxsim.report.failures.arrange_risks import ArrangedRisks, arrange_risks
 from gxsim.report.failures.connection_errors import error_clause
 from gxsim.report.failures.data_recovery import describe_copy, describe_workload_loss, disk_loss_facts
 from gxsim.report.failures.event_risks import EventRisks
-from gxsim.report.failures.headlines import EventWords, describe_event
+from gxsim.report.failures.headlines import EventWords, UserWording, describe_event, list_user_harms
 from gxsim.report.failures.impact_rows import (
     ImpactRow,
     describe_row,
@@ -52,7 +51,6 @@ from gxsim.report.failures.overloads import overload_clause, overloaded_already_
 from gxsim.report.failures.races import race_clause, race_facts, race_fixes, race_grids
 from gxsim.report.failures.stores import with_store_notes
 from gxsim.report.failures.user_fixes import load_caveats
-from gxsim.report.failures.user_harms import describe_remaining, describe_user_harms
 from gxsim.report.sections.node_pools import pool_facts, pool_fixes, pool_grids
 from gxsim.report.text.formatting import (
     UNTIL_REPAIR,
@@ -99,7 +97,7 @@ def lose_answer(
     if with_fixes:
         arranged, fixes = _find_fixes(result, risks.open)
     arguments = arguments or _default_arguments(result)
-    harms = find_user_harms(result.impacts, result.case.model)
+    harms = list_user_harms(result.judged.judge, next(iter(risks.all), None), result.impacts)
     if with_advice:
         fixes += recovery_fixes(advice)
     answer = Answer(
@@ -215,10 +213,10 @@ def _headline(result: LossAnswer, shown: Sequence[Impact], risks: Sequence[Risk]
         subject += f" at {result.at}"
     if result.duration_s is not None:
         subject += f" for {human_duration(result.duration_s)}"
-    if clause := _user_clause(result, MAX_HEADLINE_LENGTH - len(f"{subject} .")):
-        return _with_lost_data(with_load(f"{subject} {clause}.", result.case.cluster.load), result)
     assert result.judged is not None
-    if outages := describe_event(result.judged.judge, risks, partial(_describe_length, result)):
+    max_length = MAX_HEADLINE_LENGTH - len(f"{subject} .")
+    users = UserWording(result.impacts, lambda _: _until_recovery(result), result.beginning, max_length)
+    if outages := describe_event(result.judged.judge, risks, partial(_describe_length, result), users):
         headline = outages.complete(subject, lambda sentence: with_load(sentence, result.case.cluster.load))
         return headline if risks[0].stake.loses_data else _with_lost_data(headline, result)
     if result.taken_down:
@@ -247,20 +245,9 @@ def _down_now(result: LossAnswer) -> list[str]:
     return list(dict.fromkeys(impact.object.name if is_route(impact) else impact.name for impact in ongoing))
 
 
-def _user_clause(result: LossAnswer, max_length: int) -> str:
-    """Return the end of the headline if the Model's users or ledgers have an outage, and otherwise ""."""
-    harms = find_user_harms(result.impacts, result.case.model)
-    if not has_modelled_outage(harms):
-        return ""
-    down = [impact for impact in result.impacts if impact.is_felt]
-    remark = describe_remaining(harms, down)
-    clause = describe_user_harms(harms, _until_recovery(result, down), max_length - len(remark), result.beginning)
-    return clause + remark
-
-
-def _until_recovery(result: LossAnswer, down: Sequence[Impact]) -> str:
-    """Say what ends the permanent outages among *down*."""
-    causes = {str(impact.root_object) for impact in down if impact.is_permanent}
+def _until_recovery(result: LossAnswer) -> str:
+    """Say what ends the permanent outages."""
+    causes = {str(impact.root_object) for impact in result.impacts if impact.is_felt and impact.is_permanent}
     return "until a new node starts" if causes and causes <= set(result.on_new_nodes) else until_the_end(result)
 
 

@@ -8,7 +8,7 @@ from gxsim.analysis.base.verdict import Verdict
 from gxsim.analysis.outage.effects import Effect
 from gxsim.analysis.outage.find_impacts import is_race
 from gxsim.analysis.outage.impact import LEADING_KINDS, Impact, is_route, worst_verdict
-from gxsim.analysis.outage.user_harms import HarmKind, find_user_harms, list_entry_points
+from gxsim.analysis.outage.user_harms import HarmKind, UserHarm, list_entry_points
 from gxsim.analysis.scenario.result import Result
 from gxsim.analysis.scenario.side_effects import FAULT, REQUESTS
 from gxsim.analysis.targets.assessment import Assessment
@@ -19,6 +19,7 @@ from gxsim.report.common.risk import Risk
 from gxsim.report.failures.connection_errors import error_clause
 from gxsim.report.failures.effects import NAMES, UNTIL_THE_END, Wording, describe_effect
 from gxsim.report.failures.event_risks import EventRisks
+from gxsim.report.failures.headlines import has_part_in, list_user_harms
 from gxsim.report.failures.impact_rows import ImpactRow
 from gxsim.report.failures.impacts import (
     ShortNames,
@@ -51,7 +52,6 @@ class RunSummary:
         self.caused = [impact for impact in self.impacts if not impact.is_preexisting]
         self.outages = [impact for impact in self.caused if impact.is_felt]
         self.ongoing = [impact for impact in self.impacts if impact.is_incident and not impact.is_background]
-        self.harms = find_user_harms(self.caused, result.case.model)
         # Expectations and scheduling orders have their own lines.
         self._shown = [
             item for item in self.impacts if item.effect is not Effect.EXPECTATION_FAILS and not is_race(item)
@@ -91,6 +91,16 @@ class RunSummary:
                 risks.append(risk)
         return risks
 
+    @cached_property
+    def first_risk(self) -> Risk | None:
+        """The first of the risks that the run brings about. The headline begins with it."""
+        return next((risk for risk in self.risks if not risk.impacts[0].is_preexisting), None)
+
+    @cached_property
+    def harms(self) -> list[UserHarm]:
+        """What users notice, beginning with what the first risk does to them."""
+        return list_user_harms(self.judged.judge, self.first_risk, self.caused)
+
     @property
     def other_rows(self) -> list[ImpactRow]:
         """The words for what no risk stands for, such as a rollout that completes or the share of failed requests."""
@@ -123,14 +133,15 @@ class RunSummary:
         return [outage for outage in self.outages if outage.object.kind == kind]
 
     def headline(self) -> str:
-        """Sum up the worst impacts in one sentence."""
+        """Sum up the run in one sentence, which begins with the first risk and explains the verdict."""
         verdict = worst_verdict(self.impacts)
         if verdict is Verdict.OK:
             return self._all_clear()
         if worst_verdict(self.caused) < verdict:
             return self._ongoing_headline()
         clauses = list(self._outage_clauses())
-        worst = next(impact for impact in self.caused if impact.verdict is verdict)
+        ranked = [self._find_lead(self.first_risk), *self.caused] if self.first_risk else self.caused
+        worst = next(impact for impact in ranked if impact.verdict is verdict)
         if _is_pause(worst):
             return f"The run {background_clause(filter(_is_pause, self.caused))}."
         is_stated = worst.effect is Effect.STALLS and verdict.is_error
@@ -138,10 +149,12 @@ class RunSummary:
             clauses = list(dict.fromkeys([self._clause(worst), *clauses]))
         if worst.effect is Effect.LATENCY_UNKNOWN:  # what is known comes first
             clauses[:0] = [self._clause(impact) for impact in self.caused if impact.effect is Effect.SLOW_WRITES][:1]
+        needed = list(dict.fromkeys(filter(None, [self._first_clause(), *clauses[:1]])))
         if Verdict.UNKNOWN != verdict < Verdict.OUTAGE:
-            return f"No outage, but {clauses[0]}."
-        count = max(1, sum(len("; ".join(clauses[: end + 1])) < MAX_HEADLINE_LENGTH for end in range(len(clauses))))
-        text = "; ".join(clauses[:count])
+            return f"No outage, but {'; '.join(needed)}."
+        clauses = list(dict.fromkeys([*needed, *clauses]))
+        fitting = sum(len("; ".join(clauses[: end + 1])) < MAX_HEADLINE_LENGTH for end in range(len(clauses)))
+        text = "; ".join(clauses[: max(len(needed), fitting)])
         names = [
             "etcd ",
             *(f"{risk.subject} " for risk in self.risks),
@@ -150,6 +163,33 @@ class RunSummary:
         if worst.object.kind not in NAMED_BY_NOUN:
             names.append(f"{self.title(worst)} ")
         return f"{text if text.startswith(tuple(names)) else text[0].upper() + text[1:]}."
+
+    def _first_clause(self) -> str:
+        """Return the clause of the first risk: what it does to users, or else to its subject. It is "" for none."""
+        risk = self.first_risk
+        if risk is None:
+            return ""
+        for harm in self.harms:
+            if harm.kind is not HarmKind.DATA and has_part_in(risk, harm) and not risk.stake.loses_data:
+                return self._describe_harm(harm)
+        impact = self._find_lead(risk)
+        if not risk.stake.is_down:
+            return self._clause(impact) if impact in self.caused else ""
+        if impact.vertex == graph.CONTROL_PLANE:
+            return _describe_control_plane(impact)
+        # The other leading kinds have their own clauses among those of the outages.
+        return "" if impact.object.kind in LEADING_KINDS else f"{risk.name} is {risk.outcome}"
+
+    def _find_lead(self, risk: Risk) -> Impact:
+        """Return the impact that words *risk* best. A stuck rollout says more than the pods that it lacks."""
+        for other in self.event.open if risk.impacts[0].missing_pods else ():
+            if other.subject == risk.subject and other.impacts[0].effect is Effect.ROLLOUT_STUCK:
+                return other.impacts[0]
+        return risk.impacts[0]
+
+    def _describe_harm(self, harm: UserHarm) -> str:
+        words = word_harm(harm, UNTIL_THE_END)
+        return mark_assumed(f"{words.statement} {words.lasts}", find_share_assumption(harm, self.result.beginning))
 
     def _clause(self, worst: Impact) -> str:
         """Return the headline clause of *worst*, filled in with the names of all objects that share it."""
@@ -179,8 +219,7 @@ class RunSummary:
     def _outage_clauses(self) -> Iterator[str]:
         """Yield what users notice first, then the control plane, Services, quorums and workloads."""
         yield from self._user_clauses()
-        for outage in self._outages_of(graph.CONTROL_PLANE.kind):
-            yield f"the control plane is down {_lasts([outage])}"
+        yield from map(_describe_control_plane, self._outages_of(graph.CONTROL_PLANE.kind))
         lead = next((risk for risk in self.risks if risk.stake.is_down), None)
         if lead and lead.impacts[0].object.kind not in LEADING_KINDS:
             yield f"{lead.name} is {lead.outcome}"
@@ -202,15 +241,17 @@ class RunSummary:
         yield from (f"cluster DNS is down {_lasts([dns])}" for dns in self._outages_of(graph.DNS.kind))
 
     def _user_clauses(self) -> Iterator[str]:
-        """Yield the harms to users, worst first. Lost data has the clause of its own row."""
+        """Yield the harms to users. Lost data has the clause of its own row."""
         harms = [harm for harm in self.harms if harm.kind is not HarmKind.DATA]
-        for harm in harms:
-            words = word_harm(harm, UNTIL_THE_END)
-            yield mark_assumed(f"{words.statement} {words.lasts}", find_share_assumption(harm, self.result.beginning))
+        yield from map(self._describe_harm, harms)
         failing_effects = (Effect.SOME_REQUESTS_FAIL, Effect.REQUESTS_FAIL)
         failing = [impact for impact in self.caused if impact.effect in failing_effects]
         if failing and self.outages and all(harm.kind in (HarmKind.HOSTS, HarmKind.LEDGER) for harm in harms):
             yield self.wording(failing[0]).clause
+
+
+def _describe_control_plane(outage: Impact) -> str:
+    return f"the control plane is down {_lasts([outage])}"
 
 
 def _is_pause(impact: Impact) -> bool:
