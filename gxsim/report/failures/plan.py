@@ -1,6 +1,6 @@
 """The summary of a fix plan: what its patches change, before and after, and what is left to decide."""
 
-from collections.abc import Iterable, Iterator
+from collections.abc import Collection, Iterable, Iterator
 
 from gxsim.analysis.placement.cost import summarise_cost
 from gxsim.analysis.remediation.actions import describe_decision
@@ -19,6 +19,7 @@ from gxsim.model.k8s.node_pool import find_pool
 from gxsim.report.common.advice import as_sentence
 from gxsim.report.common.answer import Detail, Essential, FixLine
 from gxsim.report.common.locations import describe_location
+from gxsim.report.common.risk import Risk, split_risks
 from gxsim.report.text.formatting import counted, listed, plural
 from gxsim.report.text.grid import Grid, Heading, row
 from gxsim.report.text.short_names import list_whole_names
@@ -61,6 +62,11 @@ def shorten_nodes(plan: Plan, names: Iterable[str]) -> list[str]:
 def describe_step(step: WorkloadFixes) -> str:
     """Word the fixes of *step*, without the name of its workload."""
     return format_changes(step.changes)
+
+
+def select_risks(risks: Iterable[Risk], keys: Collection[str]) -> list[Risk]:
+    """Select the *risks* that an edit for the workloads *keys* is made for. No edit prevents lost data."""
+    return [risk for risk in split_risks(risks) if not (risk.keys.isdisjoint(keys) or risk.stake.loses_data)]
 
 
 def plan_facts(plan: Plan) -> Iterator[str]:

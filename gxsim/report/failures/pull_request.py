@@ -1,6 +1,6 @@
 """Collect the files with fixes, and write their summary ``pull-request.md``, with a section for each owner."""
 
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Collection, Iterable, Iterator, Sequence
 from dataclasses import replace
 
 from gxsim.analysis.edits.at_source import SourceChange, WorkloadEdit
@@ -9,7 +9,7 @@ from gxsim.analysis.remediation.owner_plans import OwnerPlan, split_by_owner
 from gxsim.analysis.remediation.plan import Plan, PlannedSetting, WorkloadFixes
 from gxsim.loader.files.reader import PATCHES
 from gxsim.report.common.patch_files import SUMMARY, SUMMARY_HEADER, patch_files, source_files
-from gxsim.report.common.risk import Risk, split_risks
+from gxsim.report.common.risk import Risk
 from gxsim.report.failures.plan import (
     compare_standings,
     decision_fixes,
@@ -21,6 +21,7 @@ from gxsim.report.failures.plan import (
     describe_step,
     name_owner,
     plan_caveats,
+    select_risks,
 )
 from gxsim.report.failures.setting_files import setting_files, summarise_setting
 from gxsim.report.failures.source import describe_place, source_caveats
@@ -46,7 +47,7 @@ def fix_files(
     """
     files = patch_files(patches) | source_files(change) | setting_files(settings)
     if settings or any(edit.places or (edit.lacks_source and edit.release) for edit in change.edits):
-        files[SUMMARY] = _write_summary(change, plan, previews, split_risks(risks), settings)
+        files[SUMMARY] = _write_summary(change, plan, previews, risks, settings)
     return files
 
 
@@ -71,6 +72,7 @@ def _write_summary(
         blocks += ["Before merging:", _list_items(checks)]
     if settings:
         blocks += ["### Settings of operators and charts", _list_items(map(summarise_setting, settings))]
+        blocks += _quote_risks({str(victim) for setting in settings for victim in setting.victims}, risks)
     for owner in split_by_owner(whole) if whole else ():
         paired = [(edits.pop(_identify(step)), step) for step in owner.plan.steps if _identify(step) in edits]
         if paired or owner.plan.decisions:
@@ -101,19 +103,17 @@ def _write_section(
         yield escape_markdown(description)
     if edits:
         yield _tabulate(edits)
-        yield from _quote_risks([step for _, step in edits], risks)
+        yield from _quote_risks({step.target.key for _, step in edits}, risks)
     plan = replace(owner.plan, steps=tuple(step for _, step in edits))
     if items := [*(fix.text for fix in decision_fixes(plan)), *plan_caveats(plan)]:
         yield _list_items(items)
 
 
-def _quote_risks(steps: Sequence[WorkloadFixes], risks: Sequence[Risk]) -> Iterator[str]:
-    """Yield a paragraph on each outage among *risks* that one of *steps* is for."""
-    keys = {step.target.key for step in steps}
-    for risk in risks:
-        if not (keys.isdisjoint(risk.keys) or risk.stake.loses_data):
-            breaks = f" **Breaks:** {escape_markdown(risk.breaks)}" if risk.breaks else ""
-            yield f"> **{escape_markdown(risk.title)}.** {escape_markdown(risk.why)}{breaks}"
+def _quote_risks(keys: Collection[str], risks: Sequence[Risk]) -> Iterator[str]:
+    """Yield a paragraph on each of *risks* that the edits for the workloads *keys* are for."""
+    for risk in select_risks(risks, keys):
+        breaks = f" **Breaks:** {escape_markdown(risk.breaks)}" if risk.breaks else ""
+        yield f"> **{escape_markdown(risk.title)}.** {escape_markdown(risk.why)}{breaks}"
 
 
 def _group_unplanned(edits: Iterable[WorkloadEdit]) -> dict[str, list[WorkloadEdit]]:

@@ -77,6 +77,7 @@ def test_the_pull_request_and_the_page_have_these_sections_although_no_source_is
     assert re.search(r"^> \*\*shop/tax: down for .* Its only replica runs on b\.", summary, re.MULTILINE)
     page = survive_files(result, written)["report.html"]
     assert re.findall(r'scope="rowgroup" colspan="2">(.*?) <span', page) == ORDER
+    assert re.search(r"Today: down for [^<]* Its only replica runs on b\.", page)
 
 
 def test_without_a_source_or_a_release_the_patches_need_no_pull_request(tmp_path):

@@ -59,6 +59,7 @@ from gxsim.report.failures.plan import (
     name_owner,
     plan_caveats,
     replica_decision,
+    select_risks,
     shorten_nodes,
 )
 from gxsim.report.failures.source import describe_place, describe_previews, source_caveats
@@ -130,6 +131,7 @@ def survive_files(
         changed_by=changed_by,
         sections=sections,
         is_zonal=is_zonal,
+        select_risks=select_risks,
         **_plan_context(written) if written else {},
         **map_context(survival),
     )
