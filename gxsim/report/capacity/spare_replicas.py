@@ -10,10 +10,12 @@ def describe_redundancy_saving(saving: RedundancySaving) -> Essential:
     """Name the workloads whose spare replicas cost nodes, and the nodes that suffice without them."""
     spare = saving.planned - saving.nodes
     if saving.nodes:
-        nodes, enough = f"{spare} of the {saving.planned} new nodes", counted(saving.nodes, "node")
+        nodes = f"{spare} of the {saving.planned} new nodes"
+        relief = f"{counted(saving.nodes, 'node')} {plural(saving.nodes, 'is', 'are')} enough"
     else:
-        nodes, enough = plural(spare, "The new node", "The new nodes"), "no node"
+        nodes = plural(spare, "The new node", "The new nodes")
+        relief = f"{plural(spare, 'that node is', 'those nodes are')} optional"
     return Essential(
         f"{nodes} only {plural(spare, 'lets', 'let')} a replica of {list_first_names(saving.workloads, 2)} restart "
-        f"while its peers keep serving; if fewer replicas will do until repair, add {enough}."
+        f"while its peers keep serving. If fewer replicas will do until repair, {relief}."
     )

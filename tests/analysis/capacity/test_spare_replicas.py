@@ -77,7 +77,7 @@ def test_forecast_keeps_its_count_and_gives_the_smaller_one(zones, nodes, expect
 
 
 @pytest.mark.parametrize(
-    ("planned", "nodes", "parts"), [(3, 1, ("2 of the 3", "add 1 node")), (1, 0, ("add no node",))]
+    ("planned", "nodes", "parts"), [(3, 1, ("2 of the 3", "1 node is enough")), (1, 0, ("is optional",))]
 )
 def test_the_sentence_has_the_smaller_count(planned, nodes, parts):
     sentence = describe_redundancy_saving(RedundancySaving(("data/store",), planned, nodes))
