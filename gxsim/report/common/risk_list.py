@@ -128,6 +128,8 @@ def _describe_affected(risks: Sequence[Risk], blocks: Sequence[Risk]) -> str:
     """Name each subject once, under the worst that happens to it. Lost data has its own sentence."""
     sentences, named = [], set[str]()
     for label, max_names in LABELS.items():
+        if label == AFFECTED_LABEL:  # the bare name adds nothing to a block on an outage
+            named.update(name for block in blocks if block.stake.is_down for name in block.subjects)
         if label == ZONE_LABEL:  # from here on, the bare name would play down what its block says
             named.update(name for block in blocks for name in block.subjects)
         group = [risk for risk in risks if _choose_label(risk) == label and risk.name not in named]
