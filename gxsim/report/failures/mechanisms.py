@@ -14,6 +14,7 @@ from gxsim.analysis.placement.blocker_labels import (
     list_blockers,
     resource_label,
 )
+from gxsim.analysis.runs.preemption import Preemptor
 from gxsim.analysis.targets.mechanisms import Mechanism, split_reason
 from gxsim.model.k8s.fit_error import Constraint, FitError
 from gxsim.report.failures.effects import describe_effect
@@ -206,6 +207,14 @@ def mechanism_key(mechanism: Mechanism) -> Hashable:
 def describe_reason(reason: Reason | str) -> str:
     """Word *reason* in full sentences, where no cluster is at hand to add to it."""
     return " ".join(_list_sentences(split_reason(reason)))
+
+
+def describe_preemption(preemptor: Preemptor) -> str:
+    """Say who preempts the pods of a workload, and what for."""
+    priority = f" (PriorityClass {preemptor.priority_class})" if preemptor.priority_class else ""
+    resources = list(dict.fromkeys(map(constraint_label, preemptor.shortages)))
+    purpose = f" for lack of {listed(resources)}" if resources else ""
+    return f"{preemptor.workload.with_kind} has a higher priority{priority}, and preempts it{purpose}."
 
 
 def as_sentence(text: str, names: Sequence[str] = ()) -> str:

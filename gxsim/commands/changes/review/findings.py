@@ -10,6 +10,7 @@ from gxsim.analysis.gaps.unknown_processes import notes_on_processes
 from gxsim.analysis.outage.impact import Impact
 from gxsim.analysis.remediation.proposal import Proposal, Remedy
 from gxsim.analysis.remediation.unblock import raise_quota_for_all
+from gxsim.analysis.runs.preemption import Preemptor
 from gxsim.analysis.targets.importance import IMPORTANCE_COLUMNS, ORDINARY, Rating
 from gxsim.analysis.targets.judge import Judgement
 from gxsim.errors import Argument, ScenarioError
@@ -531,6 +532,8 @@ class Finding:
         The message in a few words, for the title of a block.
     explanation, victims
         The mechanism in whole sentences, if *message* and *why* do not give it; and the names of what else is down.
+    preemptor
+        The workload that brings about an outage by preempting pods of *workloads*.
     fix
         Replaces the rule's default. Whatever scales, spreads, moves or resizes pods, or adds nodes, is a Proposal.
     failed_node
@@ -583,6 +586,7 @@ class Finding:
     problem: str = ""
     explanation: str = ""
     victims: str = ""
+    preemptor: Preemptor | None = field(default=None, compare=False)
     fix: Proposal | str = ""
     failed_node: str = ""
     downtime: Downtime | None = None

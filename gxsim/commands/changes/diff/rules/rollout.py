@@ -16,6 +16,7 @@ from gxsim.analysis.outage.effects import Effect
 from gxsim.analysis.outage.impact import Impact, ImpactClass
 from gxsim.analysis.remediation.causes import Preempted, RolloutDowntime
 from gxsim.analysis.remediation.proposal import Proposal
+from gxsim.analysis.runs.preemption import Preemptor
 from gxsim.analysis.runs.races import Outcome, combine_races
 from gxsim.commands.changes.check.rules.manifest_rules import rejection_finding
 from gxsim.commands.changes.diff.rules.hooks import hook_findings
@@ -150,6 +151,7 @@ def _outage_findings(change: Change) -> Iterator[Finding]:
             weight=outage.downtime_s if outage.is_direct else 0.0,
             effect=Verdict.PERMANENT_OUTAGE if outage.is_permanent else Verdict.OUTAGE,
             is_symptom=True,
+            preemptor=_find_preemptor(change, outage),
             impacts=(impact,) if outage.ends_with_drain else (),
             failure=_disruption_of(outage),
             downtime_s=None if outage.ends_with_drain else outage.downtime_s,
@@ -163,9 +165,13 @@ def _disruption_of(outage: RolloutInterruption) -> Disruption | None:
     return Disruption.DRAIN if outage.ends_with_drain else Disruption.ROLLOUT
 
 
+def _find_preemptor(change: Change, outage: RolloutInterruption) -> Preemptor | None:
+    return change.rollout.find_preemptor(_workloads_behind(change, outage.name)) if outage.is_direct else None
+
+
 def propose_for_downtime(change: Change, outage: RolloutInterruption) -> Proposal | None:
     """Return the fix for *outage*, if the pods behind a Service are preempted, or all replaced at once."""
-    if outage.is_direct and (preemptor := change.rollout.find_preemptor(_workloads_behind(change, outage.name))):
+    if preemptor := _find_preemptor(change, outage):
         return change.unblocker.propose_for_preemption(Preempted(outage.name, preemptor))
     if outage.is_direct and not (outage.is_permanent or outage.ends_with_drain):
         for key in _workloads_behind(change, outage.name):
@@ -218,16 +224,19 @@ def _outage_race_findings(change: Change) -> Iterator[Finding]:
     in_restart = _find_outage_races(change.restart) if races and not change.is_restart else races
     for name, race in races.items():
         if not race["value"]:
-            share = f"{race['runs_affected']} of {race['runs']} runs"
+            share, preemptor = f"{race['runs_affected']} of {race['runs']}", race["preempted_by"] or None
             yield Finding(
                 object=name,
                 rule="no-endpoint",
                 severity=INFO if name in in_restart else ERROR,
                 before="none",
-                after=share,
-                message=f"may go down during the rollout, depending on scheduling order ({share})",
+                after=f"{share} runs",
+                message=f"may go down during the rollout, depending on scheduling order ({share} orders)",
+                problem=f"may go down during the rollout ({share} orders)",
+                explanation="Some orders of scheduling leave it without a ready pod.",
+                preemptor=preemptor,
                 summary=f"{name} may go down during the rollout",
-                fix=change.new.propose_fix(Preempted(name, race["preempted_by"] or None)),
+                fix=change.new.propose_fix(Preempted(name, preemptor)),
                 cause=service_vertex(name),
                 workloads=_workloads_behind(change, name),
                 effect=Verdict.AT_RISK,

@@ -11,7 +11,13 @@ from gxsim.model.base.object_ref import ObjectRef
 from gxsim.model.k8s.names import name_in
 from gxsim.report.common.assumed import mark_assumed
 from gxsim.report.common.risk import Risk
-from gxsim.report.failures.mechanisms import as_sentence, describe_mechanism, describe_reason, mechanism_key
+from gxsim.report.failures.mechanisms import (
+    as_sentence,
+    describe_mechanism,
+    describe_preemption,
+    describe_reason,
+    mechanism_key,
+)
 from gxsim.report.failures.risks import list_keys, name_subject
 
 KIND_NOUNS = {"Node": "node", "PersistentVolumeClaim": "PVC"}  # their names alone would pass for workloads
@@ -80,6 +86,8 @@ def _describe_harm(finding: Finding) -> str:
 
 
 def _explain(finding: Finding, harm: str) -> str:
+    if finding.preemptor:
+        return f"{describe_preemption(finding.preemptor)} {finding.explanation}".strip()
     if finding.explanation:
         return finding.explanation
     sentences = [as_sentence(finding.message, [name_in(finding.object)])] if finding.message != harm else []

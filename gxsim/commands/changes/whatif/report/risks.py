@@ -27,10 +27,10 @@ from gxsim.model.base.object_ref import ObjectRef
 from gxsim.model.spec.suite import Disruption
 from gxsim.report.common.risk import Risk
 from gxsim.report.failures.impact_rows import describe_row
-from gxsim.report.failures.mechanisms import describe_mechanism, mechanism_key
+from gxsim.report.failures.mechanisms import describe_mechanism, describe_preemption, mechanism_key
 from gxsim.report.failures.risks import build_risk, describe_victims, list_keys, name_subject
 from gxsim.report.text.formatting import UNTIL_REPAIR, approximate_duration
-from gxsim.simulation.dependencies.graph import SERVICE
+from gxsim.simulation.dependencies.graph import GROUP, SERVICE
 from gxsim.simulation.reasons import Reason
 
 REPLICAS_RULE = "replicas"
@@ -53,7 +53,8 @@ class ChangeRisks:
         # What is down after the change has no pods there, and so neither Services nor clients that show its reach.
         self._before = Judge(judge.suite, ImpactClassifier(result.before.case, result.before.state))
         self._mechanisms = MechanismFinder(judge)
-        self._findings = [finding for finding in review.all_findings if is_harm(finding)]
+        harms = [finding for finding in review.all_findings if is_harm(finding)]
+        self._findings = [finding for finding in harms if not _follows_quorum(self._before, finding, harms)]
 
     def list_risks(self) -> list[ChangeRisk]:
         """Return the risks without their fixes, most important first."""
@@ -142,7 +143,8 @@ class ChangeRisks:
             others = [item for item in others if item.finding.rule != NOT_READY]
         if outages and (_downtime_s(outages[0].finding) == math.inf or not causes):
             lead = causes[0] if causes else outages[0]
-            yield ChangeRisk(self._with_outage(lead.risk, outages[0].finding), lead.finding)
+            risk = _after_preemption(lead.risk, outages[0].finding) if causes else lead.risk
+            yield ChangeRisk(self._with_outage(risk, outages[0].finding), lead.finding)
             others = [item for item in others if item not in causes]
         elif outages:
             yield ChangeRisk(self._with_outage(outages[0].risk, outages[0].finding), outages[0].finding)
@@ -171,6 +173,20 @@ class ChangeRisks:
         )
 
 
+def _follows_quorum(judge: Judge, finding: Finding, findings: Sequence[Finding]) -> bool:
+    """Return True for a member that is down in a failure in which one of *findings* has its group lose the quorum."""
+    if not (finding.downtime and finding.impacts):
+        return False
+    impact = finding.impacts[0]
+    groups = {ObjectRef(*group) for group in judge.classifier.groups_covering(impact.vertex)} | {impact.dependency}
+    for other in findings:
+        if other.downtime and other.impacts and other.downtime.failure == finding.downtime.failure:
+            subject = other.impacts[0].object
+            if subject.kind == GROUP and subject in groups and other.downtime.after_s >= finding.downtime.after_s:
+                return True
+    return False
+
+
 def _complete(item: ChangeRisk) -> Risk:
     """Return the risk of *item* with what depends on all the findings that were joined into it."""
     risk = item.risk
@@ -179,6 +195,14 @@ def _complete(item: ChangeRisk) -> Risk:
     if item.finding.rule == NOT_READY and not risk.stake.is_down:  # its count of pods is per workload
         return replace(risk, shared_trigger="in each")
     return risk
+
+
+def _after_preemption(risk: Risk, outage: Finding) -> Risk:
+    """Add to *risk*, which says why a new pod does not start, the preemption by which *outage* begins."""
+    if outage.preemptor is None or loses_data(risk):
+        return risk
+    why = f"{describe_preemption(outage.preemptor)} {risk.why}"
+    return replace(risk, why=why, mechanism=None, cause_key=why)
 
 
 def _after_failure(risk: Risk, downtime: Downtime | None) -> Risk:

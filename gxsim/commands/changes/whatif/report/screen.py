@@ -12,7 +12,7 @@ from gxsim.analysis.remediation.adviser import Adviser
 from gxsim.analysis.runs.races import Outcome, race_objects, races_in_namespace
 from gxsim.analysis.targets.stakes import Urgency
 from gxsim.commands.changes.diff.diff import DiffResult
-from gxsim.commands.changes.review.findings import ERROR, FINDINGS, NOT_READY, WARNING, Finding
+from gxsim.commands.changes.review.findings import ERROR, FINDINGS, NO_ENDPOINT, NOT_READY, WARNING, Finding
 from gxsim.commands.changes.review.report.findings import (
     LEVELS,
     count_severities,
@@ -55,7 +55,8 @@ from gxsim.report.capacity.scale_down import (
 from gxsim.report.common.answer import Answer, FixLine
 from gxsim.report.common.cost import cost_lines
 from gxsim.report.common.document import tables_document
-from gxsim.report.common.risk import Risk
+from gxsim.report.common.risk import Risk, split_risks
+from gxsim.report.common.risk_list import RiskList
 from gxsim.report.common.scheduler_reasons import short_refusal
 from gxsim.report.common.short_node_names import with_short_node_names
 from gxsim.report.failures.arrange_risks import arrange_risks
@@ -113,6 +114,7 @@ def whatif_answer(result: WhatIf, namespace: str = "") -> Answer:
         )
     risks = _list_risks(result, review, difference)
     arranged, table = _arrange(review, risks), None
+    shown_down = _name_shown_outages(risks, arranged)
     if not risks:
         table = _summary_grid(review, difference) if len(review.findings) else next(iter(moves_grids(difference)), None)
     answer = replace(
@@ -123,7 +125,7 @@ def whatif_answer(result: WhatIf, namespace: str = "") -> Answer:
         risks=arranged,
         table=table,
         facts=[
-            *race_facts(races),
+            *race_facts(races, shown=shown_down),
             *(_count_warnings(review) if risks else _cause_facts(difference)),
             *drift_facts(difference.drifted_nodes),
             *pool_facts(difference.new_nodes, difference.pool_refusals, with_price=False),
@@ -133,7 +135,7 @@ def whatif_answer(result: WhatIf, namespace: str = "") -> Answer:
             *_cost_facts(result),
             *name_suites(result.suite),
         ],
-        fixes=[*keep_on_screen(list(_fixes(review, difference, arranged))), *race_fixes(races)],
+        fixes=[*keep_on_screen(list(_fixes(review, difference, arranged))), *race_fixes(races, shown_down)],
         next_command=_next_command(review, difference),
         caveats=[
             *_removal_caveats(result, verdict),
@@ -161,6 +163,13 @@ def _list_risks(result: WhatIf, review: DiffResult, difference: Difference) -> l
 def _arrange(review: DiffResult, risks: Sequence[ChangeRisk]) -> list[Risk]:
     adviser = Adviser(review.acceptance.judge) if review.acceptance and risks else None
     return arrange_risks((item.risk for item in risks), adviser, try_fixes=False).risks
+
+
+def _name_shown_outages(risks: Sequence[ChangeRisk], arranged: Sequence[Risk]) -> set[str]:
+    """Name the Services of which a block among *arranged* says that they go down, in this order or in another."""
+    in_blocks = {(risk.name, risk.harm) for risk in split_risks(RiskList.of(arranged).blocks)}
+    outages = (item for item in risks if item.finding.rule == NO_ENDPOINT)
+    return {item.finding.object for item in outages if (item.risk.name, item.risk.harm) in in_blocks}
 
 
 def _count_warnings(review: DiffResult) -> Iterator[str]:

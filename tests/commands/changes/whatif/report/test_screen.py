@@ -5,6 +5,7 @@ import pytest
 import gxsim
 from gxsim.analysis.base.verdict import Verdict
 from gxsim.commands.report.render import render
+from gxsim.report.common.risk import split_risks
 from gxsim.simulation.reasons import ReasonCode
 from tests.support import builders
 from tests.support.answers import assert_fits_screen, assert_transcript, reason_codes, risks, screen
@@ -129,3 +130,22 @@ def test_lost_data_precedes_a_brief_outage_of_a_more_important_workload():
     assert "loses their data" in answer.headline
     assert lost.harm.startswith("data loss")
     assert "fabric/chaincode" in [risk.name for risk in others]
+
+
+@pytest.mark.slow
+def test_a_lost_quorum_stands_for_its_members():
+    answer = render(gxsim.whatif("gx", remove_node="srv1089624"))
+    names = {risk.short_name for risk in split_risks(answer.risks) if risk.trigger.startswith("if srv1089618 fails")}
+    assert {name for name in names if name.startswith("orderer")} == {"orderers"}
+
+
+@pytest.mark.parametrize(("cpu", "is_preempted"), [("3", True), ("1", False)])
+def test_an_outage_by_preemption_names_the_preemptor(tmp_path, cpu, is_preempted):
+    high = {"priorityClassName": "high", "priority": 100}
+    objects = [builders.node("a", cpu="4"), builders.node("b", cpu="1"), builders.priority_class("high", 100)]
+    objects += [builders.service("shop/web"), *builders.running(builders.deployment("shop/web", cpu="2"), ["a"])]
+    objects.append(builders.deployment("shop/urgent", 0, cpu=cpu, pod_spec=high))
+    path = builders.write_list(tmp_path / "cluster.json", builders.snapshot(*objects))
+    answer = render(gxsim.whatif(path, scale="shop/urgent=1"))
+    victims = [risk.name for risk in answer.risks if risk.why.startswith("Deployment shop/urgent has a higher")]
+    assert victims == (["shop/web"] if is_preempted else [])
