@@ -11,7 +11,7 @@ from gxsim.loader.nodes.machine_types import TYPE_LABELS, MachineType, machine_t
 from gxsim.loader.nodes.node_shape import GPUS
 from gxsim.loader.nodes.prices import PRICE, node_price
 from gxsim.model.k8s.cluster import Cluster
-from gxsim.model.k8s.node import ARCH, REGION_LABELS, ZONE_LABELS, Node, zone_of
+from gxsim.model.k8s.node import ARCH, REGION_LABELS, ZONE_LABELS, Node, provider_scheme, zone_of
 from gxsim.model.k8s.node_pool import Offering, is_instance_label
 
 SOURCE = "node pool"  # the ``source`` of the nodes that a pool launches
@@ -168,8 +168,7 @@ def price_annotation(node: Node) -> dict[str, str]:
 
 def provider_of(node: Node) -> str:
     """Return the scheme of the node's providerID, such as ``aws://``, or ""."""
-    scheme, separator, _ = node.provider_id.partition("://")
-    return scheme + separator if separator else ""
+    return provider_scheme(node.provider_id)
 
 
 def _size(node: Node) -> tuple[int, int]:

@@ -14,7 +14,7 @@ from gxsim.loader.objects.node_autoscalers import TAINTS
 from gxsim.model.base.input_limits import format_limit
 from gxsim.model.k8s.cluster import Cluster
 from gxsim.model.k8s.devices import RESOURCE_SLICE
-from gxsim.model.k8s.node import Node, labels_for_clone
+from gxsim.model.k8s.node import Node, labels_for_clone, provider_scheme
 
 CORDON = "node.kubernetes.io/unschedulable"  # the taint of a cordoned node
 # Taints that describe one node's current state: conditions and the cordon (kubernetes.io, "Taints and Tolerations"),
@@ -131,7 +131,8 @@ def _clone_object(value: Mapping[str, Any], name: str) -> dict[str, Any]:
     if clone["kind"] == "Node":
         metadata["labels"] = labels_for_clone(metadata.get("labels") or {}, original, name)
         spec = clone.get("spec") or {}
-        spec.pop("providerID", None)
+        if scheme := provider_scheme(str(spec.pop("providerID", ""))):  # the cloud deletes a failed clone too
+            spec["providerID"] = scheme
         spec.pop("unschedulable", None)
         spec["taints"] = [taint for taint in spec.get("taints") or () if is_pool_taint(str(taint.get("key")))]
         (clone.get("status") or {}).pop("conditions", None)  # a new machine is healthy
@@ -169,6 +170,7 @@ def _replacement(node: Node, name: str) -> Node:
         taints=tuple(taint for taint in node.taints if is_pool_taint(taint.key)),
         kubelet_version=node.kubelet_version,
         pod_networks=node.pod_networks,
+        provider_id=provider_scheme(node.provider_id),
         devices_of=node.devices_of,
         source=node.source,
     )

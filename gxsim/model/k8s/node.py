@@ -91,6 +91,12 @@ def zone_of(node: Node) -> str:
     return next((node.labels[key] for key in ZONE_LABELS if key in node.labels), "")
 
 
+def provider_scheme(provider_id: str) -> str:
+    """Return the scheme of *provider_id*, such as ``aws://``, or "". A new node of the same cloud shares only that."""
+    scheme, separator, _ = provider_id.partition("://")
+    return scheme + separator if separator else ""
+
+
 def labels_for_clone(labels: Mapping[str, str], original: str, name: str) -> dict[str, str]:
     """Copy the *labels* of the node *original* for its clone *name*, updating those that hold the node's name."""
     old_names = {original, labels.get(HOSTNAME)}

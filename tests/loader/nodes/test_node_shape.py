@@ -6,8 +6,10 @@ import pytest
 
 import gxsim
 from gxsim.errors import ScenarioError
+from gxsim.loader.nodes.cloned_nodes import with_cloned_nodes
 from gxsim.loader.nodes.node_shape import build_nodes, build_nodes_from_shapes
 from gxsim.model.k8s.node import zone_of
+from tests.support import builders
 from tests.support.cases.diffs import DEPLOYMENT, NODE
 from tests.support.cases.web_app import deployment, live, node, pod, saved
 from tests.support.messages import Like
@@ -254,3 +256,16 @@ def test_the_smallest_node_for_a_pod_that_requests_only_a_gpu_can_be_added(tmp_p
 def test_one_machine_type_can_be_added_in_two_zones():
     nodes = build_nodes_from_shapes(["m6i.xlarge,zone=a", "m6i.xlarge,zone=b"], {"m6i-xlarge-0"})
     assert [(node.name, zone_of(node)) for node in nodes] == [("m6i-xlarge-1", "a"), ("m6i-xlarge-2", "b")]
+
+
+@pytest.mark.parametrize(
+    ("provider_id", "is_deleted"), [("aws:///eu-west-1a/i-0123", True), ("k3s://a", False), ("", False)]
+)
+def test_a_clone_is_deleted_with_its_instance_like_the_original(provider_id: str, is_deleted: bool) -> None:
+    cluster = gxsim.load([builders.node("a", providerID=provider_id)], "like=a").cluster
+    _, *clones = with_cloned_nodes(cluster, cluster.nodes[:1]).nodes
+    assert {clone.name: clone.is_deleted_with_instance for clone in clones} == {
+        "a-twin-1": is_deleted,
+        "a-new": is_deleted,
+    }
+    assert not any("i-0123" in clone.provider_id for clone in clones)
