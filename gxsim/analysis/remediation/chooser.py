@@ -25,6 +25,7 @@ from gxsim.analysis.remediation.causes import (
     find_worst_failure,
     list_reasons,
 )
+from gxsim.analysis.remediation.control_plane import choose_control_plane_size
 from gxsim.analysis.remediation.fixes import TOPOLOGY_KEYS, ObjectionCode
 from gxsim.analysis.remediation.proposal import Proposal
 from gxsim.analysis.remediation.propose import (
@@ -53,6 +54,7 @@ from gxsim.simulation.dependencies.entry_nodes import entry_nodes
 from gxsim.simulation.dependencies.graph import ENTRY, WRONG_ADDRESS, Vertex
 from gxsim.simulation.dependencies.quorum_stores import member_count
 from gxsim.simulation.dependencies.single_points import SinglePoints
+from gxsim.simulation.raft.control_plane_roles import control_plane_roles
 from gxsim.simulation.reasons import ReasonCode
 from gxsim.simulation.results.health import is_policy
 from gxsim.simulation.storage.rpo_rto import Copy
@@ -239,7 +241,11 @@ class RemedyChooser:
     def _propose_for_weakness(self, weakness: Weakness, cause: RootCause) -> Proposal:
         if weakness is Weakness.CONTROL_PLANE:
             is_zonal = self._event.is_zonal if self._event else cause.failure is Disruption.ZONE
-            return propose_control_plane(is_zonal=is_zonal, state=self._state)
+            if is_zonal or self._event is None:
+                return propose_control_plane(is_zonal=is_zonal, state=self._state)
+            members = set(control_plane_roles(self._state, self._case.model).api_servers)
+            failed = members.intersection(self._event.nodes)
+            return propose_control_plane(size=choose_control_plane_size(len(members), len(failed)))
         if weakness is Weakness.STATIC_DNS:
             return propose_dns_checks(cause.object.name, self._case.model)
         return Proposal(BY_WEAKNESS[weakness], cause.object.name if cause.object.kind == ENTRY else str(cause.object))

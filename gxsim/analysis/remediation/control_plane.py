@@ -10,6 +10,8 @@ from gxsim.loader.scenario.targets import LABELS, node_location
 from gxsim.model.k8s.node import Node
 from gxsim.model.spec.model import Model
 
+ETCD_SIZES = (3, 5, 7)  # an even size tolerates no more failures, and more than 7 are slow (etcd.io/docs/v3.5/faq)
+
 
 class ControlPlaneLayout(NamedTuple):
     """The names of the nodes that run kube-apiserver, and of those that run etcd."""
@@ -24,6 +26,13 @@ class ControlPlaneLayout(NamedTuple):
     @property
     def names(self) -> list[str]:
         return sorted({*self.api, *self.etcd})
+
+
+def choose_control_plane_size(members: int, failed: int) -> int:
+    """Return the size to advise for a control plane of *members* nodes, of which *failed* go down together."""
+    if members < ETCD_SIZES[0]:
+        return ETCD_SIZES[0]
+    return next((size for size in ETCD_SIZES if size > 2 * failed), ETCD_SIZES[-1])
 
 
 def plan_control_plane(start: SimulationStart, count: int, *, may_move: bool) -> ControlPlaneLayout | None:

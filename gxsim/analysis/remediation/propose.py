@@ -202,12 +202,12 @@ def propose_for_target(cause: Cause, state: ClusterState, model: Model, excess_s
     return _change(state, workload, fixes)
 
 
-def propose_control_plane(*, is_zonal: bool = False, state: ClusterState | None = None) -> Proposal:
-    """Return the fix for a control plane that goes down with one node, or with *is_zonal* one zone of *state*."""
+def propose_control_plane(*, is_zonal: bool = False, state: ClusterState | None = None, size: int = 3) -> Proposal:
+    """Propose a control plane of *size* nodes. With *is_zonal*, it must survive each zone of *state*."""
     if is_zonal and state and lacks_third_zone(state):
         return Proposal(Remedy.THIRD_SITE, "the control plane", {"sites": THIRD_SITE})
     remedy = Remedy.ZONAL_CONTROL_PLANE if is_zonal else Remedy.CONTROL_PLANE
-    return Proposal(remedy, details={"size": "3"}, fixes=(Fix(remedy, size=3),))
+    return Proposal(remedy, details={"size": str(size)}, fixes=(Fix(remedy, size=size),))
 
 
 def lacks_third_zone(state: ClusterState) -> bool:

@@ -4,9 +4,12 @@ from types import SimpleNamespace
 
 import pytest
 
+import gxsim
 from gxsim.analysis.remediation.chooser import propose_for_quorum, propose_for_root_cause
 from gxsim.analysis.remediation.remedy import Remedy
+from gxsim.commands.report.render import render
 from gxsim.simulation.dependencies.graph import NODE, WRONG_ADDRESS, Vertex
+from tests.support import builders
 
 
 @pytest.mark.parametrize(
@@ -29,3 +32,12 @@ def test_a_wrong_address_has_a_remedy_and_a_failed_node_has_none():
 
     assert (propose(WRONG_ADDRESS).remedy, propose(WRONG_ADDRESS).name) == (Remedy.ADDRESS, "db")
     assert propose(NODE) is None
+
+
+@pytest.mark.parametrize(("members", "failed", "size"), [(1, 1, 3), (2, 2, 3), (3, 2, 5), (5, 3, 7)])
+def test_the_proposed_control_plane_outlasts_the_nodes_that_fail(members, failed, size):
+    nodes = [builders.node(f"n{index}", control_plane=index < members, ready=True) for index in range(7)]
+    objects = builders.snapshot(*nodes, *builders.running(builders.deployment("shop/web"), ["n6"]))
+    answer = render(gxsim.lose(objects, [f"n{index}" for index in range(failed)]))
+    proposal = answer.risks[0].proposal
+    assert (proposal.remedy, proposal.fixes[0].size) == (Remedy.CONTROL_PLANE, size)
