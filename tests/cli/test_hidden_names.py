@@ -40,9 +40,12 @@ def test_the_options_of_the_pointer_list_every_name(ask, command):
         assert find_names(ask(f"{command} {words}")) == NAMES
 
 
-@pytest.mark.parametrize("words", [f"{LOSE} -n shop", "lose -l size=large --no-advise"])
-def test_a_scope_shows_every_name(ask, words):
-    screen = ask(words)
+def test_a_node_selector_shows_the_same_risks_as_the_name_of_its_node(ask):
+    assert find_names(ask("lose -l size=large --no-advise")) == find_names(ask(LOSE)) != NAMES
+
+
+def test_a_namespace_shows_every_name(ask):
+    screen = ask(f"{LOSE} -n shop")
     assert find_names(screen) == NAMES
     assert "All names" not in screen
 

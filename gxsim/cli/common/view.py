@@ -62,14 +62,14 @@ class View(NamedTuple):
     def choose_name_lists(self, *, has_selector: bool = False) -> NameLists | None:
         """Decide how many names the lists of a terminal report show. Other formats keep their own limits.
 
-        ``-n`` asks for all names but those of nodes, and a node selector for those too.
+        ``-n`` asks for all names but those of nodes, and a node selector for those of nodes.
         """
         if self.quiet or not self.is_terminal:
             return None
-        if self.output == Format.wide or has_selector:
+        if self.output == Format.wide:
             return NameLists(ALL_NAMES, ALL_NAMES)
         count = VERBOSE_NAMES if self.verbose else 0
-        return NameLists(ALL_NAMES if self.namespace else count, count)
+        return NameLists(ALL_NAMES if self.namespace else count, ALL_NAMES if has_selector else count)
 
     @property
     def is_data(self) -> bool:
