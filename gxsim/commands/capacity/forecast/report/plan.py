@@ -57,18 +57,19 @@ NAME_LENGTH = 30
 def plan_grid(plan: CapacityPlan, start: date | None) -> Grid:
     """Tabulate the plan in about ``MAX_ROWS`` rows. Like steps share a row, over longer periods further ahead.
 
-    Many edits of requests and limits share the last row. No screen leaves out a row with a purchase.
+    Many edits of requests and limits share the last row. No screen leaves out a row with a purchase, or with
+    the limit of a pool, which would hold back its new nodes.
     """
     steps = [step for step in plan.steps if step.kind not in (StepKind.RETIRE, StepKind.SPARE)]
     tuning = [step for step in steps if step.kind in TUNING]
     if len(tuning) < MIN_FOLDED_EDITS:
         tuning = []
     groups = _fit_rows([step for step in steps if not (tuning and step.kind in TUNING)], plan, MAX_ROWS - bool(tuning))
-    purchases = [index for index, group in enumerate(groups) if group[0].nodes]
+    required = [index for index, (step, *_) in enumerate(groups) if step.nodes or step.kind is StepKind.POOL_LIMIT]
     build_row = _build_order_row if plan.has_terms else _build_row
     rows = tuple(build_row(plan, group, start) for group in [*groups, *filter(None, [tuning])])
     columns = _list_order_headings(plan) if plan.has_terms else _list_headings(plan)
-    return Grid(name=PLAN.name, title="Plan", columns=columns, rows=rows, min_rows=max(purchases, default=-1) + 1)
+    return Grid(name=PLAN.name, title="Plan", columns=columns, rows=rows, min_rows=max(required, default=-1) + 1)
 
 
 def _fit_rows(steps: Sequence[PlanStep], plan: CapacityPlan, max_rows: int) -> list[list[PlanStep]]:

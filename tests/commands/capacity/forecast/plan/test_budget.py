@@ -254,3 +254,10 @@ def test_requests_without_nodes_follow_the_same_timeline(write):
     assert [requests["cpu"] for requests in result.range_requests] == [8000, 12000]
     with pytest.raises(ScenarioError, match="the input has no nodes"):
         forecast_demand(case, parse_plan_question(["1%/month"], lead_times=["1w"]), horizon_days="3mo")
+
+
+def test_the_limit_of_a_pool_is_never_cut(write):
+    plan = forecast(write(*NODES, WEB), "10%/month", months=4).plan
+    limit = replace(plan.steps[0], kind=StepKind.POOL_LIMIT, month=4, amounts={"cpu": read_quantity(40)})
+    grid = plan_grid(plan.with_steps([limit]), None)
+    assert grid.min_rows == len(grid.rows) == 2
