@@ -36,7 +36,7 @@ from gxsim.kube.state.selection import service_pod_mask
 from gxsim.model.base.object_ref import ObjectRef
 from gxsim.model.spec.suite import DATA_LOSS, Disruption
 from gxsim.simulation.dependencies.build import get_graph
-from gxsim.simulation.dependencies.graph import SERVICE, Vertex, service_vertex
+from gxsim.simulation.dependencies.graph import GROUP, SERVICE, Vertex, service_vertex
 from gxsim.simulation.reasons import brief_text
 from gxsim.util.units import counted, human_duration
 
@@ -134,8 +134,13 @@ def _outage_findings(change: Change) -> Iterator[Finding]:
         text = _describe_outage(outage)
         proposal = propose_for_downtime(change, outage)
         fix = proposal or f"Keep a ready pod behind {outage.name} throughout the change"
+        explanation = ""
         if not outage.is_direct:
             fix = f"Keep the dependencies of {outage.name} available"
+            explanation = "The change takes down something that it depends on."
+        elif outage.vertex.kind == GROUP and not proposal:
+            fix = f"Keep enough members of {outage.name} Ready throughout the change"
+            explanation = "The change leaves too few of its members Ready."
         impact = Impact(ObjectRef(*outage.vertex), Effect.DOWN, downtime_s=outage.downtime_s, impact_class=impact_class)
         yield Finding(
             object=outage.name,
@@ -150,6 +155,7 @@ def _outage_findings(change: Change) -> Iterator[Finding]:
             workloads=_workloads_behind(change, outage.name),
             weight=outage.downtime_s if outage.is_direct else 0.0,
             effect=Verdict.PERMANENT_OUTAGE if outage.is_permanent else Verdict.OUTAGE,
+            explanation=explanation,
             is_symptom=True,
             preemptor=_find_preemptor(change, outage),
             impacts=(impact,) if outage.ends_with_drain else (),

@@ -31,7 +31,7 @@ from gxsim.report.failures.mechanisms import describe_mechanism, describe_preemp
 from gxsim.report.failures.risks import build_risk, describe_victims, list_keys, name_subject
 from gxsim.report.text.formatting import UNTIL_REPAIR, approximate_duration
 from gxsim.simulation.dependencies.graph import GROUP, SERVICE
-from gxsim.simulation.reasons import Reason
+from gxsim.simulation.reasons import Reason, ReasonCode
 
 REPLICAS_RULE = "replicas"
 # The warnings that are more than a cost or a reminder.
@@ -130,6 +130,10 @@ class ChangeRisks:
             (item for item in group if item.finding.is_symptom), key=lambda item: -_downtime_s(item.finding)
         )
         others = [item for item in group if not item.finding.is_symptom]
+        blockers = [item for item in others if item.risk.stake.urgency is Urgency.BLOCKS_DRAIN]
+        for index, item in enumerate(blockers):  # one PDB may block the drain of several nodes
+            if any(_list_codes(item.risk) == _list_codes(earlier.risk) for earlier in blockers[:index]):
+                others = [other for other in others if other is not item]
         scaling = next((item for item in others if item.finding.rule == REPLICAS_RULE), None)
         if scaling and len(group) > 1:
             harm = next(item for item in (*outages, *others) if item is not scaling)
@@ -171,6 +175,10 @@ class ChangeRisks:
             victims=list_keys(judge, (item.impact.object for item in dependants)),
             dependants=tuple(dependants),
         )
+
+
+def _list_codes(risk: Risk) -> list[ReasonCode]:
+    return [reason.code for reason in risk.mechanism.reasons] if risk.mechanism else []
 
 
 def _follows_quorum(judge: Judge, finding: Finding, findings: Sequence[Finding]) -> bool:

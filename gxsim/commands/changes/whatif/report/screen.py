@@ -230,6 +230,9 @@ def _outages(result: WhatIf, difference: Difference, risks: Sequence[ChangeRisk]
             named = [risk for risk in down if risk.stake.is_permanent and risk.order_share == down[0].order_share]
         length = "permanently" if stake.is_permanent else f"for {approximate_duration(stake.downtime_s)}"
         yield describe_outage(listed([risk.name for risk in named], 2), length, named)
+        unrecovered = next((risk for risk in down if risk.stake.is_permanent), None)
+        if unrecovered and not stake.is_permanent:  # that sets the verdict
+            yield describe_outage(unrecovered.name, "permanently", [unrecovered])
     elif permanent:
         yield f"takes down {_services_phrase(permanent)} permanently"
     elif interrupted := len({*difference.down_services.columns["service"], *difference.drain_gaps.columns["service"]}):

@@ -149,3 +149,30 @@ def test_an_outage_by_preemption_names_the_preemptor(tmp_path, cpu, is_preempted
     answer = render(gxsim.whatif(path, scale="shop/urgent=1"))
     victims = [risk.name for risk in answer.risks if risk.why.startswith("Deployment shop/urgent has a higher")]
     assert victims == (["shop/web"] if is_preempted else [])
+
+
+def local_store(name, hosts):
+    """Return a StatefulSet with a Service, and with one pod and local volume on each of *hosts*."""
+    objects = [*builders.running(builders.stateful_set(name, storage=builders.pvc_spec()), hosts)]
+    for index, host in enumerate(hosts):
+        key = f"{name.replace('/', '/data-')}-{index}"
+        objects += [builders.pvc(key, bound_to=host), builders.local_pv(host, host, bound_to=key)]
+    return [*objects, builders.service(name)]
+
+
+@pytest.mark.slow
+def test_a_pdb_that_blocks_several_nodes_is_one_risk():
+    nodes = [builders.node(name, ready=True) for name in "abcd"]
+    objects = builders.snapshot(*nodes, *local_store("shop/queue", "abc"), builders.pdb("shop/queue", minAvailable=2))
+    result = gxsim.whatif(objects, remove_node=["a", "b", "c"])
+    assert sum(result.difference.drain_obstacles.columns["blocks"]) == 2
+    assert [risk.harm for risk in split_risks(render(result).risks)].count("blocks the drain") == 1
+
+
+@pytest.mark.slow
+def test_the_headline_names_a_permanent_outage_after_a_brief_one():
+    nodes = [builders.node(name, ready=True) for name in "ab"]
+    web = [*builders.running(builders.deployment("shop/web"), "a"), builders.service("shop/web")]
+    answer = render(gxsim.whatif(builders.snapshot(*nodes, *web, *local_store("staging/queue", "a")), remove_node="a"))
+    assert answer.risks[0].name == "shop/web"
+    assert "staging/queue permanently" in answer.headline
