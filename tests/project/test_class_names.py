@@ -7,7 +7,7 @@ from tests.support.source_files import Source, read_sources
 # Each of these is defined twice, in modules that no command imports together. Remove names, but add none.
 DEFINED_TWICE = set(
     """
-    Applications Bound Box CSIDriver CSINode CSIStorageCapacity Candidate Cause Cgroup Changes ClaimSpec
+    Bound Box CSIDriver CSINode CSIStorageCapacity Candidate Cause Cgroup Changes ClaimSpec
     Cluster Colocation ConfiguredLoad Container ContainerStatus Contradiction Decision DemandCache DiskContents
     Drawing EndpointAddress EndpointSlice Failure FailureKey FieldChange FieldSetting Finding Frame Framework
     Fullness Increment Kubelet LabelSelector Level Levels Link LoadBalancer Member NetworkDelays Node NodeAffinity

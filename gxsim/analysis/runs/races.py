@@ -21,7 +21,7 @@ import numpy as np
 from gxsim.analysis.base.verdict import Verdict, derive_verdict
 from gxsim.analysis.runs.competition import Competition
 from gxsim.analysis.runs.preemption import Preemptor, find_service_preemptors
-from gxsim.analysis.runs.work_budget import WorkBudget, count_work
+from gxsim.analysis.runs.work_budget import BRIEF_WORK, ORDERS_WORK, WorkBudget, count_work
 from gxsim.kube.state import PENDING, PHASE_PENDING, pod_workload_key, pod_workload_kind
 from gxsim.kube.state.timeline import Timeline
 from gxsim.model.base.notes import ASSUMED, Note
@@ -189,6 +189,12 @@ class OrderSearch:
         return [Note(category=ASSUMED, subject=tried, reason=reason, first=self.is_tight)]
 
 
+def create_order_budget(run_work: int, *, is_brief: bool) -> WorkBudget:
+    """Return the budget for the orders of one disturbance. If it *is_brief*, it pays all of them or hardly any."""
+    is_cheap = MAX_RUNS * run_work <= ORDERS_WORK
+    return WorkBudget(BRIEF_WORK if is_brief and not is_cheap else ORDERS_WORK)
+
+
 def try_orders(
     start: SimulationStart,
     timeline: Timeline,
@@ -221,7 +227,7 @@ def try_orders(
         simulation = create_simulation(start, start.copy_state_for(()), Streams(start.seed), ())
         return Health(simulation.run(timeline.horizon_s), start.case.model)
 
-    search = OrderSearch(budget or WorkBudget(), count_work(timeline), decides_verdict=decides_verdict)
+    search = OrderSearch(budget or WorkBudget(ORDERS_WORK), count_work(timeline), decides_verdict=decides_verdict)
     outcomes: dict[int, Outcomes] = {}
     preemptors: dict[str, Preemptor] = {}
 

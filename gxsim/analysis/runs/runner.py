@@ -54,6 +54,9 @@ from gxsim.util.rng import Streams
 # One-way delay as a fraction of the election timeout. Below it, a vote's round trip takes under half a timeout.
 SLOW_LINK_FRACTION = 0.25
 HALF_EQUATOR_KM = 20_038  # WGS 84: no two regions are farther apart
+# Evictions share a client that is limited to 20 requests a second (--kube-api-qps of kube-controller-manager), so the
+# scheduler may place one replacement before the next pod is deleted. Every second scheduling order assumes this time.
+EVICTION_SPREAD_S = 1.0
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -413,6 +416,7 @@ def create_simulation(
             contents=start.contents,
             recoveries_s=simulated_recoveries_s(state, case.model) if case.model.stores else {},
             start_spread_s=START_SPREAD_S,
+            eviction_spread_s=EVICTION_SPREAD_S if case.pod_order % 2 else 0.0,
             began_unix_s=case.began_unix_s,
             model=case.model,
             follows_load=follows_load,

@@ -29,6 +29,7 @@ WORK_PER_SWEPT_FIX = 10  # fitted to the rollouts alone, of the 64 to 127 fixes 
 DEFAULT_WORK = 12_000 * LIMIT_FACTOR  # a few CPU seconds
 SWEEP_WORK = 5 * DEFAULT_WORK  # for commands whose subject is every failure
 CONSOLIDATION_WORK, CONSOLIDATION_PERIOD_S = SWEEP_WORK // 2, 7 * 86_400.0  # for Karpenter, per replay or week
+ORDERS_WORK = 4 * DEFAULT_WORK // 3  # pays all scheduling orders if a run has up to 500 Events
 FIX_WORK = DEFAULT_WORK // 3  # set aside for the search for fixes before optional runs begin
 OVERDRAFT_WORK = 2 * FIX_WORK  # lets the search for fixes simulate what it has found
 VERDICT_FACTOR = 5  # runs that may change the verdict can use this multiple of the limit

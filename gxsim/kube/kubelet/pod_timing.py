@@ -362,7 +362,7 @@ class StartingPods:
     answers: list[tuple[float, int, float]] = field(default_factory=list)
 
 
-class Applications:
+class ApplicationStartups:
     """Marks each pod as responding once its startup time has passed since its containers started."""
 
     def __init__(self, timings: PodLifecycles, starting: StartingPods):

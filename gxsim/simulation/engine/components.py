@@ -42,7 +42,7 @@ from gxsim.kube.kubelet.kubelet import Kubelet, KubeletPlans
 from gxsim.kube.kubelet.memory import MemoryUse, NodeMemory
 from gxsim.kube.kubelet.memory_pressure import MemoryChecks, MemoryPressure
 from gxsim.kube.kubelet.peer_waits import PeerWaits
-from gxsim.kube.kubelet.pod_timing import Applications, PodLifecycles, StartingPods
+from gxsim.kube.kubelet.pod_timing import ApplicationStartups, PodLifecycles, StartingPods
 from gxsim.kube.kubelet.pressure import MEMORY_PRESSURE
 from gxsim.kube.node_pools.controller import NodePoolController
 from gxsim.kube.scheduler.queue import Framework, Scheduler
@@ -160,11 +160,15 @@ class Components:
             ControlPlaneStatus, lambda: ControlPlaneStatus(leader=state.node_index.get(control_plane.leader, NO_NODE))
         )
         self.status.write_s, self.burst_write_s = setup.write_s, setup.burst_write_s
+        self._eviction_spread_s = setup.eviction_spread_s
         self.extra_levels, self.down = self.status.levels, self.status.down
         timings = PodLifecycles(
             kubelet, setup.pod_timings, setup.recoveries_s, draw=streams.draw_one, start_spread_s=setup.start_spread_s
         )
-        self.applications, self.probes = Applications(timings, take(StartingPods)), ProbeController(state, setup.model)
+        self.applications, self.probes = (
+            ApplicationStartups(timings, take(StartingPods)),
+            ProbeController(state, setup.model),
+        )
         self.peer_waits = PeerWaits(state)
         self.kubelets = Kubelet(
             kubelet,
@@ -621,6 +625,7 @@ class Components:
                 restarted=restarted,
                 order=self.phases.eviction_order,
                 evicting_s=EVICTION_WRITES * self.burst_write_s,
+                spread_s=self._eviction_spread_s,
             ),
             PodGC(
                 state,

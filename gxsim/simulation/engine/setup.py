@@ -36,6 +36,8 @@ class Setup:
         The latency of each write for a pod's creation and binding.
     burst_write_s
         The latency of a write in a burst: taint evictions, a CronJob start, a restarted Job controller.
+    eviction_spread_s
+        The time over which pods are deleted whose tolerations expire together.
     counts_restarts_early
         Count a restart when a container exits rather than when it starts, like the fake kubelet in the recordings.
     counts_routine_jobs
@@ -67,6 +69,7 @@ class Setup:
     start_spread_s: float = 0.0
     write_s: float = 0.0
     burst_write_s: float = 0.0
+    eviction_spread_s: float = 0.0
     counts_restarts_early: bool = False
     counts_routine_jobs: bool = False
     routine_jobs_until_s: float = math.inf

@@ -255,3 +255,10 @@ def test_preemptions_in_one_burst_see_the_same_pdb_status(tmp_path):
     result = gxsim.whatif(path, scale="shop/api=3")
     assert {"workload": "Deployment shop/web", "pods": 2} in list(result.difference.tables["preempted"].rows())
     assert race_objects(result.races, Outcome.GOES_DOWN) == ["shop/cart"]
+
+
+@pytest.mark.parametrize(("pod_order", "instants"), [(0, 1), (1, 2), (2, 1)])
+def test_every_second_order_evicts_the_pods_of_a_failed_node_one_by_one(tmp_path, pod_order, instants):
+    path = write_cluster(tmp_path, {"a": "4", "b": "8"}, *app("cart", "1", ["a"]), *app("web", "1", ["a"]))
+    result = gxsim.lose(gxsim.load(path).in_order(pod_order), "a", advise=False)
+    assert len(set(result.pods.columns["evicted_s"])) == instants

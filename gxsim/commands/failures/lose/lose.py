@@ -26,10 +26,10 @@ from gxsim.analysis.remediation.advice_tables import AdviceTables
 from gxsim.analysis.remediation.apply import apply_fixes
 from gxsim.analysis.remediation.fixes import Fix, parse_fixes
 from gxsim.analysis.runs.failures import BEGIN_S
-from gxsim.analysis.runs.races import POD_OUTCOMES, race_objects, races_in_namespace
+from gxsim.analysis.runs.races import POD_OUTCOMES, create_order_budget, race_objects, races_in_namespace
 from gxsim.analysis.runs.runner import CompletedRun, SimulationStart, reuse_start, simulate_failures
 from gxsim.analysis.runs.seeds import check_runs, start_extra_runs
-from gxsim.analysis.runs.work_budget import BRIEF_WORK, FIX_WORK, WorkBudget, count_work, is_large_cluster
+from gxsim.analysis.runs.work_budget import FIX_WORK, WorkBudget, count_work
 from gxsim.analysis.targets.judge import Judge
 from gxsim.analysis.targets.scheduling_orders import choose_worst_order
 from gxsim.analysis.targets.suite import Suite, SuiteInput, resolve_suite
@@ -114,8 +114,8 @@ def lose(
     max_downtime : float or str, optional
         The recovery target for this failure wherever no suite has one. Seconds, or text such as ``2m``.
     brief : bool, default False
-        Once the verdict on a large cluster is an error, compare other scheduling orders only if that is cheap. The
-        default screen of the command does so.
+        Once the verdict is an error, compare other scheduling orders only if that is cheap. The default screen of the
+        command does so.
 
     Returns
     -------
@@ -166,11 +166,10 @@ def lose(
         assess = partial(
             with_assessment, judge=Judge(suite, builder.classifier), namespace=namespace, duration_s=failure_s
         )
-        budget = WorkBudget(spent=count_work(failure.timeline))
-        fix_budget = budget.reserve(FIX_WORK)
+        run_work = count_work(failure.timeline)
+        fix_budget = WorkBudget(spent=run_work).reserve(FIX_WORK)
         is_decided = runs == 1 and assess(result).verdict.is_error
-        if is_decided and brief and is_large_cluster(failure.start.state):
-            budget.limit_to(BRIEF_WORK)
+        budget = create_order_budget(run_work, is_brief=is_decided and brief)
         orders = failure.try_orders(budget, decides_verdict=not is_decided)
         orders = choose_worst_order(orders, failure.start, namespace)
         if orders.shown != case.pod_order:

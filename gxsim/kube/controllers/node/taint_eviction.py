@@ -35,13 +35,14 @@ class TaintEviction:
         restarted: bool = False,
         order: Callable[[int], float] | None = None,
         evicting_s: float = 0.0,
+        spread_s: float = 0.0,
     ):
         """Resume the timers stored in *state*, or reset them if *restarted*.
 
         *order* is a sort key for pods that are due at the same time; by default the oldest goes first. A pod is deleted
-        *evicting_s* after its timer expires.
+        *evicting_s* after its timer expires, plus *spread_s* times its sort key.
         """
-        self._evicting_s = evicting_s
+        self._evicting_s, self._spread_s = evicting_s, spread_s
         self.informer, self._order = informer, order or (lambda pod: 0.0)
         if restarted:
             state.details.pod_tolerates_s[:], state.details.pod_evicted_s[:] = math.nan, math.inf
@@ -107,7 +108,8 @@ class TaintEviction:
             state.details.pod_tolerates_s[pod] = since_s
         elif not math.isinf(wait_s):
             state.details.pod_tolerates_s[pod] = since_s if wait_s > 0 else now
-            evicted_s = float(state.details.pod_tolerates_s[pod]) + wait_s + self._evicting_s
+            deleting_s = self._evicting_s + self._spread_s * self._order(pod)
+            evicted_s = float(state.details.pod_tolerates_s[pod]) + wait_s + deleting_s
             if state.pod_created_s[pod] > 0 or not state.pod_running[pod]:
                 evicted_s = max(evicted_s, float(state.pod_created_s[pod]) + MIN_POD_LIFETIME_S)
             state.details.pod_evicted_s[pod] = evicted_s
