@@ -24,6 +24,7 @@ class TableAttributes:
     availability: DataFrame
     away: DataFrame
     best_placement: DataFrame
+    blocked_replacements: DataFrame
     bridged: DataFrame
     caches: DataFrame
     callers: DataFrame
@@ -155,6 +156,8 @@ class TableAttributes:
     not_restartable: DataFrame
     objectives: DataFrame
     obstacles: DataFrame
+    order_checks: DataFrame
+    order_shortages: DataFrame
     out_of_memory: DataFrame
     overloads: DataFrame
     packing: DataFrame

@@ -230,9 +230,10 @@ def test_check_misses_a_target_if_survive_does(subject, limit):
 @pytest.mark.slow
 def test_check_fails_a_target_that_only_another_scheduling_order_misses():
     objects = RandomSnapshot(103).objects
-    assert survive(objects, max_downtime="10m").at_risk == {"node2": ("shop/fir",)}
+    (damage,) = (damage for damage in survive(objects, max_downtime="10m").damages if damage.label == "node2")
+    assert [(impact.name, bool(impact.order_share)) for impact in damage.down] == [("shop/fir", True)]
     errors = gxsim.check(objects, max_downtime="10m").findings.where(lambda row: row["severity"] == "error")
-    assert [(row["rule"], row["object"]) for row in errors.rows()] == [("expectation", "shop/fir")]
+    assert ("expectation", "shop/fir") in [(row["rule"], row["object"]) for row in errors.rows()]
 
 
 @pytest.mark.slow

@@ -146,7 +146,7 @@ def test_paths_has_the_advice_of_run_for_the_services_at_which_requests_fail(fil
 
 @pytest.mark.slow
 def test_the_command_in_the_advice_of_paths_shows_its_gain(file: str) -> None:
-    text = invoke("paths", "-f", file, "-n", "blog", "-v").stdout
+    text = invoke("paths", "-f", file, "-n", "blog", "--advise", "-v").stdout
     (command,) = re.findall(r"(?m)^ +gxsim (paths .*)", text.replace("\\\n", ""))
     assert "no ready endpoint" in " ".join(text.split())
     assert "no ready endpoint" not in " ".join(invoke(*shlex.split(command)).stdout.split())

@@ -25,7 +25,13 @@ from gxsim.analysis.outage.impact import (
 from gxsim.analysis.outage.impact_classes import ImpactClassifier, Route
 from gxsim.analysis.outage.roles import may_follow_role
 from gxsim.analysis.outage.startup_waits import StartupWaits
-from gxsim.analysis.runs.races import SERVICE_OUTCOMES, find_blocked_share, find_outage_share, find_pending_share
+from gxsim.analysis.runs.races import (
+    JUDGED_OUTAGES,
+    SERVICE_OUTCOMES,
+    find_blocked_share,
+    find_outage_share,
+    find_pending_share,
+)
 from gxsim.analysis.state.service_status import ServiceStatus
 from gxsim.model.base.object_ref import ObjectRef
 from gxsim.model.base.table import Table
@@ -242,8 +248,9 @@ def with_order_shares(impacts: Sequence[Impact], races: Table) -> tuple[Impact, 
         if impact.verdict is Verdict.BLOCKED:
             share = find_blocked_share(races)
         elif impact.is_down:
-            # A host has no row, but the Service behind it does.
-            name = str(impact.root_object) if is_route(impact) else impact.name
+            # A host, cluster DNS or a request path has no row, but the object in which its outage begins does.
+            has_row = impact.outage is not None and impact.outage.kind in JUDGED_OUTAGES and not is_route(impact)
+            name = impact.name if has_row else str(impact.root_object)
             share = find_outage_share(races, [name], is_permanent=impact.is_permanent)
         elif impact.missing_pods:
             share = find_pending_share(races, [impact.name])

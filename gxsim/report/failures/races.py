@@ -11,7 +11,7 @@ from gxsim.report.common.proposals import proposal_fix
 from gxsim.report.text.formatting import counted
 from gxsim.report.text.grid import Grid, Heading, row
 
-ORDER_MATTERS = "The outcome depends on the order in which pods are scheduled."
+ORDER_MATTERS = "The outcome depends on the order and timing of pods."
 
 
 def race_clause(races: Table) -> str:

@@ -41,7 +41,7 @@ def test_a_service_that_only_slow_starts_take_away_is_named_with_its_longest_out
     plan = upgrade(written(tmp_path, *workers(2), *web, timings(stop=["1s", "25s"], ready=["20s", "8m"])), surge=1)
     # The second pod is evicted 5 minutes after the quickest drain, 3 minutes before the first successor is Ready.
     assert plan.services.columns["slowest_away_s"] == [pytest.approx(180, abs=5)]
-    assert impacts(plan) == {"web": "down for up to ~3m"}
+    assert impacts(plan)["web"].startswith("down for up to ~3m (")  # the share of the runs whose starts are slow enough
 
 
 def test_the_start_of_a_daemon_set_after_a_reboot_is_a_range(tmp_path: Path) -> None:
@@ -57,7 +57,7 @@ def test_a_majority_that_only_slow_starts_cost_is_named(tmp_path: Path) -> None:
     store = [one | {"provisioner": "ebs.csi.aws.com"} if "provisioner" in one else one for one in store]
     plan = upgrade(written(tmp_path, *workers(3), *store, timings(ready=["1s", "6m"])), surge=1)
     assert plan.keeps_quorum is False
-    assert impacts(plan)["zk"].startswith("may go down for up to ")
+    assert impacts(plan)["zk"].startswith("down for up to ~3m (")
 
 
 @pytest.mark.slow

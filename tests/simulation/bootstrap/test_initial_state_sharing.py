@@ -115,7 +115,7 @@ def test_survive_holds_one_future_at_a_time(realistic: Case, copies: list[weakre
 def test_a_region_of_one_node_is_not_played_again(tmp_path: Path, copies: list[weakref.ref[ClusterState]]) -> None:
     case = resolve_case(write(tmp_path, [node("a", region="x"), node("b", region="y"), *app("web")], [], "1h"))
     assert survive(case, sizes=1, jobs=1).matrix.columns["lost"] == ["a", "b", "x (1)", "y (1)"]
-    assert len(copies) == 1 + 1 + 2  # the start, the time without a loss, and two losses
+    assert len(copies) == 1 + 1 + 1 + 2  # the start, the baseline, the screen, and two failures
 
 
 @pytest.mark.slow
