@@ -1,6 +1,6 @@
 """Offer copies of a cluster's own nodes, which are all that a fix buys."""
 
-from collections.abc import Iterable
+from collections.abc import Iterable, Sequence
 from functools import cached_property
 
 import numpy as np
@@ -14,6 +14,9 @@ from gxsim.kube.scheduler import DEFAULT_PROFILE, SchedulerProfile, trial_state
 from gxsim.kube.state import ClusterState
 from gxsim.loader.control_plane.nodes import has_control_plane_label
 from gxsim.model.k8s.node import Node
+from gxsim.util.sharing import SharedResults
+
+_CHOICES = SharedResults[ClusterState, dict[tuple[str, ...], Node | None]]()
 
 
 class CopyMarket:
@@ -59,3 +62,12 @@ class CopyMarket:
         if useful.sum() > 1:  # Only a real choice is worth a copy of the state.
             [like] = self.list_originals(self.market.add_cheapest(self.market.nothing, useful, self.costs))
         return self._state.nodes[self._state.node_index[like]]
+
+
+def choose_node_to_copy(state: ClusterState, nodes: Sequence[Node]) -> Node | None:
+    """Return the result of ``CopyMarket.buy_one`` for *nodes*. It is kept, since many workloads ask for the same."""
+    choices = _CHOICES.get(state, (state.cluster,), dict)
+    names = tuple(node.name for node in nodes)
+    if names not in choices:
+        choices[names] = CopyMarket(state, nodes).buy_one()
+    return choices[names]

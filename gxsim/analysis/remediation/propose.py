@@ -10,7 +10,7 @@ from math import ceil, isfinite
 
 import numpy as np
 
-from gxsim.analysis.buying.copy_market import CopyMarket
+from gxsim.analysis.buying.copy_market import choose_node_to_copy
 from gxsim.analysis.placement.blocker_labels import describe_blockers, resource_label
 from gxsim.analysis.placement.new_node import NewNodePredictor
 from gxsim.analysis.remediation.actions import choose_action, describe_grounds
@@ -557,7 +557,7 @@ def _propose_first_node(cause: Unschedulable, state: ClusterState, eligible: set
         return Proposal(Remedy.POD_RULES, name)
     nodes, refusal = [state.nodes[row] for row in sorted(models)], _find_refusal_at_limit(cause, state)
     of_full_pool = [node for node in nodes if refusal and _is_in_pool(state, node, refusal)]
-    like = CopyMarket(state, of_full_pool or nodes).buy_one()
+    like = choose_node_to_copy(state, of_full_pool or nodes)
     assert like is not None  # all are workers
     return _describe_new_nodes(cause, state, like, refusal)
 
