@@ -9,6 +9,8 @@ import numpy as np
 from numpy.typing import NDArray
 
 from gxsim.analysis.runs.reschedule_precheck import ReschedulePrecheck
+from gxsim.kube.controllers.disruption.pdb import pdbs_for_pod
+from gxsim.kube.scheduler import Framework
 from gxsim.kube.state import PENDING, ClusterState, pod_workload_kind
 from gxsim.kube.state.node_pools import PoolActivity
 from gxsim.kube.state.timeline import NODE_QUANTITIES, Timeline
@@ -63,8 +65,11 @@ class Competition:
 
     @cached_property
     def is_tight(self) -> bool:
-        """True if the run has a shortage, or if it ends without room for one more copy of some new pod."""
-        if self.has_shortage:
+        """True if the run has a shortage, or if it ends without room for one more copy of some new pod.
+
+        A run is also tight if its pods compete for the disruptions that a PDB allows.
+        """
+        if self.has_shortage or self._has_contended_pdb:
             return True
         if len(self._pods) < 2 or not self._placed:
             return False
@@ -79,7 +84,7 @@ class Competition:
     @cached_property
     def has_ample_room(self) -> bool:
         """True if every order of the new pods provably gives a place to the same ones. False is inconclusive."""
-        if self.has_shortage:
+        if self.has_shortage or self._has_contended_pdb:
             return False
         if len(self._pods) < 2 or not self._placed:
             return True
@@ -91,6 +96,16 @@ class Competition:
         precheck = ReschedulePrecheck(state, self._start.case.profile)
         pods = [pod for pod in movable if pod not in self._unplaceable]
         return precheck.fit_in_any_order(pods, self._mask_steady_nodes(), requested)
+
+    @cached_property
+    def _has_contended_pdb(self) -> bool:
+        """True if a PDB covers a new pod that fits nowhere, and one that has a node.
+
+        Evicting the predecessor of the former permanently uses up a disruption, which can block later evictions.
+        """
+        state = self._state
+        depleted = {pdb.key for pod in self._unplaceable for pdb in pdbs_for_pod(state, pod)}
+        return bool(depleted) and any(pdb.key in depleted for pod in self._placed for pdb in pdbs_for_pod(state, pod))
 
     @cached_property
     def _placed(self) -> list[int]:
@@ -120,7 +135,13 @@ class Competition:
         scheduler = self._start.create_scheduler(self._without_new_pods)
         # A pod that must run beside another one may need a new pod to come first.
         independent = (pod for pod in waiting if not state.template_of(pod).pod_affinity.required)
-        return {pod for pod in independent if not scheduler.feasible(pod).any()}
+        return {pod for pod in independent if not self._can_get_node(scheduler, pod)}
+
+    def _can_get_node(self, scheduler: Framework, pod: int) -> bool:
+        """Return True if *pod* fits on some node, if need be by preemption."""
+        if scheduler.feasible(pod).any():
+            return True
+        return self.can_preempt and scheduler.preempt(pod, scheduler.decide(pod)) is not None
 
     def _mask_steady_nodes(self) -> NDArray[np.bool_]:
         """Return a mask of the nodes that neither fail, nor are cordoned, added or removed during the run."""
