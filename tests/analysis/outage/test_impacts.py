@@ -1,15 +1,17 @@
 """Entry points go down with their proxy or backend, and the impact class decides the verdict and the order."""
 
 import math
+from collections import Counter
 
 import pytest
 
 import gxsim
 from gxsim.analysis.base.verdict import Verdict
-from gxsim.analysis.outage.effects import Effect
-from gxsim.analysis.outage.find_impacts import find_impacts
+from gxsim.analysis.outage.effects import Effect, MissingPods
+from gxsim.analysis.outage.find_impacts import find_impacts, race_impacts, with_order_shares
 from gxsim.analysis.outage.impact import Impact, ImpactClass, object_ref, worst_verdict
 from gxsim.analysis.outage.impact_classes import ImpactClassifier
+from gxsim.analysis.runs.races import OrderRuns, Outcome
 from gxsim.commands.report.render import render
 from gxsim.errors import ScenarioError
 from gxsim.simulation.dependencies.graph import service_vertex
@@ -262,3 +264,41 @@ def test_expected_privileges_of_add_ons_are_no_risk_in_check(tmp_path):
     result = gxsim.check(write_snapshot(tmp_path, *b.running(exporter, "abc")))
     assert [finding.severity for finding in result.all_findings] == ["info"]
     assert not render(result).risks
+
+
+# ---- scheduling orders ----------------------------------------------------------------------------------------------
+
+WEB, API = object_ref("shop/web", "Service"), object_ref("shop/api", "Service")
+BATCH = object_ref("shop/batch", "Deployment")
+
+
+def races_of(*orders):
+    """Return the table of races, in which the first of the *orders* is shown."""
+    return OrderRuns({order: Counter(outcomes) for order, outcomes in enumerate(orders)}).races
+
+
+def test_only_a_race_of_a_service_may_take_something_down():
+    races = races_of([], [(Outcome.GOES_DOWN, WEB), (Outcome.PENDING, BATCH)])
+    effects = {impact.object: impact.effect for impact in race_impacts(races)}
+    assert effects == {WEB: Effect.MAY_GO_DOWN, BATCH: Effect.DEPENDS_ON_ORDER}
+
+
+def test_each_impact_gets_the_share_of_its_own_outcome():
+    goes_down, stays_down, pending = (Outcome.GOES_DOWN, WEB), (Outcome.STAYS_DOWN, WEB), (Outcome.PENDING, BATCH)
+    races = races_of([goes_down, stays_down, pending], [goes_down, pending], [pending], [(Outcome.GOES_DOWN, API)])
+    expected = [
+        (down("shop/web", math.inf), (1, 4)),
+        (down("shop/web"), (2, 4)),
+        (down("shop/cart", dependency=WEB), (2, 4)),
+        (Impact(BATCH, Effect.PODS_MISSING, payload=MissingPods(1)), (3, 4)),
+        (down("shop/api"), None),  # its race is not part of the order that is shown
+        (down("shop/mail"), None),
+    ]
+    impacts, shares = zip(*expected, strict=True)
+    assert tuple(impact.order_share for impact in with_order_shares(impacts, races)) == shares
+
+
+def test_pods_that_are_pending_in_every_order_have_no_share():
+    races = races_of(2 * [(Outcome.PENDING, BATCH)], [(Outcome.PENDING, BATCH)])
+    [impact] = with_order_shares([Impact(BATCH, Effect.PODS_MISSING, payload=MissingPods(2))], races)
+    assert impact.order_share is None

@@ -2,8 +2,8 @@
 
 import pytest
 
-from gxsim.analysis.runs.races import MAX_RUNS, MIN_RUNS, OrderSearch
-from gxsim.analysis.runs.work_budget import VERDICT_FACTOR, WorkBudget
+from gxsim.analysis.runs.races import MAX_RUNS, MIN_RUNS, OrderSearch, create_order_budget
+from gxsim.analysis.runs.work_budget import BRIEF_WORK, ORDERS_WORK, VERDICT_FACTOR, WorkBudget
 
 
 def search_orders(limit=10_000, *, tight=(), differing=(), decides_verdict=True):
@@ -39,3 +39,15 @@ def test_another_outcome_prolongs_the_search():
 )
 def test_the_budget_ends_the_search_later_if_it_decides_the_verdict(limit, tight, decides_verdict, runs):
     assert search_orders(limit, tight=tight, decides_verdict=decides_verdict) == (runs, True)
+
+
+@pytest.mark.parametrize(
+    ("run_work", "is_brief", "limit"),
+    [
+        (ORDERS_WORK // MAX_RUNS, True, ORDERS_WORK),
+        (ORDERS_WORK // MAX_RUNS + 1, True, BRIEF_WORK),
+        (ORDERS_WORK // MAX_RUNS + 1, False, ORDERS_WORK),
+    ],
+)
+def test_a_brief_answer_pays_for_all_orders_or_hardly_any(run_work, is_brief, limit):
+    assert create_order_budget(run_work, is_brief=is_brief).limit == limit

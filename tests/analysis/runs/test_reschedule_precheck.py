@@ -9,6 +9,7 @@ from hypothesis import given, settings
 from gxsim.analysis.runs.reschedule import choose_node_sets, simulate_rescheduling
 from gxsim.analysis.runs.reschedule_precheck import ReschedulePrecheck
 from gxsim.kube.scheduler import DEFAULT_PROFILE
+from gxsim.kube.state import CPU, MEMORY
 from gxsim.model.k8s.cluster import Cluster, Workload
 from gxsim.model.k8s.node import Node
 from tests.support.model_builders import HOSTNAME, ZONE, apart, clusters, deployment, node, running, spread, template
@@ -82,3 +83,20 @@ def test_a_pod_that_repels_another_blocks_its_node_however_roomy() -> None:
             state.unbind(pod)
         precheck = ReschedulePrecheck(state, DEFAULT_PROFILE)
         assert precheck.fit_in_any_order([0, 1], np.array([False, True])) == is_covered
+
+
+def fits_in_any_order(host: Node, *workloads: Workload, requested: tuple[int, int] = (0, 0)) -> bool:
+    """Whether the pods of *workloads* surely fit on *host*, of which others take the *requested* CPU and memory."""
+    state = running(Cluster(nodes=(node("lost"), host), workloads=workloads))
+    pods = state.bound_pods().tolist()
+    for pod in pods:
+        state.unbind(pod)
+    taken = state.requested.copy()
+    taken[1, [CPU, MEMORY]] = requested
+    return ReschedulePrecheck(state, DEFAULT_PROFILE).fit_in_any_order(pods, np.array([False, True]), taken)
+
+
+@pytest.mark.parametrize(("cpu_milli", "is_covered"), [(500, True), (501, False)])
+def test_a_pod_needs_each_of_its_resources_beside_those_that_others_may_take(cpu_milli: int, is_covered: bool) -> None:
+    web = deployment("web", 1, template("web", 500, 64))
+    assert fits_in_any_order(node("a", 1000), web, requested=(cpu_milli, 0)) == is_covered

@@ -73,6 +73,14 @@ def test_the_budget_ends_the_search():
     assert checked.orders <= MIN_RUNS
 
 
+def test_a_search_that_is_cut_short_reports_the_fewest_orders_of_any_failure():
+    """The failure of a is tight and gets several orders. That of c is merely not proven harmless, and gets one."""
+    spread = {"maxSkew": 9, "topologyKey": b.HOSTNAME, "whenUnsatisfiable": "DoNotSchedule", "labelSelector": {}}
+    proxy = on("c", "proxy", "10m", topologySpreadConstraints=[spread])
+    checked = try_orders(tight_cluster(*proxy, tolerations=tolerating(20)), budget=WorkBudget(0))
+    assert (checked.orders, checked.is_cut_short) == (1, True)
+
+
 def test_the_answer_says_that_the_budget_ended_the_search(monkeypatch):
     monkeypatch.setattr("gxsim.analysis.capacity.sizing.orders.WorkBudget", lambda: WorkBudget(0))
     result = gxsim.size(tight_cluster(tolerations=tolerating(20)), survive="node")
