@@ -3,7 +3,7 @@
 import math
 import shlex
 from collections import Counter
-from collections.abc import Iterator, Sequence
+from collections.abc import Sequence
 from typing import NamedTuple
 
 from gxsim.analysis.base.fix_locations import FixLocation
@@ -56,7 +56,13 @@ def describe_fixes(recommendations: Recommendations, *, are_numbered: bool = Tru
     blocks, first_with_nodes = [], dict[str, str]()
     labels = [f"fix {number}" if are_numbered else "a fix above" for number in range(1, len(recommendations.fixes) + 1)]
     for label, fix in zip(labels, recommendations.fixes, strict=True):
-        sentences = [*_describe_action(fix, labels), *_describe_needs(fix, label, first_with_nodes)]
+        sentences, nodes = [*_describe_action(fix, labels), _describe_quota(fix)], _describe_new_nodes(fix)
+        if nodes in first_with_nodes:  # several fixes can share their nodes
+            sentences.append(f"It shares the new nodes of {first_with_nodes[nodes]}")
+        elif nodes:
+            first_with_nodes[nodes] = label
+            # A patch takes effect at once, and could take room that other pods need. A migration is planned anyway.
+            sentences = [*sentences, f"It needs {nodes}"] if fix.proposal.known else [f"Add {nodes} first", *sentences]
         where = "" if fix.same_as is not None else _describe_places(fix)
         options = format_options(fix.outcome.fixes, recommendations.ambiguous) if isinstance(fix.outcome, Gain) else ""
         blocks.append(FixText(" ".join(as_sentence(sentence) for sentence in sentences if sentence), where, options))
@@ -74,7 +80,9 @@ def describe_setting(setting: PlannedSetting, subject: ObjectRef) -> FixText:
 def summarise_fix(fix: RiskFix) -> tuple[str, str, list[str]]:
     """Word *fix* for a row of a table: its action, its gain, and the sentences on its price."""
     action = ". ".join(step.action for step in fix.proposal.joined_steps)
-    sentences = [_describe_downside(fix.proposal), *_describe_needs(fix, "", {})]
+    sentences, nodes = [_describe_downside(fix.proposal), _describe_quota(fix)], _describe_new_nodes(fix)
+    if nodes:
+        sentences.append(f"It needs {nodes}")
     gain = _describe_gain(fix.outcome) if isinstance(fix.outcome, Gain) else NOT_SIMULATED
     if isinstance(fix.outcome, Objection):
         gain = "none yet"
@@ -138,24 +146,22 @@ def _describe_obstacle(obstacle: Objection) -> str:
     return f"In a simulation, that was not enough: {obstacle}"
 
 
-def _describe_needs(fix: RiskFix, label: str, first_with_nodes: dict[str, str]) -> Iterator[str]:
-    """Yield a sentence on the quota and one on the nodes that *fix* needs. Later fixes refer to it by *label*.
+def _describe_quota(fix: RiskFix) -> str:
+    """Return a sentence on the quota that *fix* needs, or "" if it needs none or its action raises it."""
+    if not isinstance(fix.outcome, Gain) or fix.same_as is not None or not fix.outcome.quota_limits:
+        return ""
+    if fix.proposal.has_objection(ObjectionCode.QUOTA_FULL):
+        return ""
+    return f"First raise {describe_quota_limits(fix.outcome.quota_limits)}"
 
-    Several fixes can share their nodes, so *first_with_nodes* notes which block has asked for them.
-    """
+
+def _describe_new_nodes(fix: RiskFix) -> str:
+    """Count the nodes that *fix* needs besides those that its action adds. Return "" for none."""
     if not isinstance(fix.outcome, Gain) or fix.same_as is not None:
-        return
-    if fix.outcome.quota_limits and not fix.proposal.has_objection(ObjectionCode.QUOTA_FULL):  # or else its action does
-        yield f"First raise {describe_quota_limits(fix.outcome.quota_limits)}"
+        return ""
     likes = Counter(item.target.name for item in fix.outcome.fixes if item.kind is Remedy.ADD_NODE)
-    if likes := likes - Counter(fix.proposal.new_nodes):
-        nodes = _describe_nodes(likes)
-        yield (
-            f"It shares the new nodes of {first_with_nodes[nodes]}"
-            if nodes in first_with_nodes
-            else f"It needs {nodes}"
-        )
-        first_with_nodes.setdefault(nodes, label)
+    likes -= Counter(fix.proposal.new_nodes)
+    return _describe_nodes(likes) if likes else ""
 
 
 def _describe_nodes(likes: Counter[str]) -> str:

@@ -279,3 +279,10 @@ def test_a_missing_pvc_is_not_fixed_with_more_pods():
     [risk] = answer.risks
     assert answer.headline.startswith(f"{risk.name} is down")
     assert (risk.name, risk.fix.startswith("Create the PVC")) == ("monitoring/prometheus", True)
+
+
+@pytest.mark.parametrize(("cpu", "opening"), [("2", "Add 1 more node like"), ("6", "If shop/web is stateless")])
+def test_a_node_that_a_second_replica_needs_comes_first(cpu, opening):
+    nodes = [k8s.node("a", cpu="4"), k8s.node("b", cpu="5"), k8s.node("c", cpu=cpu)]
+    result = gxsim.lose(k8s.snapshot(*nodes, *stateless("shop/web", "a", cpu="3")), "a")
+    assert render(result).risks[0].fix.startswith(opening)
