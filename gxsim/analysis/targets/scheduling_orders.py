@@ -26,7 +26,7 @@ LASTING_OUTCOMES = (Outcome.STAYS_DOWN, Outcome.DOWN_UNTIL_REPAIR)
 
 
 class OrderComparison(NamedTuple):
-    """What other scheduling orders show about the node failures of a sweep.
+    """The outcomes of a sweep's node failures in other scheduling orders.
 
     Attributes
     ----------

@@ -116,7 +116,7 @@ def join_actions(judge: Judge, first: Risk, outage: Risk, action: str) -> str:
 
 
 class UserWording(NamedTuple):
-    """What it takes to say how an event with *impacts* harms the users of a Model, in about *max_length* characters.
+    """The input for a clause on how *impacts* harm the users of a Model, in about *max_length* characters.
 
     *describe_end* returns the phrase for a harm that does not end by itself, such as "until repair".
     """

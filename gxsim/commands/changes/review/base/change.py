@@ -109,7 +109,7 @@ class ClusterView:
 
     @cached_property
     def importance(self) -> Importance:
-        """How much each workload of this cluster matters, whatever its recovery targets."""
+        """The importance of each workload of this cluster, regardless of recovery targets."""
         return Importance(self.classifier, Applications(self.classifier))
 
     @cached_property

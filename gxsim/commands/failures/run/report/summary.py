@@ -98,7 +98,7 @@ class RunSummary:
 
     @cached_property
     def harms(self) -> list[UserHarm]:
-        """What users notice, beginning with what the first risk does to them."""
+        """The harms to users, beginning with those of the first risk."""
         return list_user_harms(self.judged.judge, self.first_risk, self.caused)
 
     @property
