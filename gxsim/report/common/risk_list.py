@@ -42,6 +42,11 @@ class RiskList(NamedTuple):
         blocks = list(risks) if max_blocks is None else _choose_blocks(risks, max_blocks)
         return cls(blocks, split_risks(risk for risk in risks if risk not in blocks))
 
+    @property
+    def unnamed_keys(self) -> set[str]:
+        """The keys of the platform tools and the workloads outside production that the screen only counts."""
+        return {key for risk in self._select(Tier.TOOL, Tier.NOT_PRODUCTION) for key in risk.keys}
+
     def describe_rest(self) -> list[str]:
         """Name the risks in production that have no block, and count the others. Each sentence starts a line."""
         affected = self._select(Tier.MISSED, Tier.FAILURE, Tier.WARNING)

@@ -149,10 +149,15 @@ def _find_fixes(result: LossAnswer, risks: Sequence[Risk]) -> tuple[ArrangedRisk
     arranged = arrange_risks(risks, Adviser(result.judged.judge, event=result.unavailability, advice=result.advice))
     has_new_limit = for_pending and for_pending.has_step(Remedy.POOL_SIZE)
     fixes = [] if has_new_limit else list(pool_fixes(result.pool_refusals))
-    shown = [risk.proposal for risk in RiskList.of(arranged.risks).blocks if risk.proposal]
+    risk_list = RiskList.of(arranged.risks)
+    shown = [risk.proposal for risk in risk_list.blocks if risk.proposal]
     if for_pending and not any(proposal.covers(for_pending) for proposal in shown):
         fix = proposal_fix(for_pending)
-        fixes.append(replace(fix, text=Essential(fix.text)) if for_pending.is_complete else fix)
+        if for_pending.workloads and for_pending.workloads <= risk_list.unnamed_keys:
+            fix = replace(fix, text=Detail(fix.text))
+        elif for_pending.is_complete:
+            fix = replace(fix, text=Essential(fix.text))
+        fixes.append(fix)
     if result.unrestored_volumes:
         fixes.append(FixLine("Add or enlarge a Longhorn disk on a node that has no replica of these volumes."))
     return arranged, [*fixes, *_voter_fixes(result), *race_fixes(result.races)]
