@@ -118,6 +118,11 @@ class MonthExpansion:
             del self._trials[counts]
         return shortage
 
+    def has_pending_pods(self, counts: Counts) -> bool:
+        """Return True if pods lack a node with the mix *counts* although none has failed."""
+        with self._cluster.with_nodes(counts).schedule() as scheduler:
+            return bool(self._select_helpable(scheduler.state, scheduler.state.pending_pods(), ""))
+
     def is_ruled_out(self, counts: Counts) -> bool:
         """Return False. Sums prove nothing here, because autoscaled pools grow after a failure."""
         return False

@@ -68,6 +68,9 @@ class _BusiestMonths:
         shortages = (month.find_shortage(self._with_automatic(counts)) for month in self._months)
         return next(filter(None, shortages), None)
 
+    def has_pending_pods(self, counts: Counts) -> bool:
+        return any(month.has_pending_pods(self._with_automatic(counts)) for month in self._months)
+
     def _with_automatic(self, counts: Counts) -> Counts:
         return tuple(np.add(counts, self._automatic).tolist())
 
@@ -105,6 +108,9 @@ def find_redundancy_saving(
         spares = SpareReplicas(cluster.state, cluster.case.model)
         months.append(planner.expand_month(cluster, is_thorough=True, skips_autoscaled=True, spares=spares))
     busiest = _BusiestMonths(planner, months)
+    # The pods of all months are placed at once here, which can pack them worse than the plan did.
+    if busiest.has_pending_pods(busiest.planned):
+        return None
     counts = busiest.build_buyer(reserves).trim(busiest.planned)
     if counts == busiest.planned:
         return None

@@ -29,3 +29,15 @@ def test_only_failures_of_autoscaled_nodes_are_skipped(tmp_path, skips_autoscale
     trial = month.try_mix(month.nothing)
     assert (trial.shortage and trial.shortage.lost) == failed
     assert failed or len(trial.responses) == responses
+
+
+@pytest.mark.parametrize(("new_nodes", "is_pending"), [(0, True), (1, False)])
+def test_pending_pods_are_those_that_lack_a_node_without_a_failure(tmp_path, new_nodes, is_pending):
+    objects = [b.node("small", cpu="2"), b.node("large", cpu="4"), b.deployment("shop/web", 2, cpu="3")]
+    placed = gxsim.place(b.write_list(tmp_path / "cluster.json", objects))
+    cluster = PlannedCluster(placed.case, placed.state)
+    counts = tuple(new_nodes if entry.offer.like == "large" else 0 for entry in cluster.offers)
+
+    month = MonthExpansion(cluster, FailureTolerance(nodes=1), (), is_thorough=True)
+    assert month.has_pending_pods(counts) == is_pending
+    assert month.find_shortage(counts)
