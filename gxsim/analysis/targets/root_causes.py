@@ -9,7 +9,7 @@ from typing import Any, NamedTuple
 
 from gxsim.analysis.base.verdict import Verdict
 from gxsim.analysis.outage.effects import Effect, FailedConnections, Meaning
-from gxsim.analysis.outage.impact import Impact, ImpactClass, is_route
+from gxsim.analysis.outage.impact import Impact, is_route
 from gxsim.analysis.targets.applications import Application, ApplicationKind
 from gxsim.analysis.targets.importance import IMPORTANCE_COLUMNS, ORDINARY, Rating
 from gxsim.analysis.targets.judge import Judge, Judgement, Status
@@ -283,7 +283,6 @@ def rank_judgement(judgement: Judgement) -> tuple[float, ...]:
         impact.dependency is None,
         not is_route(impact),
         impact.object.kind == GROUP,
-        impact.impact_class,
         impact.payload.series.peak if isinstance(impact.payload, FailedConnections) else 1.0,
     )
 
@@ -398,7 +397,7 @@ def _rank_cause(cause: RootCause) -> tuple[float, ...]:
         cause.lead.downtime_s == math.inf,
         any(impact.object.kind == PATH for impact in certain),
         cause.object.kind == ENTRY,
-        max((impact.impact_class for impact in certain), default=ImpactClass.BACKGROUND),
+        -cause.rating.importance_class,
         len({impact.object for impact in certain if impact.is_entry_point}),
         len(cause.applications),
         round(rank_duration(cause.lead) / 60),

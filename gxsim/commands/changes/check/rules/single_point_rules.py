@@ -52,9 +52,11 @@ NOUNS |= {ENTRY: "requests from", WEBHOOK: "webhook"}
 FAILURES = {POD: "pod failure", VOLUME: "PVC failure", GROUP: "one member failure", ZONE: "zone failure"}
 OUTAGES = (Effect.DOWN, Effect.AT_RISK)
 ROUTES = "the routes that it serves"
-# Assumed weights: of the control plane, a quorum or DNS; of other objects by class; and of one that only may fail.
-CLUSTER_WEIGHT, UNCERTAIN_WEIGHT = 10.0, 0.5
-CLASS_WEIGHTS = {ImpactClass.CRITICAL: 3.0, ImpactClass.ORDINARY: 1.0, ImpactClass.BACKGROUND: 0.0}
+# The assumed weights of what goes down. Tools and what is not production weigh nothing.
+CLUSTER_WEIGHT = 10.0  # the control plane, a quorum or DNS
+KEY_WEIGHT = 3.0
+ORDINARY_WEIGHT = 1.0
+UNCERTAIN_WEIGHT = 0.5  # anything that only may fail
 SINGLE_POINTS = TableSchema(
     "single_points",
     "What each single point of failure takes down; for a node or zone, only what no single pod or node in it does",
@@ -249,8 +251,13 @@ def weigh_outages(inspection: Inspection, vertices: Iterable[Vertex]) -> float:
     """Return the weight by which a finding ranks in which *vertices* go down."""
     weight = 0.0
     for vertex in vertices:
-        is_cluster_wide = vertex.kind in (CONTROL_PLANE.kind, GROUP, DNS.kind)
-        weight += CLUSTER_WEIGHT if is_cluster_wide else CLASS_WEIGHTS[inspection.side.classifier.classify(vertex)]
+        rating = inspection.side.importance.of(ObjectRef(*vertex))
+        if vertex.kind in (CONTROL_PLANE.kind, GROUP, DNS.kind):
+            weight += CLUSTER_WEIGHT
+        elif rating.is_key:
+            weight += KEY_WEIGHT
+        elif not rating.is_minor:
+            weight += ORDINARY_WEIGHT
     return weight
 
 
