@@ -1,0 +1,24 @@
+"""The workloads for which ``availability`` proposes a fix."""
+
+import pytest
+
+import gxsim
+from tests.support.builders import node, owner_reference, pod, service, snapshot, write_list
+
+
+def static_pod(on):
+    mirror = {"annotations": {"kubernetes.io/config.mirror": "1"}}
+    return pod(f"shop/proxy-{on}", on, labels={"app": "proxy"}, owner=owner_reference("Node", on), metadata=mirror)
+
+
+@pytest.mark.parametrize(("hosts", "is_proposed"), [("a", True), ("ab", False)])
+def test_a_static_pod_needs_a_second_node_only_if_it_has_no_peer(tmp_path, hosts, is_proposed):
+    nodes = node("a", cpu="8"), node("b", cpu="2")
+    single = pod("shop/web", "a", labels={"app": "web"})  # makes node a the main cause in both cases
+    objects = snapshot(*nodes, *map(static_pod, hosts), single, service("shop/proxy"), service("shop/web"))
+
+    result = gxsim.availability(write_list(tmp_path / "cluster.json", objects))
+
+    names = [proposal.name for proposal in result.proposals]
+    assert "shop/web" in names
+    assert ("shop/proxy-a" in names) is is_proposed
