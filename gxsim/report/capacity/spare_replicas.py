@@ -13,7 +13,7 @@ def describe_redundancy_saving(saving: RedundancySaving) -> Essential:
         nodes = f"{spare} of the {saving.planned} new nodes"
         relief = f"{counted(saving.nodes, 'node')} {plural(saving.nodes, 'is', 'are')} enough"
     else:
-        nodes = plural(spare, "The new node", "The new nodes")
+        nodes = plural(spare, "The proposed node", "The proposed nodes")
         relief = f"{plural(spare, 'that node is', 'those nodes are')} optional"
     return Essential(
         f"{nodes} only {plural(spare, 'lets', 'let')} a replica of {list_first_names(saving.workloads, 2)} restart "
