@@ -50,3 +50,11 @@ def test_a_command_answers_for_the_changed_cluster(tmp_path, command):
     assert before["tables"] != after["tables"]
     if command[0] != "forecast":
         assert "ok" == before["verdict"] != after["verdict"]
+
+
+@pytest.mark.parametrize(("zone", "exit_code"), [("x", 1), ("y", 0)])
+def test_a_namespace_does_not_apply_to_the_nodes_of_a_zone(tmp_path, zone, exit_code):
+    nodes = [builders.node("large", cpu="8", zone="x"), builders.node("small", cpu="4", zone="y")]
+    path = builders.write_yaml(tmp_path / "cluster.yaml", [*nodes, builders.deployment("shop/web", 1, cpu="6")])
+    arguments = ["whatif", "-f", str(path), "-n", "shop", "--set", f"zone/{zone}:status.allocatable.cpu-=3"]
+    assert CliRunner().invoke(app, [*arguments, "--fail-on", "error"]).exit_code == exit_code

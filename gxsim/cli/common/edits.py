@@ -15,7 +15,8 @@ if TYPE_CHECKING:
 NODES_HELP = "Add nodes: m6i.xlarge,count=2 or cpu=16,memory=64Gi or like=NAME."
 HELP = {
     "apply": "Apply these manifests.",
-    "set": "Set a field, such as deploy/web:spec.replicas=3 or model:kubelet.start=10s.",
+    "set": "Set a field, such as deploy/web:spec.replicas=3 or model:kubelet.start=10s. "
+    "-= subtracts, as in node/*:status.allocatable.cpu-=500m.",
     "scale": "Scale workloads, such as deploy/web=5 or shop/api-*=2.",
     "grow": "More replicas of today's workloads: 20%, shop=20% or shop/db=2x. "
     "The first scales all Deployments outside kube-system.",
@@ -44,9 +45,13 @@ class Edits(NamedTuple):
 
     def changes(self, in_namespace: Callable[[str], str]) -> dict[str, Any]:
         """Return the arguments of ``whatif``, with workload names qualified by *in_namespace*."""
+        from gxsim.loader.node_pools.node_sets import split_prefix
         from gxsim.loader.scenario.targets import is_cluster_scoped
 
-        sets = [text if is_cluster_scoped(text) else in_namespace(text) for text in self.given["set"]]
+        sets = []
+        for text in self.given["set"]:
+            names_nodes = split_prefix(text)[0] is not None
+            sets.append(text if names_nodes or is_cluster_scoped(text) else in_namespace(text))
         scope = in_namespace("=").replace("/=", "=").removeprefix("=")  # "NAMESPACE=" with -n
         factors = {
             name: [text if "=" in text else scope + text for text in self.given[name]] for name in ("grow", "load")

@@ -36,6 +36,11 @@ def with_field(document: Document, steps: FieldPath, value: Any) -> Document:
     return document.with_value(changed)
 
 
+def with_value_at(document: Document, path: Path, value: Any) -> Document:
+    """Return a copy of *document* with *value* at one of the paths that ``find_fields`` returns."""
+    return document.with_value(_with_value_at(document.value, path, value))
+
+
 def find_fields(document: Document, steps: FieldPath) -> list[Path]:
     """Return the keys and indices that lead to each field that *steps* match. The fields need not exist yet."""
     matches: list[tuple[Path, Any]] = [((), document.value)]

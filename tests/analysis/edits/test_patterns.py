@@ -6,6 +6,7 @@ import gxsim
 from gxsim.analysis.edits.edits import parse_edits
 from gxsim.analysis.edits.revisions import Revision
 from gxsim.errors import ScenarioError
+from tests.support import builders
 from tests.support.cases.web_app import node, requesting, service
 
 
@@ -50,3 +51,32 @@ def test_the_last_assignment_wins_where_a_pattern_overlaps_a_name(first):
 def test_a_pattern_must_match(first, pattern):
     with pytest.raises(ScenarioError, match="nothing matches"):
         first.apply_edits(parse_edits({"scale": f"{pattern}=2"}))
+
+
+def subtract(*assignments):
+    nodes = [builders.node("a", cpu="4", memory="8Gi"), builders.node("b", cpu="7910m", memory="15000Mi")]
+    first = Revision.first(gxsim.load([*nodes, requesting("100m", "web", replicas=3)]))
+    return first.apply_edits(parse_edits({"set": assignments}))
+
+
+def test_an_amount_is_subtracted_from_each_of_several_unequal_nodes():
+    revision = subtract("node/*:status.allocatable.cpu-=500m", "node/*:status.allocatable.memory-=1Gi")
+    amounts = [(node.allocatable["cpu"], node.allocatable["memory"] / 2**20) for node in revision.case.cluster.nodes]
+    assert amounts == [(3500, 7168), (7410, 13976)]
+
+
+def test_a_count_stays_a_number_and_subtractions_add_up():
+    assert list_replicas(subtract("web:spec.replicas-=1", "web:spec.replicas-=1")) == [1]
+
+
+@pytest.mark.parametrize(
+    ("assignment", "problem"),
+    [
+        ("status.allocatable.cpu-=5", "cannot subtract 5 from 4"),
+        ("status.allocatable.cpu-=10%", "expected a quantity"),
+        ("status.allocatable.cpus-=1", "not set"),
+    ],
+)
+def test_a_subtraction_needs_a_quantity_that_is_large_enough(assignment, problem):
+    with pytest.raises(ScenarioError, match=problem):
+        subtract(f"node/*:{assignment}")
