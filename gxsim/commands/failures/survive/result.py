@@ -453,6 +453,25 @@ class Survival(CommandResult):
         """The number of nodes whose failure may do damage that neither the screen nor the runs could rule out."""
         return self.count(ONE_NODE, EvaluationMethod.INCONCLUSIVE) + len(self.uncompared)
 
+    @property
+    def harmless_nodes(self) -> list[str]:
+        """The nodes whose failure was simulated, and did no harm in any scheduling order. Each fails alone.
+
+        The list is empty if the result cannot vouch for any node: it has gaps, covers only one namespace, or starts
+        from an outage.
+        """
+        if self.gaps or self.namespace or self.already_down or self.has_one_node:
+            return []
+        names = []
+        for damage in self.damages:
+            if damage.kind != ONE_NODE or not damage.is_simulated:
+                continue
+            has_untried_orders = damage.label in self.uncompared or (self.has_untried_orders and damage.lacks_room)
+            is_harmful = damage.verdict is not Verdict.OK or damage.down or damage.pods_short
+            if not (is_harmful or has_untried_orders or damage.label in self.at_risk):
+                names.append(damage.label)
+        return names
+
     def owners_of(self, outages: Iterable[Impact]) -> tuple[str, ...]:
         """Return the distinct owners of the objects that are down."""
         values = (self.owners.get((outage.vertex.kind, outage.name), Joined()) for outage in outages)

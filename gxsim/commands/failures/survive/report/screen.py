@@ -43,7 +43,7 @@ from gxsim.commands.failures.survive.report.table import (
 from gxsim.commands.failures.survive.result import IGNORES_REPAIR, Survival
 from gxsim.model.base.notes import ABOUT_CONTROL_PLANE_NODES, ABOUT_OUTAGES
 from gxsim.model.spec.suite import Disruption
-from gxsim.report.capacity.names import MAX_TWO_LINES, first_that_fits, join_names
+from gxsim.report.capacity.names import MAX_TWO_LINES, first_that_fits, join_names, join_nodes
 from gxsim.report.common.advice import as_sentence
 from gxsim.report.common.answer import Answer, Detail, Essential, FixLine
 from gxsim.report.common.assumed import assumed_caveats, mark_assumed
@@ -97,6 +97,7 @@ MINOR_NOUNS = {ImportanceClass.TOOL: "platform tools", ImportanceClass.NOT_PRODU
 MIN_COUNTED = 3  # fewer applications are plain from the table
 MAX_UNDECIDED_WIDTH = 44
 MAX_PAUSED_WIDTH = 60
+MAX_HARMLESS_WIDTH = 58
 
 
 def survive_answer(
@@ -345,6 +346,7 @@ def _facts(result: Survival, risks: Sequence[Risk]) -> Iterator[str]:
     yield from _list_undecided_clients(result)
     if not result.runs_nothing and (summary := " ".join(_summary(result))):
         yield summary
+    yield from _describe_harmless_nodes(result)
     yield from _describe_orders(result, risks)
     yield from _describe_spot_outages(result)
     if warnings := _list_quorum_warnings(result, risks):
@@ -380,6 +382,19 @@ def _facts(result: Survival, risks: Sequence[Risk]) -> Iterator[str]:
         yield f"Webhooks that reject new pods during some failures: {listed(webhooks, 2)}."
     if services := sorted({name for names in result.matrix.columns["back_earlier"] for name in names}):
         yield f"A failover to another pod would restore {listed(services, 2)} sooner."
+
+
+def _describe_harmless_nodes(result: Survival) -> Iterator[str]:
+    """Yield a sentence on which nodes of a snapshot can fail. Where gxsim has placed the pods, that is arbitrary."""
+    summary = result.beginning
+    is_snapshot = summary is not None and summary.running > 0 and not summary.keeps_simulated_nodes
+    if not is_snapshot or result.lacks_nodes or result.has_one_node:
+        return
+    names = result.harmless_nodes
+    if len(result.single_points()) == len(result.nodes):
+        yield "No node can fail without an outage."
+    elif 0 < len(names) < len(result.nodes):
+        yield Essential(f"Any one of these nodes can fail safely: {join_nodes(names, MAX_HARMLESS_WIDTH)}.")
 
 
 def _describe_orders(result: Survival, risks: Sequence[Risk]) -> Iterator[str]:
