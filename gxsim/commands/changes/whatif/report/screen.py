@@ -52,7 +52,7 @@ from gxsim.report.capacity.scale_down import (
     scale_down_headline,
     settled_facts,
 )
-from gxsim.report.common.answer import Answer, FixLine
+from gxsim.report.common.answer import Answer, Essential, FixLine
 from gxsim.report.common.cost import cost_lines
 from gxsim.report.common.document import tables_document
 from gxsim.report.common.risk import Risk, split_risks
@@ -139,6 +139,7 @@ def whatif_answer(result: WhatIf, namespace: str = "") -> Answer:
         next_command=_next_command(review, difference),
         caveats=[
             *_removal_caveats(result, verdict),
+            *_pool_caveats(result, review),
             *_caveats(review, difference),
             *(in_other_namespaces(result.difference, namespace) if namespace else ()),
         ],
@@ -395,6 +396,15 @@ def _removal_caveats(result: WhatIf, verdict: Verdict) -> Iterator[str]:
     removed = result.before.state.node_index.keys() - result.after.state.node_index.keys()
     if removed and verdict is Verdict.DATA_LOSS and not result.before.case.cluster.pods:
         yield "Assumed: pods run on the node first. If it never existed, delete it in a Scenario's patches."
+
+
+def _pool_caveats(result: WhatIf, review: DiffResult) -> Iterator[str]:
+    """Say that an added node is not replaced, if a finding is about its failure."""
+    failed_nodes = {finding.failed_node for finding in review.all_findings}
+    if not failed_nodes.isdisjoint(result.new_nodes_without_pool):
+        yield Essential(
+            "Assumed: no node pool replaces a new node that fails. To grow a pool, use --add-node pool/NAME."
+        )
 
 
 def _caveats(review: DiffResult, difference: Difference) -> Iterator[str]:
