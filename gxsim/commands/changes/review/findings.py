@@ -544,6 +544,8 @@ class Finding:
         The error might not occur if the scheduler broke ties between nodes differently.
     is_symptom
         The finding describes an outage, for which another finding on the same workloads may name the cause.
+    stalls_rollout
+        In ``check``, the next rollout of the workload may never finish, because its surge pod cannot start.
     impacts, failure
         What the finding reports of a failure, and the kind of that failure. Recovery targets apply to these.
     judgements
@@ -593,6 +595,7 @@ class Finding:
     target_namespace: str | None = None
     depends_on_placement: bool = False
     is_symptom: bool = False
+    stalls_rollout: bool = False
     impacts: tuple[Impact, ...] = ()
     failure: Disruption | None = None
     judgements: tuple[Judgement, ...] = field(default=(), repr=False, compare=False)

@@ -160,3 +160,17 @@ def test_a_certain_outage_leads_although_an_operator_is_not_simulated(check):
 def test_a_why_gives_the_cause_without_repeating_the_title(check, cause, named):
     [risk, *_] = risks(render(check(*NODES, deployment("shop/web", 2), cause)))
     assert (named in risk.why, risk.harm.lower() in risk.why.lower()) == (True, False)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(("others", "is_named"), [(0, False), (6, True)])
+def test_a_stalling_rollout_is_named_unless_it_has_a_block(check, others, is_named):
+    large = [builders.node(name, cpu=cpu, ready=True, version="v1.33.0") for name, cpu in (("d", "8"), ("e", "9"))]
+    objects = [*running(deployment("shop/web", cpu="6"), "de"), service("shop/web")]
+    for number in range(others):  # each has an error of its own, which comes first
+        objects.append(service(f"shop/front{number}", selector={"app": "wbe"}))
+        objects += running(deployment(f"shop/app{number}"), "abc"[number % 3] * (number + 1))
+        objects += [service(f"shop/app{number}"), pdb(f"shop/app{number}", minAvailable=number + 1)]
+    answer = render(check(*snapshot(*NODES, *large, *ADD_ON, *objects)))
+    assert ("the next rollout stalls" in screen(answer)) is not is_named
+    assert ("Rollouts that can stall: shop/web." in screen(answer)) is is_named

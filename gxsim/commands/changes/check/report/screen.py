@@ -25,12 +25,12 @@ from gxsim.commands.changes.review.report.findings import (
 from gxsim.commands.changes.review.report.unrendered import name_releases, unrendered_caveat, unrendered_document
 from gxsim.kube.state import ClusterState, pod_workload_key
 from gxsim.model.base.notes import CAPACITY_NOT_JUDGED, GapReason
-from gxsim.report.capacity.names import MAX_TWO_LINES, first_that_fits
+from gxsim.report.capacity.names import MAX_TWO_LINES, first_that_fits, join_names
 from gxsim.report.common.advice import as_sentence
 from gxsim.report.common.answer import Answer, Detail, Essential, FixLine
 from gxsim.report.common.assumed import assumed_caveats
 from gxsim.report.common.document import tables_document
-from gxsim.report.common.risk import Risk
+from gxsim.report.common.risk import Risk, split_risks
 from gxsim.report.common.risk_list import RiskList
 from gxsim.report.common.short_node_names import with_short_node_names
 from gxsim.report.failures.arrange_risks import arrange_risks
@@ -47,6 +47,7 @@ ONLY_HIDE_FINDINGS = (
     GapReason.MISSING_SERVICES,
     GapReason.UNKNOWN_CONTROLLER,
 )
+MAX_ROLLOUT_NAMES_WIDTH = 72
 SHARED_NODES = "The node counts of these fixes may overlap; gxsim size gives the total."
 
 Group = list[Finding]  # findings that share a root cause, worst first
@@ -83,6 +84,7 @@ def check_answer(checked: CheckResult, *, try_fixes: bool = True) -> Answer:
         fixes.append(FixLine("To accept releases that are not rendered, add --allow-unrendered."))
     arranged = arrange_risks(risks, Adviser(judge), try_fixes=try_fixes)
     facts += [*map(Essential, arranged.notes), *_describe_shared_nodes(arranged.risks)]
+    facts += _describe_stalling_rollouts(checked, ranked, arranged.risks)
     answer = Answer(
         verdict=checked.verdict,
         headline=with_accepted_risks(headline, checked.all_findings),
@@ -186,6 +188,20 @@ def _describe_shared_nodes(risks: Sequence[Risk]) -> list[str]:
     """Say that the new nodes of several blocks do not add up, because each fix was found alone."""
     with_nodes = [risk for risk in RiskList.of(risks).blocks if risk.proposal and risk.proposal.new_nodes]
     return [Essential(SHARED_NODES)] if len(with_nodes) > 1 else []
+
+
+def _describe_stalling_rollouts(
+    checked: CheckResult, ranked: Sequence[FindingRisk], risks: Sequence[Risk]
+) -> list[str]:
+    """Name the workloads whose next rollout can stall, unless the blocks of *risks* already say so of each."""
+    stalls = [item for item in checked.all_findings if item.stalls_rollout and item.severity in (ERROR, WARNING)]
+    in_blocks = {(risk.name, risk.harm) for risk in split_risks(RiskList.of(risks).blocks)}
+    shown = [item.finding for item in ranked if (item.risk.name, item.risk.harm) in in_blocks]
+    if all(finding in shown for finding in stalls):
+        return []
+    stalls.sort(key=lambda finding: finding.rating.rank)
+    names = join_names([finding.object for finding in stalls], MAX_ROLLOUT_NAMES_WIDTH)
+    return [Essential(f"Rollouts that can stall: {names}.")]
 
 
 def _group_by_root_cause(findings: Sequence[Finding]) -> list[Group]:

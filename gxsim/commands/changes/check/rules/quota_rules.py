@@ -174,7 +174,7 @@ def _pod_quota_findings(
         on_rollout = finding(ERROR if effect == STUCK else WARNING, EFFECTS[effect], wanted + surge, clause, fix)
         if inspection.side.has_skipped_rollout(key):
             on_rollout = replace(on_rollout, fix=f"{on_rollout.fix}. {FIRST_STEP}")
-        yield on_rollout
+        yield replace(on_rollout, stalls_rollout=effect == STUCK)
     if (autoscaler := inspection.autoscalers.get(key)) and max_pods < autoscaler.max_replicas:
         fix = inspection.side.propose_for_rollout(key, autoscaler.max_replicas)
         fix = fix and replace(fix, then=(), remains="")  # The rule on peaks counts the nodes.

@@ -110,6 +110,7 @@ def _stuck_rollouts(inspection: Inspection) -> Iterator[Finding]:
                 path=("spec", "strategy"),
                 root_cause=root_cause,
                 fix=surges.propose_fix(key),
+                stalls_rollout=True,
             )
 
 
@@ -130,4 +131,5 @@ def _volume_stalls(inspection: Inspection) -> Iterator[Finding]:
                 explanation=f"{MULTI_ATTACH}{doubt}.",
                 path=("spec", "strategy"),
                 fix=Proposal(Remedy.RECREATE, owner.key),
+                stalls_rollout=True,
             )
