@@ -88,7 +88,7 @@ class PlannedCluster:
             yield scheduler
 
     def release_scheduler(self) -> None:
-        """Free the memory of the scheduler's caches, because other nodes will probably replace these."""
+        """Free the memory of the scheduler's caches, once these nodes will probably not be scheduled again."""
         self._scheduler = None
 
     def with_nodes(self, counts: Counts) -> "PlannedCluster":
