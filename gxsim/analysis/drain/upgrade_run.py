@@ -179,6 +179,7 @@ def simulate_upgrade(
 
     operator.begin(BEGIN_S)
     timeline = engine.run(math.inf, is_over=is_over)
+    engine.close()
     tables = RunTables(start.case, timeline)
     run = CompletedRun(
         spec=RunSpec(faults=(), horizon_s=timeline.horizon_s, routine_jobs_until_s=routine_jobs_until_s),

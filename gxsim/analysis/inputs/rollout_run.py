@@ -202,6 +202,7 @@ class ManifestRollout:
         share_replaced = (lambda: 1 - float(self.state.pod_exists[old_pods].mean())) if len(old_pods) else None
         with step(SIMULATE, "rollouts", share_replaced):
             self.timeline = run.run(MAX_ROLLOUT_S * (1 + len(removed)), is_over=self._has_settled)
+        run.close()
         self.end_s = self.timeline.horizon_s
         if create_remover:
             self.removed_rows = [turn.node for turn in self.drains.turns if turn.ends_s is not None]

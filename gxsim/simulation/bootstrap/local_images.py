@@ -15,8 +15,10 @@ class LocalImageCheck:
     """Checks the images of pods from manifests. Create it after the snapshot's pods are running."""
 
     def __init__(self, state: ClusterState):
-        self.state, self.images = state, state.records.get_or_create(Images)
-        self._never_pulled = cache(lambda row: self.images.never_pulled(state.templates[row]))
+        images = state.records.get_or_create(Images)
+        self.state, self.images = state, images
+        # A reference to ``self`` would form a cycle, which keeps the state in memory.
+        self._never_pulled = cache(lambda row: images.never_pulled(state.templates[row]))
         self._in_use: dict[str, None] = {}
         self._assumed_present = defaultdict[str, dict[str, None]](dict)  # node names, by image
         for pod in np.flatnonzero(state.pod_running).tolist():
