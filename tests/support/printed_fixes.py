@@ -39,7 +39,7 @@ def edit_objects(advice, objects):
         elif kind == "PodDisruptionBudget" and kept_pdb and name != kept_pdb[1]:
             continue
         elif kind == "PodDisruptionBudget" and re.search(
-            r"PDB maxUnavailable \w+ → 1|PDB \S+ maxUnavailable: 1", advice
+            r"PDB maxUnavailable \w+ → 1|with maxUnavailable: 1 in the PDB|PDB \S+ maxUnavailable: 1", advice
         ):
             obj["spec"] = {"selector": obj["spec"]["selector"], "maxUnavailable": 1}
         elif kind in ("Deployment", "StatefulSet") and name == "web":

@@ -30,6 +30,7 @@ class RolloutInterruption:
     observed_s: float | None = None  # None if it is permanent or ends with a later change
     is_permanent: bool = False
     is_direct: bool = True  # False if only a dependency is down
+    dependency: Vertex | None = None  # the one in which an indirect outage begins, if it was traced
     ends_with_drain: bool = False
 
     @property

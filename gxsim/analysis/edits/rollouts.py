@@ -22,7 +22,7 @@ from gxsim.analysis.inputs.rollout_run import (
 )
 from gxsim.analysis.outage.detectors import detect_run
 from gxsim.analysis.outage.effects import Effect
-from gxsim.analysis.outage.find_impacts import outage_impacts
+from gxsim.analysis.outage.find_impacts import find_origin, outage_impacts
 from gxsim.analysis.outage.impact import Impact
 from gxsim.analysis.outage.observed_run import ObservedRun
 from gxsim.analysis.outage.unprobed_starts import find_unprobed_starts
@@ -38,10 +38,11 @@ from gxsim.kube.state.timeline import Timeline
 from gxsim.loader.case import Case
 from gxsim.model.base.object_ref import KindAndName
 from gxsim.model.base.table import Column, TableSchema, or_inf
-from gxsim.simulation.dependencies.graph import GROUP, SERVICE, Vertex, service_vertex
+from gxsim.simulation.dependencies.graph import GROUP, PROVIDER_NAMES, SERVICE, Vertex, service_vertex
 from gxsim.simulation.dependencies.health import Health
 from gxsim.simulation.dependencies.outages import Outage, OutageKind, find_outages, outage_candidates
 from gxsim.simulation.dependencies.propagation import FAILS
+from gxsim.simulation.dependencies.root_cause import RootCauseFinder
 from gxsim.simulation.raft.control_plane_roles import control_plane_roles
 from gxsim.simulation.raft.members import member_nodes
 from gxsim.simulation.reasons import Reason
@@ -416,10 +417,23 @@ def _simulated_interruptions(
     # A blocked drain is reported as such. Its temporary outages depend on how the operator unblocks it.
     forced_s = min((turn.given_up_s for turn in turns if turn.given_up_s is not None), default=inf)
     caused = [outage for outage in outages if not outage.is_preexisting]
-    return (
-        [_as_interruption(outage, turns) for outage in caused if outage.is_permanent or outage.start_s < forced_s],
-        [_as_interruption(outage, ()) for outage in preexisting if outage.kind is OutageKind.SERVICE],
-    )
+    interruptions = []
+    for outage in caused:
+        if outage.is_permanent or outage.start_s < forced_s:
+            interruptions.append(replace(_as_interruption(outage, turns), dependency=_find_dependency(outage, health)))
+    return interruptions, [_as_interruption(outage, ()) for outage in preexisting if outage.kind is OutageKind.SERVICE]
+
+
+def _find_dependency(outage: Outage, health: Health) -> Vertex | None:
+    """Return the dependency in which *outage* begins, or None if it begins in the object itself."""
+    if outage.is_direct:
+        return None
+    chain = RootCauseFinder(health).chain(outage.vertex, outage.intervals[-1].from_s)
+    for step in chain:
+        if step.vertex.kind in PROVIDER_NAMES:  # nobody knows a storage pod by its name
+            return step.vertex
+    origin = find_origin(chain, health)
+    return Vertex(origin.kind, origin.namespace, origin.name) if origin else None
 
 
 def _as_interruption(outage: Outage, turns: Sequence[NodeUpgrade]) -> RolloutInterruption:

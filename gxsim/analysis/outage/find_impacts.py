@@ -129,10 +129,10 @@ def _outage_impact(outage: Outage, health: Health, causes: RootCauseFinder, wait
     may_not_end = external and health.external_states[outage.vertex].states[-1] == MAY_FAIL and outage.is_certain
     needed = [step.vertex for step in chain[1:] if step.vertex.kind in (SERVICE, GROUP, *PROVIDER_NAMES)]
     has_dependency = needed and any(step.dependency for step in chain)
-    origin, own_outage = _find_origin(chain, health), None
+    origin, own_outage = find_origin(chain, health), None
     if origin is None and (own := _find_own_outage(outage, longest, health)):
         waits_from_s = max(own.intervals[-1].to_s, longest.from_s)
-        origin = _find_origin(causes.chain(outage.vertex, (waits_from_s + longest.to_s) / 2), health)
+        origin = find_origin(causes.chain(outage.vertex, (waits_from_s + longest.to_s) / 2), health)
         own_outage = own if origin else None
     if outage.is_permanent and not outage.is_preexisting:
         if origin is None and outage.is_direct and (own := _find_outage_until_bound(outage, waits)):
@@ -155,7 +155,7 @@ def _outage_impact(outage: Outage, health: Health, causes: RootCauseFinder, wait
     )
 
 
-def _find_origin(chain: Sequence[CausalStep], health: Health) -> ObjectRef | None:
+def find_origin(chain: Sequence[CausalStep], health: Health) -> ObjectRef | None:
     """Return the last Service, quorum, entry point, storage or called workload in *chain*; None without dependency."""
     if not any(step.dependency for step in chain):
         return None
@@ -197,7 +197,7 @@ def _follow_startup_waits(origin: ObjectRef, causes: RootCauseFinder, waits: Sta
     seen = {origin}
     while wait := waits.find(Vertex(origin.kind, origin.namespace, origin.name)):
         chain = causes.chain(wait.target, causes.timeline.horizon_s)
-        following = _find_origin(chain, causes.health) or ObjectRef(*wait.target)
+        following = find_origin(chain, causes.health) or ObjectRef(*wait.target)
         if following in seen:
             break
         seen.add(following)

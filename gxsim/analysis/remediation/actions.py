@@ -65,7 +65,6 @@ ACTIONS = {
     ObjectionCode.PREEMPTS: _ADD_NODE,
     ObjectionCode.BLOCKS_REPLACEMENT: _ADD_NODE,
 }
-LAST_RESORT = "Redesign {name} so that it survives this failure, or accept its downtime"
 
 
 def choose_action(grounds: Grounds) -> str:
@@ -76,7 +75,7 @@ def choose_action(grounds: Grounds) -> str:
     for code, action in ACTIONS.items():
         if code in objects:
             return action.replace("{object}", objects[code])
-    return LAST_RESORT
+    return Remedy.REDESIGN.action
 
 
 def describe_grounds(grounds: Grounds) -> str:

@@ -94,6 +94,7 @@ OUTSIDE_MANIFESTS = frozenset(
         Remedy.DECLARE_START,
         Remedy.DECLARE_DEPENDENCY,
         Remedy.ACCEPT,
+        Remedy.REDESIGN,
         Remedy.UNKNOWN,
     }
 )
@@ -157,7 +158,8 @@ class Adviser:
         """
         risks = [self._without_parts(troubles) for troubles in risks]
         leads = [troubles[0] for troubles in risks]
-        fixes = [self._recommend(troubles, self.propose(troubles[0])[0]) for troubles in risks]
+        proposals = [self._propose_for_all(troubles) for troubles in risks]
+        fixes = list(map(self._recommend, risks, proposals))
         causes = {at: self._find_cause(lead) for at, lead in enumerate(leads) if not isinstance(lead, Proposal)}
         is_declined = isinstance(self._advice, AdviceTables) and self._advice.advise is False
         if is_declined or not (try_fixes and causes):
@@ -166,7 +168,7 @@ class Adviser:
         trials = RiskTrials(self._get_start(), self._judge, self._event, self._advice, guard=guard)
         wanted: dict[int, tuple[RootCause, Proposal]] = {}
         for position, cause in causes.items():
-            proposal = self.propose(leads[position])[0]
+            proposal = proposals[position]
             if found := self._find_in_advice(cause, proposal):
                 fixes[position] = replace(self._recommend(risks[position], found[0]), outcome=found[1])
             else:
@@ -182,6 +184,16 @@ class Adviser:
             unhelped = (cause for position, cause in causes.items() if not fixes[position].helps_today)
             stopgap = find_stopgap(self._get_start(), self._judge, unhelped, self._event)
         return Recommendations(self._count_shared(fixes, others), stopgap, ambiguous_workloads(self._case.cluster))
+
+    def _propose_for_all(self, troubles: Sequence[Trouble]) -> Proposal:
+        """Return the proposal for the first of *troubles*. If that only adds nodes, count them for all together."""
+        first = self.propose(troubles[0])[0]
+        if not all(step.like for step in first.steps):
+            return first
+        workloads = {self.propose(trouble)[0].name for trouble in troubles}
+        causes = [self._find_cause(trouble) for trouble in troubles if not isinstance(trouble, Proposal)]
+        shared = self._chooser.propose_shared_nodes(causes, workloads) if causes and len(workloads) > 1 else None
+        return shared if shared and shared.workloads >= workloads else first
 
     def _without_parts(self, troubles: Sequence[Trouble]) -> Sequence[Trouble]:
         """Leave out the members whose only clients are other members, such as the database of a Fabric peer."""
@@ -229,7 +241,8 @@ class Adviser:
         proposals = [proposal, *(self.propose(trouble)[0] for trouble in troubles[1:])]
         places = tuple(dict.fromkeys(filter(None, map(self._find_place, troubles, proposals))))
         outcome = Untried.NOT_ASKED if proposal.changes or proposal.known else None
-        if any(other.name != proposal.name for other in proposals):
+        names = {other.name for other in proposals[1:]}
+        if names - {proposal.name} and not (len(proposal.workloads) > 1 and names <= proposal.workloads):
             proposal = proposal.rename({proposal.name: EACH})
         return RiskFix(proposal.rename(self._judge.applications.deployment_keys), places, outcome)
 
@@ -293,7 +306,9 @@ class Adviser:
         victim = focus_on_victim(self._judge, cause).object
         if heals:
             return Proposal(Remedy.ACCEPT, str(victim))
-        return self._find_recorded_remedy(victim) or Proposal(Remedy.UNKNOWN, str(victim))
+        # Only trouble that exists already has events and logs to read.
+        remedy = Remedy.UNKNOWN if cause.harm is Harm.DOWN_NOW else Remedy.REDESIGN
+        return self._find_recorded_remedy(victim) or Proposal(remedy, str(victim))
 
     def _find_recorded_remedy(self, ref: ObjectRef) -> Proposal | None:
         """Return the remedy that the run has recorded for the pods behind *ref* that are still down at its end."""

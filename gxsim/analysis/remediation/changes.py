@@ -25,7 +25,7 @@ TEMPLATE_FIXES = frozenset({Remedy.FASTER_EVICTION, Remedy.ANY_NODE, Remedy.TOLE
 class ValueChange(NamedTuple):
     """A *field* of an *object*, with its *current* and *new* value. Lists and mappings are abbreviated.
 
-    *wording* describes the change where those values would not.
+    *wording* describes the change where those values would not. Changes that belong together share it.
     """
 
     object: ObjectRef
@@ -40,7 +40,7 @@ class ValueChange(NamedTuple):
 
 def format_changes(changes: Iterable[ValueChange]) -> str:
     """Join the *changes* to one workload, its HPA and its PDB."""
-    texts = list(map(str, changes))
+    texts = list(dict.fromkeys(map(str, changes)))
     return listed(texts, len(texts)) if texts else ""
 
 
@@ -83,7 +83,11 @@ def allow_one_eviction(pdb: PodDisruptionBudget) -> tuple[ValueChange, ...]:
     """Return the changes that give *pdb* ``maxUnavailable: 1``."""
     ref = ObjectRef(PDB, pdb.namespace, pdb.name)
     limits = {"minAvailable": (pdb.min_available, None), "maxUnavailable": (pdb.max_unavailable, 1)}
-    return tuple(ValueChange(ref, field, _text(old), _text(new)) for field, (old, new) in limits.items() if old != new)
+    wording = ""
+    if pdb.min_available is not None:
+        wording = f"replace minAvailable: {pdb.min_available} with maxUnavailable: 1 in the PDB"
+    changes = (ValueChange(ref, field, _text(old), _text(new), wording) for field, (old, new) in limits.items())
+    return tuple(change for change in changes if change.current != change.new)
 
 
 def _text(value: object) -> str:

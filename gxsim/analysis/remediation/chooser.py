@@ -6,7 +6,7 @@ Whether a workload may be scaled, spread or evicted sooner is left to ``propose`
 
 import math
 from collections import defaultdict
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Collection, Iterable, Iterator, Sequence
 from dataclasses import replace
 from enum import Enum
 from functools import cached_property
@@ -42,9 +42,10 @@ from gxsim.analysis.runs.reschedule import NodeDisruption, pods_on_nodes
 from gxsim.analysis.targets.applications import CONTROL_PLANE_APPLICATION
 from gxsim.analysis.targets.judge import Judge, Judgement, Status
 from gxsim.analysis.targets.luck import MIN_REDUNDANT, Luck
+from gxsim.analysis.targets.mechanisms import waits_for_control_plane
 from gxsim.analysis.targets.root_causes import Harm, RootCause
 from gxsim.kube.kubelet.node_local_data import find_misplaced_data
-from gxsim.kube.state import PENDING, ClusterState
+from gxsim.kube.state import PENDING, ClusterState, pod_workload_key
 from gxsim.loader.case import Case
 from gxsim.model.k8s.fit_error import CAPACITY_CONSTRAINTS
 from gxsim.model.k8s.hpa import KEDA_BOUNDS
@@ -121,6 +122,7 @@ KINDS = {  # the kinds of the remedies that are more specific than a table shows
     Remedy.REBALANCE: Remedy.SPREAD,
     Remedy.ZONE_SPREAD: Remedy.SPREAD,
     Remedy.THIRD_MEMBER: Remedy.SPARE_MEMBER,
+    Remedy.RESTORE_MEMBERS: Remedy.SPARE_MEMBER,
     Remedy.THIRD_SITE: Remedy.SPREAD,
     Remedy.NO_SPARE_MEMBER: Remedy.SPARE_MEMBER,
     Remedy.SECOND_NODE: Remedy.MATCHING_NODE,
@@ -238,6 +240,16 @@ class RemedyChooser:
             self._unblockers[disruption] = WorkloadUnblocker(unblocker)
         return self._unblockers[disruption].propose(stranded)
 
+    def propose_shared_nodes(self, causes: Sequence[RootCause], workloads: Collection[str]) -> Proposal | None:
+        """Return one set of new nodes for the pods that the failures of *causes* leave Pending in all *workloads*."""
+        failures = dict.fromkeys(self._event or find_worst_failure(self._state, cause) for cause in causes)
+        disruption = NodeDisruption.DRAIN if causes[0].failure is Disruption.DRAIN else NodeDisruption.FAILURE
+
+        def is_wanted(state: ClusterState, pod: int) -> bool:
+            return pod_workload_key(state, pod) in workloads
+
+        return Unblocker(self._state, self._case.model, self._case.profile, disruption, is_wanted).propose(failures)
+
     def _propose_for_weakness(self, weakness: Weakness, cause: RootCause) -> Proposal:
         if weakness is Weakness.CONTROL_PLANE:
             is_zonal = self._event.is_zonal if self._event else cause.failure is Disruption.ZONE
@@ -271,6 +283,9 @@ class RemedyChooser:
         if ReasonCode.CONNECTIONS_HANG in codes:
             return Weakness.HANGING_CONNECTIONS
         if ReasonCode.FAILOVER_WAITS_FOR_API in codes:
+            return Weakness.CONTROL_PLANE
+        failure = self._event or find_worst_failure(self._state, cause)
+        if impact.dependency and waits_for_control_plane(impact, self._points, failure.nodes):
             return Weakness.CONTROL_PLANE
         if cause.object.kind == ENTRY:
             return _find_entry_weakness(cause.object.name, self._case)

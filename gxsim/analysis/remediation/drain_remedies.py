@@ -88,7 +88,9 @@ def _unblock_pdb(
         text = f"{edit}: it allows no eviction, however many replicas there are"
         if operator or owner.replicas < 2:
             return DrainRemedy(text)
-        return _patch_pdb(pdb, ONE_AT_A_TIME, f"change {format_changes(allow_one_eviction(pdb))} in {pdb.name}")
+        changes = format_changes(allow_one_eviction(pdb))
+        text = f"change {changes} in {pdb.name}" if pdb.min_available is None else f"{changes} {pdb.name}"
+        return _patch_pdb(pdb, ONE_AT_A_TIME, text)
     if remedy := _repair_remedy(state, pod, pdb) or _switchover_remedy(state, pod, pdb, drained_nodes):
         return remedy
     selects_role = pdb.selector and role_keys(state, pdb.selector, [pod])

@@ -75,7 +75,7 @@ def _build_proposal(advice: Advice) -> Proposal:
         )
     caveats = [text for text in advice.caveats if text not in (STATELESS_CONDITION, NOT_SIMULATED)]
     remains = ". ".join(text[0].upper() + text[1:] for text in caveats)
-    return replace(steps[0], then=tuple(steps[1:]), remains=remains) if steps else Proposal(Remedy.UNKNOWN, name)
+    return replace(steps[0], then=tuple(steps[1:]), remains=remains) if steps else Proposal(Remedy.REDESIGN, name)
 
 
 def _describe_cluster_fix(fix: Fix) -> Proposal | None:

@@ -43,13 +43,16 @@ def _describe_motive(preemptor: Preemptor) -> str:
 
 def _describe_options(preemptor: Preemptor, new_nodes: Sequence[str]) -> str:
     name = preemptor.workload.with_kind
-    if preemptor.workload.kind == "DaemonSet":
-        return f"Let the victims of {name} run elsewhere, because it needs a pod on every node"
-    if len(new_nodes) > 1:
+    nodes = "a node"
+    if new_nodes:
         nodes = listed([f"{count_nodes(count)} like {like}" for like, count in Counter(new_nodes).items()])
+    if preemptor.workload.kind == "DaemonSet":  # it needs a pod on every node, so only the others can move
+        action = f"Add {nodes} for the pods that {name} preempts"
+        return f"{action}, or lower its requests" if preemptor.shortages else action
+    if len(new_nodes) > 1:
         if preemptor.conflicts:
             return f"Relax the rules of {name} ({name_constraints(preemptor.conflicts)}), or add {nodes}"
-        return f"Add {nodes} for {name} and its victims, or lower its requests"
+        return f"Add {nodes} for {name} and the pods that it preempts, or lower its requests"
     if preemptor.conflicts:
         return f"Relax the rules of {name} ({name_constraints(preemptor.conflicts)}), or add a node that it may use"
     if preemptor.shortages:

@@ -35,6 +35,7 @@ from gxsim.analysis.remediation.changes import (
 )
 from gxsim.analysis.remediation.decisions import find_grounds
 from gxsim.analysis.remediation.fixes import DNS_CHECK_INTERVAL_S, TOLERATION_S, Fix, Fixes, Objection, ObjectionCode
+from gxsim.analysis.remediation.known_remedies import KnownRemedy
 from gxsim.analysis.remediation.neighbours import find_neighbour
 from gxsim.analysis.remediation.node_copies import find_allowed_by_pod_rules, find_large_enough
 from gxsim.analysis.remediation.preemption import propose_for_preemption
@@ -46,6 +47,7 @@ from gxsim.analysis.remediation.redundancy import (
     list_redundancy_fixes,
 )
 from gxsim.analysis.remediation.remedy import Remedy
+from gxsim.analysis.remediation.remedy_finder import RemedyFinder
 from gxsim.analysis.remediation.safety import (
     check_edit,
     check_fixes,
@@ -92,7 +94,9 @@ from gxsim.model.k8s.fit_error import INTER_POD_CONSTRAINTS, NODE_AFFINITY_CONST
 from gxsim.model.k8s.node import Node, zone_of
 from gxsim.model.k8s.node_pool import NODE_COUNT, SPOT_LABELS, PoolRefusal, RefusalCause, is_spot
 from gxsim.model.k8s.pod import PodTemplate
+from gxsim.model.k8s.remedy_entry import SEVERAL_NODES, SHARED_NODE, SHARED_ZONE
 from gxsim.model.spec.model import Model, find_usage
+from gxsim.simulation.dependencies.single_points import SinglePoints
 from gxsim.simulation.raft.control_plane_roles import control_plane_roles
 from gxsim.simulation.reasons import ReasonCode
 from gxsim.simulation.reasons.pools import format_limit
@@ -285,8 +289,14 @@ def _add_redundancy(cause: TooFewPods, state: ClusterState, model: Model) -> Pro
     if cause.is_quorum and cause.is_zonal and len(cause.pods) > 2 and lacks_third_zone(state):
         # Four members can spare only one.
         sites = "a third and a fourth zone or site" if len(cause.pods) == 4 else THIRD_SITE
-        return Proposal(Remedy.THIRD_SITE, name, {"sites": sites})
+        third_site = Proposal(Remedy.THIRD_SITE, name, {"sites": sites})
+        if known := _find_quorum_remedy(cause, workload, state):
+            return replace(third_site, remains=f"Then {known.action}. {_describe_downside(known)}")
+        return third_site
     if objection := check_replaceable(state, pod, workload):
+        if known := _find_quorum_remedy(cause, workload, state):
+            details = {"action": known.action[0].upper() + known.action[1:], "grounds": ""}
+            return Proposal(Remedy.DECISION, name, details, objections=(objection,), remains=_describe_downside(known))
         if len(state.nodes) == 1 and objection.code in NEEDS_ONLY_NODE:
             return Proposal(Remedy.SECOND_NODE, name)
         is_owned = workload and workload.replicas < 2 and objection == check_edit(workload)
@@ -297,6 +307,8 @@ def _add_redundancy(cause: TooFewPods, state: ClusterState, model: Model) -> Pro
     if cause.is_quorum and len(cause.failed) == 1:  # no member is spare, wherever it runs
         if _count_ready(state, [row]) < state.owners[row].replicas:
             return Proposal(Remedy.REPAIR_PODS, name)
+        if group := _find_depleted_quorum(state, model, pod):
+            return Proposal(Remedy.RESTORE_MEMBERS, group)
         return Proposal(Remedy.THIRD_MEMBER if len(cause.pods) < 3 else Remedy.NO_SPARE_MEMBER, name)
     if len(cause.pods) == 1 and workload.replicas > 1 and not is_scaled_to_one(cause, workload, state):
         return _explain_only_pod(state, name, row)
@@ -317,6 +329,33 @@ def _add_redundancy(cause: TooFewPods, state: ClusterState, model: Model) -> Pro
         details = {"domain": "zone" if cause.is_zonal else "node", "setting": objection.object}
         return Proposal(Remedy.REBALANCE, name, details, objections=(objection,))
     return _decision(state, name, workload, objection)
+
+
+def _find_quorum_remedy(cause: TooFewPods, workload: Workload | None, state: ClusterState) -> KnownRemedy | None:
+    """Return the remedy that the operator of *workload* has for a quorum that loses several members at once."""
+    if workload is None or not cause.is_quorum or len(cause.failed) < 2:
+        return None
+    if cause.is_zonal:
+        risk = SHARED_ZONE
+    elif len({int(state.pod_node[pod]) for pod in cause.failed}) < len(cause.failed):
+        risk = SHARED_NODE
+    else:
+        risk = SEVERAL_NODES
+    return next(iter(RemedyFinder(state).for_workload(workload, [risk])), None)
+
+
+def _describe_downside(known: KnownRemedy) -> str:
+    return known.entry.downside[:1].upper() + known.entry.downside[1:]
+
+
+def _find_depleted_quorum(state: ClusterState, model: Model, pod: int) -> str:
+    """Return the quorum of *pod* that could spare a member if none were down already, or "" if it has none."""
+    points = SinglePoints(state, model)
+    for group, voters in points.voters.items():
+        members = points.members.get(group)
+        if members and pod in members.pods and members.spare == 0 and voters > points.quorums[group]:
+            return group.key
+    return ""
 
 
 def _explain_only_pod(state: ClusterState, name: str, row: int) -> Proposal:

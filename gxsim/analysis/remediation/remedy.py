@@ -86,6 +86,7 @@ class Remedy(Enum):
     CONTROLLER = "Run {name} from a Deployment"
     REPLICA_IF_SAFE = "Add a replica to {name} if it can run as two pods"
     SINGLE_INSTANCE = "Redesign {name} so that it can run as two pods, or accept its downtime"
+    REDESIGN = "Redesign {name} so that it survives this failure, or accept its downtime"
     ACCEPT = "Have the clients of {name} retry for that long, or accept the downtime"
     # Nodes
     NODE = "Add a node"
@@ -136,6 +137,10 @@ class Remedy(Enum):
     REPAIR_PODS = "Repair the pods of {name} that are not Ready", "kubectl describe shows what they wait for"
     SCHEDULE_PODS = "Get the Pending pods of {name} scheduled first", "gxsim place shows why they fit no node"
     THIRD_MEMBER = "Run {name} with 3 members that hold data", "a quorum of fewer than 3 tolerates no failure"
+    RESTORE_MEMBERS = (
+        "Run the missing members of {name} on other nodes, one at a time",
+        "without them, its quorum can spare no further member",
+    )
     NO_SPARE_MEMBER = (
         "Add a member to {name} without raising the number that must confirm a write",
         "with its settings, a write needs every member",

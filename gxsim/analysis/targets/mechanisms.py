@@ -4,7 +4,7 @@ A run records the last step, such as "it has no quorum", and a failure that was 
 module adds what the cluster shows before the failure: where the pods, members and copies of a volume are.
 """
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Collection, Iterator, Sequence
 from dataclasses import dataclass, field, replace
 from functools import cached_property
 from typing import NamedTuple
@@ -26,7 +26,17 @@ from gxsim.model.k8s.node import zone_of
 from gxsim.model.k8s.operator_profile import SERVER, STRIPES
 from gxsim.model.spec.suite import Disruption
 from gxsim.simulation.dependencies.entry_nodes import entry_nodes, max_cached_s
-from gxsim.simulation.dependencies.graph import CONTROL_PLANE, DISK, ENTRY, GROUP, NODE, PROVIDER_NAMES, ZONE, Vertex
+from gxsim.simulation.dependencies.graph import (
+    CONTROL_PLANE,
+    DISK,
+    ENTRY,
+    GROUP,
+    NODE,
+    PROVIDER_NAMES,
+    VOLUME_SERVER,
+    ZONE,
+    Vertex,
+)
 from gxsim.simulation.dependencies.operators import PROVIDER_KINDS
 from gxsim.simulation.dependencies.propagation import FAILS
 from gxsim.simulation.dependencies.quorum_stores import voting_groups
@@ -112,7 +122,10 @@ class MechanismFinder:
         if is_route(impact):
             return recorded
         if impact.dependency and impact.dependency.kind in PROVIDER_NAMES:
-            return list(self._explain_storage(impact.dependency, site)) or recorded
+            reasons = list(self._explain_storage(impact.dependency, site)) or recorded
+            if waits_for_control_plane(impact, self._points, site.nodes):
+                reasons.append(Reason(ReasonCode.NO_CONTROL_PLANE))
+            return reasons
         if impact.object.kind == ENTRY:
             return list(self._explain_entry(impact, site)) or recorded
         if impact.object.kind == GROUP:
@@ -346,6 +359,13 @@ class MechanismFinder:
             yield Reason(ReasonCode.ONE_CONTROL_PLANE_NODE, self._state.nodes[nodes[0]].name)
         elif not impact.reason:
             yield Reason(ReasonCode.NO_API_SERVER_UP)
+
+
+def waits_for_control_plane(impact: Impact, points: SinglePoints, nodes: Collection[int]) -> bool:
+    """Return True if *impact* lasts because the failed *nodes* take its volume's server and the control plane."""
+    needs_server = impact.dependency is not None and impact.dependency.kind == VOLUME_SERVER
+    is_lasting = impact.is_permanent and not isinstance(impact.payload, DrainOutage)
+    return needs_server and is_lasting and points.is_down_without(CONTROL_PLANE, nodes)
 
 
 def find_protected_workload(judge: Judge, mechanism: Mechanism) -> ObjectRef | None:

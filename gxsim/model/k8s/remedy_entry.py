@@ -15,6 +15,8 @@ SETTING, MIGRATION = "Setting", "Migration"
 # The risks that a remedy can end.
 NO_FAILOVER, ONE_COPY, OPERATOR_DOWN = "NoFailover", "OneCopy", "OperatorDown"
 STUCK_POD, VOLUME_DOWN, LOCAL_VOLUME = "StuckPod", "VolumeDown", "LocalVolume"
+SHARED_NODE, SHARED_ZONE, SEVERAL_NODES = "SharedNode", "SharedZone", "SeveralNodes"
+QUORUM_RISKS = (SHARED_NODE, SHARED_ZONE, SEVERAL_NODES)
 VOLUME_RISKS = (STUCK_POD, VOLUME_DOWN, LOCAL_VOLUME)  # of the pods that use a component's volumes, or could
 POSTGRES_CLUSTER = "Cluster.postgresql.cnpg.io"
 STORAGE_CLASS_KEY = "storageClassName"
@@ -28,10 +30,12 @@ class RemedyCondition:
 
     risk: str = spec(
         NO_FAILOVER,
-        choices=(NO_FAILOVER, ONE_COPY, OPERATOR_DOWN, *VOLUME_RISKS),
+        choices=(NO_FAILOVER, ONE_COPY, OPERATOR_DOWN, *VOLUME_RISKS, *QUORUM_RISKS),
         doc="NoFailover: no other pod takes over. OneCopy: a queue or topic is on one member. OperatorDown: a failover "
         "waits for the operator's only pod. StuckPod: a pod with one of the component's volumes is not replaced. "
-        "VolumeDown: such a volume cannot spare a node. LocalVolume: a pod's volume is on the disk of its node",
+        "VolumeDown: such a volume cannot spare a node. LocalVolume: a pod's volume is on the disk of its node. "
+        "SharedNode, SharedZone: one node or zone has more members than the quorum can spare. SeveralNodes: the quorum "
+        "is lost when several nodes fail together",
     )
     min_replicas: int = spec(1, ge=1, doc="The lowest number of pods to which it applies")
     max_replicas: int | None = spec(

@@ -137,7 +137,8 @@ def short_instruction(change: FixCell) -> str:
     """Word *change* for a table row that already names the workload."""
     if change.grounds:
         return "add a standby"
-    return ", ".join([*_cluster_steps(change, {Remedy.ADD_NODE: "add {nodes}"}), *map(str, change.changes)])
+    edits = dict.fromkeys(map(str, change.changes))
+    return ", ".join([*_cluster_steps(change, {Remedy.ADD_NODE: "add {nodes}"}), *edits])
 
 
 def _cluster_steps(change: FixCell, shorter: Mapping[Remedy, str] = {}) -> list[str]:

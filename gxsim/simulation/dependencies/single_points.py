@@ -119,6 +119,14 @@ class SinglePoints:
         """Return True if *point* is smaller than a zone, and takes down a quorum of several members."""
         return point.lost.kind != ZONE and any(self.voters.get(vertex, 0) > 1 for vertex in point.hit)
 
+    def is_down_without(self, vertex: Vertex, nodes: Collection[int]) -> bool:
+        """Return True if *vertex* is down while the nodes in the rows *nodes* are, before any pod is replaced."""
+        failed = [Vertex(NODE, "", self.state.nodes[row].name) for row in nodes]
+        for subject, (pods, spare) in self.members.items():
+            if isinstance(subject, Vertex) and sum(self.state.pod_node[pod] in nodes for pod in pods) > spare:
+                failed.append(subject)
+        return propagate_failure(self.graph, failed).get(vertex) == FAILS
+
     def find_new_node_points(self, pod_nodes: NDArray[np.int64]) -> Iterator[SinglePoint]:
         """Yield a point for each object that survives any node failure now, but not with its pods on *pod_nodes*."""
         for subject, (pods, spare) in self.members.items():

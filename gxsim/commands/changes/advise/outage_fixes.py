@@ -119,7 +119,7 @@ def recommend_unpatched(plan: Plan, scope: AllFailures) -> UnpatchedFixes:
     for cause in assessment.open_causes[:1]:
         proposal = adviser.propose(cause)[0]
         is_helped = str(cause.object) in helped and cause.harm is not Harm.DATA_LOSS
-        if not (is_helped or proposal.changes or proposal.remedy in (Remedy.ACCEPT, Remedy.UNKNOWN)):
+        if not (is_helped or proposal.changes or proposal.remedy in (Remedy.ACCEPT, Remedy.REDESIGN, Remedy.UNKNOWN)):
             worst.append(cause)
     with_standby = {advice.target.key for advice in plan.advice if advice.target and advice.change.grounds}
     failovers: dict[str, RootCause] = {}

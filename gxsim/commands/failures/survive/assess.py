@@ -467,8 +467,8 @@ def _explain_down_services(
             yield name, "it depends on a Service that a NetworkPolicy breaks"
         elif not outage.is_direct:
             dependencies = (vertex for vertex in graph.serving_closure(outage.vertex) if vertex.kind == SERVICE)
-            lacks_service = any(baseline.intrinsic(vertex).at(outage.start_s) == FAILS for vertex in dependencies)
-            yield name, "it depends on a Service that is down" if lacks_service else "a dependency is down"
+            lacking = [vertex.key for vertex in dependencies if baseline.intrinsic(vertex).at(outage.start_s) == FAILS]
+            yield name, f"it depends on {min(lacking)}, which is down" if lacking else "a dependency is down"
         elif workloads & pending:
             yield name, "its pods are Pending"
         elif workloads & rejected:

@@ -23,6 +23,30 @@ spec:
           action: mirror the topics to a new Kafka cluster with 3 controllers, because controllers cannot be scaled
           downside: clients need the new address
           source: documentation/modules/configuring/con-config-node-pool-roles.adoc
+        - name: spread-over-nodes
+          when: {risk: SharedNode, minReplicas: 3}
+          effort: Migration
+          action: >-
+            in the KafkaNodePool of the controllers, add spec.template.pod.topologySpreadConstraints with
+            topologyKey: kubernetes.io/hostname, maxSkew: 1 and whenUnsatisfiable: DoNotSchedule
+          downside: a controller whose volume is tied to its node stays Pending until that volume is moved
+          source: documentation/modules/configuring/proc-distributing-brokers-across-zones.adoc
+        - name: spread-over-zones
+          when: {risk: SharedZone, minReplicas: 3}
+          effort: Migration
+          action: >-
+            in the KafkaNodePool of the controllers, add spec.template.pod.topologySpreadConstraints with
+            topologyKey: topology.kubernetes.io/zone, maxSkew: 1 and whenUnsatisfiable: DoNotSchedule
+          downside: a controller whose volume is tied to its zone stays Pending until that volume is moved
+          source: documentation/modules/configuring/proc-distributing-brokers-across-zones.adoc
+        - name: five-controllers
+          when: {risk: SeveralNodes, minReplicas: 3, maxReplicas: 4}
+          effort: Migration
+          action: >-
+            to survive two failed nodes, mirror the topics to a new Kafka cluster whose controller KafkaNodePool has
+            spec.replicas: 5
+          downside: do not scale the existing controllers, because their quorum is static
+          source: documentation/assemblies/deploying/assembly-kraft-mode.adoc
 
     - name: ZooKeeper server  # up to release 0.45
       source: ZooKeeper Administrator's Guide; Strimzi documentation, "StrimziPodSet"
@@ -47,6 +71,31 @@ spec:
           effort: Migration
           action: run 3 brokers, and give each topic 3 copies
           downside: existing topics keep one copy until you reassign their partitions
+          source: documentation/assemblies/configuring/assembly-scaling-kafka-clusters.adoc
+        - name: spread-over-nodes
+          when: {risk: SharedNode, minReplicas: 3}
+          effort: Migration
+          action: >-
+            in the KafkaNodePool of the brokers, add spec.template.pod.topologySpreadConstraints with
+            topologyKey: kubernetes.io/hostname, maxSkew: 1 and whenUnsatisfiable: DoNotSchedule
+          downside: a broker whose volume is tied to its node stays Pending until that volume is moved
+          source: documentation/modules/configuring/proc-distributing-brokers-across-zones.adoc
+        - name: spread-over-zones
+          when: {risk: SharedZone, minReplicas: 3}
+          effort: Migration
+          action: >-
+            in the KafkaNodePool of the brokers, add spec.template.pod.topologySpreadConstraints with
+            topologyKey: topology.kubernetes.io/zone, maxSkew: 1 and whenUnsatisfiable: DoNotSchedule.
+            Also set that topologyKey in spec.kafka.rack of the Kafka resource
+          downside: a broker whose volume is tied to its zone stays Pending until that volume is moved
+          source: documentation/modules/configuring/proc-distributing-brokers-across-zones.adoc
+        - name: four-copies
+          when: {risk: SeveralNodes, minReplicas: 3}
+          effort: Migration
+          action: >-
+            to survive two failed nodes, set spec.replicas to at least 4 in the KafkaNodePool of the brokers, and
+            default.replication.factor: 4 with min.insync.replicas: 2 in spec.kafka.config of the Kafka resource
+          downside: existing topics, including the internal ones, need their partitions reassigned to get 4 copies
           source: documentation/assemblies/configuring/assembly-scaling-kafka-clusters.adoc
       assumes: any Ready broker serves every partition; Drain Cleaner is not simulated
 

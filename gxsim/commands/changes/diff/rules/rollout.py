@@ -16,6 +16,7 @@ from gxsim.analysis.outage.effects import Effect
 from gxsim.analysis.outage.impact import Impact, ImpactClass
 from gxsim.analysis.remediation.causes import Preempted, RolloutDowntime
 from gxsim.analysis.remediation.proposal import Proposal
+from gxsim.analysis.remediation.remedy import Remedy
 from gxsim.analysis.runs.preemption import Preemptor
 from gxsim.analysis.runs.races import Outcome, combine_races
 from gxsim.commands.changes.check.rules.manifest_rules import rejection_finding
@@ -36,7 +37,7 @@ from gxsim.kube.state.selection import service_pod_mask
 from gxsim.model.base.object_ref import ObjectRef
 from gxsim.model.spec.suite import DATA_LOSS, Disruption
 from gxsim.simulation.dependencies.build import get_graph
-from gxsim.simulation.dependencies.graph import GROUP, SERVICE, Vertex, service_vertex
+from gxsim.simulation.dependencies.graph import GROUP, PROVIDER_NAMES, SERVICE, VOLUME_SERVER, Vertex, service_vertex
 from gxsim.simulation.reasons import brief_text
 from gxsim.util.units import counted, human_duration
 
@@ -136,8 +137,11 @@ def _outage_findings(change: Change) -> Iterator[Finding]:
         fix = proposal or f"Keep a ready pod behind {outage.name} throughout the change"
         explanation = ""
         if not outage.is_direct:
-            fix = f"Keep the dependencies of {outage.name} available"
-            explanation = "The change takes down something that it depends on."
+            dependency = _name_dependency(outage.dependency)
+            fix = f"Keep {dependency} available throughout the change"
+            if outage.dependency and outage.dependency.kind == VOLUME_SERVER and not outage.is_permanent:
+                fix = Proposal(Remedy.ACCEPT, outage.name)  # that server never has a second pod
+            explanation = f"The change takes down {dependency}, which it depends on."
         elif outage.vertex.kind == GROUP and not proposal:
             fix = f"Keep enough members of {outage.name} Ready throughout the change"
             explanation = "The change leaves too few of its members Ready."
@@ -162,6 +166,14 @@ def _outage_findings(change: Change) -> Iterator[Finding]:
             failure=_disruption_of(outage),
             downtime_s=None if outage.ends_with_drain else outage.downtime_s,
         )
+
+
+def _name_dependency(dependency: Vertex | None) -> str:
+    if dependency is None:
+        return "the dependency"
+    if dependency.kind in PROVIDER_NAMES:
+        return f"{PROVIDER_NAMES[dependency.kind].format(name=dependency.name)} in {dependency.namespace}"
+    return f"the quorum of {dependency.key}" if dependency.kind == GROUP else dependency.key
 
 
 def _disruption_of(outage: RolloutInterruption) -> Disruption | None:
