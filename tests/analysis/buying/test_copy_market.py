@@ -67,3 +67,10 @@ def test_a_plan_takes_the_first_relief_node_that_helps(monkeypatch):
     monkeypatch.setattr(planner, "propose_relief_nodes", lambda *_: [["tainted"], ["a"], ["b"]])
     plan = gxsim.survive(cluster, sizes=1, score=False, advise=True).plan
     assert [fix.target.name for fix in plan.fixes if fix.kind is Remedy.ADD_NODE] == ["a"]
+
+
+def test_a_rare_shape_is_copied_only_if_no_common_one_will_do(monkeypatch):
+    monkeypatch.setattr("gxsim.analysis.buying.offers.MAX_EXISTING_SHAPES", 1)
+    state = gxsim.place([b.node("common-0", cpu="8"), b.node("common-1", cpu="8"), b.node("rare", cpu="2")]).state
+    assert CopyMarket(state, state.nodes).buy_one().name == "common-0"
+    assert CopyMarket(state, state.nodes[2:]).buy_one().name == "rare"

@@ -286,3 +286,16 @@ def test_a_node_that_a_second_replica_needs_comes_first(cpu, opening):
     nodes = [k8s.node("a", cpu="4"), k8s.node("b", cpu="5"), k8s.node("c", cpu=cpu)]
     result = gxsim.lose(k8s.snapshot(*nodes, *stateless("shop/web", "a", cpu="3")), "a")
     assert render(result).risks[0].fix.startswith(opening)
+
+
+def test_the_nodes_for_all_pending_pods_replace_a_node_but_no_setting():
+    nodes = [k8s.node("a", cpu="8"), k8s.node("b", cpu="4"), k8s.node("c", cpu="2")]
+    rule = {"maxSkew": 1, "topologyKey": k8s.HOSTNAME, "whenUnsatisfiable": "DoNotSchedule"}
+    spread = {"topologySpreadConstraints": [rule | {"labelSelector": {"matchLabels": {"app": "web"}}}]}
+    web = k8s.running(k8s.deployment("shop/web", cpu="100m", pod_spec=spread), "aabbcc")
+    plan = gxsim.drain(k8s.snapshot(*nodes, *web, *stateless("shop/batch", "a", "6")), "a", advise=False)
+    shared = Proposal(Remedy.ADD_NODE, like="a", times=2, workloads=frozenset({"shop/web", "shop/batch"}))
+    adviser = Adviser(plan.judged.judge, for_pending=shared)
+    proposals = {impact.name: adviser.propose(impact)[0] for impact in plan.impacts if impact.obstacle}
+    assert proposals["shop/batch"] == shared
+    assert [step.remedy for step in proposals["shop/web"].steps] == [Remedy.HONOR_TAINTS, Remedy.ADD_NODE]

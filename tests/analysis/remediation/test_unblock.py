@@ -1,6 +1,7 @@
 """The loop that unblocks Pending pods: its steps, their order, and what it admits."""
 
 import random
+from dataclasses import replace
 from fractions import Fraction
 
 import pytest
@@ -8,12 +9,16 @@ import pytest
 import gxsim
 from gxsim.analysis.inputs.case import resolve_case
 from gxsim.analysis.remediation import unblock
-from gxsim.analysis.remediation.causes import Unavailability, Unschedulable
+from gxsim.analysis.remediation.causes import Preempted, Unavailability, Unschedulable
+from gxsim.analysis.remediation.preemption import propose_for_preemption
 from gxsim.analysis.remediation.proposal import Proposal
 from gxsim.analysis.remediation.remedy import Remedy
-from gxsim.analysis.remediation.unblock import Unblocker, WorkloadUnblocker, raise_quota_for_all
+from gxsim.analysis.remediation.unblock import SharedUnblocker, Unblocker, WorkloadUnblocker, raise_quota_for_all
+from gxsim.analysis.runs.preemption import Preemptor
 from gxsim.analysis.runs.reschedule import NodeDisruption, simulate_rescheduling
 from gxsim.analysis.runs.runner import SimulationStart
+from gxsim.loader.nodes import assumed_nodes
+from gxsim.model.base.object_ref import ObjectRef
 from gxsim.util.units import Quantity
 from tests.support import builders as k8s
 from tests.support import node_pools, unequal
@@ -253,3 +258,22 @@ def test_fixes_for_one_namespace_agree_on_its_quotas():
     assert texts[2] == "Raise the ResourceQuota blog/q to at least pods=20"
     other = Proposal(Remedy.SECOND_NODE, "shop/web")
     assert raise_quota_for_all(other, fixes) is other
+
+
+def test_the_nodes_for_an_earlier_failure_stay_if_the_trials_run_out(monkeypatch):
+    monkeypatch.setattr(unblock, "MAX_TRIALS", 3)
+    proposal = propose(*NODES, *app("web", "aab", cpu="4"), failures=[(0,), (0, 1)])
+    assert (proposal.new_nodes, proposal.is_complete) == (["a"], False)
+
+
+@pytest.mark.parametrize(("are_assumed", "new_nodes"), [(False, ("a", "a")), (True, ())])
+def test_the_nodes_for_the_victims_of_a_preemption_are_counted_unless_nodes_are_assumed(are_assumed, new_nodes):
+    case = resolve_case([*NODES, k8s.deployment("shop/web", 3, cpu="6")])
+    if are_assumed:
+        nodes = tuple(replace(node, source=assumed_nodes.SOURCE) for node in case.cluster.nodes)
+        case = replace(case, cluster=replace(case.cluster, nodes=nodes))
+    state = SimulationStart(case).state
+    lacking = [row for row, owner in enumerate(state.owners) if owner.kind == "Deployment"]
+    shared = SharedUnblocker(Unblocker(state, case.model, case.profile), lacking)
+    cause = Preempted("shop/web", Preemptor(ObjectRef("Deployment", "shop", "api")))
+    assert shared.propose_for_preemption(cause) == propose_for_preemption(cause._replace(new_nodes=new_nodes))

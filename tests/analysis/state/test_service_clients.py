@@ -36,7 +36,6 @@ def build_cron_job(*, suspend):
 REFERENCE = {"namespace": "shop", "name": "orders-api"}
 CLIENTS = {
     "workload": b.running(b.deployment("shop/web", containers=call("orders-api")), ["n0"]),
-    "CronJob": [build_cron_job(suspend=False)],
     "APIService": [b.resource("APIService", "v1.orders", "apiregistration.k8s.io/v1", spec={"service": REFERENCE})],
     "Route": [b.resource("Route", "shop/orders", "route.openshift.io/v1", spec={"host": "a.b", "to": REFERENCE})],
     "IngressRoute": [
@@ -46,7 +45,6 @@ CLIENTS = {
 FORMER_CLIENTS = {
     "none": [],
     "scaled to zero": b.running(b.deployment("shop/web", containers=call("orders-api")), []),
-    "suspended": [build_cron_job(suspend=True)],
 }
 
 
@@ -87,6 +85,12 @@ def test_a_job_is_a_client_until_it_has_ended(tmp_path, has_ended, is_needed):
     ended = job | {"status": {"succeeded": 1, "conditions": [{"type": "Complete", "status": "True"}]}}
     path = write_snapshot(tmp_path, *NODES, *ORDERS, LEFTOVER, *([ended] if has_ended else b.running(job, ["n0"])))
     assert list_severities(path, "shop/orders-api") == ["error" if is_needed else "warning"]
+
+
+@pytest.mark.parametrize(("suspend", "severity"), [(True, "warning"), (False, "error")])
+def test_a_cron_job_is_a_client_unless_it_is_suspended(tmp_path, suspend, severity):
+    path = write_snapshot(tmp_path, *NODES, *ORDERS, LEFTOVER, build_cron_job(suspend=suspend))
+    assert list_severities(path, "shop/orders-api") == [severity]
 
 
 @pytest.mark.slow_variations

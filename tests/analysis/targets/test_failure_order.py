@@ -1,12 +1,13 @@
 """Failures, and the outages within one, are ordered by the importance of what goes down."""
 
 import math
+from dataclasses import replace
 
 import pytest
 
 import gxsim
 from gxsim.analysis.outage.damage import Damage, EvaluationMethod
-from gxsim.analysis.outage.effects import Effect
+from gxsim.analysis.outage.effects import Effect, MissingPods
 from gxsim.analysis.outage.impact import Impact
 from gxsim.analysis.placement.place import place_case
 from gxsim.analysis.runs.failures import Failure, FailureKind
@@ -60,3 +61,14 @@ def test_the_advice_of_a_failure_begins_with_the_most_important_workload():
     advice = gxsim.lose(company(db=app("shop/orders", "1")), NAMES[0]).advice["advice"]
     objects = [row["object"] for row in advice.rows()]
     assert (objects[:2], objects[-1]) == (["shop/orders", "marketing/blog"], "shop-staging/cache")
+
+
+def test_only_the_missing_pods_that_a_failure_causes_break_a_tie(inspection):
+    def lack(pods, **options):
+        impact = Impact(
+            ObjectRef("Deployment", "shop", "web"), Effect.PODS_MISSING, payload=MissingPods(pods), **options
+        )
+        return replace(damage("node"), impacts=(impact,))
+
+    damages = [lack(2), lack(1), lack(5, is_preexisting=True)]
+    assert rank_failures(inspection.side.importance, reversed(damages)) == damages

@@ -12,6 +12,7 @@ from gxsim.analysis.inputs.case import resolve_case
 from gxsim.analysis.outage.damage import ONE_NODE, TWO_NODES, ZONES, EvaluationMethod
 from gxsim.analysis.outage.detectors import may_hide_effects
 from gxsim.analysis.outage.failure_sweep import FailureSweep
+from gxsim.analysis.outage.standard_failures import DURATION_S
 from gxsim.analysis.runs.runner import SimulationStart
 from gxsim.analysis.runs.work_budget import WorkBudget
 from gxsim.analysis.targets.applications import Applications
@@ -208,3 +209,18 @@ def test_brief_answer_on_a_large_cluster_stops_at_the_nodes(tmp_path, monkeypatc
     result = gxsim.survive(write_snapshot(tmp_path, [*nodes, *workload("web", on)], ""), score=False, **options)
     assert (result.asked[ZONES], bool(result.count(TWO_NODES, *EvaluationMethod))) == (zone_runs, has_pairs)
     assert [damage.failure.name for damage in result.unsafe(ZONES)] == ["x"]
+
+
+def test_the_score_reuses_only_runs_that_do_not_depend_on_the_scheduling_order(monkeypatch):
+    """After node a fails, api preempts search only if it reaches the scheduler before web."""
+    monkeypatch.setattr("gxsim.analysis.runs.races.MAX_RUNS", 8)
+    objects = [builders.node("a", cpu="4"), builders.node("b", cpu="3"), builders.node("c", cpu="4")]
+    for name, cpu in (("api", "3"), ("web", "1")):
+        objects += workload(name, "ac", cpu=cpu, pod_spec={"priority": 9})
+    start = SimulationStart(gxsim.load(builders.snapshot(*objects, *workload("search", "b", cpu="2"))))
+    sweep = FailureSweep(start, horizon_s=DURATION_S, measure=measure_failure)
+    search, nodes = create_search(sweep, WorkBudget()), sweep.node_sets(1)[:2]
+    search.simulate(nodes, "node failures")
+    search.compare_orders(nodes, Judge(Suite(), sweep.classifier), is_decided=False)
+    reused = {failure.name: impact.down for failure, impact in search.impacts_for_score().items()}
+    assert reused == {"b": {"default/search"}}

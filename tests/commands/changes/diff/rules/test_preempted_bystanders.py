@@ -3,6 +3,7 @@
 import pytest
 
 import gxsim
+from gxsim.analysis.base.verdict import Verdict
 from gxsim.analysis.remediation.remedy import Remedy
 from tests.support import builders
 from tests.support.suites import suite
@@ -66,3 +67,24 @@ def test_the_fix_for_pending_victims_has_enough_nodes(tmp_path):
         (fix,) = {finding.fix for finding in findings if finding.rule in ("not-ready", "preempted")}
         assert fix.remedy is Remedy.PRIORITY
         assert nodes in fix.action
+
+
+@pytest.mark.parametrize(("has_service", "expected"), [(True, [("shop/search", "shop/api")]), (False, [])])
+def test_a_service_that_goes_down_in_another_order_names_its_preemptor(tmp_path, monkeypatch, has_service, expected):
+    """If batch takes node b first, api preempts search. The PDB on batch steers the preemption there."""
+    monkeypatch.setattr("gxsim.analysis.runs.races.MAX_RUNS", 8)
+    objects = [builders.node("b", cpu="2"), builders.node("c", cpu="2"), builders.node("d", cpu="4")]
+    objects += [builders.priority_class("high", 100), builders.pdb("shop/batch", maxUnavailable=1)]
+    objects += builders.running(builders.deployment("shop/search", cpu="2"), "c")
+    scaled = []
+    for key, pod_spec in (("shop/api", HIGH), ("shop/batch", {})):
+        objects += builders.running(builders.deployment(key, 1, cpu="2", pod_spec=pod_spec), "d")
+        scaled.append(builders.deployment(key, 2, cpu="2", pod_spec=pod_spec))
+    if has_service:
+        objects.append(builders.service("shop/search"))
+    cluster = builders.write_list(tmp_path / "cluster.json", builders.snapshot(*objects))
+    result = gxsim.diff(cluster, [cluster, builders.write_yaml(tmp_path / "scaled.yaml", scaled)])
+    outages = [finding for finding in result.all_findings if finding.rule == "no-endpoint"]
+    assert [(finding.object, str(finding.preemptor)) for finding in outages] == expected
+    assert all(finding.effect is Verdict.AT_RISK for finding in outages)
+    assert list_preempted(result) == [("shop/search", "warning", "1")]

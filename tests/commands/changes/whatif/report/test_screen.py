@@ -151,9 +151,9 @@ def test_an_outage_by_preemption_names_the_preemptor(tmp_path, cpu, is_preempted
     assert victims == (["shop/web"] if is_preempted else [])
 
 
-def local_store(name, hosts):
+def local_store(name, hosts, **options):
     """Return a StatefulSet with a Service, and with one pod and local volume on each of *hosts*."""
-    objects = [*builders.running(builders.stateful_set(name, storage=builders.pvc_spec()), hosts)]
+    objects = [*builders.running(builders.stateful_set(name, storage=builders.pvc_spec(), **options), hosts)]
     for index, host in enumerate(hosts):
         key = f"{name.replace('/', '/data-')}-{index}"
         objects += [builders.pvc(key, bound_to=host), builders.local_pv(host, host, bound_to=key)]
@@ -176,3 +176,24 @@ def test_the_headline_names_a_permanent_outage_after_a_brief_one():
     answer = render(gxsim.whatif(builders.snapshot(*nodes, *web, *local_store("staging/queue", "a")), remove_node="a"))
     assert answer.risks[0].name == "shop/web"
     assert "staging/queue permanently" in answer.headline
+
+
+@pytest.mark.parametrize(("hosts", "is_down"), [("a", True), ("ab", False)])
+def test_a_shared_block_counts_pods_per_workload_unless_the_workloads_are_down(hosts, is_down):
+    objects = builders.snapshot(builders.node("a", cpu="8"), builders.node("b", cpu="2"))
+    for name in ("shop/api", "shop/web"):
+        objects += builders.running(builders.deployment(name, cpu="3" if is_down else "1"), hosts)
+        objects.append(builders.service(name))
+    block = render(gxsim.whatif(objects, remove_node="a")).risks[0]
+    assert (len(block.parts), block.stake.is_down) == (2, is_down)
+    assert bool(block.trigger) != is_down
+
+
+@pytest.mark.parametrize(("selector", "mentions"), [({}, 1), ({builders.HOSTNAME: "a"}, 2)], ids=["moves", "pinned"])
+def test_the_owner_of_lost_data_is_named_again_only_if_others_stay_down_too(selector, mentions):
+    mounts = [{"name": "data", "mountPath": "/var/lib/postgresql/data"}]
+    db = local_store("shop/db", "a", containers=[builders.container(image="postgres:17", volumeMounts=mounts)])
+    web = builders.running(builders.deployment("shop/web", pod_spec={"nodeSelector": selector}), "a")
+    nodes = [builders.node("a", cpu="2", ready=True), builders.node("b", cpu="8", ready=True)]
+    answer = render(gxsim.whatif(builders.snapshot(*nodes, *db, *web, builders.service("shop/web")), remove_node="a"))
+    assert (answer.verdict, answer.headline.count("shop/db")) == (Verdict.DATA_LOSS, mentions)

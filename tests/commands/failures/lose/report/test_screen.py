@@ -12,6 +12,8 @@ from gxsim.analysis.base.verdict import Verdict
 from gxsim.analysis.remediation.remedy import Remedy
 from gxsim.cli import app
 from gxsim.commands.report.render import render
+from gxsim.report.common.answer import Detail, Essential
+from gxsim.report.common.risk_list import MAX_BLOCKS
 from gxsim.simulation.reasons import ReasonCode
 from tests.support import builders
 from tests.support.answers import (
@@ -103,6 +105,21 @@ def test_pods_that_are_not_replaced_are_degraded_and_get_a_fix(write):
     assert outcomes(answer) == [("web", "1 pod missing")]
     assert "CPU" in answer.risks[0].why
     assert (answer.risks[0].proposal.new_nodes, "Fix: Add" in screen(answer)) == (["node-0"], False)
+
+
+@pytest.mark.parametrize(("namespace", "prominence"), [("shop", Essential), ("staging", Detail)])
+def test_the_node_for_pending_pods_without_a_block_is_shown_only_for_production(namespace, prominence):
+    objects, needs = [builders.node("a", cpu="8"), builders.node("b", cpu="2")], []
+    objects += builders.running(builders.deployment(f"{namespace}/api", cpu="1500m"), "ab")
+    for number in range(MAX_BLOCKS):  # Outages that break different callers do not share a block.
+        backend, caller = f"backend-{number}", f"caller-{number}"
+        for name, hosts in ((backend, "a"), (caller, "bb")):
+            objects += *builders.running(builders.deployment(f"shop/{name}"), hosts), builders.service(f"shop/{name}")
+        needs.append(
+            {"from": f"shop/Deployment/{caller}", "to": f"Service/{backend}", "kind": "answer", "source": "chosen"}
+        )
+    result = gxsim.lose([*builders.snapshot(*objects), builders.document("Model", needs=needs)], "a", advise=False)
+    assert [type(fix.text) for fix in render(result).fixes] == [prominence]
 
 
 def test_a_workload_that_cannot_restart_points_to_check(tmp_path):
