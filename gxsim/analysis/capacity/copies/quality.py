@@ -176,7 +176,8 @@ def _measure_resilience(
     failures = [*choose_node_sets(state, 1, max_failures), *choose_node_sets(state, 2, max_failures)]
     outcomes = map_failures(evaluate, failures)
     pending = {failed_nodes: count for failed_nodes, (count, _) in zip(failures, outcomes, strict=True)}
-    metrics: dict[str, float] = {"headroom": now, "headroom_n1": min([now, *(fits for _, fits in outcomes)])}
+    after_failure = min((fits for _, fits in outcomes), default=0)  # nothing fits without the only node
+    metrics: dict[str, float] = {"headroom": now, "headroom_n1": min(now, after_failure)}
     for size in (1, 2):
         counts = [count for failed_nodes, count in pending.items() if len(failed_nodes) == size]
         metrics[f"pending_n{size}"] = max(counts, default=0)

@@ -279,6 +279,17 @@ def test_figures_of_a_placement_are_what_one_can_count_by_hand() -> None:
     assert (found["headroom_n1"], found["pending_n1"]) == (3, 0)  # without a: six cores, three of them taken
 
 
+@pytest.mark.parametrize(("nodes", "headroom_n1"), [(1, 0), (2, 1)])
+def test_no_pod_fits_without_the_only_node(nodes: int, headroom_n1: int) -> None:
+    sizes = (node("a", 4000), node("b", 2000))[:nodes]
+    cluster = Cluster(nodes=sizes, workloads=(deployment("web", 1, template("web", 1000, 64)),))
+    start = Case(scenario=Scenario(name="t", manifests=()), cluster=cluster, model=Model())
+    state, framework = build_initial_state(start, Placement())
+    metrics = measure_quality(Placed(case=start, state=state, framework=framework)).metrics
+    assert metrics["headroom"] >= 3
+    assert metrics["headroom_n1"] == headroom_n1
+
+
 def test_free_cpu_that_no_pod_can_use_is_fragmented() -> None:
     cluster = Cluster(
         nodes=(node("a", 1000), node("b", 1500)), workloads=(deployment("web", 2, template("web", 800, 64)),)
