@@ -546,6 +546,8 @@ class Finding:
         The finding describes an outage, for which another finding on the same workloads may name the cause.
     stalls_rollout
         In ``check``, the next rollout of the workload may never finish, because its surge pod cannot start.
+    deletes_files
+        The drain of the node makes a pod lose the data in its emptyDir or hostPath.
     impacts, failure
         What the finding reports of a failure, and the kind of that failure. Recovery targets apply to these.
     judgements
@@ -596,6 +598,7 @@ class Finding:
     depends_on_placement: bool = False
     is_symptom: bool = False
     stalls_rollout: bool = False
+    deletes_files: bool = False
     impacts: tuple[Impact, ...] = ()
     failure: Disruption | None = None
     judgements: tuple[Judgement, ...] = field(default=(), repr=False, compare=False)

@@ -7,7 +7,7 @@ from math import inf
 from typing import Any
 
 from gxsim.analysis.base.verdict import Verdict
-from gxsim.analysis.drain.blockers import OUT_OF_MEMORY
+from gxsim.analysis.drain.blockers import HOST_PATH, LOCAL_DATA, OUT_OF_MEMORY
 from gxsim.analysis.drain.returning_pods import TOLERATES_CORDON
 from gxsim.analysis.edits.rollout_result import RolloutInterruption, RolloutResult
 from gxsim.analysis.edits.rollouts import describe_drain_side_effect
@@ -384,6 +384,7 @@ def _node_removal_findings(change: Change) -> Iterator[Finding]:
         count = sum(verdicts[obstacle] == verdict for obstacle in others)
         more = f" (and {count} more)" if count else ""
         text, summary = describe_drain_side_effect(worst._asdict()) + more, f"draining {name} disrupts {worst.pod}"
+        emptied = [obstacle for obstacle in (worst, *others) if obstacle.cause in (LOCAL_DATA, HOST_PATH)]
         if worst.blocks:
             text = f"the drain is blocked by {worst.pod}{more}: {brief_text(worst.why)}"
             summary = f"the drain of {name} is blocked"
@@ -393,9 +394,12 @@ def _node_removal_findings(change: Change) -> Iterator[Finding]:
             summary = f"{worst.pod} tolerates the cordon, and returns to {name}"
         elif verdict is Verdict.DATA_LOSS:
             summary = f"{worst.pod} loses its data"
+        elif emptied:
+            summary = f"{emptied[0].pod} restarts without its data"
         states = "", "blocked" if worst.blocks or worst.cause == OUT_OF_MEMORY else "harms"
         finding = _finding(key, "drain", WARNING, states, text, summary)
-        finding = replace(finding, fix=f"Run gxsim drain {name}, and resolve what it reports before removing the node")
+        fix = f"Run gxsim drain {name}, and resolve what it reports before removing the node"
+        finding = replace(finding, fix=fix, deletes_files=bool(emptied))
         yield replace(finding, severity=ERROR, effect=verdict) if verdict.is_error else finding
     old, drifted = change.old.state, {row["node"] for row in change.rollout.drifted}
     for row, node in enumerate(old.nodes):

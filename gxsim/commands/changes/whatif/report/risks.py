@@ -86,7 +86,10 @@ class ChangeRisks:
         if finding.rule == DRAIN_RULE and not finding.is_symptom:
             rows = (row for row in self._difference.drain_obstacles.typed_rows() if row["node"] == finding.object)
             impacts = (find_obstacle_impact(self._result.before.state, Obstacle(**row)) for row in rows)
-            if harmful := [impact for impact in impacts if impact.is_harm and not impact.missing_pods]:
+            harmful = [impact for impact in impacts if impact.is_harm and not impact.missing_pods]
+            if finding.severity != ERROR:  # its other side effects are left to -v
+                harmful = [impact for impact in harmful if impact.loses_files]
+            if harmful:
                 yield from map(self._describe_obstacle, harmful)
                 return
         if finding.is_symptom and finding.rule == NO_ENDPOINT:  # a Service for a role may have no pod left to show it
@@ -230,7 +233,9 @@ def _after_failure(risk: Risk, downtime: Downtime | None) -> Risk:
 
 def is_harm(finding: Finding) -> bool:
     """Return True for an error, and for a warning that needs a fix."""
-    return finding.severity == ERROR or (finding.severity == WARNING and finding.rule in HARMFUL_WARNINGS)
+    if finding.severity == WARNING:
+        return finding.rule in HARMFUL_WARNINGS or finding.deletes_files
+    return finding.severity == ERROR
 
 
 def _downtime_s(finding: Finding) -> float:

@@ -17,6 +17,8 @@ from tests.support.cases.capacity import (
 from tests.support.cases.real_clusters import REAL_CLUSTERS, busiest_node, load_real_cluster
 from tests.support.node_pools import app, karpenter_node, node_pool
 
+NFS = {"server": "nfs.example.com", "path": "/db"}
+
 
 def cluster(folder, replicas, *objects, nodes=3):
     """Return nodes of 4 CPUs with replicas of 1 CPU."""
@@ -197,3 +199,15 @@ def test_the_owner_of_lost_data_is_named_again_only_if_others_stay_down_too(sele
     nodes = [builders.node("a", cpu="2", ready=True), builders.node("b", cpu="8", ready=True)]
     answer = render(gxsim.whatif(builders.snapshot(*nodes, *db, *web, builders.service("shop/web")), remove_node="a"))
     assert (answer.verdict, answer.headline.count("shop/db")) == (Verdict.DATA_LOSS, mentions)
+
+
+@pytest.mark.parametrize(("volume", "loses_data"), [({"emptyDir": {}}, True), ({"nfs": NFS}, False)])
+def test_the_empty_dir_of_a_datastore_on_a_removed_node_has_a_block(volume, loses_data):
+    mounts = [{"name": "data", "mountPath": "/var/lib/postgresql/data"}]
+    main = builders.container(image="postgres:17", volumeMounts=mounts)
+    db = builders.stateful_set("shop/db", containers=[main], pod_spec={"volumes": [{"name": "data", **volume}]})
+    nodes = [builders.node("a", cpu="2"), builders.node("b", cpu="8")]
+    objects = builders.snapshot(*nodes, *builders.running(db, "a"), builders.service("shop/db"))
+    blocks = render(gxsim.whatif(objects, remove_node="a")).risks
+    assert blocks
+    assert any(block.stake.loses_data for block in blocks) == loses_data
