@@ -74,7 +74,7 @@ class EventRisks:
 
     def describe_settled(self) -> Iterator[str]:
         """Yield a sentence on each kind of risk that needs no fix."""
-        if names := [risk.short_name for risk in self.all if self._is_spare(risk)]:
+        if names := [risk.impacts[0].object.name for risk in self.all if self._is_spare(risk)]:
             yield f"Other members take over from {listed(names, MAX_SETTLED_NAMES)}."
         if names := list(dict.fromkeys(f"{risk.short_name} ({risk.outcome})" for risk in self._pauses)):
             yield f"Paused in the background: {listed(names, MAX_SETTLED_NAMES)}."

@@ -64,6 +64,7 @@ DERIVED_CASES = {
         "shop/first",
         member_services(),
         dict.fromkeys(STATIC, "it meets every target") | {"lose": "it says that the group keeps its quorum"},
+        words=("other members of cache", "Other members take over from first"),
     ),
     Effect.STARTS_UNPROBED: EffectCase(
         "shop/web",
@@ -76,7 +77,7 @@ DERIVED_CASES = {
         "shop/search",
         rivals(),
         only("drain", because="the others list the Service as at risk, or as down in the order that they show"),
-        words=("may take down",),
+        words=("may take down", "can take down"),
     ),
     Effect.DOWN_AS_PLACED: EffectCase(
         "shop/db", UNEXPORTED, only("lose", because="the others report missing pods as a gap")
