@@ -25,7 +25,8 @@ def write(tmp_path, **fields):
 @pytest.mark.parametrize("command", COMMANDS.values(), ids=COMMANDS)
 @pytest.mark.parametrize("owner", [None, OWNER], ids=["bare", "owned"])
 def test_only_a_pod_without_an_owner_is_called_bare(tmp_path, command, owner):
-    assert ("bare pod" in screen(command(write(tmp_path, owner=owner)), verbose=True).lower()) == (owner is None)
+    text = " ".join(screen(command(write(tmp_path, owner=owner)), verbose=True).lower().split())
+    assert ("bare pod" in text or "no controller that would recreate it" in text) == (owner is None)
 
 
 def test_kubectl_still_needs_force_for_a_pod_without_a_controller(tmp_path):

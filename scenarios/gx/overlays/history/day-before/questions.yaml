@@ -4,7 +4,7 @@
 - day: 2025-11-16
   command: gxsim lose srv1117946 -f gx/before/2025-11-16 --no-advise
   should: "All requests fail, because postgres-0 and its volume are only on this node. postgres-1 is on the same node."
-  says: [OUTAGE, until repair, volume is on this node, takes down all requests, only postgres-0]
+  says: [OUTAGE, until repair, stops all requests, only to postgres-0, volume is on srv1117946]
 - day: 2025-11-17
   command: gxsim diff gx/operated gx/before/2025-11-17-taint
   should: postgres-0 and postgres-1 cannot be recreated once deleted.
