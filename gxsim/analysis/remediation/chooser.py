@@ -322,7 +322,8 @@ class RemedyChooser:
             choice = classify_proposal(for_pods)
             if not (cause.lead.impact.reason or choice.weakness):
                 choice = choice._replace(weakness=_find_placement_weakness(too_few))
-            if for_pods.has_objection(ObjectionCode.PINNED) and (unpinned := self._propose_second_node(cause, too_few)):
+            has_one_node = for_pods.has_objection(ObjectionCode.PINNED) or for_pods.remedy is Remedy.SECOND_NODE
+            if has_one_node and (unpinned := self._propose_second_node(cause, too_few)):
                 return Choice(Remedy.MATCHING_NODE, unpinned)
         if error := find_fit_error(cause.lead.impact.reason):
             is_full = not error.constraints.isdisjoint(CAPACITY_CONSTRAINTS)

@@ -13,6 +13,7 @@ from itertools import combinations
 import pytest
 
 import gxsim
+from gxsim.analysis.base.verdict import Verdict
 from tests.support import builders as k8s
 from tests.support.answers import screen
 from tests.support.printed_fixes import add_nodes, edit_objects, read_advice
@@ -116,6 +117,8 @@ SITUATIONS = {
 }
 # These have a test of their own: the node that ends their harm reveals another, which the node alone does not end.
 TWO_HARMS = [("rollout", (anti_affinity, hard_spread), "check"), ("rollout", (host_port, hard_spread), "check")]
+# This fix lacks nodeTaintsPolicy: Honor for its second replica. A test of its own checks that the screen admits that.
+INCOMPLETE = ("single", (hard_spread, taint), "lose")
 
 
 def list_cases():
@@ -125,7 +128,7 @@ def list_cases():
         for pair in combinations(BLOCKERS, 2):
             names = "+".join(blocker.__name__ for blocker in pair)
             for command in commands:
-                if (situation, pair, command) not in TWO_HARMS:
+                if (situation, pair, command) not in (*TWO_HARMS, INCOMPLETE):
                     cases.append(pytest.param(situation, pair, command, id=f"{situation}-{names}-{command}"))
     return sorted(cases, key=lambda case: zlib.crc32(case.id.encode()))
 
@@ -154,10 +157,14 @@ def follow_advice(situation, blockers, command):
 def is_cleared(before, after):
     """Return True if no error is left, and a mere warning is no longer the headline.
 
-    An outage may remain if the fix said that it leaves one of seconds.
+    An outage may remain if the fix said that it leaves one of seconds. A second replica on a second node promises only
+    to end the outage, so one of the two may be missing while its node is down.
     """
     headline = screen(after).partition("\n\n")[0]
     if re.search(r"(→|to) ~\d+s\)", read_advice(screen(before))) and re.search(r"for [\d~-]+s\.", headline):
+        return True
+    adds_pair = re.search(r"can run on no other node.* replicas 1 → 2 .*to brief errors\)", read_advice(screen(before)))
+    if adds_pair and before.verdict.is_error and after.verdict is Verdict.DEGRADED:
         return True
     return not after.verdict.is_error and (before.verdict.is_error or not HARMS.search(headline))
 
@@ -188,3 +195,9 @@ def test_a_spread_is_blamed_once_a_spare_node_makes_it_the_only_blocker(situatio
 
     fixed = edit_objects(read_advice(second), new)
     assert is_cleared(with_spare_node, COMMANDS[command](nodes, old, fixed))
+
+
+def test_a_fix_whose_second_replica_stays_pending_says_that_it_is_not_enough():
+    before, after = follow_advice(*INCOMPLETE)
+    assert not is_cleared(before, after)
+    assert "that was not enough" in read_advice(screen(before))
