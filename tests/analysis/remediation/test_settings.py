@@ -9,7 +9,10 @@ from typer.testing import CliRunner
 
 import gxsim
 from gxsim.analysis.edits.revisions import apply_changes
+from gxsim.analysis.runs.runner import SimulationStart
 from gxsim.cli import app
+from gxsim.cli.common.advice import with_confirmed_replicas
+from gxsim.commands.failures.survive.written_plan import write_plan
 from gxsim.loader.files.reader import SUGGESTED_PATCH
 from gxsim.model.base.notes import NoteCode
 from tests.support import builders as k8s
@@ -78,3 +81,15 @@ def test_two_patches_of_one_object_both_apply(tmp_path):
     web = next(workload for workload in changed.cluster.workloads if workload.kind == "Deployment")
     assert (web.replicas, web.min_ready_s) == (2, 7)
     assert [note for note in changed.notes if note.code is NoteCode.DUPLICATE] == []
+
+
+def test_exceptions_are_proposed_for_the_placement_that_the_patches_leave(write_out):
+    def list_placement(state):
+        return sorted((state.pod_key(pod), state.nodes[state.pod_node[pod]].name) for pod in state.bound_pods())
+
+    web = [*k8s.running(k8s.deployment("shop/web", cpu="1"), "a"), k8s.service("shop/web", type="LoadBalancer")]
+    case, out = write_out([*cnpg(), *web], "survive", "--confirm-replica", "shop/web")
+    assert {path.name.partition("_")[0] for path in (out / "patches").iterdir()} >= {"pg", "shop"}
+    applied = SimulationStart(apply_changes(case, {"apply": str(out / "patches")}))
+    written = write_plan(gxsim.survive(with_confirmed_replicas(case, ["shop/web"], ""), score=False))
+    assert list_placement(written.assessment.judge.classifier.state) == list_placement(applied.state)

@@ -6,6 +6,8 @@ from dataclasses import dataclass, replace
 from gxsim.analysis.base.arguments import parse_seconds
 from gxsim.analysis.base.verdict import Verdict
 from gxsim.analysis.edits.at_source import SourceChange, WorkloadEdit, is_deployed, write_at_source
+from gxsim.analysis.edits.edits import build_patch_edit
+from gxsim.analysis.edits.revisions import Revision
 from gxsim.analysis.remediation.apply import apply_fixes
 from gxsim.analysis.remediation.changes import format_changes
 from gxsim.analysis.remediation.decisions import Grounds
@@ -95,8 +97,14 @@ def write_plan(result: Survival, *, horizon_s: float | str = HORIZON_S, most: in
     previews += (fix for fix in full.fixes if fix.kind is Remedy.KNOWN)
     has_source = not all(edit.lacks_source for edit in change.edits)
     merged, delivered = change.merge(full.case), nodes if has_source else nodes + previews
+
+    def prepare_with_previews() -> Rerun:
+        if unwritten and any(setting.manifest for setting in full.settings):
+            return _prepare_rerun(*_apply_together(merged, unwritten, full), suite, options)
+        return _prepare_rerun(merged, nodes + previews, suite, options, measured)
+
     if change.written or delivered:
-        rerun = _prepare_rerun(merged, delivered, suite, options, measured)
+        rerun = _prepare_rerun(merged, nodes, suite, options, measured) if has_source else prepare_with_previews()
         after = rerun(suite)
     else:
         rerun = _prepare_rerun(full.case, (), suite, options, MeasuredTrial((), result.planning.outcomes))
@@ -107,7 +115,7 @@ def write_plan(result: Survival, *, horizon_s: float | str = HORIZON_S, most: in
         after=summarise_standing(after.assessment, after.damages),
     )
     if has_source and previews:  # what a patch fixes is not to be accepted
-        rerun = _prepare_rerun(merged, nodes + previews, suite, options, measured)
+        rerun = prepare_with_previews()
     other_seeds = (_prepare_rerun(case, nodes + previews, suite, options) for case in _list_other_seeds(after, merged))
     exceptions, verdict = propose_for_plan([rerun, *other_seeds], suite, plan)
     edited = (setting.known.target for setting in full.settings if setting.manifest)
@@ -123,6 +131,19 @@ def write_plan(result: Survival, *, horizon_s: float | str = HORIZON_S, most: in
         exceptions=exceptions,
         verdict=verdict,
     )
+
+
+def _apply_together(case: Case, steps: Sequence[WorkloadFixes], plan: Plan) -> tuple[Case, list[Fix]]:
+    """Apply the patches of *steps* and of the settings of *plan* as ``--apply`` does, and return the other fixes too.
+
+    A trial rolls out the settings before the steps, which can place the new pods in other zones than one rollout.
+    """
+    manifests = [patch.manifest for step in steps for patch in step.patches]
+    manifests += (dict(setting.manifest) for setting in plan.settings if setting.manifest)
+    patched = {setting.known for setting in plan.settings if setting.manifest}
+    with_nodes = apply_fixes(case, [fix for fix in plan.fixes if fix.target.kind == "Node"])
+    revision = Revision.first(with_nodes).apply_edits([build_patch_edit("patches", manifests)])
+    return revision.checked_case, [fix for fix in plan.fixes if fix.kind is Remedy.KNOWN and fix.known not in patched]
 
 
 def _find_measured_trial(plan: Plan, change: SourceChange) -> MeasuredTrial | None:
