@@ -55,15 +55,21 @@ def portable_source(source: str, names: Mapping[str, str]) -> str:
     return names[source] if source in names else f"{names.get(file, file)}{colon}{line}"
 
 
+def portable_text(text: str, files: Iterable[str], names: Mapping[str, str]) -> str:
+    """Replace those of *files* that *text* mentions with their entries in *names*."""
+    mentioned = [re.escape(file) for file in files if file in text]
+    if not mentioned:
+        return text
+    pattern = rf"(?<![\w./-])(?:{'|'.join(mentioned)})(?![\w/-])"
+    return re.sub(pattern, lambda match: names.get(match[0], match[0]), text)
+
+
 def portable_note(note: Note, names: Mapping[str, str]) -> Note:
     """Return *note* with every file path replaced by its entry in *names*."""
     source = portable_source(note.source, names)
     if not note.files:
         return replace(note, source=source)
-    files = re.compile(rf"(?<![\w./-])(?:{'|'.join(map(re.escape, note.files))})(?![\w/-])")
-    subject, reason = (
-        files.sub(lambda match: names.get(match[0], match[0]), text) for text in (note.subject, note.reason)
-    )
+    subject, reason = (portable_text(text, note.files, names) for text in (note.subject, note.reason))
     renamed = tuple(names.get(file, file) for file in note.files)
     gap = note.gap
     if gap and gap.reason is GapReason.UNREAD_INPUT:  # it quotes the note, which derives it again

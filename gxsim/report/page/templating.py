@@ -2,7 +2,7 @@
 
 import json
 import re
-from collections.abc import Callable
+from collections.abc import Callable, Mapping
 from dataclasses import replace
 from functools import cache, partial
 from typing import Any, NamedTuple
@@ -10,10 +10,12 @@ from typing import Any, NamedTuple
 from jinja2 import Environment, PackageLoader, StrictUndefined
 from markupsafe import Markup, escape
 
+from gxsim.loader.files.file_names import portable_text
 from gxsim.report import html
 from gxsim.report.charts.palette import PALETTE
 from gxsim.report.common.answer import Answer
 from gxsim.report.common.caveats import detail_grids, ranked_caveats
+from gxsim.report.common.risk import Risk
 from gxsim.report.text.grid import Tone, drop_constant_columns
 from gxsim.report.text.printable import printable
 from gxsim.version import VERSION
@@ -35,13 +37,25 @@ def render_page(template: str, **context: Any) -> str:
 
 def page_context(answer: Answer) -> dict[str, Any]:
     """Return the template variables for *answer*, without the folder names of this machine."""
-    if answer.beginning is not None:
-        answer = replace(answer, beginning=answer.beginning.with_portable_paths())
+    answer = with_portable_paths(answer)
     return {
         "answer": answer,
         "caveats": ranked_caveats(answer),
         "details": [*map(drop_constant_columns, detail_grids(answer))],
     }
+
+
+def with_portable_paths(answer: Answer) -> Answer:
+    """Return *answer* with its files named as in stored results, whatever the working directory."""
+    if answer.beginning is None:
+        return answer
+    risks = [_with_portable_place(risk, answer.beginning.file_names) for risk in answer.risks]
+    return replace(answer, beginning=answer.beginning.with_portable_paths(), risks=risks)
+
+
+def _with_portable_place(risk: Risk, file_names: Mapping[str, str]) -> Risk:
+    parts = tuple(_with_portable_place(part, file_names) for part in risk.parts)
+    return replace(risk, place=portable_text(risk.place, file_names, file_names), parts=parts)
 
 
 @cache

@@ -6,7 +6,7 @@ import pytest
 from typer.testing import CliRunner
 
 from gxsim.cli import app
-from gxsim.loader.files.file_names import portable_names, portable_note
+from gxsim.loader.files.file_names import portable_names, portable_note, portable_text
 from gxsim.model.base.notes import NO_EFFECT, Note
 from tests.support.small_world import small_world
 
@@ -39,12 +39,19 @@ def folder(tmp_path: Path) -> Path:
     return tmp_path
 
 
+def test_only_whole_paths_in_a_text_are_replaced() -> None:
+    names = {"../k8s/a.yaml": "a.yaml", "b.yaml": "more/b.yaml"}
+    assert portable_text("../k8s/a.yaml:35 and b.yaml", names, names) == "a.yaml:35 and more/b.yaml"
+    assert portable_text("web.yaml and x/b.yaml", names, names) == "web.yaml and x/b.yaml"
+
+
 @pytest.mark.slow
 @pytest.mark.parametrize(
     "arguments",
     [
         ["run", "live/scenario.yaml", "-f", "k8s"],
         ["lose", "one", "-f", "live/cluster.yaml", "-f", "k8s"],
+        ["survive", "--no-score", "-f", "live/cluster.yaml", "-f", "k8s"],
     ],
 )
 def test_a_result_is_the_same_from_any_directory(

@@ -26,6 +26,7 @@ from gxsim.commands.failures.survive.report.user_outages import list_harm_bars
 from gxsim.commands.failures.survive.report.written_plan import with_written_plan
 from gxsim.commands.failures.survive.result import Survival
 from gxsim.commands.failures.survive.written_plan import WrittenPlan
+from gxsim.loader.files.file_names import portable_text
 from gxsim.model.k8s.names import name_in
 from gxsim.model.spec.suite import Disruption
 from gxsim.report.common.advice import as_sentence, instruction
@@ -65,7 +66,7 @@ from gxsim.report.failures.plan import (
 from gxsim.report.failures.source import describe_place, describe_previews, source_caveats
 from gxsim.report.page.cause_picture import draw_causes
 from gxsim.report.page.cluster_report import ApplicationRow, Finding, render_report, report_files
-from gxsim.report.page.templating import Tile
+from gxsim.report.page.templating import Tile, with_portable_paths
 from gxsim.report.text.formatting import counted, duration, listed
 from gxsim.report.text.grid import Cell
 from gxsim.report.text.name_lists import use_name_lists
@@ -88,14 +89,15 @@ class PlanRow(NamedTuple):
 
 
 class OwnerSection(NamedTuple):
-    """The part of the plan for one *owner*, with the *rows* of its steps."""
+    """The part of the plan for one *owner*, with the *rows* of its steps. *file_names* are those of the Case."""
 
     owner: OwnerPlan
     rows: Sequence[PlanRow]
+    file_names: Mapping[str, str]
 
     @property
     def title(self) -> str:
-        return name_owner(self.owner)
+        return portable_text(name_owner(self.owner), self.file_names, self.file_names)
 
     @property
     def description(self) -> str:
@@ -112,10 +114,11 @@ def survive_files(
 ) -> dict[str, str]:
     """Return the page, result.json and the tables by file name. The input was *changed_by* these options."""
     today = survive_answer(survival, with_fixes=written is None, with_causes=False)
-    answer, sections = explain_gaps(today), _list_sections(written) if written else []
+    answer, sections = explain_gaps(with_portable_paths(today)), _list_sections(written) if written else []
     risks = answer.risks
     if written:
         risks = with_short_risks(list_planned_risks(survival, written.plan), survival.judge.classifier.state)
+        risks = with_portable_paths(replace(today, risks=risks)).risks
     page = render_report(
         "survive.html.j2",
         answer,
@@ -135,7 +138,7 @@ def survive_files(
         **_plan_context(written) if written else {},
         **map_context(survival),
     )
-    stored = explain_gaps(with_written_plan(today, survival, written, (), Path())) if written else answer
+    stored = explain_gaps(with_written_plan(today, survival, written, (), Path()) if written else today)
     return report_files(page, stored, survival.tables)
 
 
@@ -251,7 +254,10 @@ def _list_steps(written: WrittenPlan) -> list[PlanRow]:
 def _list_sections(written: WrittenPlan) -> list[OwnerSection]:
     rows = {row.step.target: row for row in _list_steps(written)}
     owners = split_by_owner(replace(written.plan, steps=(*written.plan.steps, *written.previews)))
-    return [OwnerSection(owner, [rows[step.target] for step in owner.plan.steps]) for owner in owners]
+    return [
+        OwnerSection(owner, [rows[step.target] for step in owner.plan.steps], written.full.case.file_names)
+        for owner in owners
+    ]
 
 
 def _plan_context(written: WrittenPlan) -> dict[str, object]:
