@@ -50,17 +50,20 @@ def with_store_notes(
         undecided = [judgement.impact for judgement in assessment.judgements if judgement.verdict is Verdict.UNKNOWN]
     problems: list[str] = []
     fixes: list[FixLine] = []
-    with_risk = {key for risk in answer.risks for key in risk.keys}  # their blocks give the cause and the fix
+    with_risk = {key for risk in answer.risks for key in risk.keys}  # their blocks give the cause and a fix
+    # A migration or a new setting is needless if the store fails over already, which only the annotation can say.
+    with_change = {key for risk in answer.risks if risk.proposal and risk.proposal.known for key in risk.keys}
     headline = answer.headline
     is_undecided = answer.verdict is Verdict.UNKNOWN
     open_stores = [(pauses, pauses.question) for pauses in _by_store(undecided) if pauses.question]
     if open_stores and is_undecided and not (assessment and assessment.has_targets):
         headline = _describe_problem(*open_stores[0])
     for pauses, question in open_stores:
-        if str(pauses.store) not in with_risk:
+        has_block = str(pauses.store) in with_risk
+        if not has_block or str(pauses.store) in with_change:
             impact = next(impact for impact in undecided if impact.payload is pauses)
             step, problem = str(propose_for_impact(impact)), _describe_problem(pauses, question)
-            problems += [] if problem == headline else [problem]
+            problems += [] if has_block or problem == headline else [problem]
             fixes.append(FixLine(Essential(step) if is_undecided and not fixes else step, subjects=[str(pauses.store)]))
     problems += _describe_requirements(assessment) if assessment else ()
     position = 0 if is_undecided else 1  # a certain outage comes first
