@@ -581,7 +581,9 @@ def _propose_first_node(cause: Unschedulable, state: ClusterState, eligible: set
     name = cause.name
     models = eligible.difference(cause.failed) if cause.is_zonal else eligible
     if not models:
-        return Proposal(Remedy.FAILED_ZONE, name)
+        zonal_volumes = filter(describe_volume_topology, cause.volumes)
+        is_stranded = any(set(volume_nodes(state, volume)).issubset(cause.failed) for volume in zonal_volumes)
+        return Proposal(Remedy.FAILED_VOLUME_ZONE if is_stranded else Remedy.FAILED_ZONE, name)
     models = {row for row in models if not cause.failure.takes_down(state, new_node_like(state.nodes[row]))}
     if not models:
         return _propose_other_nodes(state, name, cause.template)

@@ -162,6 +162,10 @@ class Remedy(Enum):
     NO_NODE_HELPS = "Relax the scheduling constraints of {name}", "it stays Pending even with more nodes like {node}"
     ONE_ZONE = "Let {name} run in a second zone", "it can run in only one"
     FAILED_ZONE = "Add a node for {name} in another zone", "all nodes that it may use are in the failed zone"
+    FAILED_VOLUME_ZONE = (
+        "Replicate the data of {name} to another zone, or accept its downtime",
+        "its volume is in the failed zone, so a new node does not help",
+    )
     FAILED_SELECTION = "Let {name} use other nodes", "all nodes that it may use fail together, and so would a copy"
     ONLY_SPOT = "Let {name} use on-demand nodes too", "it selects only Spot nodes"
     PRIORITY = "{options}", "with {priority}, it preempts other pods {why}"

@@ -110,12 +110,17 @@ def test_the_node_of_another_fix_counts():
     assert unblocker.propose([Unavailability((0,))], added=["a"]) is None
 
 
-@pytest.mark.parametrize(("is_zonal", "remedy"), [(False, Remedy.VOLUME_NODE), (True, Remedy.FAILED_ZONE)])
+@pytest.mark.parametrize(("is_zonal", "remedy"), [(False, Remedy.VOLUME_NODE), (True, Remedy.FAILED_VOLUME_ZONE)])
 def test_a_volume_gets_a_node_in_its_zone_unless_that_has_failed(is_zonal, remedy):
     unblocker = build_unblocker(*NODES, *unequal.zonal_store("y"), disruption=NodeDisruption.FAILURE)
     proposal = unblocker.propose([Unavailability((1,), is_zonal)])
     assert (proposal.remedy, proposal.like) == (remedy, "" if is_zonal else "b")
     assert ("out-of-service" in proposal.remains) != is_zonal
+
+
+def test_a_pod_without_a_volume_gets_a_node_outside_the_failed_zone():
+    unblocker = build_unblocker(NODES[1], *app("web", "b"))
+    assert unblocker.propose([Unavailability((0,), is_zonal=True)]).remedy is Remedy.FAILED_ZONE
 
 
 def test_nodes_that_do_not_help_are_taken_back():
