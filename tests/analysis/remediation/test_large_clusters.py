@@ -9,8 +9,10 @@ from typer.testing import CliRunner
 import gxsim
 from gxsim.analysis.remediation.fixes import NOT_SIMULATED, ObjectionCode
 from gxsim.analysis.remediation.planner import Planner
+from gxsim.analysis.remediation.recommendation import Untried
 from gxsim.analysis.runs import work_budget
 from gxsim.cli import app
+from gxsim.report.failures.fix_texts import UNTRIED
 from tests.support import builders as b
 
 FAULT = {"name": "stop", "kind": "NodeChaos", "action": "node-stop", "selector": {"nodes": ["a"]}, "at": "1m"}
@@ -73,13 +75,20 @@ def test_the_default_screen_says_that_it_only_proposes(command, trials, monkeypa
 @pytest.mark.parametrize(
     ("command", "options"),
     [
-        *product(COMMANDS, [["--advise"], ["-v"]]),
+        *product(COMMANDS, [["--advise"]]),
+        *product(["lose", "drain", "paths"], [["-v"]]),
         *product(["lose", "drain", "survive"], [["--out", "fixes"]]),
     ],
 )
 def test_asking_for_more_keeps_the_trials(command, options, trials):
     assert f"({NOT_SIMULATED})" not in invoke(command, *options).stdout
     assert trials
+
+
+@pytest.mark.slow
+def test_a_verbose_survive_says_why_it_only_proposes(trials):
+    assert UNTRIED[Untried.OVER_BUDGET] in invoke("survive", "-v").stdout
+    assert not trials
 
 
 @pytest.mark.slow
