@@ -28,7 +28,7 @@ from gxsim.model.base.object_ref import ObjectRef
 from gxsim.model.base.table import Column
 from gxsim.model.catalogue.software import Category
 from gxsim.model.spec.dependencies import DEGRADES, TELEMETRY
-from gxsim.simulation.dependencies.graph import CHANNEL, CONTROL_PLANE, DNS, ENTRY, PATH, WEBHOOK, Vertex
+from gxsim.simulation.dependencies.graph import CHANNEL, CONTROL_PLANE, DNS, ENTRY, GROUP, PATH, WEBHOOK, Vertex
 from gxsim.simulation.dependencies.workloads import BATCH_KINDS
 from gxsim.util.units import counted, plural
 
@@ -72,6 +72,7 @@ class Evidence(Enum):
     TARGET = "a recovery target covers it"
     CLUSTER = "the cluster runs on it"
     CALLERS = "{callers} {need} it"
+    QUORUM = "a quorum of a datastore that services need"
     UNKNOWN_CALLERS = "a datastore with unknown clients"
     REPLICATED = "it runs several replicas"
     MARKED_ORDINARY = "you marked it as ordinary"
@@ -182,7 +183,7 @@ class Importance:
 
     def _classify(self, workload: Vertex) -> Rating:
         """Give *workload* the first class whose evidence it has."""
-        callers = self._callers[workload] - (workload in self._replicated)
+        callers = self._count_callers(workload)
         configured = self._classifier.configured_class(workload)
         if configured is ImpactClass.BACKGROUND:
             return Rating(ImportanceClass.TOOL, Evidence.MARKED_BACKGROUND)
@@ -194,6 +195,8 @@ class Importance:
             return Rating(ImportanceClass.FOUNDATION, Evidence.CLUSTER, callers)
         if callers:  # even a tool, or what its name calls a test
             return Rating(ImportanceClass.RELIED_ON, Evidence.CALLERS, callers)
+        if self._keeps_needed_quorum(workload):
+            return Rating(ImportanceClass.RELIED_ON, Evidence.QUORUM)
         if workload in self._minor:
             return self._minor[workload]
         if self._category(workload) is Category.DATASTORE and not self._has_known_client(workload):
@@ -205,6 +208,19 @@ class Importance:
         if workload in self._replicated:
             return Rating(ImportanceClass.RELIED_ON, Evidence.REPLICATED)
         return ORDINARY
+
+    def _count_callers(self, workload: Vertex) -> int:
+        return self._callers[workload] - (workload in self._replicated)
+
+    def _keeps_needed_quorum(self, workload: Vertex) -> bool:
+        """Return True if *workload* is a quorum of a datastore that has callers, as Kafka's controllers are."""
+        if self._category(workload) is not Category.DATASTORE:
+            return False
+        if not any(edge.target.kind == GROUP for edge in self._graph.direct_dependencies(workload)):
+            return False
+        software = self._classifier.software
+        parts = self._workloads_by_application[self._applications.of(ObjectRef(*workload))]
+        return any(self._count_callers(part) for part in parts if software.get(part) == software[workload])
 
     def _has_known_client(self, store: Vertex) -> bool:
         """Return True if anything calls a datastore in the application of *store*, such as the primary of a replica."""

@@ -197,3 +197,15 @@ def test_measured_harm_to_users_precedes_the_guessed_reach():
     ]
     for first, second in pairwise(stakes):
         assert first.rank < second.rank
+
+
+@pytest.mark.parametrize(("release", "is_needed"), [("bus", True), ("other", False)])
+def test_a_quorum_matters_if_its_datastore_has_callers(release, is_needed):
+    etcd = {"image": "bitnami/etcd:3.5", "build": b.stateful_set}
+    objects = company(
+        called=app("shop/bus", "123", release="bus", **etcd),
+        voters=app("shop/voters", "123", release=release, **etcd),
+        client=app("shop/feed", "12", calls="bus"),
+    )
+    rating = find_importance(objects).of(ObjectRef("StatefulSet", "shop", "voters"))
+    assert (rating.evidence is Evidence.QUORUM) == is_needed
