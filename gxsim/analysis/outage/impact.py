@@ -9,7 +9,7 @@ from functools import wraps
 from typing import Any, TypeVar
 
 from gxsim.analysis.base.verdict import Verdict
-from gxsim.analysis.outage.effects import Effect, Meaning, MissingPods, Payload, PodObstacle, StoreLoss
+from gxsim.analysis.outage.effects import Effect, Meaning, MissingPods, Pauses, Payload, PodObstacle, StoreLoss
 from gxsim.analysis.runs.races import OrderShare
 from gxsim.model.base.object_ref import ObjectRef
 from gxsim.model.base.table import Column, Table, TableSchema, TypedCell, or_inf
@@ -229,6 +229,11 @@ class Impact:
     def loses_files(self) -> bool:
         """True if the object loses data or files, which may be disposable."""
         return self.counts_as in (Meaning.LOST_DATA, Meaning.LOST_FILES)
+
+    @property
+    def is_undecided_failover(self) -> bool:
+        """True if the input leaves open whether the datastore fails over at all."""
+        return isinstance(self.payload, Pauses) and self.payload.question is not None
 
     @property
     def is_harm(self) -> bool:

@@ -9,7 +9,7 @@ from typing import Any, NamedTuple
 import numpy as np
 
 from gxsim.analysis.base.verdict import Verdict
-from gxsim.analysis.outage.effects import Effect, LostVoter, Pauses
+from gxsim.analysis.outage.effects import Effect, LostVoter
 from gxsim.analysis.outage.impact import Impact, object_ref
 from gxsim.analysis.outage.observed_run import ObservedRun
 from gxsim.kube.datastores.store import ResolvedStore
@@ -71,8 +71,7 @@ def find_kept_quorums(health: Health, from_s: float, impacts: Iterable[Impact]) 
     """List the groups that lose members from *from_s* on, and that none of *impacts* shows as down or undecided."""
     harmed = set()
     for impact in impacts:
-        is_undecided = isinstance(impact.payload, Pauses) and impact.payload.question is not None
-        if is_undecided or (impact.is_downtime and impact.verdict is not Verdict.OK):
+        if impact.is_undecided_failover or (impact.is_downtime and impact.verdict is not Verdict.OK):
             harmed.add(impact.object)
     kept = []
     for name, votes in evaluated_groups(health):

@@ -37,6 +37,13 @@ def describe_open_cause(impact: Impact) -> str:
     return CAUSES[pauses.question.doubt].format(doubt=pauses.question.setting.doubt)
 
 
+def name_undecided_stores(impacts: Iterable[Impact]) -> str:
+    """Name the datastores whose failover among *impacts* is undecided; "" if there are none."""
+    undecided = [impact for impact in impacts if impact.is_undecided_failover]
+    names = [pauses.store.name for pauses in _by_store(undecided)]
+    return listed(names, MAX_NAMED) if names else ""
+
+
 def with_store_notes(
     answer: Answer, impacts: Iterable[Impact], assessment: Assessment | None, *, names_sealed: bool = False
 ) -> Answer:

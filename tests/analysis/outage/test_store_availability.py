@@ -14,7 +14,7 @@ from gxsim.analysis.runs.failures import fail_nodes
 from gxsim.analysis.runs.runner import SimulationStart
 from gxsim.analysis.targets.judge import Status
 from tests.support import builders as b
-from tests.support.answers import fixes, risks
+from tests.support.answers import fixes, risks, screen
 from tests.support.cases import datastores as d
 from tests.support.cases.effects import apart
 
@@ -97,6 +97,14 @@ def test_the_printed_annotation_settles_an_undecided_target(tmp_path, build, nod
     assert {impact.payload_as(Pauses).question.doubt for impact in failovers(result)} == {doubt}
     [declaration] = re.findall(r'gxsim/store: "(.*)"', fixes(result))
     assert worst_status(lose(d.load(tmp_path, build(declare=declaration)), nodes)) is Status.MET
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("is_undecided", [True, False])
+def test_a_headline_without_targets_says_that_a_failover_is_undecided(tmp_path, is_undecided):
+    objects = without_files(d.sentinel()) if is_undecided else d.sentinel()
+    headline = screen(gxsim.lose(d.load(tmp_path, objects), "a", advise=False)).partition("\n\n")[0]
+    assert ("can fail over" in " ".join(headline.split())) == is_undecided
 
 
 @pytest.mark.slow

@@ -468,7 +468,8 @@ class Survival(CommandResult):
                 continue
             has_untried_orders = damage.label in self.uncompared or (self.has_untried_orders and damage.lacks_room)
             is_harmful = damage.verdict is not Verdict.OK or damage.down or damage.pods_short
-            if not (is_harmful or has_untried_orders or damage.label in self.at_risk):
+            is_undecided = any(impact.is_undecided_failover for impact in damage.impacts)
+            if not (is_harmful or is_undecided or has_untried_orders or damage.label in self.at_risk):
                 names.append(damage.label)
         return names
 

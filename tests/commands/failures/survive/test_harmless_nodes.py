@@ -6,8 +6,10 @@ import pytest
 
 import gxsim
 from gxsim.analysis.outage.damage import EvaluationMethod
+from gxsim.analysis.outage.effects import Effect
 from tests.support.answers import screen
 from tests.support.builders import deployment, node, running, service, snapshot
+from tests.support.cases import datastores
 
 pytestmark = pytest.mark.slow
 
@@ -59,3 +61,15 @@ def test_a_node_is_not_safe_if_another_scheduling_order_may_do_harm(result):
 def test_no_node_is_safe_if_only_a_part_of_the_cluster_is_judged():
     assert survive(*lone_replicas("ab")).harmless_nodes == []
     assert survive(*ADD_ON, *lone_replicas("ab"), namespace="shop").harmless_nodes == []
+
+
+@pytest.mark.parametrize("is_undecided", [True, False])
+def test_a_node_is_not_safe_if_its_datastore_may_not_fail_over(result, is_undecided, tmp_path):
+    store = datastores.sentinel()
+    if is_undecided:
+        store = [obj for obj in store if obj["kind"] not in ("ConfigMap", "Secret")]
+    impacts = gxsim.lose(datastores.load(tmp_path, store), "a", advise=False).impacts
+    failovers = tuple(impact for impact in impacts if impact.effect is Effect.FAILS_OVER)
+    assert failovers
+    damages = [replace(damage, impacts=failovers) if damage.label == "c" else damage for damage in result.damages]
+    assert ("c" in replace(result, damages=tuple(damages)).harmless_nodes) != is_undecided

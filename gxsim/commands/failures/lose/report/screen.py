@@ -49,7 +49,7 @@ from gxsim.report.failures.impacts import background_clause
 from gxsim.report.failures.missing_nodes import describe_missing_nodes, explain_how_to_add_nodes
 from gxsim.report.failures.overloads import overload_clause, overloaded_already_facts, with_load
 from gxsim.report.failures.races import race_clause, race_facts, race_fixes, race_grids
-from gxsim.report.failures.stores import with_store_notes
+from gxsim.report.failures.stores import name_undecided_stores, with_store_notes
 from gxsim.report.failures.user_fixes import load_caveats
 from gxsim.report.sections.node_pools import pool_facts, pool_fixes, pool_grids
 from gxsim.report.text.formatting import (
@@ -296,6 +296,8 @@ def _lesser_clause(result: LossAnswer, shown: Sequence[Impact]) -> str:
         return f"has an unknown effect on {listed(result.on_unknown_nodes, 2)}"
     if clause := race_clause(result.races):
         return clause
+    if stores := name_undecided_stores(caused):
+        return f"causes no outage if {stores} can fail over, which the input does not show"
     if missing := sum(result.missing_pods.columns["pods"]):
         if not result.certainly_missing:
             return f"causes no outage, but {counted(missing, 'pod')} may not be replaced"

@@ -71,7 +71,7 @@ from gxsim.report.failures.missing_nodes import describe_missing_nodes, explain_
 from gxsim.report.failures.overloads import describe_lack, overload_facts, overloaded_names, with_load
 from gxsim.report.failures.quorum_risks import describe_quorum_risks
 from gxsim.report.failures.races import ORDER_MATTERS
-from gxsim.report.failures.stores import with_store_notes
+from gxsim.report.failures.stores import name_undecided_stores, with_store_notes
 from gxsim.report.failures.unknown_starts import unknown_starts_grid
 from gxsim.report.failures.unseen import (
     absent_backends_clause,
@@ -326,6 +326,8 @@ def _reservation(result: Survival) -> str:
         worst = max(harmful, key=lambda impact: (impact.loses_files, impact.verdict))
         names = [*dict.fromkeys(impact.name for impact in impacts if impact.effect is worst.effect)]
         return describe_effect(worst).summary.replace(NAMES, listed(names, 2))
+    if stores := name_undecided_stores(impacts):
+        return f"the input does not show whether {stores} can fail over"
     if result.cannot_restart:
         return "some pods cannot restart"
     return "rollouts are not judged here" if result.judge.suite.rollout_targets else ""
