@@ -6,6 +6,9 @@ import gxsim
 from gxsim.analysis.base.verdict import Verdict
 from gxsim.analysis.inputs.case import resolve_case
 from gxsim.analysis.outage.effects import Effect
+from gxsim.analysis.remediation.adviser import propose_for_impact
+from gxsim.analysis.remediation.remedy import Remedy
+from gxsim.commands.failures.lose.report.screen import lose_answer
 from tests.support import builders as b
 
 NODES = [b.node("n0", cpu="2"), b.node("n1", cpu="4"), b.node("n2", cpu="8")]
@@ -17,13 +20,14 @@ def build_store(image, label):
     return members, b.service("secrets/active", 8200, selector={"app": "store", label: "true"})
 
 
-def write_snapshot(folder, image, label, *, is_registered=True):
+def write_snapshot(folder, image, label, *, is_registered=True, leader=0, keeps_unready=False):
     members, service = build_store(image, label)
+    service["spec"] |= {"publishNotReadyAddresses": keeps_unready, "type": "NodePort"}
     members, *pods = b.running(members, ["n0", "n1", "n2"])
     volumes = []
     for index, pod in enumerate(pods):
         if is_registered:
-            pod["metadata"]["labels"][label] = str(index == 0).lower()
+            pod["metadata"]["labels"][label] = str(index == leader).lower()
         key = f"secrets/data-store-{index}"
         volumes += [b.pvc(key, bound_to=f"pv-{index}"), b.local_pv(f"pv-{index}", f"n{index}", bound_to=key)]
     return b.write_yaml(folder / "cluster.yaml", b.snapshot(*NODES, members, *pods, service, *volumes))
@@ -59,3 +63,24 @@ def test_members_that_do_not_label_their_pods_are_not_selected(tmp_path):
 def test_in_manifests_only_a_store_that_sets_the_label_gets_it(tmp_path, image, keys):
     path = b.write_yaml(tmp_path / "store.yaml", build_store(image, "vault-active"))
     assert list_selected_keys(path) == keys
+
+
+@pytest.mark.parametrize("keeps_unready", [True, False])
+def test_a_dead_leader_that_stays_listed_gets_half_of_the_connections(tmp_path, keeps_unready):
+    path = write_snapshot(tmp_path, "vault:1.17", "vault-active", keeps_unready=keeps_unready)
+    result = gxsim.lose(path, "n0", advise=False)
+    errors = [impact for impact in result.impacts if impact.effect is Effect.CONNECTIONS_FAIL]
+    found = [(impact.payload.outside_pauses.peak, propose_for_impact(impact).remedy) for impact in errors]
+    assert found == ([(0.5, Remedy.READY_ENDPOINTS)] if keeps_unready else [])
+    assert "100%" not in lose_answer(result, with_fixes=False).headline
+
+
+def test_the_service_follows_the_leader_after_the_removal_of_its_node(tmp_path):
+    result = gxsim.whatif(write_snapshot(tmp_path, "vault:1.17", "vault-active"), remove_node="n0")
+    [service] = result.after.case.cluster.services
+    assert service.selects_leader
+
+
+def test_a_complete_store_without_a_leader_is_not_selected(tmp_path):
+    path = write_snapshot(tmp_path, "vault:1.17", "vault-active", leader=None)
+    assert list_selected_keys(path) == {"app", "vault-active"}

@@ -1,4 +1,4 @@
-"""Find the stores that an upgrade restarts, and that stay sealed until somebody enters their keys."""
+"""Find the stores that an upgrade or a node failure restarts, and that stay sealed until somebody enters their keys."""
 
 from collections.abc import Collection
 from typing import NamedTuple

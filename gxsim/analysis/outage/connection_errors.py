@@ -41,6 +41,9 @@ MIN_ADDED_S = 1.0  # assumed: endpoints reach kube-proxy within a second, so les
 REASONS = {
     ErrorCause.DEAD_ENDPOINTS: ReasonCode.DEAD_ENDPOINTS,
     ErrorCause.KEPT_ENDPOINTS: ReasonCode.KEPT_ENDPOINTS,
+    ErrorCause.KEPT_LEADER: ReasonCode.KEPT_LEADER,
+    ErrorCause.FIXED_ENDPOINTS: ReasonCode.KEPT_ENDPOINTS,
+    ErrorCause.UNDETECTED_ENDPOINTS: ReasonCode.KEPT_ENDPOINTS,
     ErrorCause.NO_CONTROL_PLANE: ReasonCode.STALE_ENDPOINTS,
     ErrorCause.CLUSTER_DNS: ReasonCode.DEAD_DNS_ENDPOINTS,
     ErrorCause.DNS_CACHE: ReasonCode.STALE_DNS_ANSWERS,
@@ -195,7 +198,7 @@ class RunErrors:
             cause = self._find_cause(ref, errors, added)
             is_reported = severity or cause is ErrorCause.DNS_CACHE or self._is_lasting(added)
             if is_reported or not self._tolerance.is_within(self._count_s(failing)):
-                impact = self._build_impact(ref, errors, added, cause, share)
+                impact = self._build_impact(ref, parts, errors, added, cause, share)
                 yield replace(impact, severity=severity, is_inferred=is_possible)
 
     def _find_severity(self, ref: ObjectRef, series: ErrorSeries, known: list[Windows]) -> Verdict | None:
@@ -241,9 +244,20 @@ class RunErrors:
             return ErrorCause.HEALTH_CHECKS
         if self._is_lasting(dead):
             unmanaged = intersect_windows(dead, self._find_downtime([CONTROL_PLANE], is_possible=False))
-            return ErrorCause.NO_CONTROL_PLANE if len(unmanaged) else ErrorCause.KEPT_ENDPOINTS
+            return ErrorCause.NO_CONTROL_PLANE if len(unmanaged) else self._find_lasting_cause(errors.sources)
         is_dns = ref.kind != SERVICE or Vertex(SERVICE, ref.namespace, ref.name) not in self._dns_services
         return ErrorCause.CLUSTER_DNS if is_dns and errors.sources <= self._dns_services else ErrorCause.DEAD_ENDPOINTS
+
+    def _find_lasting_cause(self, sources: Iterable[Vertex]) -> ErrorCause:
+        """Return why the first of the Services *sources* with lasting dead endpoints keeps them."""
+        dead = self._errors.dead
+        lasting = [source for source in sorted(sources) if self._is_lasting(dead.windows[source])]
+        service = self._run.health.intrinsic.services[min(lasting or sources).key]
+        if service.selector is None:
+            return ErrorCause.FIXED_ENDPOINTS
+        if not dead.keeps_unready_pods(service):
+            return ErrorCause.UNDETECTED_ENDPOINTS
+        return ErrorCause.KEPT_LEADER if service.selects_leader else ErrorCause.KEPT_ENDPOINTS
 
     def _has_stale_answers(self, name: str, added: Windows, dead: Windows) -> bool:
         """Return True if the errors of the population *name* outlast the *dead* endpoints, because of DNS caches."""
@@ -255,15 +269,19 @@ class RunErrors:
     def _dns_services(self) -> set[Vertex]:
         return {edge.target for edge in self._run.health.graph.direct_dependencies(DNS)}
 
-    def _build_impact(self, ref: ObjectRef, errors: Errors, added: Windows, cause: ErrorCause, share: float) -> Impact:
+    def _build_impact(
+        self, ref: ObjectRef, parts: Sequence[Vertex], errors: Errors, added: Windows, cause: ErrorCause, share: float
+    ) -> Impact:
         failing = errors.series.windows(share)
         dead = self._errors.dead.windows
         active = (source for source in errors.sources if len(intersect_windows(dead[source], added)))
         sources = sorted(ObjectRef(*source) for source in active)
         if cause in (ErrorCause.DNS_CACHE, ErrorCause.PARTITION):
             sources = []
+        paused = union_windows([self._errors.pauses.get(part, NEVER) for part in parts])
+        pauses = tuple((from_s, to_s) for from_s, to_s in paused.tolist())
         payload = FailedConnections(
-            errors.series, cause, tuple(sources), self._find_margin_s(failing), self._run.timeline.horizon_s
+            errors.series, cause, tuple(sources), self._find_margin_s(failing), self._run.timeline.horizon_s, pauses
         )
         names = f"{len(sources)} Services" if len(sources) > 1 else "".join(source.name for source in sources)
         return Impact(

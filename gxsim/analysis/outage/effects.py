@@ -283,7 +283,10 @@ class ErrorCause(Enum):
     """The reason why some new connections fail while their target is up."""
 
     DEAD_ENDPOINTS = auto()  # until the failure is detected
-    KEPT_ENDPOINTS = auto()  # nothing removes them at the detection, or nothing detects the failure
+    KEPT_ENDPOINTS = auto()  # publishNotReadyAddresses keeps them after the detection
+    KEPT_LEADER = auto()  # it keeps a dead leader next to the new one
+    FIXED_ENDPOINTS = auto()  # the Service has no selector
+    UNDETECTED_ENDPOINTS = auto()  # nothing detects the failure
     NO_CONTROL_PLANE = auto()  # it would have to remove them
     CLUSTER_DNS = auto()  # only cluster DNS has dead endpoints
     DNS_CACHE = auto()  # users still resolve the public name to a failed node
@@ -295,6 +298,7 @@ class FailedConnections(NamedTuple):
     """The *series* of the share of new connections that fail, in a run that ends at *horizon_s*.
 
     *sources* are the Services with dead endpoints. The errors last *margin_s* longer if detection is at its slowest.
+    The *pauses* are the starts and ends of failovers, in which all connections fail.
     """
 
     series: ErrorSeries
@@ -302,6 +306,16 @@ class FailedConnections(NamedTuple):
     sources: tuple[ObjectRef, ...]
     margin_s: float
     horizon_s: float
+    pauses: tuple[tuple[float, float], ...] = ()
+
+    @property
+    def outside_pauses(self) -> ErrorSeries:
+        """The series without the failovers, which are impacts of their own."""
+        segments = []
+        for segment in self.series.segments:
+            if not any(from_s <= segment.from_s and segment.to_s <= to_s for from_s, to_s in self.pauses):
+                segments.append(segment)
+        return ErrorSeries(tuple(segments)) or self.series
 
     def duration_s(self, share: float) -> float:
         """Return for how long at least *share* of the connections fail; inf if they still do when the run ends."""

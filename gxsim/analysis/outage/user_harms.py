@@ -149,7 +149,7 @@ def _find_worst_errors(errors: Sequence[Impact], model: Model) -> UserHarm:
     """Return the harm of the populations whose *errors* last longest."""
     longest_s = max(map(longest_downtime_s, errors))
     worst = tuple(impact for impact in errors if longest_downtime_s(impact) >= MIN_SIMILAR_RATIO * longest_s)
-    peak = max(impact.payload_as(FailedConnections).series.peak for impact in worst)
+    peak = max(impact.payload_as(FailedConnections).outside_pauses.peak for impact in worst)
     share = find_population_share({impact.name for impact in worst}, model)
     return UserHarm(HarmKind.ERRORS, worst, None if share is None else peak * share)
 

@@ -60,6 +60,17 @@ from gxsim.util.units import listed
 Trouble = RootCause | Impact | Proposal  # a finding brings its own Proposal
 HITS_ANY_POD = frozenset({ReasonCode.PREEMPTED_BY, ReasonCode.PVC_NOT_FOUND})  # so more pods would not help
 EACH = "each of them"  # the title of a merged risk has the names
+PLACEMENT_REMEDIES = frozenset(
+    {
+        Remedy.SPREAD,
+        Remedy.ZONE_SPREAD,
+        Remedy.SPREAD_MEMBERS,
+        Remedy.REBALANCE,
+        Remedy.REPLICA,
+        Remedy.THIRD_SITE,
+        Remedy.ZONAL_CONTROL_PLANE,
+    }
+)
 # The remedies that edit nothing in the manifests of the harmed workload.
 OUTSIDE_MANIFESTS = frozenset(
     {
@@ -141,6 +152,8 @@ class Adviser:
         if id(trouble) not in self._proposals:
             cause = self._find_cause(trouble)
             proposals = tuple(dict.fromkeys(map(self._share_nodes, self._list_proposals(cause))))
+            if self._is_placement_futile(cause):
+                proposals = tuple(proposal for proposal in proposals if not _changes_placement(proposal))
             self._proposals[id(trouble)] = trouble, proposals or (self._propose_last_resort(cause),)
         return self._proposals[id(trouble)][1]
 
@@ -291,6 +304,10 @@ class Adviser:
         if choice.kind is Remedy.UNKNOWN and (proposal := self._chooser.propose_node(cause)):
             yield proposal
 
+    def _is_placement_futile(self, cause: RootCause) -> bool:
+        is_drain = cause.failure is Disruption.DRAIN  # it takes one node at a time
+        return self._event is not None and not is_drain and self._event.defeats_any_placement(self._state)
+
     def _share_nodes(self, proposal: Proposal) -> Proposal:
         """Return the nodes for all Pending pods in place of a *proposal* that only adds nodes for some of them."""
         shared, only_adds_nodes = self._for_pending, all(step.like for step in proposal.steps)
@@ -339,6 +356,10 @@ class Adviser:
     def _find_named_workload(self, key: str) -> ObjectRef | None:
         workloads = self._judge.classifier.graph.workloads
         return next((ObjectRef(*workload) for workload in workloads if workload.key == key), None)
+
+
+def _changes_placement(proposal: Proposal) -> bool:
+    return not PLACEMENT_REMEDIES.isdisjoint([proposal.remedy, *(fix.kind for fix in proposal.fixes)])
 
 
 def _is_needless_migration(cause: RootCause, proposal: Proposal, outcome: object) -> bool:

@@ -111,6 +111,9 @@ BY_ERROR = {
     ErrorCause.DEAD_ENDPOINTS: Remedy.RETRIES,
     ErrorCause.CLUSTER_DNS: Remedy.RETRIES,
     ErrorCause.KEPT_ENDPOINTS: Remedy.READY_ENDPOINTS,
+    ErrorCause.KEPT_LEADER: Remedy.READY_ENDPOINTS,
+    ErrorCause.FIXED_ENDPOINTS: Remedy.SELECTOR,
+    ErrorCause.UNDETECTED_ENDPOINTS: Remedy.DETECTING_PROBE,
     ErrorCause.HEALTH_CHECKS: Remedy.FASTER_CHECKS,
     ErrorCause.DNS_CACHE: Remedy.LOWER_TTL,
 }
@@ -136,6 +139,8 @@ KINDS = {  # the kinds of the remedies that are more specific than a table shows
     Remedy.SCHEDULE_PODS: Remedy.UNKNOWN,
     Remedy.TAINTED_VOLUME_NODE: Remedy.TOLERATE_TAINT,
     Remedy.READY_ENDPOINTS: Remedy.UNKNOWN,
+    Remedy.SELECTOR: Remedy.UNKNOWN,
+    Remedy.DETECTING_PROBE: Remedy.UNKNOWN,
 }
 RUNS_ALONE = (
     ObjectionCode.SINGLE_OPERATOR,

@@ -64,7 +64,9 @@ class Remedy(Enum):
     FASTER_REROUTING = "Shorten the health checks or the DNS TTL, so that users fail over sooner"
     FASTER_CHECKS = "Shorten the load balancer's health checks, and describe them in the Model's edges"
     LOWER_TTL = "Lower the TTL of the public DNS record, or put a load balancer in front of the nodes"
-    READY_ENDPOINTS = "Give {name} a selector, a readiness probe and no publishNotReadyAddresses"
+    READY_ENDPOINTS = "Set publishNotReadyAddresses: false in Service {name}"
+    SELECTOR = "Give Service {name} a selector, so that failed pods leave its endpoints"
+    DETECTING_PROBE = "Give the pods behind {name} a readiness probe that detects this failure"
     RETRIES = (
         "Have clients retry failed connections, and only then set errorShare: 100% in the Suite. "
         "A lower node-monitor-grace-period shortens the errors, but can mark busy nodes NotReady"

@@ -36,12 +36,16 @@ def _find_moving_label(cluster: Cluster, service: Service) -> str:
     if not label:
         return ""
     widened = _without_label(service, label)
-    templates = [workload.template for workload in cluster.workloads if widened.selects(workload.template)]
+    workloads = [workload for workload in cluster.workloads if widened.selects(workload.template)]
+    templates = [workload.template for workload in workloads]
     if any(label in template.labels for template in templates):
         return ""
     running = [pod.template for pod in cluster.pods if widened.selects(pod.template)]
-    # Running members without the label are not configured to register, or have no leader.
-    if running and not any(map(service.selects, running)):
+    # Running members that the Service does not select are not configured to register, or have no leader. But if one
+    # is missing, as after the removal of its node, it may have been the leader, and the others elect a new one.
+    registered = sum(label in template.labels for template in running)
+    is_member_missing = 0 < registered < sum(workload.replicas for workload in workloads)
+    if running and not (is_member_missing or any(map(service.selects, running))):
         return ""
     members = [*templates, *running]
     return label if members and all(_sets_label(template, label) for template in members) else ""
@@ -56,4 +60,6 @@ def _without_label(service: Service, label: str) -> Service:
         return service
     others = tuple(requirement for requirement in service.selector.requirements if requirement.key != label)
     live = _without_label(service.live, label) if service.live else None
-    return replace(service, selector=LabelSelector(others), live=live)
+    of_label = tuple(requirement for requirement in service.selector.requirements if requirement.key == label)
+    selects_leader = not LabelSelector(of_label).matches({label: "false"})
+    return replace(service, selector=LabelSelector(others), live=live, selects_leader=selects_leader)

@@ -5,6 +5,7 @@ from collections.abc import Iterable, Iterator
 from gxsim.analysis.outage.damage import Damage
 from gxsim.analysis.outage.effects import Effect, ErrorCause, FailedConnections
 from gxsim.analysis.outage.impact import Impact
+from gxsim.analysis.outage.user_harms import MIN_WHOLE_SHARE
 from gxsim.analysis.remediation.adviser import propose_for_impact
 from gxsim.analysis.remediation.proposal import Proposal
 from gxsim.analysis.targets.assessment import Assessment
@@ -16,7 +17,7 @@ from gxsim.simulation.dependencies.graph import ENTRY
 
 def describe_share(impact: Impact) -> str:
     """Return the highest share of new connections that fail, such as "50%" or "up to 100%"."""
-    series = impact.payload_as(FailedConnections).series
+    series = impact.payload_as(FailedConnections).outside_pauses
     return f"{series.peak:.0%}" if series.is_constant else f"up to {series.peak:.0%}"
 
 
@@ -33,6 +34,12 @@ def error_clause(impacts: Iterable[Impact], permanent: str, *, with_name: bool =
     lasts = permanent if worst.is_permanent else f"for {approximate_duration(worst.downtime_s or 0.0)}"
     whose = f" {'from' if worst.object.kind == ENTRY else 'to'} {worst.name}" if with_name else ""
     return f"{share} of new connections{whose} {'fail' if worst.is_certain else 'may fail'} {lasts}"
+
+
+def fails_all_connections(impacts: Iterable[Impact]) -> bool:
+    """Return True if one of *impacts* fails every new connection for longer than a failover."""
+    errors = (impact.payload for impact in impacts if isinstance(impact.payload, FailedConnections))
+    return any(failed.outside_pauses.peak >= MIN_WHOLE_SHARE for failed in errors)
 
 
 def detection_facts(damages: Iterable[Damage]) -> Iterator[str]:

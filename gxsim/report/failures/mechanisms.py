@@ -90,6 +90,10 @@ SENTENCES = {
         "<They enter|Each group enters> the cluster {place}, and public DNS keeps sending them there"
     ),
     ReasonCode.KEPT_ENDPOINTS: "Service {object} keeps sending clients to the pods of the failed node",
+    ReasonCode.KEPT_LEADER: (
+        "If the failed member is the leader, it cannot remove its own leader label. "
+        "Service {object} lists it next to the new leader until the pod restarts or is force-deleted"
+    ),
     ReasonCode.DEAD_ENDPOINTS: "Service {object} sends clients to the failed node until Kubernetes notices the failure",
     ReasonCode.DEAD_DNS_ENDPOINTS: "DNS lookups go to the failed node until Kubernetes notices the failure",
     ReasonCode.STALE_ENDPOINTS: "Without the control plane, Service {object} keeps sending clients to failed pods",

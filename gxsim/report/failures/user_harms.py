@@ -108,7 +108,7 @@ def describe_request_share(share: float) -> str:
 
 
 def _describe_error_share(harm: UserHarm) -> str:
-    errors = [impact.payload_as(FailedConnections).series for impact in harm.impacts]
+    errors = [impact.payload_as(FailedConnections).outside_pauses for impact in harm.impacts]
     peaks = {round(series.peak, 2) for series in errors}
     is_constant = len(peaks) == 1 and all(series.is_constant for series in errors)
     return f"{max(peaks):.0%}" if is_constant else f"up to {max(peaks):.0%}"

@@ -41,7 +41,13 @@ class DeadEndpoints:
     def working_share(self, service: Vertex, times_s: NDArray) -> NDArray:
         """Return the share of the endpoints of *service* that answer at *times_s*; 1 outside its ``windows``."""
         series, windows = self._health.intrinsic.series[service.key], self.windows[service]
-        shares = at(series.times_s, series.answering / np.maximum(series.believed, 1), times_s)
+        levels = series.answering / np.maximum(series.believed, 1)
+        if self._services[service.key].selects_leader:
+            # Each member labels only its own pod, so a dead leader is listed next to its successor. The member that
+            # fails is assumed to lead, as for a failover.
+            has_new_dead = series.undetected > np.minimum.accumulate(series.undetected)
+            levels = np.where(has_new_dead, 1 / 2, 1.0)
+        shares = at(series.times_s, levels, times_s)
         is_within = np.searchsorted(windows.ravel(), times_s, side="right") % 2 == 1
         return np.where(is_within, shares, 1.0)
 

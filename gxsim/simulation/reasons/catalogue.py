@@ -422,6 +422,7 @@ class ReasonCode(Enum):
     DEAD_ENDPOINTS = "dead pods stay in {object} until detection"
     DEAD_DNS_ENDPOINTS = "dead DNS pods get lookups until detection"
     KEPT_ENDPOINTS = "dead pods are not removed from {object}"
+    KEPT_LEADER = "a dead leader is not removed from {object}"
     STALE_ENDPOINTS = "no control plane removes dead pods from {object}"
     STALE_DNS_ANSWERS = "DNS caches still name the failed node"
     NODE_STILL_BALANCED = "the load balancer still uses the failed node"

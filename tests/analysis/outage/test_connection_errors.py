@@ -224,7 +224,7 @@ def test_survive_and_check_report_errors_after_detection():
     result = survive(objects)
     assert result.verdict is gxsim.Verdict.AT_RISK
     assert "connections to shop/web fail until repair" in screen(result)
-    assert "no publishNotReadyAddresses" in " ".join(screen(result).split())
+    assert "Set publishNotReadyAddresses: false" in " ".join(screen(result).split())
     assert gxsim.check(as_input(objects)).verdict is not gxsim.Verdict.OK
 
 

@@ -9,6 +9,7 @@ from typing import Any, Self
 
 from gxsim.analysis.base.result import CommandResult, tables_by_name
 from gxsim.analysis.base.verdict import Verdict
+from gxsim.analysis.drain.sealed_stores import SealedStore, find_sealed_stores
 from gxsim.analysis.inputs.input_summary import InputSummary
 from gxsim.analysis.outage.effects import StoreLoss
 from gxsim.analysis.outage.impact import Impact, impacts_table, worst_verdict
@@ -324,6 +325,14 @@ class LossAnswer(CommandResult):
         is_zonal = any(target.kind in AREA_KINDS and target.kind != POOL for target in self.targets)
         pool = next((target.name for target in self.targets if target.kind == POOL and len(target.nodes) > 1), "")
         return Unavailability(nodes, is_zonal, selector=self.selector, pool=pool)
+
+    @property
+    def sealed_stores(self) -> tuple[SealedStore, ...]:
+        """The stores without auto-unseal whose pods restart when the nodes return after ``duration_s``."""
+        if self.duration_s is None:
+            return ()
+        stores = find_sealed_stores(self.state, self.unavailability.nodes)
+        return tuple(store for store in stores if is_in_namespace(str(store.workload), self.namespace))
 
     @property
     def terminated_nodes(self) -> list[str]:

@@ -36,7 +36,7 @@ from gxsim.report.common.short_node_names import with_short_node_names
 from gxsim.report.common.unknown import why_data_is_unknown
 from gxsim.report.failures.applications import with_assessment
 from gxsim.report.failures.arrange_risks import ArrangedRisks, arrange_risks
-from gxsim.report.failures.connection_errors import error_clause
+from gxsim.report.failures.connection_errors import error_clause, fails_all_connections
 from gxsim.report.failures.data_recovery import describe_copy, describe_workload_loss, disk_loss_facts
 from gxsim.report.failures.event_risks import EventRisks
 from gxsim.report.failures.headlines import EventWords, UserWording, describe_event, list_user_harms
@@ -290,8 +290,8 @@ def _lesser_clause(result: LossAnswer, shown: Sequence[Impact]) -> str:
     worst = [impact for impact in caused if impact.verdict is worst_verdict(caused)]
     if clause := overload_clause(worst, until_the_end(result), result.beginning):
         return clause
-    if worst_verdict(caused).is_error and (clause := error_clause(worst, until_the_end(result))):
-        return f"causes no outage, but {clause}"
+    if worst_verdict(caused).is_error and (clause := _describe_errors(result, worst)):
+        return clause
     if result.on_unknown_nodes:
         return f"has an unknown effect on {listed(result.on_unknown_nodes, 2)}"
     if clause := race_clause(result.races):
@@ -302,8 +302,8 @@ def _lesser_clause(result: LossAnswer, shown: Sequence[Impact]) -> str:
         if not result.certainly_missing:
             return f"causes no outage, but {counted(missing, 'pod')} may not be replaced"
         return f"causes no outage, but {counted(missing, 'pod')} {plural(missing, 'is', 'are')} not replaced"
-    if clause := error_clause(worst, until_the_end(result)):
-        return f"causes no outage, but {clause}"
+    if clause := _describe_errors(result, worst):
+        return clause
     if counts.keys() == {Effect.LOSES_MEMBER}:
         return "causes no outage, but redundancy is lost"
     if count := counts.total() - counts[Effect.AT_RISK]:
@@ -322,6 +322,14 @@ def _lesser_clause(result: LossAnswer, shown: Sequence[Impact]) -> str:
         return "causes no outage, but rescheduled pods lose their local data"
     further = "further " if _down_before(result) else ""
     return f"causes no {further}outage in {result.namespace}" if result.namespace else f"causes no {further}outage"
+
+
+def _describe_errors(result: LossAnswer, impacts: Sequence[Impact]) -> str:
+    """Return the end of the headline for the connection errors among *impacts*, or "" if there are none."""
+    clause = error_clause(impacts, until_the_end(result))
+    if not clause:
+        return ""
+    return f"means that {clause}" if fails_all_connections(impacts) else f"causes no outage, but {clause}"
 
 
 def _not_ready_nodes(result: LossAnswer) -> list[str]:
@@ -345,6 +353,7 @@ def _facts(result: LossAnswer) -> Iterator[str]:
     """Yield what the blocks do not show, most important first."""
     if result.taken_down and result.outages:
         yield f"The changes take down {listed(result.taken_down, 2)} even before the failure."
+    yield from _unsealing_facts(result)
     yield from race_facts(result.races)
     yield from overloaded_already_facts(result.impacts)
     if result.namespace and (count := _count_down_elsewhere(result)):
@@ -379,6 +388,19 @@ def _facts(result: LossAnswer) -> Iterator[str]:
     services, workloads = _services_and_workloads(down_impacts)
     if len(services) > 1 and (count := len(workloads)):
         yield Detail(f"{counted(count, 'workload')} without a Service {plural(count, 'goes', 'go')} down too.")
+
+
+def _unsealing_facts(result: LossAnswer) -> Iterator[str]:
+    """Yield a sentence on the stores that restart sealed. It is essential if one of them has lost its quorum."""
+    if stores := result.sealed_stores:
+        names = [str(store.workload) for store in stores]
+        need = "must" if any(store.is_certain for store in stores) else "may have to"
+        text = f"Somebody {need} unseal each restarted pod of {listed(names, 2)}; the times shown do not include that."
+        down = {
+            *result.lost_majorities.columns["workload"],
+            *(impact.name for impact in result.impacts if impact.is_down),
+        }
+        yield text if down.isdisjoint(names) else Essential(text)
 
 
 def _describe_left_behind(result: LossAnswer, failovers: Sequence[Impact]) -> Iterator[str]:
