@@ -244,7 +244,9 @@ def _describe_hpa_reaction(hpa: HorizontalPodAutoscaler, replicas: int) -> str:
     if bounded == replicas:
         return f"{name} is assumed to leave it at {replicas} replicas"
     bound = f"{'minimum' if bounded > replicas else 'maximum'} of {counted(bounded, 'replica')}"
-    return f"{name} sets it back from {replicas} to its {bound}"
+    field = "minReplicas" if bounded > replicas else "maxReplicas"
+    edit = f"--set {hpa.target[1]}/hpa/{hpa.name}:spec.{field}={replicas}"
+    return f"{name} sets it back from {replicas} to its {bound}. To simulate {replicas}, add {edit}"
 
 
 def _find_edited_keys(before: Sequence[Document], after: Sequence[Document]) -> set[Key]:

@@ -26,7 +26,7 @@ from gxsim.model.base.notes import (
     NoteCode,
 )
 from gxsim.model.k8s.export_command import EXPORTED_KINDS, LIST_PDBS, NEEDED_WITH
-from gxsim.report.common.answer import Answer, Detail, Essential
+from gxsim.report.common.answer import Answer, Correction, Detail, Essential
 from gxsim.report.text.formatting import listed
 from gxsim.report.text.grid import Cell, Grid, Heading, row
 from gxsim.report.text.name_lists import current_name_lists
@@ -74,6 +74,7 @@ def ranked_caveats(answer: Answer, namespace: str = "") -> list[str]:
     if ABOUT_START_UPS in answer.about and answer.verdict in (Verdict.OK, Verdict.WARNING):
         on_placement = map(str, on_placement)  # no mere detail: with pods on other nodes, the failure may do harm
     caveats = [
+        *describe_overridden_scaling(answer.beginning.notes),
         *_describe_essential_notes(beginning.notes),
         *input_gaps(beginning, answer.about),
         *note_caveats(ranked[NoteCode.UNSAMPLED_TRACES]),  # the request rate may be far too low
@@ -88,6 +89,13 @@ def ranked_caveats(answer: Answer, namespace: str = "") -> list[str]:
         *map(Detail, describe_planned(beginning) if judges_services else ()),
     ]
     return [caveat for caveat in dict.fromkeys(caveats) if caveat not in answer.facts]
+
+
+def describe_overridden_scaling(notes: Sequence[Note]) -> Iterator[str]:
+    """Yield a sentence on each requested replica count that an HPA overrides. It ends with an option to copy."""
+    for note in notes:
+        if note.code is NoteCode.SCALED_UNDER_HPA and note.first:
+            yield Correction(f"{note.subject} is not scaled as requested: {note.reason}")
 
 
 def _describe_essential_notes(notes: Sequence[Note]) -> Iterator[str]:
@@ -186,11 +194,12 @@ def with_purpose(purpose: str, instruction: str) -> str:
 
 def note_caveats(notes: Sequence[Note]) -> Iterator[str]:
     """Yield one sentence per category of the *notes* that belong beside the verdict."""
+    yield from describe_overridden_scaling(notes)
     yield from _describe_essential_notes(notes)
     for note in notes:
         if note.code is NoteCode.UNMATCHED_NAMES:  # never shortened, because it ends with a line to copy
             yield f"Ignored: {note.subject} ({note.reason})."
-    described = (NoteCode.REPLACED_MODEL, NoteCode.UNMATCHED_NAMES, NoteCode.GIVEN_PLACEMENT)
+    described = (NoteCode.REPLACED_MODEL, NoteCode.UNMATCHED_NAMES, NoteCode.GIVEN_PLACEMENT, NoteCode.SCALED_UNDER_HPA)
     prominent = [note for note in notes if note.first and not note.missing and note.code not in described]
     operators = [note for note in prominent if note.reason == OPERATOR_REASON]
     for category in CATEGORIES:

@@ -5,7 +5,7 @@ from dataclasses import dataclass, replace
 
 from gxsim.analysis.base.verdict import Verdict
 from gxsim.report.common.answer import Answer, Caption, Detail, Essential, FixLine, Standalone
-from gxsim.report.common.caveats import ranked_caveats
+from gxsim.report.common.caveats import describe_overridden_scaling, ranked_caveats
 from gxsim.report.text.paragraphs import fold_command, labelled_lines, paragraph_lines
 from gxsim.report.text.printable import printable_line
 from gxsim.report.text.terminal_table import Line, StyledText, line_text
@@ -46,8 +46,10 @@ class Closing:
 
 def full_closing(answer: Answer, command: str = "", namespace: str = "") -> Closing:
     """Return all that *answer* says below its table, each sentence once. *command* is the one to run next."""
-    facts = list(dict.fromkeys(answer.facts))
-    return Closing(facts=facts, fixes=answer.fixes, command=command, caveats=ranked_caveats(answer, namespace))
+    overrides = list(describe_overridden_scaling(answer.beginning.notes)) if answer.beginning else []
+    facts = list(dict.fromkeys([*overrides, *answer.facts]))
+    caveats = [caveat for caveat in ranked_caveats(answer, namespace) if caveat not in overrides]
+    return Closing(facts=facts, fixes=answer.fixes, command=command, caveats=caveats)
 
 
 def brief_closing(answer: Answer, command: str = "", namespace: str = "", reserved_lines: int = 0) -> Closing:

@@ -7,6 +7,9 @@ import pytest
 
 import gxsim
 from gxsim.analysis.placement.place import place
+from gxsim.commands.report.render import render
+from gxsim.report.common.closing import brief_closing
+from tests.support.answers import screen
 from tests.support.builders import Object
 from tests.support.cases.web_app import autoscaler, deployment, live, node, pod, requesting, saved
 from tests.support.messages import Like
@@ -111,8 +114,14 @@ def test_whatif_leaves_the_replicas_to_the_autoscaler_unless_they_are_asked_for(
 @pytest.mark.parametrize(
     ("replicas", "said"),
     [
-        (2, "sets it back from 2 to its minimum of 4 replicas"),
-        (12, "sets it back from 12 to its maximum of 10 replicas"),
+        (
+            2,
+            "sets it back from 2 to its minimum of 4 replicas. To simulate 2, add --set shop/hpa/web:spec.minReplicas=2",
+        ),
+        (
+            12,
+            "sets it back from 12 to its maximum of 10 replicas. To simulate 12, add --set shop/hpa/web:spec.maxReplicas=12",
+        ),
         (5, "is assumed to leave it at 5 replicas"),
         (0, "is assumed to leave it at 0 replicas"),
     ],
@@ -121,6 +130,15 @@ def test_scaling_by_hand_says_what_the_autoscaler_would_do(tmp_path: Path, repli
     file = saved(tmp_path, "a.json", node("a"), deployment(), autoscaler(4))
     notes = gxsim.whatif(file, scale=f"web={replicas}").beginning.notes
     assert f"HorizontalPodAutoscaler web {said}" in [note.reason for note in notes]
+
+
+def test_the_default_screen_offers_the_edit_that_keeps_the_requested_replicas(tmp_path: Path) -> None:
+    file = saved(tmp_path, "a.json", node("a"), deployment(), autoscaler(4))
+    edit = "shop/hpa/web:spec.maxReplicas=12"
+    overridden = gxsim.size(file, scale="web=12")
+    assert brief_closing(render(overridden)).facts[0].endswith(f"--set {edit}")
+    assert "as requested" not in screen(gxsim.size(file, scale="web=12", set=edit))
+    assert "as requested" not in screen(gxsim.size(file, scale="web=5"))
 
 
 def test_an_autoscaler_whose_minimum_is_above_its_maximum_is_refused(tmp_path: Path) -> None:
