@@ -116,11 +116,13 @@ def test_whatif_leaves_the_replicas_to_the_autoscaler_unless_they_are_asked_for(
     [
         (
             2,
-            "sets it back from 2 to its minimum of 4 replicas. To simulate 2, add --set shop/hpa/web:spec.minReplicas=2",
+            "sets it back from 2 to its minimum of 4 replicas. "
+            "To simulate 2, add --set shop/hpa/web:spec.minReplicas=2",
         ),
         (
             12,
-            "sets it back from 12 to its maximum of 10 replicas. To simulate 12, add --set shop/hpa/web:spec.maxReplicas=12",
+            "sets it back from 12 to its maximum of 10 replicas. "
+            "To simulate 12, add --set shop/hpa/web:spec.maxReplicas=12",
         ),
         (5, "is assumed to leave it at 5 replicas"),
         (0, "is assumed to leave it at 0 replicas"),
