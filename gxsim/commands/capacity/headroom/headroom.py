@@ -470,6 +470,7 @@ def compute_headroom(
         is_of_tenant=isinstance(increment, Tenant),
         p95=p95,
         is_default_pod=isinstance(increment, PodIncrement) and bool(increment.size),
+        is_limited_by_disk=worst[VOLUMES, "now"].capacity.is_short_of(state.resources[STORAGE], state.node_exists),
         waiting_pods=len(waiting),
         full_nodes=tuple(find_full_nodes(state, model)),
         pods_without_requests=int(np.count_nonzero(~requests.any(axis=1))),

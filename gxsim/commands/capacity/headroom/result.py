@@ -183,6 +183,7 @@ class Headroom(CommandResult):
     load_coverage: float = 0.0
     tight_quotas: Table | None = None
     is_default_pod: bool = False
+    is_limited_by_disk: bool = False  # Otherwise the count by volumes is that of free pod slots, or the like.
     has_unknown_nodes: bool = False  # The copies select a label that no node shape has.
     pods_without_requests: int = 0
     waiting_pods: int = 0  # Pending today, although a new node would take them

@@ -25,6 +25,7 @@ from gxsim.loader.nodes.cloned_nodes import new_node_like
 from gxsim.loader.nodes.machine_types import machine_type_of
 from gxsim.loader.nodes.node_shape import MIN_CPU_MILLI, MIN_MEMORY_BYTES, SOURCE, build_nodes
 from gxsim.loader.nodes.typed_nodes import ExistingNode
+from gxsim.loader.operators.instance_managers import build_instance_managers
 from gxsim.model.base.table import Column, Table, TableSchema
 from gxsim.model.k8s.node import HOSTNAME, HUGE_PAGES, Node, is_extended, labels_for_clone
 from gxsim.simulation.reasons import Reason
@@ -201,6 +202,11 @@ def _build_smallest_node(state: ClusterState, increment: Increment) -> list[tupl
     huge = _build_node({"cpu": 2**40, "memory": 2**60, "ephemeral-storage": 2**60, "pods": 2**30})
     bare = with_node(state, huge, DEFAULT_PROFILE)
     daemons = bare.requested[-1].copy()
+    # Longhorn's instance manager requests a share of its node's CPU, not a fixed amount.
+    managers = build_instance_managers(state.cluster, [huge])
+    proportional_milli = sum(manager.template.requests.get("cpu", 0) for manager in managers)
+    daemons[CPU] -= proportional_milli
+    usable_share = 1 - proportional_milli / huge.allocatable["cpu"]
     trial = bare.copy()
     try:
         pods = increment.create(trial, Admission(trial), 1, RequestRewriter(REQUESTS))
@@ -212,7 +218,7 @@ def _build_smallest_node(state: ClusterState, increment: Increment) -> list[tupl
         extended.update(trial.template_of(pod).requests)
     others = {name: amount for name, amount in extended.items() if is_extended(name)}
     amounts = {
-        "cpu": 100 * math.ceil(max(total[CPU], MIN_CPU_MILLI) / 100),
+        "cpu": 100 * math.ceil(max(round(total[CPU] / usable_share), MIN_CPU_MILLI) / 100),
         "memory": 2**26 * math.ceil(max(total[MEMORY], MIN_MEMORY_BYTES) / 2**26),
         "ephemeral-storage": int(total[STORAGE]),
         "pods": int(total[PODS]),

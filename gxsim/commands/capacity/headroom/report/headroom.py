@@ -6,6 +6,7 @@ from typing import Any
 from gxsim.analysis.capacity.peak import AUTOSCALERS
 from gxsim.analysis.capacity.requests.request_advice import RAISE, REQUESTS_AND_USAGE, reference_usage
 from gxsim.analysis.edits.percentile_requests import P95
+from gxsim.analysis.placement.resource_measures import VOLUMES
 from gxsim.commands.capacity.headroom.fits import FitCount, read_fit_count, stops_scheduling
 from gxsim.commands.capacity.headroom.result import DOMAINS, FREE_ON_NODES, Headroom
 from gxsim.commands.capacity.headroom.shapes import SHAPES, SMALLEST
@@ -53,6 +54,8 @@ def situations_grid(result: Headroom) -> Grid:
         for measure, title in (MEASURES | {"quota": "Quota"}).items()
         if ("now", measure) in fits and fits["now", measure]["fits"] is not None
     }
+    if not result.is_limited_by_disk:
+        measures.pop(VOLUMES, None)
     rows = []
     for situation, title in SITUATIONS.items():
         if (fit := fits.get((situation, "requests"))) is None:
@@ -98,7 +101,7 @@ def nodes_grid(result: Headroom) -> Grid:
         row(
             node["node"],
             *(_free_cell(node, measure, is_usable=node["node"] in result.candidate_nodes) for measure in measures),
-            disk_cell(node["disk_bytes"]),
+            UNKNOWN_CELL if _has_oversized_volumes(node) else disk_cell(node["disk_bytes"]),
             str(node["pods"]),
             violation_labels(result.violations[node["node"]]) or "–",
         )
@@ -110,7 +113,13 @@ def nodes_grid(result: Headroom) -> Grid:
         *headings(FREE_ON_NODES, "disk_bytes", "pods", "binds"),
     )
     legend = "A negative amount means that the pods add up to more than the node has."
+    if any(map(_has_oversized_volumes, result.nodes.rows())):
+        legend += " Free disk is unknown where local PVs exceed the ephemeral storage; they may be on other disks."
     return Grid(name=FREE_ON_NODES.name, title="Free CPU and memory", legend=legend, columns=columns, rows=rows)
+
+
+def _has_oversized_volumes(node: Row) -> bool:
+    return node["disk_bytes"] is not None and node["disk_bytes"] < 0
 
 
 def _free_cell(node: Row, measure: str, *, is_usable: bool) -> Cell:

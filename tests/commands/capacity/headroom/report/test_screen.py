@@ -4,6 +4,7 @@ import pytest
 
 import gxsim
 from gxsim.analysis.base.verdict import Verdict
+from gxsim.commands.capacity.headroom.report.headroom import nodes_grid, situations_grid
 from gxsim.commands.report.render import render
 from tests.support import builders
 from tests.support.answers import assert_fits_screen, assert_transcript, grid_rows, screen
@@ -45,6 +46,31 @@ def test_tainted_control_plane_nodes_do_not_count_as_capacity(tmp_path):
     assert result.requested == ("cpu", 0.75, "workers")
     assert [row["Pool"] for row in grid_rows(render(result).table)] == ["workers", "control-plane", "total"]
     assert result.candidate_nodes == {"node-0", "node-1"}
+
+
+def test_the_count_at_n_minus_1_stays_in_the_headline_beside_pending_pods(tmp_path):
+    nodes = [builders.node("large", cpu="16"), builders.node("small", cpu="4")]
+    pods = builders.running(builders.deployment("shop/big", 1, cpu="10"), ["large"])
+    path = builders.write_list(tmp_path / "cluster.json", builders.snapshot(*nodes, *pods))
+    podspec = builders.write_list(tmp_path / "pod.json", [builders.pod("shop/new", cpu="1")])
+    headline = render(gxsim.headroom(path, podspec=podspec)).headline
+    assert headline.endswith("fit; 4 with one node down. A node failure leaves 1 existing pod Pending.")
+
+
+@pytest.mark.parametrize(("disk", "has_column"), [("0", False), ("10Gi", True)])
+def test_disk_is_shown_only_where_it_is_known_and_limits(tmp_path, disk, has_column):
+    nodes = [builders.node("a", cpu="4"), builders.node("b", cpu="8")]
+    for node in nodes:
+        node["status"]["allocatable"]["ephemeral-storage"] = "100Gi"
+    volume = builders.local_pv("disk", "a", bound_to="data/disk")
+    volume["spec"]["capacity"] = {"storage": "2Ti"}
+    objects = builders.snapshot(*nodes, volume, builders.pvc("data/disk", bound_to="disk"))
+    pod = builders.pod("shop/new")
+    pod["spec"]["containers"][0]["resources"] = {"requests": {"cpu": "1", "ephemeral-storage": disk}}
+    podspec = builders.write_list(tmp_path / "pod.json", [pod])
+    result = gxsim.headroom(builders.write_list(tmp_path / "cluster.json", objects), podspec=podspec)
+    assert ("By disk" in grid_rows(situations_grid(result))[0]) == has_column
+    assert [row["Disk"] for row in grid_rows(nodes_grid(result))] == ["unknown", "100Gi"]
 
 
 def test_pods_without_requests_are_a_caveat(tmp_path):
