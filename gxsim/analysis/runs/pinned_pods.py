@@ -1,6 +1,7 @@
 """Identify pods that a volume or a node selector pins to particular nodes, so that adding nodes does not help them."""
 
 from collections.abc import Collection
+from itertools import chain
 
 import numpy as np
 
@@ -14,6 +15,9 @@ from gxsim.analysis.runs.reschedule import (
 from gxsim.kube.controllers.admission.node_name import selects_node
 from gxsim.kube.scheduler import Decision
 from gxsim.kube.state import ClusterState
+from gxsim.kube.state.operators import returns_with_node
+from gxsim.kube.state.provided_volumes import find_volume_providers
+from gxsim.model.k8s.operator_profile import REPLICAS
 from gxsim.simulation.reasons import ReasonCode
 from gxsim.simulation.results.pod_reasons import volume_blocker
 
@@ -40,12 +44,37 @@ def list_unplaced_pods(after: Rescheduling) -> list[Decision]:
 
 
 def can_be_emptied(state: ClusterState, node: int) -> bool:
-    """Return True if every pod on *node* is a DaemonSet or static pod, or can run on another node."""
-    pods = np.flatnonzero(state.pod_active & (state.pod_node == node)).tolist()
+    """Return True if every pod on *node* only serves that node, or can run on another."""
+    return find_staying_pod(state, node) is None
+
+
+def find_staying_pod(state: ClusterState, node: int) -> int | None:
+    """Return a pod that is needed and can run only on *node*, or None if there is none."""
     unavailable = [node, *np.flatnonzero(~state.node_exists).tolist()]
-    return all(
-        belongs_to_node(state, pod) or not is_pinned_to_nodes(state, pod, unavailable, is_zone=True) for pod in pods
-    )
+    for pod in np.flatnonzero(state.pod_active & (state.pod_node == node)).tolist():
+        if belongs_to_node(state, pod) or not is_pinned_to_nodes(state, pod, unavailable, is_zone=True):
+            continue
+        if not is_replica_host(state, pod) or _may_hold_replicas(state, pod):
+            return pod
+    return None
+
+
+def is_replica_host(state: ClusterState, pod: int) -> bool:
+    """Return True for the pod that a storage operator runs on each node, such as Longhorn's instance manager."""
+    template = state.template_of(pod)
+    volumes = template.managed.component.volumes if template.managed else None
+    return volumes is not None and volumes.layout == REPLICAS and returns_with_node(template)
+
+
+def _may_hold_replicas(state: ClusterState, pod: int) -> bool:
+    """Return False only if the input shows that no volume has a replica on the node of the replica host *pod*."""
+    group, node = state.template_of(pod).managed, state.nodes[state.pod_node[pod]].name
+    if group is None or state.cluster.missing_kinds("PersistentVolumeClaim", "PersistentVolume"):
+        return True
+    if any(node in nodes for nodes in group.copy_nodes.values()):
+        return True
+    providers = chain.from_iterable(find_volume_providers(state).values())
+    return any(provider.group.key == group.key and node in provider.domains for provider in providers)
 
 
 def list_pods_needing_nodes(

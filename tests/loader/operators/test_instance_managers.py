@@ -4,11 +4,13 @@ import pytest
 
 import gxsim
 from gxsim.analysis.buying.trial_nodes import add_copies
+from gxsim.analysis.runs.pinned_pods import can_be_emptied
 from gxsim.analysis.runs.runner import SimulationStart
+from gxsim.commands.capacity.headroom.shapes import SMALLEST
 from gxsim.kube.state import CPU
 from tests.support import builders as b
 from tests.support import node_pools as pools
-from tests.support.cases.operator_clusters import longhorn
+from tests.support.cases.operator_clusters import LONGHORN, csi_volume, longhorn, longhorn_replicas
 
 
 @pytest.fixture
@@ -49,3 +51,19 @@ def test_a_node_that_an_autoscaler_launches_gets_one(tmp_path):
     state = gxsim.lose(path, "n2", advise=False).health.timeline.state
     [node] = state.nodes[2:]
     assert state.requested[2, CPU] == 3000 + round(0.12 * node.allocatable["cpu"])
+
+
+def test_the_smallest_node_has_the_share_of_its_own_size(tmp_path, cluster):
+    podspec = b.write_list(tmp_path / "pod.json", [b.pod("shop/new", cpu="2", memory="1Gi")])
+    shapes = gxsim.headroom(cluster, podspec=podspec).shapes.rows()
+    [smallest] = [shape for shape in shapes if shape["like"] == SMALLEST]
+    assert (smallest["cpu_milli"], smallest["more"]) == (2300, 1)  # 12% of it leaves 2024m
+
+
+@pytest.mark.parametrize(("copies_on", "staying"), [("a", "a"), ("ab", "ab"), ("", "abc")])
+def test_it_keeps_only_a_node_that_may_hold_replicas(tmp_path, copies_on, staying):
+    nodes = [b.node(name, cpu=cpu, ready=True) for name, cpu in zip("abc", "482", strict=True)]
+    volume = [*csi_volume("shop/files", LONGHORN), *longhorn_replicas("pv-files", copies_on)]
+    path = b.write_list(tmp_path / "cluster.json", b.snapshot(*nodes, *longhorn(), *volume))
+    state = SimulationStart(gxsim.load(path)).state
+    assert [name for name in "abc" if not can_be_emptied(state, state.node_index[name])] == list(staying)

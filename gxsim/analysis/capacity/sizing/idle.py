@@ -5,7 +5,7 @@ the condition keeps. Only the removals of ``size`` itself are verified. The othe
 """
 
 import math
-from collections import Counter
+from collections import Counter, defaultdict
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from typing import Any, NamedTuple
 
@@ -24,7 +24,7 @@ from gxsim.analysis.placement.cost import summarise_cost
 from gxsim.analysis.placement.movable import explain_permanent_nodes
 from gxsim.analysis.placement.place import Placed
 from gxsim.analysis.placement.totals import NodeCharges
-from gxsim.analysis.runs.pinned_pods import can_be_emptied
+from gxsim.analysis.runs.pinned_pods import find_staying_pod, is_replica_host
 from gxsim.analysis.runs.work_budget import SWEEP_WORK, WorkBudget, estimate_work
 from gxsim.kube.state import ClusterState, pod_workload_key
 from gxsim.loader.node_pools.membership import Pool, find_pools
@@ -33,7 +33,8 @@ from gxsim.util.progress import SIMULATE, step
 from gxsim.util.units import listed
 
 FREED_PARTS = (IdlePart.REMOVABLE, IdlePart.WITHHELD, IdlePart.FAILOVER)
-MAX_REASONS = 2
+MAX_REASONS = 3
+MAX_NODE_NAMES = 3  # for each reason
 
 
 class SizedCluster(NamedTuple):
@@ -54,6 +55,13 @@ class SizedCluster(NamedTuple):
 def split_idle(cluster: SizedCluster, work: float = SWEEP_WORK) -> Table:
     """Build the table ``idle``. The searches end once they have done the given *work*."""
     return _IdleSplitter(cluster, WorkBudget(work)).split()
+
+
+def _describe_staying_pod(state: ClusterState, pod: int) -> str:
+    group = state.template_of(pod).managed
+    if group and is_replica_host(state, pod):
+        return f"{group.profile.title} may keep volume replicas on the node"
+    return f"{pod_workload_key(state, pod)} can run on no other node"
 
 
 class _IdleSplitter:
@@ -84,7 +92,10 @@ class _IdleSplitter:
         state = self._cluster.peak
         pinned = explain_permanent_nodes(state, self._case.model)
         others = [node for node in np.flatnonzero(state.node_exists).tolist() if node not in pinned]
-        pinned |= {node: "a pod can run on no other node" for node in others if not can_be_emptied(state, node)}
+        for node in others:
+            pod = find_staying_pod(state, node)
+            if pod is not None:
+                pinned[node] = _describe_staying_pod(state, pod)
         return pinned | find_unsafe_nodes(state, [node for node in others if node not in pinned])
 
     def _describe_hold(self) -> str:
@@ -200,8 +211,7 @@ class _IdleSplitter:
             case IdlePart.FAILOVER:
                 return "without them, a failure leaves pods Pending" + self._describe_minimum(pool, part)
             case IdlePart.PINNED:
-                reasons = Counter(self._pinned[node] for node in left if node in self._pinned)
-                return "; ".join(reason for reason, _ in reasons.most_common(MAX_REASONS))
+                return self._explain_pinned(left)
             case IdlePart.UNSPLIT:
                 return "the search reached its limit"
         resource, share = self._find_fullest(left)
@@ -211,6 +221,15 @@ class _IdleSplitter:
         if self._cluster.peak.pod_active.sum() > self._cluster.placed.state.pod_active.sum():
             reasons_left.append("that includes the replicas of the recorded peak")
         return "; ".join(reasons_left)
+
+    def _explain_pinned(self, nodes: Sequence[int]) -> str:
+        """Give the commonest reasons why some of *nodes* cannot go, each with the nodes that it applies to."""
+        names = defaultdict[str, list[str]](list)
+        for node in nodes:
+            if node in self._pinned:
+                names[self._pinned[node]].append(self._nodes[node].name)
+        reasons = sorted(names, key=lambda reason: -len(names[reason]))[:MAX_REASONS]
+        return "; ".join(f"{reason} ({listed(names[reason], MAX_NODE_NAMES)})" for reason in reasons)
 
     def _describe_minimum(self, pool: Pool, part: IdlePart) -> str:
         """Name the node groups that fall below their minimum once *part* and those before it are gone."""

@@ -15,7 +15,7 @@ from gxsim.analysis.capacity.feasibility import find_shortage
 from gxsim.analysis.placement.place import place_case
 from gxsim.analysis.remediation.proposal import Proposal
 from gxsim.analysis.remediation.spread_settings import propose_settings
-from gxsim.analysis.runs.pinned_pods import can_be_emptied
+from gxsim.analysis.runs.pinned_pods import can_be_emptied, is_replica_host
 from gxsim.analysis.runs.reschedule import belongs_to_node, pods_on_nodes, recreate, reschedule_stranded_pods
 from gxsim.analysis.state.entry_nodes import find_entry_nodes
 from gxsim.kube.controllers.node.node_lifecycle import UNREACHABLE_KEY
@@ -91,7 +91,7 @@ class LimitFinder(NamedTuple):
             return SizeLimit(STAYING)
         trial, moved = trial_state(state), list[int]()
         for pod in pods_on_nodes(state, [node]):
-            if belongs_to_node(state, pod):
+            if belongs_to_node(state, pod) or is_replica_host(state, pod):
                 trial.delete(pod)
             else:
                 moved.append(recreate(trial, pod))

@@ -60,6 +60,13 @@ def test_each_condition_keeps_its_nodes(tmp_path, objects):
     assert_fits_screen(screen(result))
 
 
+def test_each_reason_names_only_its_own_nodes(tmp_path, objects):
+    extra = [*build_pool("db", [2, 4, 8])[2:], b.pod("data/debug", "db-2")]
+    rows = size(tmp_path, [*objects, *extra]).idle.rows()
+    [why] = [row["why"] for row in rows if (row["pool"], row["part"]) == ("db", "pinned")]
+    assert why == "a local volume is on the node (db-0 and db-1); data/debug can run on no other node (db-2)"
+
+
 def test_without_prices_idle_capacity_is_counted_in_nodes(tmp_path):
     nodes = [b.node(f"web-{number}", cpu="8" if number else "4", labels={POOL: "web"}) for number in range(14)]
     result = size(tmp_path, [*nodes, *build_app("web", [0], "500m", "1Gi")])
