@@ -26,7 +26,7 @@ from gxsim.model.base.notes import (
     NoteCode,
 )
 from gxsim.model.k8s.export_command import EXPORTED_KINDS, LIST_PDBS, NEEDED_WITH
-from gxsim.report.common.answer import Answer, Correction, Detail, Essential
+from gxsim.report.common.answer import Answer, Detail, Essential, OverrideNotice
 from gxsim.report.text.formatting import listed
 from gxsim.report.text.grid import Cell, Grid, Heading, row
 from gxsim.report.text.name_lists import current_name_lists
@@ -95,7 +95,7 @@ def describe_overridden_scaling(notes: Sequence[Note]) -> Iterator[str]:
     """Yield a sentence on each requested replica count that an HPA overrides. It ends with an option to copy."""
     for note in notes:
         if note.code is NoteCode.SCALED_UNDER_HPA and note.first:
-            yield Correction(f"{note.subject} is not scaled as requested: {note.reason}")
+            yield OverrideNotice(f"{note.subject} is not scaled as requested: {note.reason}")
 
 
 def _describe_essential_notes(notes: Sequence[Note]) -> Iterator[str]:
