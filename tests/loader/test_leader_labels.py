@@ -81,6 +81,17 @@ def test_the_service_follows_the_leader_after_the_removal_of_its_node(tmp_path):
     assert service.selects_leader
 
 
+@pytest.mark.parametrize(("ready", "keys"), [("True", {"app"}), ("False", {"app", "vault-active"})])
+def test_only_unsealed_members_replace_a_missing_leader(tmp_path, ready, keys):
+    members, service = build_store("vault:1.17", "vault-active")
+    members, *pods = b.running(members, ["n0", "n1", "n2"])
+    for pod in pods:
+        pod["metadata"]["labels"]["vault-active"] = "false"
+        pod["status"]["conditions"] = [{"type": "Ready", "status": ready}]
+    path = b.write_yaml(tmp_path / "cluster.yaml", b.snapshot(*NODES, members, *pods[1:], service))
+    assert list_selected_keys(path) == keys
+
+
 def test_a_complete_store_without_a_leader_is_not_selected(tmp_path):
     path = write_snapshot(tmp_path, "vault:1.17", "vault-active", leader=None)
     assert list_selected_keys(path) == {"app", "vault-active"}

@@ -40,12 +40,15 @@ def _find_moving_label(cluster: Cluster, service: Service) -> str:
     templates = [workload.template for workload in workloads]
     if any(label in template.labels for template in templates):
         return ""
-    running = [pod.template for pod in cluster.pods if widened.selects(pod.template)]
+    pods = [pod for pod in cluster.pods if widened.selects(pod.template)]
+    running = [pod.template for pod in pods]
     # Running members that the Service does not select are not configured to register, or have no leader. But if one
-    # is missing, as after the removal of its node, it may have been the leader, and the others elect a new one.
+    # is missing, as after the removal of its node, it may have been the leader, and a majority elects a new one.
     registered = sum(label in template.labels for template in running)
-    is_member_missing = 0 < registered < sum(workload.replicas for workload in workloads)
-    if running and not (is_member_missing or any(map(service.selects, running))):
+    unsealed = sum(label in pod.template.labels and bool(pod.ready) for pod in pods)
+    replicas = sum(workload.replicas for workload in workloads)
+    can_elect = registered < replicas < 2 * unsealed
+    if running and not (can_elect or any(map(service.selects, running))):
         return ""
     members = [*templates, *running]
     return label if members and all(_sets_label(template, label) for template in members) else ""
