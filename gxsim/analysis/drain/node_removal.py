@@ -17,7 +17,7 @@ from gxsim.analysis.drain.blockers import (
     observe_drain_run,
 )
 from gxsim.analysis.drain.drain import drain
-from gxsim.analysis.drain.drain_run import find_side_effects
+from gxsim.analysis.drain.drain_run import find_drain_blockers, find_side_effects
 from gxsim.analysis.drain.evictions import build_eviction_table
 from gxsim.analysis.drain.impacts import obstacle_verdict
 from gxsim.analysis.drain.outages import is_unreplicated_database
@@ -48,7 +48,8 @@ class NodeRemoval:
     """The permanent removal of the nodes ``names`` from the cluster in ``start``.
 
     ``timeline`` and ``turns`` are those of the run that drained and deleted them. Only if something went wrong there
-    does ``drain`` simulate them again, for its explanations and fixes.
+    does ``drain`` simulate them again, for its explanations and fixes. Beyond ``MAX_SIMULATED_DRAINS`` nodes, only
+    what blocks the drains is looked for.
     """
 
     start: SimulationStart
@@ -62,13 +63,21 @@ class NodeRemoval:
         state = self.start.state
         lost = [*_find_lost_data(state, self.names), *_find_failing_jobs(self.start, self.names)]
         verdicts = {obstacle: max(obstacle_verdict(state, obstacle), Verdict.WARNING) for obstacle in lost}
-        if len(self.names) <= MAX_SIMULATED_DRAINS and not self._is_uneventful():
+        if len(self.names) > MAX_SIMULATED_DRAINS:
+            verdicts |= {obstacle: obstacle_verdict(state, obstacle) for obstacle in self._find_blockers()}
+        elif not self._is_uneventful():
             for row in drain(self.start.case, self.names, with_range=False).obstacles.typed_rows():
                 obstacle = Obstacle(**row)
                 verdicts[obstacle] = obstacle_verdict(state, obstacle)
         verdicts |= dict.fromkeys(_find_lost_databases(state, self.names), Verdict.DATA_LOSS)
         ranked = sorted(verdicts.items(), key=lambda entry: -entry[1])
         return {obstacle: verdict for obstacle, verdict in ranked if verdict > Verdict.OK}
+
+    def _find_blockers(self) -> list[Obstacle]:
+        """Return what blocks the drains. That takes one more run, and only if some drain was not prompt."""
+        if all(map(_is_prompt, self.turns)):
+            return []
+        return find_drain_blockers(self.start, [turn.node for turn in self.turns]) or []
 
     def _is_uneventful(self) -> bool:
         """Return True if every drain was prompt, every evicted pod was replaced, and nothing else came to harm."""

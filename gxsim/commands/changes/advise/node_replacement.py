@@ -2,12 +2,9 @@
 
 from collections.abc import Iterator, Sequence
 from functools import cached_property
-from typing import Any
 
 from gxsim.analysis.capacity.future_pods import FuturePods
-from gxsim.analysis.drain.blocked_drains import find_suspect_nodes
 from gxsim.analysis.drain.blockers import LOST_VOTER, LOST_WEBHOOK
-from gxsim.analysis.drain.drain_run import find_drain_blockers
 from gxsim.analysis.drain.node_removal import MAX_SIMULATED_DRAINS, describe_removal_caveats
 from gxsim.analysis.edits.revisions import Revision
 from gxsim.analysis.edits.rollouts import describe_drain_side_effect
@@ -30,27 +27,12 @@ class NodeReplacement:
         before, after = original.placed.state, changed.placed.state
         self.old = [node for node in before.nodes if node.name not in after.node_index]
         self.new = [node for node in after.nodes if node.name not in before.node_index]
-        self.blocked = {row["node"]: row for row in reversed(self._drain_obstacles()) if row["blocks"]}
+        self.blocked = {row["node"]: row for row in reversed(changed.rolled_out.drain_obstacles) if row["blocks"]}
 
     @cached_property
     def changed_later(self) -> FuturePods:
         """The check of whether future pods, such as those of Jobs and HPA scale-ups, fit after the change."""
         return FuturePods(self.changed.placed)
-
-    def _drain_obstacles(self) -> Sequence[dict[str, Any]]:
-        """Return a table row for everything that blocks the drain of an old node or is lost with it.
-
-        With more nodes than ``whatif`` drains, only those most likely to block are drained, each on its own.
-        """
-        if len(self.old) <= MAX_SIMULATED_DRAINS:
-            return self.changed.rolled_out.drain_obstacles
-        start, names = self.original.start, {node.name for node in self.old}
-        suspects = [row for row in find_suspect_nodes(start.state) if start.state.nodes[row].name in names]
-        return [
-            blocker.cells
-            for row in suspects[:MAX_SIMULATED_DRAINS]
-            for blocker in find_drain_blockers(start, [row]) or ()
-        ]
 
     def harms(self) -> Iterator[str]:
         """Yield a description of each harm that removing the nodes does. Later failures are not considered."""
@@ -79,7 +61,7 @@ class NodeReplacement:
         if interrupted := [gap.name for gap in self.changed.rolled_out.drain_gaps]:
             yield f"the drains briefly take down {listed(interrupted, 2)}"
         if len(self.old) > MAX_SIMULATED_DRAINS:
-            yield "not all drains were simulated"
+            yield "not all side effects of the drains were checked"
         yield from describe_removal_caveats(self.original.placed.state, {node.name for node in self.old})
         yield from self.later.caveats(self.changed_later)
         if names := self._orphaned_daemon_sets():

@@ -225,3 +225,12 @@ def test_a_prompt_removal_is_drained_again_only_if_it_has_a_side_effect(write, m
     monkeypatch.setattr(node_removal, "drain", drain)
     gxsim.whatif(write(*NODES, *served("policy", "a"), *webhooks), remove_node="a")
     assert drain.call_count == drains
+
+
+@pytest.mark.parametrize(("min_available", "blockers"), [(1, ["c"]), (0, [])])
+def test_a_blocked_drain_is_found_however_many_nodes_are_removed(write, monkeypatch, min_available, blockers):
+    monkeypatch.setattr(node_removal, "MAX_SIMULATED_DRAINS", 1)
+    budget = pdb("shop/queue", minAvailable=min_available)
+    files = write(node("a", cpu="8", ready=True), *NODES[1:], *served("queue", "c"), budget)
+    obstacles = gxsim.whatif(files, remove_node=["b", "c"]).difference.drain_obstacles
+    assert [row["node"] for row in obstacles.rows() if row["blocks"]] == blockers
