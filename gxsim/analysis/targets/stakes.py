@@ -68,6 +68,8 @@ class Stake:
         It concerns permissions or hardening, and not availability.
     needs_zone_failure
         Only a zone failure sets it off, which no target or question asks about.
+    needs_later_failure
+        The change that was asked about does no such harm until a node or zone fails afterwards.
     """
 
     rating: Rating
@@ -80,6 +82,7 @@ class Stake:
     erases_volume: bool = False
     is_security: bool = False
     needs_zone_failure: bool = False
+    needs_later_failure: bool = False
 
     @property
     def tier(self) -> Tier:

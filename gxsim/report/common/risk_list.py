@@ -20,11 +20,15 @@ MAX_NAMESPACES = 4
 RISKS_GRID = "risks"
 MISSED_LABEL, PERMANENT_LABEL = "Also missing a target", "Also down, with no automatic recovery"
 AFFECTED_LABEL, ZONE_LABEL, WARNING_LABEL = "Also affected", "Only if a zone fails", "Warnings"
+LATER_PERMANENT_LABEL = "Down until repair after a later failure"
+LATER_LABEL = "Affected by a later failure"
 # The lists of other affected subjects in their order, each with the most names that it has.
 LABELS = {
     MISSED_LABEL: MAX_NAMES,
     PERMANENT_LABEL: MAX_NAMES,
+    LATER_PERMANENT_LABEL: MAX_NAMES,
     AFFECTED_LABEL: MAX_NAMES,
+    LATER_LABEL: MAX_NAMES,
     ZONE_LABEL: 4,
     WARNING_LABEL: 3,
 }
@@ -150,10 +154,12 @@ def _choose_label(risk: Risk) -> str | None:
     if risk.stake.needs_zone_failure:
         return ZONE_LABEL
     if risk.stake.is_permanent:
-        return PERMANENT_LABEL
+        return LATER_PERMANENT_LABEL if risk.stake.needs_later_failure else PERMANENT_LABEL
     if risk.stake.loses_data:
         return None
-    return WARNING_LABEL if risk.tier is Tier.WARNING else AFFECTED_LABEL
+    if risk.tier is Tier.WARNING:
+        return WARNING_LABEL
+    return LATER_LABEL if risk.stake.needs_later_failure else AFFECTED_LABEL
 
 
 def _describe_lost_data(risks: Sequence[Risk]) -> str:

@@ -149,3 +149,16 @@ def test_pages_and_markdown_have_the_blocks_and_escape_them():
     assert (html.count("<li>"), "<b>One" in html, "All risks (7)" in html) == (MAX_BLOCKS, False, True)
     assert "1. **shop/app0: down**\n   - **Why:** It has one pod.\n   - **Fix:** Add a pod." in markdown
     assert (" <b>One" in markdown, "Also affected: app5 and web." in markdown) == (False, True)
+
+
+def test_harm_that_needs_a_later_failure_is_listed_apart():
+    later = {"needs_later_failure": True}
+    rest = [
+        risk("shop/blog", stake=PERMANENT),
+        risk("shop/db", stake=PERMANENT | later),
+        risk("shop/mail", stake=later),
+    ]
+    assert RiskList([], rest).describe_rest() == [
+        "Also down, with no automatic recovery: blog. Down until repair after a later failure: db. "
+        "Affected by a later failure: mail."
+    ]

@@ -218,7 +218,7 @@ def _after_preemption(risk: Risk, outage: Finding) -> Risk:
 
 def _after_failure(risk: Risk, downtime: Downtime | None) -> Risk:
     """Rank *risk*, which also needs a failure, after what the change does by itself."""
-    risk = replace(risk, stake=replace(risk.stake, urgency=Urgency.OUTAGE))
+    risk = replace(risk, stake=replace(risk.stake, urgency=Urgency.OUTAGE, needs_later_failure=True))
     if downtime is None:
         return risk
     before = (
