@@ -16,6 +16,7 @@ from gxsim.analysis.remediation.proposal import DrainRemedy, Switchover
 from gxsim.analysis.remediation.remedy_finder import RemedyFinder
 from gxsim.analysis.remediation.replica_trials import WantedReplicas
 from gxsim.analysis.remediation.safety import check_edit, list_replica_objections
+from gxsim.analysis.remediation.second_replica import is_assumed_stateless
 from gxsim.analysis.remediation.unblock import Unblocker
 from gxsim.kube.controllers.admission.admission import Admission, AdmissionError
 from gxsim.kube.controllers.disruption.pdb import compute_pdb_status, pdbs_for_labels, pdbs_for_pod
@@ -237,7 +238,7 @@ def _replace_labels(labels: Mapping[str, str], others: Mapping[str, str], keys: 
 def _scale_up(state: ClusterState, owner: Owner, replicas: int) -> DrainRemedy:
     """Scale the object that decides the replica count: an HPA or the workload itself."""
     controller, patches = top_controller(owner), list(hpa_patches(state.cluster, owner.workload, replicas))
-    how = f"change {format_changes(scale_to(state.cluster, owner.workload, replicas))}, and back after the drain"
+    how = _describe_scale_up(state, owner, replicas)
     command = ""
     if not patches:
         name = f"{controller.kind.lower()}/{controller.name}"
@@ -250,6 +251,14 @@ def _scale_up(state: ClusterState, owner: Owner, replicas: int) -> DrainRemedy:
     )
 
 
+def _describe_scale_up(state: ClusterState, owner: Owner, replicas: int) -> str:
+    """Advise more *replicas* during the drain, with a condition if a second one is only assumed to be safe."""
+    text = f"change {format_changes(scale_to(state.cluster, owner.workload, replicas))}, and back after the drain"
+    if owner.replicas < 2 and is_assumed_stateless(state.cluster, owner.workload):
+        return f"if {owner.workload.key} is stateless, {text}"
+    return text
+
+
 def _scale_up_despite(
     state: ClusterState, wanted: WantedReplicas, drained_nodes: Sequence[int], case: Case
 ) -> DrainRemedy | None:
@@ -257,8 +266,7 @@ def _scale_up_despite(
     steps = Unblocker(state, case.model, case.profile).propose_for_replicas([wanted], failed=tuple(drained_nodes))
     if steps is None or any(step.is_decision for step in steps.steps):
         return None
-    scaling = format_changes(scale_to(state.cluster, state.owners[wanted.owner].workload, wanted.replicas))
-    return DrainRemedy(f"change {scaling}, and back after the drain. {steps}")
+    return DrainRemedy(f"{_describe_scale_up(state, state.owners[wanted.owner], wanted.replicas)}. {steps}")
 
 
 def _add_standby_remedy(owner: Owner, extra: int) -> DrainRemedy:
