@@ -1,6 +1,7 @@
 """The output options, which have the same names and meaning in every command."""
 
 import inspect
+import re
 from collections.abc import Callable, Mapping, Sequence
 from enum import StrEnum
 from functools import wraps
@@ -47,8 +48,12 @@ class View(NamedTuple):
     input_options: tuple[str, ...] = ()  # the options that selected the cluster, repeated in a suggested command
 
     def in_namespace(self, name: str) -> str:
-        """Prefix *name*, such as ``web`` or ``deploy/web``, with the namespace of ``-n``."""
-        if not name or not self.namespace or name.startswith(f"{self.namespace}/"):
+        """Prefix *name*, such as ``web`` or ``deploy/web``, with the namespace of ``-n``, unless it has its own.
+
+        A field or a value may follow the name, as in ``web=3``.
+        """
+        has_namespace = re.split("[:=]", name)[0].count("/") >= 2 or name.startswith(f"{self.namespace}/")
+        if not name or not self.namespace or has_namespace:
             return name
         return f"{self.namespace}/{name}"
 
