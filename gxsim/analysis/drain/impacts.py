@@ -24,6 +24,7 @@ from gxsim.analysis.drain.outages import build_quorums_table, build_services_tab
 from gxsim.analysis.drain.returning_pods import TOLERATES_CORDON
 from gxsim.analysis.drain.upgrade_run import FORCED, LOST_VOLUME
 from gxsim.analysis.outage.channel_stalls import with_channel_stalls
+from gxsim.analysis.outage.cluster_dns import KeptDns, find_kept_dns
 from gxsim.analysis.outage.connection_errors import find_stale_dns_errors
 from gxsim.analysis.outage.detectors import detect_run
 from gxsim.analysis.outage.effects import DrainOutage, Effect, InterruptedJob, MissingPods, PodObstacle, UnselectedPods
@@ -68,7 +69,7 @@ SIDE_EFFECTS = {
 class Observations:
     """The unclassified results of a plan's simulations: *outages*, effects on *pods*, and *unprobed* starts.
 
-    *services* and *quorums* hold the ranges of their downtime.
+    *services* and *quorums* hold the ranges of their downtime. *kept_dns* is set only if every run has it.
     """
 
     outages: tuple[Impact, ...] = ()
@@ -76,6 +77,7 @@ class Observations:
     unprobed: tuple[Impact, ...] = ()
     services: tuple[ServiceDowntime, ...] = ()
     quorums: tuple[QuorumDowntime, ...] = ()
+    kept_dns: KeptDns | None = None
     classifier: ImpactClassifier | None = field(default=None, compare=False)  # kept for the first run only
 
     def hide_from_targets(self) -> "Observations":
@@ -106,6 +108,7 @@ class Observations:
             pods=(*self.pods, *pods),
             services=widen_services(self.services, other.services, is_run=is_run),
             quorums=widen_quorums(self.quorums, other.quorums, is_run=is_run),
+            kept_dns=self.kept_dns if other.kept_dns else None,
         )
 
 
@@ -176,6 +179,7 @@ def observe_drains(
         unprobed=tuple(find_unprobed_starts(health, run.from_s)),
         services=measure_services(health, outages, turns or ()),
         quorums=tuple(measure_quorums(health, turns or ())),
+        kept_dns=find_kept_dns(health),
     )
 
 

@@ -128,7 +128,7 @@ def upgrade_answer(
             *course,
             *overloaded_already_facts(impacts),
             *pool_facts(plan.new_nodes, None),
-            *([] if plan.keeps_quorum is False else [quorum if len(plan.quorums) else Detail(quorum)]),
+            *([] if plan.keeps_quorum is False else [_with_dns(quorum, plan) if len(plan.quorums) else Detail(quorum)]),
         ],
         document=lambda: tables_document("UpgradeResult", plan.tables.values(), verdict=str(verdict), **fields),
         about=(*ABOUT_OUTAGES, ABOUT_CONTROL_PLANE_NODES),
@@ -325,7 +325,7 @@ def _drain_facts(plan: DrainPlan, impacts: Sequence[Impact]) -> Iterator[str]:
     elif plan.fastest_duration_s is not None and not len(plan.pods):
         yield "There are no pods to evict."
     elif plan.fastest_duration_s is not None:
-        yield f"The drain evicts {counted(len(plan.pods), 'pod')} in {_total_time(plan)}."
+        yield _with_dns(f"The drain evicts {counted(len(plan.pods), 'pod')} in {_total_time(plan)}.", plan)
     if plan.only_control_plane_node:
         node = join_nodes([plan.only_control_plane_node], 32)
         yield f"{node} is the only control-plane node; rebooting it stops the API server."
@@ -366,6 +366,14 @@ def _quorum_summary(plan: UpgradePlan) -> str:
     if not groups:
         return "Quorum was not checked: the input shows no consensus group."
     return f"Quorum holds for {listed([group.name for group in groups], 4)}."
+
+
+def _with_dns(fact: str, plan: Plan) -> str:
+    """Add to *fact* that cluster DNS stays up, if *plan* evicts one of its pods and leaves no doubt about that."""
+    dns = plan.observed.kept_dns
+    if dns and dns.is_certain(plan.cluster_impacts, plan.gaps, plan.namespace):
+        return f"{fact} Cluster DNS stays up."
+    return fact
 
 
 def _caveats(plan: Plan) -> Iterator[str]:

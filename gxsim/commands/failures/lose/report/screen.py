@@ -7,6 +7,7 @@ from functools import partial
 from itertools import islice, pairwise
 
 from gxsim.analysis.base.verdict import Verdict
+from gxsim.analysis.outage.cluster_dns import find_kept_dns
 from gxsim.analysis.outage.effects import Effect, Pauses, StoreLoss
 from gxsim.analysis.outage.impact import IMPACTS, Impact, is_route, worst_verdict
 from gxsim.analysis.outage.quorum_loss import KeptQuorum, find_kept_quorums
@@ -105,7 +106,7 @@ def lose_answer(
         headline=headline,
         risks=arranged.risks,
         facts=[
-            *_describe_quorums(quorums),
+            *_describe_quorums(result, quorums),
             *risks.describe_settled(),
             *_facts(result),
             *map(Essential, arranged.notes),  # last, since a command to paste would hide what follows it
@@ -343,10 +344,14 @@ def _is_already_down(result: LossAnswer) -> bool:
     return len(result.targets) == 1 and 0 < len(_not_ready_nodes(result)) == len(result.targets[0].nodes)
 
 
-def _describe_quorums(quorums: Sequence[KeptQuorum]) -> Iterator[str]:
-    """Yield a sentence on the consensus groups that lose members and keep their quorum."""
+def _describe_quorums(result: LossAnswer, quorums: Sequence[KeptQuorum]) -> Iterator[str]:
+    """Yield a line on the consensus groups that lose members and keep their quorum, and on cluster DNS."""
     if names := [f"{quorum.group.name} ({quorum.up} of {quorum.members} members up)" for quorum in quorums]:
-        yield Essential(f"Still working: {listed(names, 3)} {plural(len(names), 'keeps its', 'keep their')} quorum.")
+        text = f"Still working: {listed(names, 3)} {plural(len(names), 'keeps its', 'keep their')} quorum."
+        dns = find_kept_dns(result.health)
+        if dns and dns.is_certain(result.impacts, result.gaps, result.namespace):
+            text += " Cluster DNS stays up."
+        yield Essential(text)
 
 
 def _facts(result: LossAnswer) -> Iterator[str]:

@@ -97,6 +97,7 @@ MINOR_NOUNS = {ImportanceClass.TOOL: "platform tools", ImportanceClass.NOT_PRODU
 MIN_COUNTED = 3  # fewer applications are plain from the table
 MAX_UNDECIDED_WIDTH = 44
 MAX_PAUSED_WIDTH = 60
+MAX_NAMED_UNHARMED = 3
 MAX_HARMLESS_WIDTH = 58
 
 
@@ -448,13 +449,16 @@ def _summary(result: Survival) -> Iterator[str]:
     """Yield sentences that count the applications without a row, and the single points of failure."""
     assessment = result.assessment
     with_rows = list_shown(assessment)
-    others = len(without_users(assessment.applications)) - len(without_users(with_rows))
+    others = [application for application in without_users(assessment.applications) if application not in with_rows]
     if result.verdict is Verdict.OK and (accepted := summarise_accepted_risks(assessment)):
         yield accepted
     elif others and with_rows and not result.has_one_node:
         is_uncertain = result.inconclusive_nodes or result.lacks_nodes or _may_miss_races(result)
         outage = "known outage" if is_uncertain else "outage"
-        yield f"{others} {plural(others, 'other application has', 'other applications have')} no {outage}."
+        subject = counted(len(others), "other application")
+        if assessment.namespace and len(others) <= MAX_NAMED_UNHARMED:
+            subject += f" ({listed([application.name for application in others])})"
+        yield f"{subject} {plural(len(others), 'has', 'have')} no {outage}."
     if has_assumed_nodes(result.beginning):  # It is arbitrary how many of them run the pods.
         return
     nodes = len(result.single_points()) if result.verdict.is_error else 0
