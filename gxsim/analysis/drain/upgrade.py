@@ -21,7 +21,6 @@ from gxsim.analysis.drain.outages import (
 )
 from gxsim.analysis.drain.pod_timings import find_extreme_timings
 from gxsim.analysis.drain.ranges import as_range
-from gxsim.analysis.drain.sealed_stores import find_sealed_stores
 from gxsim.analysis.drain.upgrade_plan import (
     UPGRADES,
     UpgradePlan,
@@ -45,6 +44,7 @@ from gxsim.analysis.inputs.input_summary import SingleRun, get_summary
 from gxsim.analysis.inputs.missing_kinds import add_missing_kind_notes
 from gxsim.analysis.outage.impact_classes import get_classifier
 from gxsim.analysis.outage.observed_run import ObservedRun
+from gxsim.analysis.outage.sealed_stores import find_sealed_stores
 from gxsim.analysis.remediation.advice_tables import AdviceTables
 from gxsim.analysis.remediation.apply import apply_fixes
 from gxsim.analysis.remediation.fixes import parse_fixes

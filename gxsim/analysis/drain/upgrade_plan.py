@@ -18,11 +18,11 @@ from gxsim.analysis.drain.evictions import (
 from gxsim.analysis.drain.outages import PDB, PROBE, AffectedPods
 from gxsim.analysis.drain.ranges import as_range, widen_range
 from gxsim.analysis.drain.runs import MaintenancePlan, widen_shared_fields
-from gxsim.analysis.drain.sealed_stores import SealedStore
 from gxsim.analysis.drain.upgrade_run import UpgradeOrder, UpgradeRun
 from gxsim.analysis.inputs.edit import Patch
 from gxsim.analysis.inputs.input_summary import InputSummary
 from gxsim.analysis.outage.impact import object_ref
+from gxsim.analysis.outage.sealed_stores import SealedStore
 from gxsim.analysis.remediation.chooser import propose_for_quorum
 from gxsim.analysis.remediation.proposal import Proposal
 from gxsim.analysis.runs.runner import CompletedRun

@@ -283,6 +283,7 @@ def rank_judgement(judgement: Judgement) -> tuple[float, ...]:
         impact.dependency is None,
         not is_route(impact),
         impact.object.kind == GROUP,
+        impact.is_entry_point,
         impact.payload.series.peak if isinstance(impact.payload, FailedConnections) else 1.0,
     )
 

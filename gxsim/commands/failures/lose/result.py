@@ -9,10 +9,10 @@ from typing import Any, Self
 
 from gxsim.analysis.base.result import CommandResult, tables_by_name
 from gxsim.analysis.base.verdict import Verdict
-from gxsim.analysis.drain.sealed_stores import SealedStore, find_sealed_stores
 from gxsim.analysis.inputs.input_summary import InputSummary
 from gxsim.analysis.outage.effects import StoreLoss
 from gxsim.analysis.outage.impact import Impact, impacts_table, worst_verdict
+from gxsim.analysis.outage.sealed_stores import SealedStore, find_sealed_stores
 from gxsim.analysis.remediation.advice_tables import has_skipped_trials, skip_trials_if_large
 from gxsim.analysis.remediation.causes import Unavailability
 from gxsim.analysis.remediation.pending_fixes import propose_for_failures, root_causes_with_fixes
