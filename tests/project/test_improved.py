@@ -61,7 +61,8 @@ def test_both_designs_have_the_same_nodes_and_assumptions() -> None:
     ]
     redesigned = ("name", "dns", "ledgers", "growth", "backups", "stores")
     assert replace(after.model, **{name: getattr(before.model, name) for name in redesigned}) == before.model
-    assert [replace(entry, ordinal=None) for entry in before.model.growth] == list(after.model.growth)
+    deployed = [entry for entry in before.model.growth if entry.namespace in before.cluster.namespaces]
+    assert [replace(entry, ordinal=None) for entry in deployed] == list(after.model.growth)
     assert replace(after.model.ledgers[0], event_peer=before.model.ledgers[0].event_peer) == before.model.ledgers[0]
 
 

@@ -19,6 +19,21 @@ spec:
     - {$patch: merge}
     - {name: transactions, ordinal: null}
     - {name: audit, ordinal: null}
+    # Testnet and devnet are not part of this design.
+    - {name: testnet ledger, $patch: delete}
+    - {name: testnet blocks, $patch: delete}
+    - {name: testnet state, $patch: delete}
+    - {name: testnet identities, $patch: delete}
+    - {name: testnet rows, $patch: delete}
+    - {name: testnet wal, $patch: delete}
+    - {name: testnet cache, $patch: delete}
+    - {name: devnet ledger, $patch: delete}
+    - {name: devnet blocks, $patch: delete}
+    - {name: devnet state, $patch: delete}
+    - {name: devnet identities, $patch: delete}
+    - {name: devnet rows, $patch: delete}
+    - {name: devnet wal, $patch: delete}
+    - {name: devnet cache, $patch: delete}
   backups:
     - {$patch: merge}
     - {name: pg_dump, offNode: true, reserved: null, source: "§6.3's schedule; the dumps are streamed to object storage"}
