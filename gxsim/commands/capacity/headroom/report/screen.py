@@ -302,8 +302,8 @@ def _headline(result: Headroom, fits: Fits) -> str:
     if not fits.now.count:
         return f"{now}{_limit_phrase(fits.now)}."
     if fits.pending and fits.n_minus_1 and fits.n_minus_1.count and not fits.fatal_failure:
-        pending = counted(fits.pending, "existing pod")
-        return f"{now}; {fits.n_minus_1} with one node down. A node failure leaves {pending} Pending."
+        pending = counted(fits.pending, "pod")
+        return f"{now}; {fits.n_minus_1} with one node down. A node failure already leaves {pending} Pending."
     if fits.pending:
         return f"{now}, but a node failure leaves {counted(fits.pending, 'pod')} Pending."
     if fits.fatal_failure:

@@ -54,7 +54,7 @@ def test_the_count_at_n_minus_1_stays_in_the_headline_beside_pending_pods(tmp_pa
     path = builders.write_list(tmp_path / "cluster.json", builders.snapshot(*nodes, *pods))
     podspec = builders.write_list(tmp_path / "pod.json", [builders.pod("shop/new", cpu="1")])
     headline = render(gxsim.headroom(path, podspec=podspec)).headline
-    assert headline.endswith("fit; 4 with one node down. A node failure leaves 1 existing pod Pending.")
+    assert headline.endswith("fit; 4 with one node down. A node failure already leaves 1 pod Pending.")
 
 
 @pytest.mark.parametrize(("disk", "has_column"), [("0", False), ("10Gi", True)])
