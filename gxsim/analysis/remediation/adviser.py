@@ -161,6 +161,11 @@ class Adviser:
         """Return the proposals that belong to no root cause: the rules without which a target is met only by luck."""
         return list(propose_for_luck(assessment.lucky))
 
+    def recommend_plainly(self, troubles: Sequence[Trouble]) -> Recommendations:
+        """Return the fix of the first of *troubles* for all of them, without a trial or a joint count of nodes."""
+        troubles = self._without_parts(troubles)
+        return Recommendations((self._recommend(troubles, self.propose(troubles[0])[0]),))
+
     def recommend(
         self, risks: Sequence[Sequence[Trouble]], others: Sequence[Trouble] = (), *, try_fixes: bool = True
     ) -> Recommendations:

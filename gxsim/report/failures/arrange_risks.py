@@ -57,7 +57,7 @@ def _list_troubles(risks: Iterable[Risk]) -> list[Trouble]:
 def _with_plain_fix(risk: Risk, adviser: Adviser) -> Risk:
     if risk.trouble is None:
         return risk
-    return _with_fixes([risk], adviser.recommend([_list_troubles([risk])], try_fixes=False))[0]
+    return _with_fixes([risk], adviser.recommend_plainly(_list_troubles([risk])))[0]
 
 
 def _with_fixes(risks: Sequence[Risk], recommendations: Recommendations, *, are_numbered: bool = True) -> list[Risk]:
