@@ -7,10 +7,10 @@ from pathlib import Path
 from typing import Any, NamedTuple
 
 from gxsim.analysis.after.final_state import FinalState
+from gxsim.analysis.base.change import Change
 from gxsim.analysis.edits.edits import CHANGE_ORDER, list_changes
 from gxsim.analysis.edits.revisions import Revision
 from gxsim.analysis.inputs.case import load
-from gxsim.analysis.inputs.edit import Change
 from gxsim.errors import ScenarioError
 from gxsim.loader.case import Case
 from gxsim.loader.files.in_memory import InMemoryInputs

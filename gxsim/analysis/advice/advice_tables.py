@@ -22,7 +22,7 @@ from gxsim.analysis.outage.outages import API, WORKLOAD, OutageSubject, RunSubje
 from gxsim.analysis.outage.simulated_failure import PERMANENT_FAILURE_HORIZON_S, failure_horizon_s
 from gxsim.analysis.remediation.candidates import STOPPING_EFFECTS
 from gxsim.analysis.remediation.control_plane import ControlPlaneLayout
-from gxsim.analysis.remediation.fixes import Fix, Objection, ObjectionCode, ambiguous_workloads, format_options
+from gxsim.analysis.remediation.fixes import Objection, ObjectionCode, Shorthand, ambiguous_workloads, format_options
 from gxsim.analysis.remediation.outcomes import Outcomes
 from gxsim.analysis.remediation.plan import Advice, Plan
 from gxsim.analysis.remediation.recovery_actions import (
@@ -107,7 +107,7 @@ class AdviceTables(Mapping[str, Table]):
     """
 
     case: Case
-    made: Sequence[Fix] = ()
+    made: Sequence[Shorthand] = ()
     loss: RunSpec
     health: Health
     from_s: float
@@ -275,7 +275,7 @@ class AdviceTables(Mapping[str, Table]):
         if not failed:
             return _OngoingAdvice()
         names = [outages.state.nodes[row].name for row in sorted(set[int]().union(*failed.values()))]
-        repairs = tuple(Fix.for_node(Remedy.NODE_UP, name) for name in names)
+        repairs = tuple(Shorthand.for_node(Remedy.NODE_UP, name) for name in names)
         base = Trial(self.case, (*self.made, *repairs))
         spec = RunSpec(faults=(node_stop_fault(names, BEGIN_S, None),), horizon_s=failure_horizon_s(BEGIN_S, None))
 
@@ -332,7 +332,7 @@ class AdviceTables(Mapping[str, Table]):
 class _OngoingAdvice(NamedTuple):
     """The *advice* on the outages in a snapshot, found after the *repairs* of its failed nodes."""
 
-    repairs: tuple[Fix, ...] = ()
+    repairs: tuple[Shorthand, ...] = ()
     advice: Sequence[Advice] = ()
     plan: Plan | None = None
 

@@ -23,10 +23,10 @@ from gxsim.analysis.remediation.fixes import (
     TEMPLATE_FIXES,
     TOLERATION_S,
     TOPOLOGY_KEYS,
-    Fix,
-    Fixes,
     Objection,
     ObjectionCode,
+    Shorthand,
+    Shorthands,
     ambiguous_workloads,
     format_options,
     group_by_workload,
@@ -119,13 +119,13 @@ class FixDescriber:
     def _find_release(self, target: ObjectTarget) -> OwningRelease | None:
         return self._origins.find_release(ObjectRef(target.kind, target.namespace, target.name))
 
-    def is_standby(self, fix: Fix) -> bool:
+    def is_standby(self, fix: Shorthand) -> bool:
         """Return True if *fix* adds a pod that is useless until the application replicates data to it."""
         if fix.kind == Remedy.REPLICA and (workload := self.workloads[fix.target]).kind == "StatefulSet":
             return bool(workload.claim_templates or any(list_software_objections(self.cluster, workload)))
         return fix.kind == Remedy.STANDBY
 
-    def has_patches(self, fixes: Fixes) -> bool:
+    def has_patches(self, fixes: Shorthands) -> bool:
         """Return True if patches and node operations are all that *fixes* take.
 
         A standby has no patch: until replication is configured, its Service would send clients to an empty database.
@@ -153,10 +153,10 @@ class FixDescriber:
         elif advice.is_tried:
             advice.caveats = tuple(self._control_plane_caveats(problem, trial, after))
 
-    def _list_changes(self, target: ObjectTarget | None, fixes: Fixes) -> tuple[ValueChange, ...]:
+    def _list_changes(self, target: ObjectTarget | None, fixes: Shorthands) -> tuple[ValueChange, ...]:
         return list_changes(self.cluster, self.workloads[target], fixes) if target in self.workloads else ()
 
-    def phrase(self, fixes: Fixes) -> str:
+    def phrase(self, fixes: Shorthands) -> str:
         """Join the labels of *fixes*."""
         return " and ".join(map(self._label, fixes))
 
@@ -191,7 +191,7 @@ class FixDescriber:
         )
 
     def _build_step(
-        self, target: ObjectTarget, applied: Sequence[Fix], fixes: Fixes, outages: tuple[Advice, ...]
+        self, target: ObjectTarget, applied: Sequence[Shorthand], fixes: Shorthands, outages: tuple[Advice, ...]
     ) -> WorkloadFixes:
         """Build the step for *fixes*. Its patches include the *applied* fixes, on top of which it was simulated."""
         together = tuple(dict.fromkeys((*applied, *fixes)))
@@ -285,7 +285,7 @@ class FixDescriber:
             nodes = [f"{counted(count, 'more node')} like {like}" for like, count in counts.items()]
             yield "one of its pods then stays Pending" + (f", unless you add {listed(nodes)}" if nodes else "")
 
-    def _label(self, fix: Fix) -> str:
+    def _label(self, fix: Shorthand) -> str:
         """Return the short phrase for *fix* that appears in reports, such as "a second replica"."""
         if fix.kind in CONTROL_PLANE_FIXES:
             old = ControlPlaneLayout.from_start(self.base.start)

@@ -12,7 +12,7 @@ from gxsim.analysis.outage.effects import MissingPods
 from gxsim.analysis.outage.impact import Impact
 from gxsim.analysis.remediation.causes import Unavailability, Unschedulable, find_fit_error, lacks_node
 from gxsim.analysis.remediation.chooser import RemedyChooser
-from gxsim.analysis.remediation.fixes import Fix
+from gxsim.analysis.remediation.fixes import Shorthand
 from gxsim.analysis.remediation.proposal import Proposal
 from gxsim.analysis.remediation.propose import propose_fix
 from gxsim.analysis.remediation.remedy import Remedy
@@ -73,7 +73,7 @@ def _list_changes(advice: Mapping[str, Table]) -> list[Row]:
     return [row for row in rows if row["change"] and not row["change"].grounds]
 
 
-def _list_new_nodes(rows: Iterable[Row]) -> list[Fix]:
+def _list_new_nodes(rows: Iterable[Row]) -> list[Shorthand]:
     return list(dict.fromkeys(fix for row in rows for fix in row["change"].fixes if fix.kind is Remedy.ADD_NODE))
 
 

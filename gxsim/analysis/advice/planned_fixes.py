@@ -5,7 +5,7 @@ from dataclasses import replace
 
 from gxsim.analysis.advice.advice_tables import AdviceTables
 from gxsim.analysis.advice.ranking import Row
-from gxsim.analysis.remediation.fixes import CONTROL_PLANE_FIXES, NOT_SIMULATED, Fix
+from gxsim.analysis.remediation.fixes import CONTROL_PLANE_FIXES, NOT_SIMULATED, Shorthand
 from gxsim.analysis.remediation.plan import Advice, Gain
 from gxsim.analysis.remediation.proposal import Proposal
 from gxsim.analysis.remediation.recommendation import Untried
@@ -78,7 +78,7 @@ def _build_proposal(advice: Advice) -> Proposal:
     return replace(steps[0], then=tuple(steps[1:]), remains=remains) if steps else Proposal(Remedy.REDESIGN, name)
 
 
-def _describe_cluster_fix(fix: Fix) -> Proposal | None:
+def _describe_cluster_fix(fix: Shorthand) -> Proposal | None:
     """Return the step for a *fix* that neither adds a node nor edits a workload."""
     if fix.kind in (Remedy.UNCORDON, Remedy.NODE_UP):
         return Proposal(fix.kind, fix.target.name)

@@ -35,10 +35,10 @@ from gxsim.analysis.remediation.causes import Unavailability
 from gxsim.analysis.remediation.fixes import (
     IN_PLACE_FIXES,
     TOPOLOGY_KEYS,
-    Fix,
-    Fixes,
     Objection,
     ObjectionCode,
+    Shorthand,
+    Shorthands,
     list_new_nodes,
     without_serials,
 )
@@ -67,7 +67,7 @@ LACK_OF_CAPACITY = frozenset({ObjectionCode.PREEMPTS, ObjectionCode.USES_HEADROO
 class Candidate(NamedTuple):
     """*fixes* that are meant to end *problem*. One that *has_substitute* gives way to that rather than get a node."""
 
-    fixes: Fixes
+    fixes: Shorthands
     problem: Problem
     has_substitute: bool = False
 
@@ -84,11 +84,11 @@ class _Task:
     problems: list[Problem]
     queue: Iterator[Candidate] = field(default_factory=lambda: iter(()))
     current: Candidate | None = None
-    nodes: Fixes = ()
-    quotas: Fixes = ()
-    fallback: tuple[Candidate, Fixes] | None = None
+    nodes: Shorthands = ()
+    quotas: Shorthands = ()
+    fallback: tuple[Candidate, Shorthands] | None = None
     to_beat_s: dict[Advice, float] = field(default_factory=dict)
-    rejected: dict[Fixes, Objection] = field(default_factory=dict)
+    rejected: dict[Shorthands, Objection] = field(default_factory=dict)
     is_settled: bool = False
     is_cut_short: bool = False
     joint_harm: Objection | None = None
@@ -98,7 +98,7 @@ class _Task:
         return self.problems[0].advice.target
 
     @property
-    def fixes(self) -> Fixes:
+    def fixes(self) -> Shorthands:
         return (*self.quotas, *self.nodes, *self.current.fixes) if self.current else ()
 
     @property
@@ -118,7 +118,9 @@ class _Task:
         for problem in self.problems:
             problem.advice.quota_limits.update(own)
         earlier = self.quotas
-        self.quotas = tuple(Fix.for_quota(quota, *limit) for quota, limits in own.items() for limit in limits.items())
+        self.quotas = tuple(
+            Shorthand.for_quota(quota, *limit) for quota, limits in own.items() for limit in limits.items()
+        )
         return self.quotas != earlier
 
     def advance(self, *, can_continue: bool = True) -> None:
@@ -198,9 +200,9 @@ class Planner:
         self.base, self.scope, self.budget, self.guard = base, scope, budget, guard
         self.shortens, self.simulates_decisions, self.most = shortens, simulates_decisions, most
         self.describer, self.unscalable = FixDescriber(base), unscalable
-        self._trial: Callable[[Fixes], Trial] = lru_cache(maxsize=3)(self._roll_out)
-        self._twins = WeakValueDictionary[Fixes, Trial]()  # Dropping any one of equal new nodes has the same result.
-        self._displaced: dict[Fixes, list[str]] = {}  # outlasts the trials, since bisections repeat their first steps
+        self._trial: Callable[[Shorthands], Trial] = lru_cache(maxsize=3)(self._roll_out)
+        self._twins = WeakValueDictionary[Shorthands, Trial]()  # equal new nodes are interchangeable
+        self._displaced: dict[Shorthands, list[str]] = {}  # outlasts the trials, as bisections repeat steps
         self._settled: list[_Task] = []  # the tasks that every further trial includes
         self._has_trials, self._settings = has_trials, tuple(settings)
         self._work_per_fix = WORK_PER_FIX if charges_fixes else 0
@@ -217,7 +219,7 @@ class Planner:
 
         Unlike ``plan``, this seeks no better candidate. Only with a ``guard`` does it look for harm in other failures.
         """
-        tasks: dict[Fixes, _Task] = {}
+        tasks: dict[Shorthands, _Task] = {}
         for candidate in candidates:
             task = tasks.setdefault(candidate.fixes, _Task([], current=candidate, is_settled=True))
             task.problems.append(candidate.problem)
@@ -296,7 +298,7 @@ class Planner:
     def _propose(self, tasks: Iterable[_Task]) -> None:
         """Give *tasks* the safe fix that follows from the cause of each outage, without simulating it."""
         for task in tasks:
-            rejected: dict[Fixes, ObjectionCode] = {
+            rejected: dict[Shorthands, ObjectionCode] = {
                 fixes: why.code for fixes, why in task.rejected.items() if why.code is not ObjectionCode.OVER_BUDGET
             }
             is_harmful = task.joint_harm is not None and task.joint_harm.code not in LACK_OF_CAPACITY
@@ -325,7 +327,7 @@ class Planner:
 
     def _start(self, task: _Task, candidates: Iterable[Candidate]) -> None:
         """Queue the *candidates* that *task* has not tried for the same kind of failure."""
-        seen = set[tuple[Fixes, str, bool]]()
+        seen = set[tuple[Shorthands, str, bool]]()
 
         def is_new(candidate: Candidate) -> bool:
             key = candidate.fixes, candidate.problem.advice.failure.kind, candidate.has_substitute
@@ -364,7 +366,7 @@ class Planner:
 
     # The search
 
-    def _roll_out(self, fixes: Fixes) -> Trial:
+    def _roll_out(self, fixes: Shorthands) -> Trial:
         self._trial_count += 1
         self._progress.attempt = f"trial {self._trial_count} of the fixes"
         self.budget.charge(self._rollout_work)
@@ -379,7 +381,7 @@ class Planner:
         self._twins.setdefault(key, trial)
         return trial
 
-    def _try(self, tasks: Iterable[_Task], extra: Fixes = (), without: Collection[Fix] = ()) -> Trial:
+    def _try(self, tasks: Iterable[_Task], extra: Shorthands = (), without: Collection[Shorthand] = ()) -> Trial:
         """Return the trial of the current candidates of *tasks*. Equal new nodes count once."""
         groups = [*(setting.fixes for setting in self._settings), *(task.fixes for task in (*self._settled, *tasks))]
         fixes = dict.fromkeys(chain(*groups, extra))
@@ -460,7 +462,7 @@ class Planner:
 
     def _find_helpful_nodes(
         self, choices: Iterable[Sequence[str]], setback: _Setback, tasks: Sequence[_Task], check: Check
-    ) -> Fixes:
+    ) -> Shorthands:
         """Return the copies of the first of *choices* with which *check* finds less than *setback*, if any."""
         for likes in filter(None, choices):
             nodes = list_new_nodes(likes, self._try(tasks).fixes)

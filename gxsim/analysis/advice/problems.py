@@ -6,7 +6,7 @@ from dataclasses import dataclass, replace
 from gxsim.analysis.outage.outages import API, QUORUM, OutageSubject, RunSubjects
 from gxsim.analysis.remediation.candidates import FixCandidates
 from gxsim.analysis.remediation.causes import Preempted
-from gxsim.analysis.remediation.fixes import TOLERATION_S, Fix, Fixes, Objection, ObjectionCode
+from gxsim.analysis.remediation.fixes import TOLERATION_S, Objection, ObjectionCode, Shorthand, Shorthands
 from gxsim.analysis.remediation.plan import Advice
 from gxsim.analysis.remediation.propose import list_maximums
 from gxsim.analysis.remediation.redundancy import adds_replica, find_redundancy_obstacle
@@ -43,7 +43,7 @@ class Problem:
     def is_zonal(self) -> bool:
         return self.candidates.spread == Remedy.ZONE_SPREAD
 
-    def routine_fixes(self) -> Iterator[Fixes]:
+    def routine_fixes(self) -> Iterator[Shorthands]:
         """Yield the safe fixes that avoid the outage without a judgement, best first."""
         target = self.advice.target
         if target and self.overload:
@@ -59,13 +59,13 @@ class Problem:
             map(adds_replica, replace(self, needs_confirmation=False).routine_fixes())
         )
 
-    def _guarantee(self, luck: Luck, target: ObjectTarget) -> Fixes:
+    def _guarantee(self, luck: Luck, target: ObjectTarget) -> Shorthands:
         """Return the minimum and the spread rule that take the place of *luck*."""
-        minimum = [Fix(Remedy.REPLICA, target)] if luck.hpa else []
-        spread = [Fix(self.candidates.spread, target)] if luck.is_unspread else []
+        minimum = [Shorthand(Remedy.REPLICA, target)] if luck.hpa else []
+        spread = [Shorthand(self.candidates.spread, target)] if luck.is_unspread else []
         return (*minimum, *spread)
 
-    def faster_eviction(self) -> list[Fixes]:
+    def faster_eviction(self) -> list[Shorthands]:
         """List the shorter toleration if it is safe, and if the outage has a target that it could meet."""
         advice = self.advice
         if self.overload or not (advice.target and advice.goal and advice.goal.limit_s > TOLERATION_S):
@@ -85,7 +85,7 @@ class Problem:
             return check_fixes(run.state, run.health.model, fixes, self.pod)
         return None
 
-    def all_fixes(self) -> Iterator[Fixes]:
+    def all_fixes(self) -> Iterator[Shorthands]:
         """Yield all safe fixes, best first, including those that need judgement or only shorten the outage."""
         target = self.advice.target
         if target is None:
@@ -125,7 +125,7 @@ class Problem:
         obstacles = []
         if workload.replicas < 2:
             obstacles += list_single_pod_objections(state, model, self.pod, is_quorum=subject.kind == QUORUM)
-        elif hazard := check_fixes(state, model, [Fix(candidates.spread, target)], self.pod):
+        elif hazard := check_fixes(state, model, [Shorthand(candidates.spread, target)], self.pod):
             is_spread = hazard.code is ObjectionCode.ALREADY_SET
             obstacles.append(self._explain_failed_spread(hazard, workload.replicas) if is_spread else hazard)
         obstacle = find_redundancy_obstacle(candidates.describe_loss(subject), workload, state, model)
@@ -148,7 +148,7 @@ class Problem:
             return Objection(ObjectionCode.FAIL_TOGETHER, existing.object)
         return existing
 
-    def _filter(self, proposals: Iterable[Fixes]) -> Iterator[Fixes]:
+    def _filter(self, proposals: Iterable[Shorthands]) -> Iterator[Shorthands]:
         run = self.candidates.run
         for fixes in proposals:
             is_unconfirmed = self.needs_confirmation and adds_replica(fixes)
@@ -192,12 +192,12 @@ def diagnose(advice: Advice, candidates: FixCandidates, dependency: str = "") ->
     return problem
 
 
-def _raise_maximum(overload: Overload, target: ObjectTarget) -> Iterator[Fixes]:
+def _raise_maximum(overload: Overload, target: ObjectTarget) -> Iterator[Shorthands]:
     """Yield higher values of ``maxReplicas`` if the present one prolongs *overload*."""
     for blocker in overload.blockers:
         if blocker.code is ReasonCode.HPA_AT_MAXIMUM:
             sizes = list_maximums(blocker.details["replicas"], overload.peak_saturation)
-            yield from ((Fix(Remedy.MAX_REPLICAS, target, size=size),) for size in sizes)
+            yield from ((Shorthand(Remedy.MAX_REPLICAS, target, size=size),) for size in sizes)
 
 
 def _pods_by_workload(candidates: FixCandidates, subject: OutageSubject) -> dict[ObjectTarget, int]:

@@ -13,9 +13,9 @@ from gxsim.analysis.advice.trial import ANY_KIND, Trial
 from gxsim.analysis.outage.comparison import DOWNTIME_NOISE_S
 from gxsim.analysis.remediation.causes import Unavailability
 from gxsim.analysis.remediation.fixes import (
-    Fixes,
     Objection,
     ObjectionCode,
+    Shorthands,
     group_by_workload,
     list_new_nodes,
     replicated_workloads,
@@ -85,7 +85,7 @@ class RiskTrials:
             )
         return outcomes
 
-    def _can_patch(self, fixes: Fixes) -> bool:
+    def _can_patch(self, fixes: Shorthands) -> bool:
         """Return False if *fixes* edit a workload that the input lacks, as in an export of only Pods."""
         workloads = replicated_workloads(self._base.case.cluster)
         return all(target in workloads for target in group_by_workload(fixes))
@@ -106,7 +106,7 @@ def find_replay(event: Unavailability | None, advice: Mapping[str, Table]) -> Re
     return RepeatedEvent(advice.rerun, advice.from_s, advice.only_stops_nodes, advice.drain_node)
 
 
-def list_fixes(proposal: Proposal) -> Fixes:
+def list_fixes(proposal: Proposal) -> Shorthands:
     """Return the fixes that carry out all steps of *proposal*, or none if one of them cannot be simulated."""
     if not all(step.fixes for step in proposal.steps):
         return ()

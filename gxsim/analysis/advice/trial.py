@@ -7,7 +7,7 @@ import numpy as np
 
 from gxsim.analysis.edits.edits import parse_edits
 from gxsim.analysis.edits.revisions import Revision
-from gxsim.analysis.remediation.fixes import Fixes, Objection, list_fix_changes, replicated_workloads
+from gxsim.analysis.remediation.fixes import Objection, Shorthands, list_fix_changes, replicated_workloads
 from gxsim.analysis.remediation.safety import check_quota
 from gxsim.analysis.runs.reschedule import choose_node_sets, pending_despite_pools, simulate_rescheduling
 from gxsim.analysis.runs.runner import SimulationStart
@@ -31,7 +31,7 @@ class Trial:
     def __init__(
         self,
         case: Case,
-        fixes: Fixes,
+        fixes: Shorthands,
         start: SimulationStart | None = None,
         *,
         origin: Revision | None = None,

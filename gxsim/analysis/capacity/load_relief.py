@@ -20,11 +20,11 @@ from typing import TYPE_CHECKING, NamedTuple
 import numpy as np
 from numpy.typing import NDArray
 
+from gxsim.analysis.base.change import Change
 from gxsim.analysis.binpacking.kinds import FailureTolerance
 from gxsim.analysis.capacity.feasibility import Nodes, enumerate_failures, failure_kind
 from gxsim.analysis.capacity.load.load_limits import MAX_RESCHEDULED
 from gxsim.analysis.capacity.load.load_placement import LoadPlacement, LoadPlacer
-from gxsim.analysis.inputs.edit import Change
 from gxsim.analysis.remediation.safety import check_edit, check_growth
 from gxsim.analysis.remediation.second_replica import is_assumed_stateless
 from gxsim.analysis.runs.pinned_pods import is_pinned_to_nodes

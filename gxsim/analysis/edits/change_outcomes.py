@@ -5,9 +5,10 @@ from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import fields, is_dataclass
 from typing import Any
 
+from gxsim.analysis.base.change import Change
 from gxsim.analysis.edits.field_values import split_assignment
 from gxsim.analysis.edits.load import parse_load
-from gxsim.analysis.inputs.edit import Change, Documents, Edit
+from gxsim.analysis.inputs.edit import Documents, Edit
 from gxsim.analysis.overlay.rebuild import build_edited_cluster
 from gxsim.loader.case import Case
 from gxsim.loader.files.documents import Document, value_at

@@ -13,17 +13,18 @@ from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import replace
 from functools import partial
 
+from gxsim.analysis.base.change import WITH
 from gxsim.analysis.edits.node_shorthands import add_worker, mark_ready, uncordon
 from gxsim.analysis.edits.workload_shorthands import describe_effect, patch_workloads, shorten_tolerations
 from gxsim.analysis.gaps.assumed_cluster import lacks_nodes, with_nodes_assumed
-from gxsim.analysis.inputs.edit import WITH, Documents, Edit
+from gxsim.analysis.inputs.edit import Documents, Edit
 from gxsim.analysis.overlay.rebuild import without_stores
 from gxsim.analysis.overlay.state_overlay import overlay_on_state
 from gxsim.analysis.remediation.control_plane import ControlPlaneLayout, apply_control_plane_layout, plan_control_plane
 from gxsim.analysis.remediation.fixes import (
     KINDS_WITHOUT_ROLLOUT,
     TEMPLATE_FIXES,
-    Fix,
+    Shorthand,
     format_fix,
     group_by_workload,
     parse_fixes,
@@ -44,8 +45,8 @@ from gxsim.loader.scenario.targets import find_node, find_pods
 from gxsim.model.base.notes import ASSUMED, Note
 from gxsim.util.units import listed
 
-Expansion = Callable[[Sequence[Fix], SimulationStart], Edit]
-Remedies = Mapping[Fix, KnownRemedy]
+Expansion = Callable[[Sequence[Shorthand], SimulationStart], Edit]
+Remedies = Mapping[Shorthand, KnownRemedy]
 WORKLOAD_FIXES = (Remedy.REPLICA, Remedy.MAX_REPLICAS, Remedy.PDB, Remedy.STANDBY, *TEMPLATE_FIXES)
 
 
@@ -59,26 +60,26 @@ def _list_steps(texts: Sequence[str], namespace: str, start: SimulationStart) ->
     fixes = list(dict.fromkeys(parse_fixes(texts, start.case.cluster, namespace)))
     remedies = _find_remedies(fixes, start)
 
-    def select(*kinds: Remedy) -> list[Fix]:
+    def select(*kinds: Remedy) -> list[Shorthand]:
         return [fix for fix in fixes if fix.kind in kinds]
 
     migrated = {key for remedy in remedies.values() for key in list_recreated(remedy)}
-    first, later = select(Remedy.ADD_NODE, Remedy.UNCORDON, Remedy.RAISE_QUOTA, Remedy.KNOWN), list[Fix]()
+    first, later = select(Remedy.ADD_NODE, Remedy.UNCORDON, Remedy.RAISE_QUOTA, Remedy.KNOWN), list[Shorthand]()
     for fix in select(*WORKLOAD_FIXES):
         is_migrated = (fix.target.kind, fix.target.namespace, fix.target.name) in migrated
         (later if is_migrated else first).append(fix)
-    steps: list[tuple[Expansion, list[Fix]]] = [(_restore_nodes, select(Remedy.NODE_UP))]
+    steps: list[tuple[Expansion, list[Shorthand]]] = [(_restore_nodes, select(Remedy.NODE_UP))]
     steps += ((partial(_edit_documents, remedies), together) for together in (first, later))
     steps += ((SINGLE_STEPS[fix.kind], [fix]) for fix in select(*SINGLE_STEPS))
     steps.append((_shorten_tolerations, select(Remedy.FASTER_EVICTION)))
     return [Edit(name="", expand=partial(_expand, expansion, group)) for expansion, group in steps if group]
 
 
-def _expand(expansion: Expansion, fixes: Sequence[Fix], start: SimulationStart) -> list[Edit]:
+def _expand(expansion: Expansion, fixes: Sequence[Shorthand], start: SimulationStart) -> list[Edit]:
     return [expansion(fixes, start)]
 
 
-def _start_edit(fixes: Iterable[Fix]) -> Edit:
+def _start_edit(fixes: Iterable[Shorthand]) -> Edit:
     """Return an edit that is named after *fixes*, and changes nothing yet."""
     return Edit(name=f"with {' and '.join(format_fix(fix, ()) for fix in fixes)}", option=WITH)
 
@@ -87,11 +88,11 @@ def _note(subject: str, effect: str) -> Note:
     return Note(category=ASSUMED, subject=subject, reason=f"--with {effect}", first=True)
 
 
-def _argument(fix: Fix) -> Argument:
+def _argument(fix: Shorthand) -> Argument:
     return Argument(WITH, format_fix(fix, ()))
 
 
-def _find_remedies(fixes: Sequence[Fix], start: SimulationStart) -> Remedies:
+def _find_remedies(fixes: Sequence[Shorthand], start: SimulationStart) -> Remedies:
     """Return the entries of profiles and of the catalogue that *fixes* name. Raises ScenarioError."""
     named = [fix for fix in fixes if fix.kind is Remedy.KNOWN]
     if named and lacks_nodes(start.case):  # remedies are found from running pods
@@ -104,7 +105,7 @@ def _find_remedies(fixes: Sequence[Fix], start: SimulationStart) -> Remedies:
     return remedies
 
 
-def _restore_nodes(fixes: Sequence[Fix], start: SimulationStart) -> Edit:
+def _restore_nodes(fixes: Sequence[Shorthand], start: SimulationStart) -> Edit:
     names = [fix.target.name for fix in fixes]
     effect = "makes it Ready again, with its pods and without their replacements"
     return replace(
@@ -116,7 +117,7 @@ def _restore_nodes(fixes: Sequence[Fix], start: SimulationStart) -> Edit:
     )
 
 
-def _edit_documents(known: Remedies, fixes: Sequence[Fix], start: SimulationStart) -> Edit:
+def _edit_documents(known: Remedies, fixes: Sequence[Shorthand], start: SimulationStart) -> Edit:
     """Return the edit that rolls out *fixes* of nodes, quotas, workloads and their operators together."""
     cluster, model = start.case.cluster, start.case.model
     nodes, workloads = {node.name: node for node in cluster.nodes}, replicated_workloads(cluster)
@@ -179,7 +180,7 @@ def _without_quotas(namespace: str, documents: Documents) -> Documents:
     ]
 
 
-def _add_dns_checks(fixes: Sequence[Fix], start: SimulationStart) -> Edit:
+def _add_dns_checks(fixes: Sequence[Shorthand], start: SimulationStart) -> Edit:
     """Let public DNS check the entry nodes. Raise ScenarioError if the Model does not describe it."""
     [fix], dns = fixes, start.case.model.dns
     if dns is None:
@@ -189,7 +190,7 @@ def _add_dns_checks(fixes: Sequence[Fix], start: SimulationStart) -> Edit:
     return replace(_start_edit(fixes), edit_model=lambda model: replace(model, dns=checked), notes=(note,))
 
 
-def _resize_control_plane(fixes: Sequence[Fix], start: SimulationStart) -> Edit:
+def _resize_control_plane(fixes: Sequence[Shorthand], start: SimulationStart) -> Edit:
     """Run the control plane on ``fix.size`` nodes. Raise ScenarioError if that is not possible."""
     [fix], old = fixes, ControlPlaneLayout.from_start(start)
     where = _argument(fix)
@@ -207,7 +208,7 @@ def _resize_control_plane(fixes: Sequence[Fix], start: SimulationStart) -> Edit:
     return replace(_start_edit(fixes), edit_model=edit_model, notes=(_note("Control plane", effect),))
 
 
-def _move_volume(fixes: Sequence[Fix], start: SimulationStart) -> Edit:
+def _move_volume(fixes: Sequence[Shorthand], start: SimulationStart) -> Edit:
     """Move a pod and its node-bound PVs to the node ``fix.argument``. Raise ScenarioError if it does not fit."""
     [fix], state = fixes, start.state
     pod, where = find_pods(state, fix.target.key)[0], _argument(fix)
@@ -225,7 +226,7 @@ def _move_volume(fixes: Sequence[Fix], start: SimulationStart) -> Edit:
     return replace(_start_edit(fixes), amend=move, is_in_place=True, notes=(note,))
 
 
-def _shorten_tolerations(fixes: Sequence[Fix], start: SimulationStart) -> Edit:
+def _shorten_tolerations(fixes: Sequence[Shorthand], start: SimulationStart) -> Edit:
     """Patch the workloads of *fixes*, and give their present pods the same tolerations.
 
     A rollout might move them off the failing node, and the fix would get credit for luck.

@@ -8,7 +8,7 @@ from typing import Any
 from gxsim.analysis.edits.documents import merge_documents
 from gxsim.analysis.inputs.edit import WITH_SOURCE, Documents
 from gxsim.analysis.overlay.replaced_workloads import find_workload_document, list_own_labels
-from gxsim.analysis.remediation.fixes import TOLERATION_S, TOPOLOGY_KEYS, Fix, replicated_workloads
+from gxsim.analysis.remediation.fixes import TOLERATION_S, TOPOLOGY_KEYS, Shorthand, replicated_workloads
 from gxsim.analysis.remediation.patches import EVICTION_TAINTS, build_patches, shorten_eviction
 from gxsim.analysis.remediation.remedy import Remedy
 from gxsim.kube.controllers.common.names import HASH_LABEL
@@ -51,7 +51,9 @@ def _standby_assumption(workload: Workload, model: Model) -> str:
     return f"{assumption}, which the Model lacks" if store and not store.replicas else assumption
 
 
-def patch_workloads(cluster: Cluster, fixes: Mapping[ObjectTarget, Sequence[Fix]], documents: Documents) -> Documents:
+def patch_workloads(
+    cluster: Cluster, fixes: Mapping[ObjectTarget, Sequence[Shorthand]], documents: Documents
+) -> Documents:
     """Return *documents*, which describe *cluster*, with the *fixes* of each workload. Raises ScenarioError."""
     if not fixes:
         return documents

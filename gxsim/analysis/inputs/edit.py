@@ -1,10 +1,10 @@
-"""A ``Change`` as the user gives it, the ``Edit`` that it stands for, and the ``Patch`` that ``--out`` writes."""
+"""The ``Edit`` that a ``Change`` stands for, and the ``Patch`` that ``--out`` writes."""
 
-import shlex
-from collections.abc import Callable, Iterable, Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field
-from typing import TYPE_CHECKING, Any, NamedTuple
+from typing import TYPE_CHECKING, Any
 
+from gxsim.analysis.base.change import Change
 from gxsim.loader.case import Case
 from gxsim.loader.files.documents import Document
 from gxsim.loader.node_pools.node_sets import NodeSet
@@ -23,28 +23,7 @@ API_VERSIONS = {  # of the patched kinds outside apps/v1
     "ReplicationController": "v1",
     "ScaledObject": "keda.sh/v1alpha1",
 }
-WITH = "changes"  # the argument that takes the values of ``--with``
 WITH_SOURCE = "--with"  # the ``file`` of the documents and patches that its values stand for
-
-
-class Change(NamedTuple):
-    """One change option with its value. *option* is the name of its argument in Python, such as ``add_node``."""
-
-    option: str
-    value: str
-
-    @property
-    def flag(self) -> str:
-        """The option as it is typed on the command line."""
-        return "--with" if self.option == WITH else f"--{self.option.replace('_', '-')}"
-
-    def __str__(self) -> str:
-        return shlex.join([self.flag, self.value])
-
-
-def format_options(changes: Iterable[Change]) -> str:
-    """Format *changes* as they are typed on the command line."""
-    return " ".join(map(str, changes))
 
 
 @dataclass(frozen=True, slots=True)

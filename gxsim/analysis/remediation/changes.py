@@ -4,7 +4,7 @@ from collections.abc import Iterable, Iterator
 from math import inf
 from typing import NamedTuple
 
-from gxsim.analysis.remediation.fixes import TOLERATION_S, TOPOLOGY_KEYS, Fix
+from gxsim.analysis.remediation.fixes import TOLERATION_S, TOPOLOGY_KEYS, Shorthand
 from gxsim.analysis.remediation.patches import has_unsafe_surge, pdb_patch
 from gxsim.analysis.remediation.remedy import Remedy
 from gxsim.kube.controllers.node.node_lifecycle import UNREACHABLE_KEY
@@ -44,7 +44,7 @@ def format_changes(changes: Iterable[ValueChange]) -> str:
     return listed(texts, len(texts)) if texts else ""
 
 
-def list_changes(cluster: Cluster, workload: Workload, fixes: Iterable[Fix]) -> tuple[ValueChange, ...]:
+def list_changes(cluster: Cluster, workload: Workload, fixes: Iterable[Shorthand]) -> tuple[ValueChange, ...]:
     """Return what the patches for *fixes* change in *workload*, its HPA and its PDB."""
     fixes = list(fixes)
     changes = [change for fix in fixes for change in _changes_of(cluster, workload, fix)]
@@ -67,7 +67,7 @@ def scale_to(cluster: Cluster, workload: Workload, replicas: int) -> tuple[Value
     )
 
 
-def count_added_pods(cluster: Cluster, workload: Workload, fixes: Iterable[Fix]) -> int:
+def count_added_pods(cluster: Cluster, workload: Workload, fixes: Iterable[Shorthand]) -> int:
     """Count the pods that *fixes* add to the fewest that *workload* runs, or to the most that its HPA allows."""
     hpas, added = cluster.find_hpas(workload), 0
     fewest = min([workload.replicas, *(hpa.min_replicas for hpa in hpas)])
@@ -94,7 +94,7 @@ def _text(value: object) -> str:
     return UNSET if value is None else str(value)
 
 
-def _changes_of(cluster: Cluster, workload: Workload, fix: Fix) -> Iterator[ValueChange]:
+def _changes_of(cluster: Cluster, workload: Workload, fix: Shorthand) -> Iterator[ValueChange]:
     ref, template = ObjectRef(*workload.full_key), workload.template
     hpa = next(iter(cluster.find_hpas(workload)), None)
     match fix.kind:

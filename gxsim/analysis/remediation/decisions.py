@@ -4,7 +4,7 @@ from collections.abc import Iterable
 from typing import NamedTuple
 
 from gxsim.analysis.remediation.changes import format_changes, list_changes
-from gxsim.analysis.remediation.fixes import Fix, Objection, ObjectionCode
+from gxsim.analysis.remediation.fixes import Objection, ObjectionCode, Shorthand
 from gxsim.analysis.remediation.remedy import Remedy
 from gxsim.analysis.remediation.remedy_finder import RemedyFinder
 from gxsim.analysis.remediation.second_replica import CONFIRM_FLAG, is_assumed_stateless
@@ -74,7 +74,7 @@ def find_grounds(state: ClusterState, workload: Workload | None, objections: Ite
         return Grounds(owners if remedy else objections, remedy)  # the operator's own setting removes the others
     if codes == {ObjectionCode.QUOTA_FULL}:
         condition = "if it is stateless, " if is_assumed_stateless(cluster, workload) else ""
-        changes = format_changes(list_changes(cluster, workload, [Fix(Remedy.REPLICA), Fix(Remedy.SPREAD)]))
+        changes = format_changes(list_changes(cluster, workload, [Shorthand(Remedy.REPLICA), Shorthand(Remedy.SPREAD)]))
         return Grounds(objections, f"{condition}raise {objections[0].object}, then change {changes}")
     if ObjectionCode.UNCONFIRMED in codes:
         return Grounds(objections, f"confirm that it can run as two pods with {CONFIRM_FLAG} {workload.key}")

@@ -6,8 +6,8 @@ from enum import Enum
 from itertools import count
 from typing import NamedTuple
 
+from gxsim.analysis.base.change import WITH, Change
 from gxsim.analysis.buying.copies import choose_copied_nodes
-from gxsim.analysis.inputs.edit import WITH, Change
 from gxsim.analysis.remediation.remedy import OPTIONS, Remedy
 from gxsim.errors import Argument, ScenarioError
 from gxsim.loader.files.fields import as_list, suggest_name
@@ -127,8 +127,8 @@ KINDS_WITHOUT_ROLLOUT = ("ReplicaSet", "ReplicationController")
 REPLICATED_KINDS = ("Deployment", "StatefulSet", *KINDS_WITHOUT_ROLLOUT)
 
 
-class Fix(NamedTuple):
-    """A change to a workload, node or pod.
+class Shorthand(NamedTuple):
+    """A change to a workload, node or pod, as ``--with`` spells it.
 
     ``argument`` is the key of a taint, the node to which a volume moves, or the assignment that raises a quota.
     ``size`` is that of a control plane, the new ``maxReplicas``, the seconds between DNS health checks, or tells
@@ -141,23 +141,23 @@ class Fix(NamedTuple):
     size: int = 0
 
     @classmethod
-    def for_remedy(cls, argument: str) -> "Fix":
+    def for_remedy(cls, argument: str) -> "Shorthand":
         """Return the fix for ``--with remedy=`` *argument*."""
         return cls(Remedy.KNOWN, ObjectTarget(kind="Remedy", name=argument))
 
     @classmethod
-    def for_node(cls, kind: Remedy, name: str) -> "Fix":
+    def for_node(cls, kind: Remedy, name: str) -> "Shorthand":
         return cls(kind, ObjectTarget(kind="Node", name=name))
 
     @classmethod
-    def for_quota(cls, key: str, resource: str, limit: Quantity) -> "Fix":
+    def for_quota(cls, key: str, resource: str, limit: Quantity) -> "Shorthand":
         """Return the fix that sets the *limit* of *resource* in the ResourceQuota with the ``namespace/name`` *key*."""
         namespace, name = split_key(key)
         target = ObjectTarget(kind=QUOTA, name=name, namespace=namespace)
         return cls(Remedy.RAISE_QUOTA, target, f"spec.hard[{resource}]={limit}")
 
 
-Fixes = tuple[Fix, ...]
+Shorthands = tuple[Shorthand, ...]
 
 
 def replicated_workloads(cluster: Cluster) -> dict[ObjectTarget, Workload]:
@@ -173,28 +173,28 @@ def _is_replicated(workload: Workload) -> bool:
     return workload.kind in REPLICATED_KINDS and not (workload.kind in KINDS_WITHOUT_ROLLOUT and workload.owner)
 
 
-def another_node(like: str, fixes: Collection[Fix]) -> Fix:
+def another_node(like: str, fixes: Collection[Shorthand]) -> Shorthand:
     """Return the fix that adds a node *like* the named one, on top of those that *fixes* add."""
-    first = Fix.for_node(Remedy.ADD_NODE, like)
+    first = Shorthand.for_node(Remedy.ADD_NODE, like)
     return next(fix for serial in count() if (fix := first._replace(size=serial)) not in fixes)
 
 
-def list_new_nodes(likes: Iterable[str], fixes: Fixes = ()) -> Fixes:
+def list_new_nodes(likes: Iterable[str], fixes: Shorthands = ()) -> Shorthands:
     """Return a fix for a new node like each one that *likes* names, on top of those that *fixes* add."""
-    nodes: Fixes = ()
+    nodes: Shorthands = ()
     for like in likes:
         nodes += (another_node(like, fixes + nodes),)
     return nodes
 
 
-def without_serials(fixes: Iterable[Fix]) -> Fixes:
+def without_serials(fixes: Iterable[Shorthand]) -> Shorthands:
     """Return *fixes* without the numbers that tell equal new nodes apart. Equal results give the same cluster."""
     return tuple(fix._replace(size=0) if fix.kind == Remedy.ADD_NODE else fix for fix in dict.fromkeys(fixes))
 
 
-def group_by_workload(fixes: Iterable[Fix]) -> dict[ObjectTarget, list[Fix]]:
+def group_by_workload(fixes: Iterable[Shorthand]) -> dict[ObjectTarget, list[Shorthand]]:
     """Group the fixes of workloads by their target, leaving out all other fixes."""
-    groups: dict[ObjectTarget, list[Fix]] = {}
+    groups: dict[ObjectTarget, list[Shorthand]] = {}
     for fix in dict.fromkeys(fixes):
         if fix.target.kind in REPLICATED_KINDS:
             groups.setdefault(fix.target, []).append(fix)
@@ -207,7 +207,7 @@ def ambiguous_workloads(cluster: Cluster) -> frozenset[str]:
     return frozenset(key for key, workloads in counts.items() if workloads > 1)
 
 
-def format_fix(fix: Fix, ambiguous: Collection[str]) -> str:
+def format_fix(fix: Shorthand, ambiguous: Collection[str]) -> str:
     """Return *fix* as a value of ``--with``. It names the workload's kind only if its key is *ambiguous*."""
     target = fix.target
     if fix.kind is Remedy.DNS_HEALTH_CHECKS:
@@ -219,26 +219,26 @@ def format_fix(fix: Fix, ambiguous: Collection[str]) -> str:
     return f"{OPTIONS[fix.kind]}={target.namespace}/{kind}{target.name}{argument}"
 
 
-def format_options(fixes: Iterable[Fix], ambiguous: Collection[str]) -> str:
+def format_options(fixes: Iterable[Shorthand], ambiguous: Collection[str]) -> str:
     """Return the shell-quoted options that apply *fixes*. See ``format_fix``."""
     return " ".join(str(_to_change(fix, ambiguous)) for fix in fixes)
 
 
-def list_fix_changes(fixes: Iterable[Fix], cluster: Cluster) -> list[Change]:
+def list_fix_changes(fixes: Iterable[Shorthand], cluster: Cluster) -> list[Change]:
     """Return the options that ``format_options`` prints for *fixes* to *cluster*, so that a trial applies the same."""
     ambiguous = ambiguous_workloads(cluster)
     return [_to_change(fix, ambiguous) for fix in dict.fromkeys(fixes)]
 
 
-def _to_change(fix: Fix, ambiguous: Collection[str]) -> Change:
+def _to_change(fix: Shorthand, ambiguous: Collection[str]) -> Change:
     if fix.target.kind == QUOTA:
         return Change("set", f"{fix.target.namespace}/quota/{fix.target.name}:{fix.argument}")
     return Change(WITH, format_fix(fix, ambiguous))
 
 
-def parse_fixes(texts: str | Sequence[str], cluster: Cluster, namespace: str = "") -> list[Fix]:
+def parse_fixes(texts: str | Sequence[str], cluster: Cluster, namespace: str = "") -> list[Shorthand]:
     """Parse values of ``--with``, looking for names in *namespace* first. Raises ScenarioError."""
-    fixes, copied = list[Fix](), list[Node]()
+    fixes, copied = list[Shorthand](), list[Node]()
     for text in as_list(texts):
         fix = _parse_fix(text, cluster, namespace, copied)
         if fix.kind is Remedy.ADD_NODE:
@@ -247,7 +247,7 @@ def parse_fixes(texts: str | Sequence[str], cluster: Cluster, namespace: str = "
     return fixes
 
 
-def _parse_fix(text: str, cluster: Cluster, namespace: str, earlier: Sequence[Node]) -> Fix:
+def _parse_fix(text: str, cluster: Cluster, namespace: str, earlier: Sequence[Node]) -> Shorthand:
     """Parse one value of ``--with``, such as ``spread=shop/cart``, and check that its target exists."""
     where = Argument("changes", text)
     prefix, _, name = text.partition("=")
@@ -258,20 +258,20 @@ def _parse_fix(text: str, cluster: Cluster, namespace: str, earlier: Sequence[No
     if kind in CONTROL_PLANE_FIXES:
         if not name.isdecimal() or int(name) < 1:
             raise ScenarioError(where, f"expected a number of control-plane nodes, such as {prefix}=3")
-        return Fix(kind, size=int(name))
+        return Shorthand(kind, size=int(name))
     if kind is Remedy.KNOWN:
-        return Fix.for_remedy(name)  # only the running cluster shows which remedies apply
+        return Shorthand.for_remedy(name)  # only the running cluster shows which remedies apply
     if kind is Remedy.DNS_HEALTH_CHECKS:
         seconds = name.removesuffix("s")
         if not seconds.isdecimal() or int(seconds) < 1:
             raise ScenarioError(where, f"expected the seconds between two checks, such as {prefix}=30s")
-        return Fix(kind, size=int(seconds))
+        return Shorthand(kind, size=int(seconds))
     if kind is Remedy.RAISE_QUOTA:
         namespaces = sorted({text_at(quota, "metadata", "namespace") for quota in cluster.quotas})
         if name not in namespaces:
             hint = suggest_name(name, namespaces) if namespaces else "the input has none"
             raise ScenarioError(where, f"expected a namespace with a ResourceQuota; {hint}")
-        return Fix(kind, ObjectTarget(kind="Namespace", name=name))
+        return Shorthand(kind, ObjectTarget(kind="Namespace", name=name))
     if kind in NODE_FIXES:
         copied = choose_copied_nodes(name, where, cluster, earlier=earlier) if kind is Remedy.ADD_NODE else []
         if copied[1:]:
@@ -281,13 +281,13 @@ def _parse_fix(text: str, cluster: Cluster, namespace: str, earlier: Sequence[No
             raise ScenarioError(where, f"{node.name} is Ready in the input; name a node that is not")
         if kind == Remedy.UNCORDON and not node.unschedulable:
             raise ScenarioError(where, f"{node.name} is not cordoned in the input; name a node that is")
-        return Fix.for_node(kind, node.name)
+        return Shorthand.for_node(kind, node.name)
     if kind == Remedy.MOVE_VOLUME:
         pod, _, node_name = name.partition(":")
         if not node_name:
             raise ScenarioError(where, "expected volume=POD:NODE, such as volume=shop/db-1:worker-3")
         pod_namespace, _, pod = pod.rpartition("/")
-        return Fix(kind, ObjectTarget(kind="Pod", name=pod, namespace=pod_namespace or namespace), node_name)
+        return Shorthand(kind, ObjectTarget(kind="Pod", name=pod, namespace=pod_namespace or namespace), node_name)
     key, size = "", 0
     if kind == Remedy.MAX_REPLICAS:
         name, _, number = name.partition(":")
@@ -301,7 +301,7 @@ def _parse_fix(text: str, cluster: Cluster, namespace: str, earlier: Sequence[No
     target = find_replicated_workload(name, cluster, namespace, where)
     if size and not cluster.find_hpas(replicated_workloads(cluster)[target]):
         raise ScenarioError(where, f"{target.key} has no HPA")
-    return Fix(kind, target, key, size)
+    return Shorthand(kind, target, key, size)
 
 
 def find_replicated_workload(name: str, cluster: Cluster, namespace: str, where: Argument) -> ObjectTarget:

@@ -7,7 +7,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from typing import Any
 
 from gxsim.analysis.inputs.edit import Patch
-from gxsim.analysis.remediation.fixes import TOLERATION_S, TOPOLOGY_KEYS, Fix
+from gxsim.analysis.remediation.fixes import TOLERATION_S, TOPOLOGY_KEYS, Shorthand
 from gxsim.analysis.remediation.remedy import OPTIONS, Remedy
 from gxsim.analysis.remediation.safety import shared_volumes
 from gxsim.kube.controllers.admission.node_name import allowed_nodes
@@ -25,7 +25,7 @@ REPLACE_LIST = {"$patch": "replace"}  # otherwise spread constraints are merged 
 ONE_AT_A_TIME = {"maxUnavailable": 1, "minAvailable": None}  # a PDB may have only one of the two
 
 
-def build_patches(cluster: Cluster, workload: Workload, fixes: Sequence[Fix]) -> list[Patch]:
+def build_patches(cluster: Cluster, workload: Workload, fixes: Sequence[Shorthand]) -> list[Patch]:
     """Return the patches that apply *fixes* to *workload*, its HPA and its PDB."""
     kinds = [fix.kind for fix in fixes]
     pod_spec = _tolerations(workload.template, fixes) | _spread_constraints(workload, kinds)
@@ -118,7 +118,7 @@ def _any_node(template: PodTemplate, nodes: Sequence[Node]) -> Object:
     return pod_spec
 
 
-def _tolerations(template: PodTemplate, fixes: Sequence[Fix]) -> Object:
+def _tolerations(template: PodTemplate, fixes: Sequence[Shorthand]) -> Object:
     """Build the pod spec patch that adds tolerations. They have no merge key, so it repeats those that stay."""
     kept = _configured(template, "tolerations")
     added: list[Object] = [{"key": fix.argument, "operator": "Exists"} for fix in fixes if fix.argument]

@@ -11,7 +11,7 @@ from gxsim.analysis.outage.impact import ImpactClass
 from gxsim.analysis.outage.outages import OutageSubject
 from gxsim.analysis.remediation.changes import ValueChange, count_added_pods
 from gxsim.analysis.remediation.decisions import Grounds
-from gxsim.analysis.remediation.fixes import Fixes, Objection, ObjectionCode, replicated_workloads
+from gxsim.analysis.remediation.fixes import Objection, ObjectionCode, Shorthands, replicated_workloads
 from gxsim.analysis.remediation.outcomes import Outcomes
 from gxsim.analysis.remediation.remedy import Remedy
 from gxsim.analysis.runs.failures import FailureKey
@@ -45,7 +45,7 @@ class FixCell(TypedCell):
     *changes* are the fields that they set. With *grounds*, they are left to a person, or there are none.
     """
 
-    fixes: Fixes = ()
+    fixes: Shorthands = ()
     labels: tuple[str, ...] = ()
     shared_names: frozenset[str] = field(default=frozenset(), compare=False)  # those that several namespaces use
     changes: tuple[ValueChange, ...] = ()
@@ -106,8 +106,8 @@ class Advice:
     has_longer_indirect_outage: bool = False
     awaits_confirmation: bool = False
     is_tried: bool = False
-    fixes: Fixes = ()
-    rejected: dict[Fixes, Objection] = field(default_factory=dict)
+    fixes: Shorthands = ()
+    rejected: dict[Shorthands, Objection] = field(default_factory=dict)
     obstacle: Objection | None = None
     quota_limits: dict[str, Quantities] = field(default_factory=dict)
     change: FixCell = field(default_factory=FixCell)
@@ -142,7 +142,7 @@ class Gain:
     before_s: float | None
     after_s: float
     remaining_errors: RemainingErrors = RemainingErrors.NONE
-    fixes: Fixes = ()
+    fixes: Shorthands = ()
     quota_limits: Mapping[str, Quantities] = field(default_factory=dict, hash=False)
 
 
@@ -166,7 +166,7 @@ class PlannedSetting(NamedTuple):
         return list(dict.fromkeys(gain.victim for gain in self.gains.values()))
 
     @property
-    def fixes(self) -> Fixes:
+    def fixes(self) -> Shorthands:
         """The remedy and the nodes that it needs. A plan counts only what it can patch, so values alone give none."""
         return next(iter(self.gains.values())).fixes if self.manifest else ()
 
@@ -175,7 +175,7 @@ class WorkloadFixes(NamedTuple):
     """The *fixes* to the workload *target*, the *patches* that make them, and the *outages* that they help."""
 
     target: ObjectTarget
-    fixes: Fixes
+    fixes: Shorthands
     patches: tuple[Patch, ...]
     outages: tuple[Advice, ...]
     changes: tuple[ValueChange, ...] = ()
@@ -253,7 +253,7 @@ class AddedRequests(NamedTuple):
 class MeasuredTrial(NamedTuple):
     """The *outcomes* of the node and zone failures in a cluster to which *fixes* were applied."""
 
-    fixes: Fixes
+    fixes: Shorthands
     outcomes: Outcomes
 
 
@@ -298,7 +298,7 @@ class Plan:
     steps: tuple[WorkloadFixes, ...] = ()
     new_nodes: tuple[Node, ...] = ()
     settings: tuple[PlannedSetting, ...] = ()
-    fixes: Fixes = ()
+    fixes: Shorthands = ()
     decisions: tuple[Decision, ...] = ()
     before: Standing | None = None
     after: Standing | None = None

@@ -5,9 +5,10 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from typing import TYPE_CHECKING
 
-from gxsim.analysis.inputs.edit import Change, Patch
+from gxsim.analysis.base.change import Change
+from gxsim.analysis.inputs.edit import Patch
 from gxsim.analysis.remediation.changes import ValueChange, format_changes
-from gxsim.analysis.remediation.fixes import NOT_SIMULATED, Fix, Fixes, Objection, ObjectionCode
+from gxsim.analysis.remediation.fixes import NOT_SIMULATED, Objection, ObjectionCode, Shorthand, Shorthands
 from gxsim.analysis.remediation.remedy import Remedy
 from gxsim.model.base.object_ref import ObjectRef
 from gxsim.model.base.table import TypedCell
@@ -42,7 +43,7 @@ class Proposal(TypedCell):
     remedy: Remedy
     name: str = ""
     details: Mapping[str, str] = field(default_factory=dict, hash=False)
-    fixes: Fixes = ()
+    fixes: Shorthands = ()
     objections: tuple[Objection, ...] = ()
     changes: tuple[ValueChange, ...] = ()
     conditions: tuple[str, ...] = ()
@@ -73,7 +74,7 @@ class Proposal(TypedCell):
     def from_known(cls, known: "KnownRemedy", name: str) -> "Proposal":
         """Propose the remedy *known* for the workload *name*."""
         action = known.action[0].upper() + known.action[1:]
-        fixes = () if known.obstacle else (Fix.for_remedy(known.argument),)
+        fixes = () if known.obstacle else (Shorthand.for_remedy(known.argument),)
         return cls(Remedy.KNOWN, name, {"action": action}, fixes, subject=known.defined_with, known=known)
 
     def __str__(self) -> str:

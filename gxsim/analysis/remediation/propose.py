@@ -34,7 +34,14 @@ from gxsim.analysis.remediation.changes import (
     scale_to,
 )
 from gxsim.analysis.remediation.decisions import find_grounds
-from gxsim.analysis.remediation.fixes import DNS_CHECK_INTERVAL_S, TOLERATION_S, Fix, Fixes, Objection, ObjectionCode
+from gxsim.analysis.remediation.fixes import (
+    DNS_CHECK_INTERVAL_S,
+    TOLERATION_S,
+    Objection,
+    ObjectionCode,
+    Shorthand,
+    Shorthands,
+)
 from gxsim.analysis.remediation.known_remedies import KnownRemedy
 from gxsim.analysis.remediation.neighbours import find_neighbour
 from gxsim.analysis.remediation.node_copies import find_allowed_by_pod_rules, find_large_enough
@@ -202,7 +209,7 @@ def propose_for_target(cause: Cause, state: ClusterState, model: Model, excess_s
         return proposal
     if check_quota(state, workload) or not (proposal.is_decision or needs_confirmation(state.cluster, workload)):
         return proposal
-    fixes = (Fix(Remedy.FASTER_EVICTION, _target_of(workload)),)
+    fixes = (Shorthand(Remedy.FASTER_EVICTION, _target_of(workload)),)
     if find_toleration_s(workload.template) - TOLERATION_S < excess_s or check_fixes(state, model, fixes, pod):
         return proposal
     return _change(state, workload, fixes)
@@ -213,7 +220,7 @@ def propose_control_plane(*, is_zonal: bool = False, state: ClusterState | None 
     if is_zonal and state and lacks_third_zone(state):
         return Proposal(Remedy.THIRD_SITE, "the control plane", {"sites": THIRD_SITE})
     remedy = Remedy.ZONAL_CONTROL_PLANE if is_zonal else Remedy.CONTROL_PLANE
-    return Proposal(remedy, details={"size": str(size)}, fixes=(Fix(remedy, size=size),))
+    return Proposal(remedy, details={"size": str(size)}, fixes=(Shorthand(remedy, size=size),))
 
 
 def lacks_third_zone(state: ClusterState) -> bool:
@@ -223,7 +230,7 @@ def lacks_third_zone(state: ClusterState) -> bool:
 
 def propose_dns_checks(population: str, model: Model) -> Proposal:
     """Return the fix for the users of *population*, whom public DNS keeps sending to a failed node."""
-    fixes = (Fix(Remedy.DNS_HEALTH_CHECKS, size=DNS_CHECK_INTERVAL_S),) if model.dns else ()
+    fixes = (Shorthand(Remedy.DNS_HEALTH_CHECKS, size=DNS_CHECK_INTERVAL_S),) if model.dns else ()
     remains = f"Then record that in your Model with dns.checkInterval: {DNS_CHECK_INTERVAL_S}s"
     return Proposal(Remedy.DNS_HEALTH_CHECKS, population, fixes=fixes, remains=remains)
 
@@ -388,7 +395,7 @@ def _with_eviction(proposal: Proposal, pod: int, state: ClusterState, model: Mod
     workload = None if row == NO_OWNER else state.owners[row].workload
     if workload is None or workload.kind == "StatefulSet" or isfinite(find_toleration_s(workload.template)):
         return proposal  # a StatefulSet waits for its old pod anyway
-    fixes = (Fix(Remedy.FASTER_EVICTION, _target_of(workload)),)
+    fixes = (Shorthand(Remedy.FASTER_EVICTION, _target_of(workload)),)
     if check_replaceable(state, pod, workload) or check_fixes(state, model, fixes, pod):
         return proposal
     step = replace(_change(state, workload, fixes), blocker="its pods never leave a failed node")
@@ -424,7 +431,7 @@ def _target_of(workload: Workload) -> ObjectTarget:
     return ObjectTarget(kind=workload.kind, name=workload.name, namespace=workload.namespace)
 
 
-def _change(state: ClusterState, workload: Workload, fixes: Fixes) -> Proposal:
+def _change(state: ClusterState, workload: Workload, fixes: Shorthands) -> Proposal:
     is_conditional = fixes[0].kind == Remedy.REPLICA and is_assumed_stateless(state.cluster, workload)
     remedy = Remedy.REPLICA_IF_STATELESS if is_conditional else Remedy.CHANGE
     changes, conditions = list_changes(state.cluster, workload, fixes), list_conditions(state.cluster, workload, fixes)
@@ -607,7 +614,7 @@ def _describe_new_nodes(cause: Unschedulable, state: ClusterState, like: Node, r
     if refusal and _is_in_pool(state, like, refusal):
         return _raise_pool_limit(cause, refusal, like)
     name, constraints = cause.name, cause.fit_error.constraints
-    details, fixes = {"node": like.name}, (Fix.for_node(Remedy.ADD_NODE, like.name),)
+    details, fixes = {"node": like.name}, (Shorthand.for_node(Remedy.ADD_NODE, like.name),)
     new_node = Proposal(Remedy.SPARE_NODE, name, details, fixes, like=like.name, times=cause.new_nodes)
     eligible = find_usable_nodes(state, cause.template)
     eligible = eligible.intersection(*(volume_nodes(state, volume) for volume in cause.volumes))
@@ -783,7 +790,7 @@ def _allow_eviction(cause: BlockingPdb, state: ClusterState) -> Proposal:
         return _decision(state, f"PDB {pdb.key}", None, owner)
     if workload.replicas < 2:
         target = _target_of(workload)
-        scaled = _change(state, workload, (Fix(Remedy.REPLICA, target),))
+        scaled = _change(state, workload, (Shorthand(Remedy.REPLICA, target),))
         return scaled if pdb.min_available == 1 else replace(scaled, changes=scaled.changes + relaxed)
     is_complete = _count_ready(state, _find_owner_rows(state, workload)) >= workload.replicas
     can_grow = has_room and not (objections or workload.template.pod_anti_affinity.required)

@@ -4,7 +4,7 @@
 """
 
 from gxsim.analysis.remediation.causes import TooFewPods
-from gxsim.analysis.remediation.fixes import Fix, Fixes, Objection, ObjectionCode
+from gxsim.analysis.remediation.fixes import Objection, ObjectionCode, Shorthand, Shorthands
 from gxsim.analysis.remediation.remedy import Remedy
 from gxsim.kube.datastores.resolution import index_declared_stores
 from gxsim.kube.state import NO_OWNER, ClusterState, pod_top_owner
@@ -16,7 +16,7 @@ from gxsim.model.spec.model import Model
 
 def list_redundancy_fixes(
     cause: TooFewPods, target: ObjectTarget, workload: Workload, state: ClusterState, model: Model
-) -> list[Fixes]:
+) -> list[Shorthands]:
     """List the fixes of *workload*, which *target* names, that may end *cause*. Some may be unsafe.
 
     A second replica comes first together with a spread constraint, so that the result does not rest on the scheduler's
@@ -24,9 +24,9 @@ def list_redundancy_fixes(
     """
     if find_redundancy_obstacle(cause, workload, state, model):
         return []
-    spread = Fix(Remedy.ZONE_SPREAD if cause.is_zonal else Remedy.SPREAD, target)
+    spread = Shorthand(Remedy.ZONE_SPREAD if cause.is_zonal else Remedy.SPREAD, target)
     if _lacks_second_replica(cause, workload, state):
-        replica = Fix(Remedy.REPLICA, target)
+        replica = Shorthand(Remedy.REPLICA, target)
         return [(replica, spread), (replica,)] if cause.failed else [(replica,)]
     # A constraint separates only the pods of its own workload, and gains nothing if clients reach just one of them.
     can_spread = workload.replicas > 1 and len(cause.pods) > 1
@@ -49,7 +49,7 @@ def find_redundancy_obstacle(
     return None
 
 
-def adds_replica(fixes: Fixes) -> bool:
+def adds_replica(fixes: Shorthands) -> bool:
     """Return True if one of *fixes* is a second replica."""
     return any(fix.kind == Remedy.REPLICA for fix in fixes)
 

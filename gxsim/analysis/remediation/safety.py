@@ -18,9 +18,9 @@ from gxsim.analysis.remediation.fixes import (
     TOLERATION_S,
     TOPOLOGY_KEYS,
     ZONE_CONDITION,
-    Fix,
     Objection,
     ObjectionCode,
+    Shorthand,
     replicated_workloads,
 )
 from gxsim.analysis.remediation.remedy import Remedy
@@ -69,12 +69,12 @@ STARTS_PODS = frozenset({Remedy.REPLICA, Remedy.MAX_REPLICAS, Remedy.FASTER_EVIC
 ADDON_MODE = "addonmanager.kubernetes.io/mode"  # kubernetes/kubernetes: cluster/addons/addon-manager/README.md
 
 
-def check_fixes(state: ClusterState, model: Model, fixes: Iterable[Fix], pod: int) -> Objection | None:
+def check_fixes(state: ClusterState, model: Model, fixes: Iterable[Shorthand], pod: int) -> Objection | None:
     """Return why one of *fixes* for the workload of *pod* is unsafe, or None if all are safe."""
     return next(filter(None, (hazard for fix in fixes for hazard in _hazards(state, model, fix, pod))), None)
 
 
-def list_conditions(cluster: Cluster, workload: Workload, fixes: Iterable[Fix]) -> tuple[str, ...]:
+def list_conditions(cluster: Cluster, workload: Workload, fixes: Iterable[Shorthand]) -> tuple[str, ...]:
     """Return what must hold in the real cluster for *fixes* of *workload* to be safe, but the input does not show."""
     kinds, conditions = {fix.kind for fix in fixes}, []
     # The pods may run from their nodes' image caches. A StatefulSet stops its pod before it tries another node.
@@ -309,7 +309,7 @@ def _is_writable(template: PodTemplate, volume: Mapping[str, Any]) -> bool:
     return not read_only or not all(read_only)
 
 
-def _hazards(state: ClusterState, model: Model, fix: Fix, pod: int) -> Iterator[Objection | None]:
+def _hazards(state: ClusterState, model: Model, fix: Shorthand, pod: int) -> Iterator[Objection | None]:
     """Yield the outcome of each safety check on *fix*: an Objection, or None if the check passes."""
     workload = state.owners[pod_top_owner(state, pod)].workload
     if fix.target.kind in REPLICATED_KINDS and workload.full_key != (
@@ -340,7 +340,7 @@ def _hazards(state: ClusterState, model: Model, fix: Fix, pod: int) -> Iterator[
             yield Objection(ObjectionCode.CONTROL_PLANE_NODE, state.nodes[row].name)
 
 
-def _opens_node(state: ClusterState, template: PodTemplate, fix: Fix, row: int) -> bool:
+def _opens_node(state: ClusterState, template: PodTemplate, fix: Shorthand, row: int) -> bool:
     """Return True if *fix* lets pods past the taint or cordon of a node."""
     node = state.nodes[row]
     if fix.kind == Remedy.TOLERATE_TAINT:

@@ -29,7 +29,7 @@ from gxsim.analysis.placement.blocker_labels import describe_blockers
 from gxsim.analysis.placement.new_node import GetsNode, NewNodePredictor, is_fargate_pod
 from gxsim.analysis.placement.required_quotas import RequiredQuotas, find_rejected_workloads
 from gxsim.analysis.remediation.causes import BlockingPdb, Cause, Preempted, Unavailability, Unschedulable
-from gxsim.analysis.remediation.fixes import Fix
+from gxsim.analysis.remediation.fixes import Shorthand
 from gxsim.analysis.remediation.mix_trials import MixTrial
 from gxsim.analysis.remediation.proposal import Proposal
 from gxsim.analysis.remediation.propose import STAYS_ATTACHED, propose_fix, propose_new_nodes
@@ -612,7 +612,7 @@ class _StepSearch:
             cause = needs[0].cause._replace(new_nodes=count)
             step = propose_new_nodes(cause, state, state.nodes[state.node_index[like]])
         if step is None or not step.like:  # It is for the reserves or the peak, or for pods beyond this question.
-            fixes = (Fix.for_node(Remedy.ADD_NODE, like),)
+            fixes = (Shorthand.for_node(Remedy.ADD_NODE, like),)
             return Proposal(Remedy.PLANNED_NODE, "", {"node": like}, fixes, like=like, times=count)
         if step.remedy in FOR_ONE_WORKLOAD:
             return step

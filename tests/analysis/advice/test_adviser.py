@@ -11,7 +11,7 @@ from gxsim.analysis.advice.adviser import Adviser
 from gxsim.analysis.advice.risk_trials import RiskTrials
 from gxsim.analysis.remediation.actions import choose_action
 from gxsim.analysis.remediation.decisions import Grounds
-from gxsim.analysis.remediation.fixes import IMAGE_CONDITION, Fix, Objection, ObjectionCode, format_fix
+from gxsim.analysis.remediation.fixes import IMAGE_CONDITION, Objection, ObjectionCode, Shorthand, format_fix
 from gxsim.analysis.remediation.plan import Gain
 from gxsim.analysis.remediation.proposal import Proposal
 from gxsim.analysis.remediation.recommendation import Untried
@@ -93,7 +93,9 @@ def test_data_that_a_restart_erases_is_backed_up_before_it_is_replicated(data, b
 @pytest.mark.parametrize("field", ["containers", "initContainers"])
 def test_a_fix_that_starts_pods_needs_images_that_can_be_pulled(image, kind, is_conditional, field):
     cluster = load(k8s.deployment("shop/web", pod_spec={field: [k8s.container("first", image=image)]})).cluster
-    assert list_conditions(cluster, cluster.workloads[0], [Fix(kind)]) == ((IMAGE_CONDITION,) if is_conditional else ())
+    assert list_conditions(cluster, cluster.workloads[0], [Shorthand(kind)]) == (
+        (IMAGE_CONDITION,) if is_conditional else ()
+    )
 
 
 def test_the_fix_and_the_plan_both_state_that_an_image_was_withdrawn():

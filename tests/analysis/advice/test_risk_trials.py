@@ -9,7 +9,7 @@ import gxsim
 from gxsim.analysis.advice import risk_trials
 from gxsim.analysis.advice.advice_tables import AdviceTables, skip_trials
 from gxsim.analysis.advice.risk_trials import RiskTrials, _read_outcome, explain_untried, find_replay, list_fixes
-from gxsim.analysis.remediation.fixes import Fix, Objection, ObjectionCode
+from gxsim.analysis.remediation.fixes import Objection, ObjectionCode, Shorthand
 from gxsim.analysis.remediation.plan import Gain
 from gxsim.analysis.remediation.proposal import Proposal
 from gxsim.analysis.remediation.recommendation import Untried
@@ -23,7 +23,7 @@ from tests.support.cases.remedy_clusters import DISKS, store
 from tests.support.paths import ROOT
 
 WEB = ObjectRef("Deployment", "shop", "web")
-REPLICA = Fix(Remedy.REPLICA, ObjectTarget(kind="Deployment", name="web", namespace="shop"))
+REPLICA = Shorthand(Remedy.REPLICA, ObjectTarget(kind="Deployment", name="web", namespace="shop"))
 
 
 class PlainFailure(AdviceTables):
@@ -85,7 +85,7 @@ def test_only_an_outage_needs_a_reason_for_having_no_trial():
 
 def test_a_fix_is_simulated_whole_or_not_at_all():
     replica = Proposal(Remedy.CHANGE, "shop/web", fixes=(REPLICA,))
-    new_node = Fix(Remedy.ADD_NODE, ObjectTarget(kind="Node", name="a"))
+    new_node = Shorthand(Remedy.ADD_NODE, ObjectTarget(kind="Node", name="a"))
     nodes = Proposal(Remedy.ADD_NODE, "shop/web", fixes=(new_node,), like="a", times=2)
     kinds = [fix.kind for fix in list_fixes(replica.followed_by(nodes))]
     assert kinds == [Remedy.ADD_NODE, Remedy.ADD_NODE, Remedy.REPLICA]

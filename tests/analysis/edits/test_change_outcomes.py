@@ -3,8 +3,8 @@
 import pytest
 
 import gxsim
+from gxsim.analysis.base.change import Change
 from gxsim.analysis.edits.change_outcomes import mask_change
-from gxsim.analysis.inputs.edit import Change
 from gxsim.model.base.applied_change import AppliedChange, ChangeOutcome
 from tests.support import builders as b
 

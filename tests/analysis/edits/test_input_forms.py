@@ -13,8 +13,8 @@ import numpy as np
 import pytest
 
 import gxsim
+from gxsim.analysis.base.change import Change
 from gxsim.analysis.edits.revisions import apply_changes
-from gxsim.analysis.inputs.edit import Change
 from gxsim.analysis.placement.place import place_case
 from gxsim.analysis.remediation.remedy import OPTIONS
 from gxsim.analysis.runs.runner import SimulationStart

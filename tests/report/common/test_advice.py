@@ -4,7 +4,7 @@ import pytest
 
 from gxsim.analysis.advice.advice_tables import ADVICE
 from gxsim.analysis.outage.impact import ImpactClass
-from gxsim.analysis.remediation.fixes import CONTROL_PLANE_FIXES, NODE_FIXES, Fix
+from gxsim.analysis.remediation.fixes import CONTROL_PLANE_FIXES, NODE_FIXES, Shorthand
 from gxsim.analysis.remediation.plan import FixCell
 from gxsim.analysis.remediation.recovery_actions import RECOVERY_ACTIONS, RESTORE, TAINT, RecoveryScript
 from gxsim.analysis.remediation.remedy import OPTIONS, Remedy
@@ -14,7 +14,9 @@ from gxsim.report.common.advice import describe_benefit, instruction, recovery_f
 
 
 def change(name, kind):
-    return FixCell((Fix(kind, ObjectTarget(kind="Deployment", name=name, namespace="shop"), "key"),), (OPTIONS[kind],))
+    return FixCell(
+        (Shorthand(kind, ObjectTarget(kind="Deployment", name=name, namespace="shop"), "key"),), (OPTIONS[kind],)
+    )
 
 
 def advice(name, kind=Remedy.REPLICA, before_s=360.0, after_s=0.0, **cells):

@@ -4,10 +4,10 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from itertools import chain
 
+from gxsim.analysis.base.change import format_options
 from gxsim.analysis.capacity.changes import change_quota, merge_changes
 from gxsim.analysis.capacity.load.load_result import LoadOverload
 from gxsim.analysis.capacity.load_relief import Lever, Relief
-from gxsim.analysis.inputs.edit import format_options
 from gxsim.analysis.remediation.proposal import Proposal
 from gxsim.analysis.remediation.propose import propose_for_unrelieved_overload
 from gxsim.kube.apiserver.pod_requests import Quantities

@@ -5,6 +5,7 @@ from collections.abc import Callable, Mapping, Sequence
 from dataclasses import replace
 from fractions import Fraction
 
+from gxsim.analysis.base.change import Change
 from gxsim.analysis.binpacking.kinds import FailureTolerance
 from gxsim.analysis.capacity.changes import (
     ChangedInput,
@@ -24,7 +25,6 @@ from gxsim.analysis.capacity.load_relief import (
 )
 from gxsim.analysis.capacity.sizing.load_changes import LoadChanges
 from gxsim.analysis.capacity.sizing.result import REMOVED, Sizing
-from gxsim.analysis.inputs.edit import Change
 from gxsim.analysis.inputs.rollout_run import find_unfinished_rollouts
 from gxsim.analysis.placement.place import place_case
 from gxsim.analysis.placement.required_quotas import round_quota

@@ -15,7 +15,7 @@ from gxsim.analysis.outage.impact import ImpactClass
 from gxsim.analysis.outage.outages import API, QUORUM, OutageSubject
 from gxsim.analysis.outage.simulated_failure import PERMANENT_FAILURE_HORIZON_S
 from gxsim.analysis.remediation.chooser import choose_for_entry
-from gxsim.analysis.remediation.fixes import Fixes, ObjectionCode
+from gxsim.analysis.remediation.fixes import ObjectionCode, Shorthands
 from gxsim.analysis.remediation.outcomes import Outcomes
 from gxsim.analysis.remediation.plan import Advice, Plan
 from gxsim.analysis.remediation.proposal import Proposal
@@ -65,7 +65,7 @@ def list_outage_trials(plan: Plan, scope: AllFailures) -> Iterator[Trial]:
         proposal = Proposal(choose_for_entry(users, scope.before.start.case), users)
         yield NoAdvice(OUTAGE, NONE_APPLIES, str(proposal), f"users in {users}")
     outages = [advice for advice in plan.advice if advice.subject.kind != OVERLOAD or advice.fixes]
-    by_fixes: dict[Fixes, list[Advice]] = {}
+    by_fixes: dict[Shorthands, list[Advice]] = {}
     for advice in (advice for advice in outages if advice.fixes):
         by_fixes.setdefault(advice.fixes, []).append(advice)
     unfixed = [advice for advice in outages if not advice.fixes]
@@ -153,7 +153,7 @@ def _recommend(scope: AllFailures, group: Sequence[Advice], dependents: Sequence
     )
 
 
-def _cost_cells(before: Outcomes, fixes: Fixes) -> dict[str, Any]:
+def _cost_cells(before: Outcomes, fixes: Shorthands) -> dict[str, Any]:
     """Compute the cost of the nodes that *fixes* add."""
     cluster = before.start.state.cluster
     nodes = {node.name: node for node in cluster.nodes}

@@ -7,10 +7,10 @@ pod gets it. The others act on a running cluster, and follow the rollout.
 from collections.abc import Mapping, Sequence
 from dataclasses import replace
 
+from gxsim.analysis.base.change import WITH, Change
 from gxsim.analysis.edits.edits import CHANGE_ORDER
 from gxsim.analysis.edits.revisions import Revision
 from gxsim.analysis.edits.rollouts import combine_steps
-from gxsim.analysis.inputs.edit import WITH, Change
 from gxsim.commands.changes.review.base.change import SimulatedChange, simulate_change
 from gxsim.commands.changes.review.source.sides import ChangeInputs
 from gxsim.loader.case import Case

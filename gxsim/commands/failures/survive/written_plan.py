@@ -11,7 +11,7 @@ from gxsim.analysis.edits.at_source import SourceChange, WorkloadEdit, is_deploy
 from gxsim.analysis.edits.revisions import apply_changes
 from gxsim.analysis.remediation.changes import format_changes
 from gxsim.analysis.remediation.decisions import Grounds
-from gxsim.analysis.remediation.fixes import Fix, Objection, ObjectionCode, list_fix_changes
+from gxsim.analysis.remediation.fixes import Objection, ObjectionCode, Shorthand, list_fix_changes
 from gxsim.analysis.remediation.outcomes import count_affordable_nodes
 from gxsim.analysis.remediation.plan import Decision, MeasuredTrial, Plan, WorkloadFixes
 from gxsim.analysis.remediation.remedy import Remedy
@@ -135,7 +135,7 @@ def _find_measured_trial(plan: Plan, change: SourceChange) -> MeasuredTrial | No
 
 
 def _prepare_rerun(
-    case: Case, fixes: Sequence[Fix], suite: Suite, options: AssessOptions, measured: MeasuredTrial | None = None
+    case: Case, fixes: Sequence[Shorthand], suite: Suite, options: AssessOptions, measured: MeasuredTrial | None = None
 ) -> Rerun:
     """Return a function that asks ``survive`` about *case* with *fixes*, under *suite* with further exceptions.
 

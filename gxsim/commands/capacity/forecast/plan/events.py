@@ -5,11 +5,11 @@ from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from fractions import Fraction
 
+from gxsim.analysis.base.change import Change
 from gxsim.analysis.buying.copies import choose_copied_nodes
 from gxsim.analysis.buying.trial_nodes import add_node, create_pods
 from gxsim.analysis.edits.revisions import apply_changes
 from gxsim.analysis.edits.stand_ins import build_stand_in
-from gxsim.analysis.inputs.edit import Change
 from gxsim.analysis.runs.pinned_pods import is_pinned_to_nodes
 from gxsim.analysis.runs.reschedule import belongs_to_node, pods_on_nodes
 from gxsim.commands.capacity.forecast.plan.cluster import PlannedCluster

@@ -6,10 +6,10 @@ from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from fractions import Fraction
 from typing import NamedTuple
 
+from gxsim.analysis.base.change import Change
 from gxsim.analysis.capacity.changes import change_quota
 from gxsim.analysis.capacity.pool_limits import CLUSTER_RESOURCES
 from gxsim.analysis.edits.replica_growth import ReplicaCap
-from gxsim.analysis.inputs.edit import Change
 from gxsim.analysis.placement.required_quotas import round_quota
 from gxsim.commands.capacity.forecast.plan.steps import Cause, CauseKind, PlanStep, StepKind
 from gxsim.commands.capacity.forecast.rates import GrowthRate

@@ -3,7 +3,7 @@
 from collections.abc import Iterable, Iterator
 from fractions import Fraction
 
-from gxsim.analysis.inputs.edit import Change
+from gxsim.analysis.base.change import Change
 from gxsim.analysis.placement.required_quotas import round_quota
 from gxsim.commands.capacity.forecast.plan.steps import Cause, CauseKind, PlanStep, StepKind
 from gxsim.model.k8s.cluster import Cluster

@@ -1,0 +1,27 @@
+"""A change option with its value, as a user or a fix gives it."""
+
+import shlex
+from collections.abc import Iterable
+from typing import NamedTuple
+
+WITH = "changes"  # the argument that takes the values of ``--with``
+
+
+class Change(NamedTuple):
+    """One change option with its value. *option* is the name of its argument in Python, such as ``add_node``."""
+
+    option: str
+    value: str
+
+    @property
+    def flag(self) -> str:
+        """The option as it is typed on the command line."""
+        return "--with" if self.option == WITH else f"--{self.option.replace('_', '-')}"
+
+    def __str__(self) -> str:
+        return shlex.join([self.flag, self.value])
+
+
+def format_options(changes: Iterable[Change]) -> str:
+    """Format *changes* as they are typed on the command line."""
+    return " ".join(map(str, changes))

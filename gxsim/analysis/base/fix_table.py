@@ -1,0 +1,136 @@
+"""The table ``fixes``, which holds all advice of a result. Every output draws its advice from it."""
+
+import shlex
+from collections.abc import Callable, Collection, Iterable, Mapping
+from dataclasses import dataclass, field
+from enum import StrEnum
+from typing import Any, NamedTuple
+
+from gxsim.analysis.base.change import Change, format_options
+from gxsim.analysis.base.fix_locations import FixLocation
+from gxsim.model.base.table import Column, Table, TableSchema, TypedCell
+from gxsim.util.sentences import Command
+
+FIXES = TableSchema(
+    "fixes",
+    "One fix, and one finding that it is for. The findings that share a fix share its number",
+    (
+        Column("fix", int, "Number of the fix"),
+        Column("label", str, "Fix (tried, and it helps), To do (not simulated), Needs (missing input) or No fix"),
+        Column("text", str, "What the screen prints after the label"),
+        Column("options", str, "The change options that make the fix, quoted for the shell"),
+        Column("measure", str, "TABLE.COLUMN of this result for its largest value, or TABLE for the number of rows"),
+        Column("where", str, "COLUMN=VALUE pairs that select the rows of the finding, quoted for the shell"),
+        Column("before", float, "The measure without the options; inf for a permanent outage"),
+        Column("after", float, "The measure with the options; empty if they were not tried"),
+    ),
+    given_by=("gxsim survive",),
+)
+
+
+class Label(StrEnum):
+    """How much gxsim knows about an action."""
+
+    FIX = "Fix"  # gxsim made the change, asked the question again, and got the stated gain with no new harm
+    TO_DO = "To do"  # gxsim has not simulated it, and promises no gain
+    NEEDS = "Needs"  # input is missing
+    NO_FIX = "No fix"  # what gxsim tried did not work, or it knows no safe remedy
+
+
+class Effort(StrEnum):
+    """How much work a fix is."""
+
+    SETTING = "Setting"
+    MIGRATION = "Migration"
+
+
+class Measure(NamedTuple):
+    """The largest value of *column* in the rows of *table* that *where* selects, or their number without a column."""
+
+    table: str
+    column: str = ""
+    where: tuple[tuple[str, str], ...] = ()
+
+    @property
+    def name(self) -> str:
+        return f"{self.table}.{self.column}" if self.column else self.table
+
+    def select_rows(self, tables: Mapping[str, Table]) -> list[dict[str, Any]]:
+        """Return the rows of the finding among *tables*."""
+        rows = tables[self.table].rows()
+        return [row for row in rows if all(str(row[column]) == value for column, value in self.where)]
+
+
+class MeasuredFinding(NamedTuple):
+    """The *measure* of a finding without a fix and with it. *after* is None if the fix was not tried."""
+
+    measure: Measure
+    before: float | None
+    after: float | None = None
+
+
+@dataclass(frozen=True, slots=True)
+class Fix(TypedCell):
+    """One piece of advice.
+
+    Attributes
+    ----------
+    label, text
+        What the screen prints. The text is whole sentences, with the gain and the conditions under which it is safe.
+    subjects
+        The keys of the findings that it is for, by which a report puts it into their blocks.
+    changes, findings
+        The options that make it, and what they do. The label ``Fix`` requires both.
+    effort, assumes
+        What a plan says about it.
+    commands, safeguard, is_destructive
+        The commands that carry it out, beyond those in its text, and those to run before them.
+    places
+        Where the user makes the change.
+    """
+
+    label: Label
+    text: str
+    subjects: tuple[str, ...] = ()
+    changes: tuple[Change, ...] = field(default=(), kw_only=True)
+    findings: tuple[MeasuredFinding, ...] = field(default=(), kw_only=True)
+    effort: Effort = field(default=Effort.SETTING, kw_only=True)
+    assumes: tuple[str, ...] = field(default=(), kw_only=True)
+    commands: tuple[Command, ...] = field(default=(), kw_only=True)
+    safeguard: tuple[Command, ...] = field(default=(), kw_only=True)
+    is_destructive: bool = field(default=False, kw_only=True)
+    places: tuple[FixLocation, ...] = field(default=(), kw_only=True)
+
+    def __post_init__(self) -> None:
+        is_tried = self.changes and self.findings and all(finding.after is not None for finding in self.findings)
+        if self.label is Label.FIX and not is_tried:
+            raise ValueError(f"a Fix needs its changes and what they gained: {self.text}")
+
+    def __str__(self) -> str:
+        return self.text
+
+
+def tabulate_fixes(fixes: Iterable[Fix]) -> Table:
+    """Build the table ``fixes``. They are numbered in their order."""
+    rows = []
+    for number, fix in enumerate(dict.fromkeys(fixes), 1):
+        shared = {"fix": number, "label": str(fix.label), "text": fix, "options": format_options(fix.changes)}
+        for measure, before, after in fix.findings or [MeasuredFinding(Measure(""), None)]:
+            where = shlex.join(f"{column}={value}" for column, value in measure.where)
+            rows.append(shared | {"measure": measure.name, "where": where, "before": before, "after": after})
+    return FIXES.table(rows)
+
+
+def defer_fixes(find: Callable[[], Iterable[Fix]]) -> Table:
+    """Return a table ``fixes`` that calls *find* when it is first read, so that a mere verdict runs no trial."""
+    return FIXES.deferred(lambda: tabulate_fixes(find()))
+
+
+def list_fixes(table: Table) -> list[Fix]:
+    """Return the fixes in *table*, each once."""
+    return list({row["fix"]: row["text"] for row in table.typed_rows()}.values())
+
+
+def select_fixes(fixes: Iterable[Fix], keys: Collection[str]) -> tuple[Fix, ...]:
+    """Return those of *fixes* that are for one of the findings *keys*."""
+    return tuple(fix for fix in fixes if any(subject in keys for subject in fix.subjects))

@@ -1,0 +1,95 @@
+"""Sentences that keep their commands, options and node names as data, so that each output can spell them its own way.
+
+A ``Sentence`` is a string, in the spelling of the shell. Tables and JSON therefore need nothing else. ``+`` and
+``join_sentences`` keep its parts, but an f-string or ``str.join`` loses them.
+"""
+
+import shlex
+from collections.abc import Iterable
+from dataclasses import dataclass
+from typing import Self
+
+
+@dataclass(frozen=True, slots=True)
+class Option:
+    """An option of gxsim, such as ``Option("--runs", "24")``. One that is only named has no value."""
+
+    name: str
+    value: str | None = None
+
+    @property
+    def words(self) -> tuple[str, ...]:
+        return (self.name,) if self.value is None else (self.name, self.value)
+
+    def __str__(self) -> str:
+        return shlex.join(self.words)
+
+
+@dataclass(frozen=True, slots=True)
+class Command:
+    """A command to run. For gxsim, the first of *arguments* is the subcommand, and the input options are left out."""
+
+    program: str
+    arguments: tuple[str, ...] = ()
+    options: tuple[Option, ...] = ()
+
+    @property
+    def words(self) -> tuple[str, ...]:
+        return (self.program, *self.arguments, *(word for option in self.options for word in option.words))
+
+    def __str__(self) -> str:
+        return shlex.join(self.words)
+
+
+@dataclass(frozen=True, slots=True)
+class NodeName:
+    """The name of a node in running text, which a screen may shorten."""
+
+    name: str
+
+    def __str__(self) -> str:
+        return self.name
+
+
+Part = str | Option | Command | NodeName
+
+
+class Sentence(str):
+    """Text that is made of *parts*: ``Sentence("Use ", Option("--runs", "24"), " for ranges.")``."""
+
+    parts: tuple[Part, ...]
+
+    def __new__(cls, *parts: Part) -> Self:
+        sentence = super().__new__(cls, "".join(map(str, parts)))
+        sentence.parts = tuple(piece for part in parts for piece in list_parts(part))
+        return sentence
+
+    def __add__(self, other: str) -> "Sentence":
+        return Sentence(self, other)
+
+    def __radd__(self, other: str) -> "Sentence":
+        return Sentence(other, self)
+
+    def __reduce__(self) -> tuple[type[Self], tuple[Part, ...]]:
+        return type(self), self.parts
+
+
+def gxsim_command(*words: str | Option) -> Command:
+    """Build a command of gxsim from its subcommand, its arguments and its options."""
+    arguments = tuple(word for word in words if isinstance(word, str))
+    return Command("gxsim", arguments, tuple(word for word in words if isinstance(word, Option)))
+
+
+def list_parts(text: Part) -> tuple[Part, ...]:
+    """Return the parts of *text*. Anything but a ``Sentence`` is its own only part."""
+    if isinstance(text, Sentence):
+        return text.parts
+    return (text,) if text else ()
+
+
+def join_sentences(texts: Iterable[Part], separator: str = " ") -> Sentence:
+    """Join those of *texts* that are not empty, and keep their parts."""
+    parts: list[Part] = []
+    for text in filter(None, texts):
+        parts += [separator, text] if parts else [text]
+    return Sentence(*parts)
