@@ -1,13 +1,16 @@
 """State fixes as changes: the object, the field, and its current and new value."""
 
+import json
 from collections.abc import Iterable, Iterator
 from math import inf
 from typing import NamedTuple
 
+from gxsim.analysis.base.change import Change
 from gxsim.analysis.remediation.fixes import TOLERATION_S, TOPOLOGY_KEYS, Shorthand
 from gxsim.analysis.remediation.patches import has_unsafe_surge, pdb_patch
 from gxsim.analysis.remediation.remedy import Remedy
 from gxsim.kube.controllers.node.node_lifecycle import UNREACHABLE_KEY
+from gxsim.loader.scenario.targets import KINDS
 from gxsim.model.base.object_ref import ObjectRef
 from gxsim.model.k8s.cluster import Cluster, PodDisruptionBudget, Workload
 from gxsim.model.k8s.hpa import KEDA_BOUNDS
@@ -42,6 +45,19 @@ def format_changes(changes: Iterable[ValueChange]) -> str:
     """Join the *changes* to one workload, its HPA and its PDB."""
     texts = list(dict.fromkeys(map(str, changes)))
     return listed(texts, len(texts)) if texts else ""
+
+
+def set_field(ref: ObjectRef, path: str, value: object) -> Change:
+    """Return the ``--set`` that gives the field at *path* of the object *ref* this *value*. None removes the field."""
+    kind = KINDS[ref.kind][0] if ref.kind in KINDS else ref.kind.lower()
+    target = "/".join(filter(None, [ref.namespace, kind, ref.name]))
+    text = value if isinstance(value, str) else json.dumps(value, separators=(",", ":"))
+    return Change("set", f"{target}:{path}={text}")
+
+
+def list_edits(changes: Iterable[ValueChange]) -> tuple[Change, ...]:
+    """Return the options that make *changes*, each of which sets or removes a number in the spec of its object."""
+    return tuple(set_field(ref, f"spec.{field}", None if new == UNSET else new) for ref, field, _, new, _ in changes)
 
 
 def list_changes(cluster: Cluster, workload: Workload, fixes: Iterable[Shorthand]) -> tuple[ValueChange, ...]:

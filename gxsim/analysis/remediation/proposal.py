@@ -3,28 +3,41 @@
 from collections import Counter
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field, replace
+from string import Formatter
 from typing import TYPE_CHECKING
 
 from gxsim.analysis.base.change import Change
 from gxsim.analysis.inputs.edit import Patch
 from gxsim.analysis.remediation.changes import ValueChange, format_changes
-from gxsim.analysis.remediation.fixes import NOT_SIMULATED, Objection, ObjectionCode, Shorthand, Shorthands
+from gxsim.analysis.remediation.fixes import (
+    NOT_SIMULATED,
+    Objection,
+    ObjectionCode,
+    Shorthand,
+    Shorthands,
+    list_fix_changes,
+    list_new_nodes,
+)
 from gxsim.analysis.remediation.remedy import Remedy
 from gxsim.model.base.object_ref import ObjectRef
 from gxsim.model.base.table import TypedCell
-from gxsim.util.units import listed
+from gxsim.model.k8s.cluster import Cluster
+from gxsim.util.sentences import NodeName, Part, Sentence, join_sentences, list_parts
 
 if TYPE_CHECKING:
     from gxsim.analysis.placement.required_quotas import RequiredQuotas
     from gxsim.analysis.placement.scattered_capacity import ClearingMoves
     from gxsim.analysis.remediation.known_remedies import KnownRemedy
 
+MAX_CANDIDATES = 3
+
 
 @dataclass(frozen=True, slots=True)
 class Proposal(TypedCell):
     """A *remedy* for the object *name*. ``str(proposal)`` is an imperative sentence without its full stop.
 
-    *details* and *changes* fill the text of the remedy. *fixes* are the same for ``--with``, if that can simulate it.
+    *details* and *changes* fill the text of the remedy. *fixes* are the same for ``--with``, and *edits* are the other
+    change options that make it; ``list_options`` joins them. *fallbacks* are the dearer ways to end the same cause.
     *objections* rule out the ordinary fix. The changes are unsafe unless the *conditions* hold.
 
     *blocker* is the recorded reason for the harm, as a clause such as ``blocked by CPU``; it is empty if the text of
@@ -63,11 +76,13 @@ class Proposal(TypedCell):
     subject: ObjectRef | None = field(default=None, compare=False)
     known: "KnownRemedy | None" = None
     moves: "ClearingMoves | None" = None
+    edits: tuple[Change, ...] = field(default=(), compare=False)
+    fallbacks: tuple["Proposal", ...] = field(default=(), compare=False)
 
     @classmethod
     def from_text(cls, action: str, subject: ObjectRef | None = None) -> "Proposal":
         """Wrap the imperative *action* that a reason or a finding has recorded for *subject*."""
-        sentence = action[:1].upper() + action[1:].removesuffix(".")
+        sentence = _as_sentence(action)
         return cls(Remedy.AS_RECORDED, str(subject or ""), {"text": sentence}, subject=subject)
 
     @classmethod
@@ -78,8 +93,25 @@ class Proposal(TypedCell):
         return cls(Remedy.KNOWN, name, {"action": action}, fixes, subject=known.defined_with, known=known)
 
     def __str__(self) -> str:
-        sentences = [step.sentence for step in self.joined_steps]
-        return ". ".join([*sentences, self.remains] if self.remains else sentences)
+        return join_sentences([*(step.sentence for step in self.joined_steps), self.remains], ". ")
+
+    @property
+    def candidates(self) -> tuple["Proposal", ...]:
+        """This proposal and its fallbacks, in the order in which to try them."""
+        return (self, *self.fallbacks)[:MAX_CANDIDATES]
+
+    def or_else(self, *others: "Proposal | None") -> "Proposal":
+        """Return this proposal with the candidates of the dearer *others* as further fallbacks."""
+        fallbacks = (candidate for other in others if other for candidate in other.candidates)
+        return replace(self, fallbacks=(*self.fallbacks, *fallbacks))
+
+    def list_options(self, cluster: Cluster) -> tuple[Change, ...]:
+        """Return the change options that make all steps in *cluster*, or none if one step cannot be simulated."""
+        if not all(step.fixes or step.edits for step in self.steps):
+            return ()
+        shorthands = (fix for step in self.steps for fix in step.fixes if fix.kind is not Remedy.ADD_NODE)
+        edits = dict.fromkeys(edit for step in self.steps for edit in step.edits)
+        return (*edits, *list_fix_changes((*list_new_nodes(self.new_nodes), *shorthands), cluster))
 
     @property
     def steps(self) -> tuple["Proposal", ...]:
@@ -114,17 +146,23 @@ class Proposal(TypedCell):
         if remarks:
             text += f" ({'; '.join(remarks)})"
         if self.purpose and not self.is_decision:
-            text = f"{self.purpose}, {text[0].lower()}{text[1:]}"
+            text = f"{self.purpose}, " + _as_clause(text)
         if self.alternative:
-            text += f"; {self.alternative}" if self.is_decision else f", or {self.alternative}"
-        return f"{self.moves}. Otherwise, {text[0].lower()}{text[1:]}" if self.moves else text
+            text += ("; " if self.is_decision else ", or ") + self.alternative
+        return f"{self.moves}. Otherwise, " + _as_clause(text) if self.moves else text
 
     def _fill(self, template: str) -> str:
-        values = {"name": self.name, "changes": format_changes(self.changes), "new_nodes": count_nodes(self.times)}
-        details = dict(self.details)
-        if self.is_decision and "action" in details:  # it is the same for all workloads, apart from their names
-            details["action"] = details["action"].replace("{name}", self.name)
-        return template.format(**values, **details)
+        values: dict[str, Part] = {"name": self.name, "new_nodes": count_nodes(self.times), **self.details}
+        values["changes"] = format_changes(self.changes)
+        action, node = self.details.get("action", ""), self.details.get("node", "")
+        if self.is_decision and "{name}" in action:  # it is the same for all workloads, apart from their names
+            values["action"] = action.replace("{name}", self.name)
+        if node and not isinstance(node, Sentence):
+            values["node"] = NodeName(node)
+        parts: list[Part] = []
+        for text, key, _, _ in Formatter().parse(template):
+            parts += [text, values[key]] if key else [text]
+        return Sentence(*parts)
 
     @property
     def has_patches(self) -> bool:
@@ -147,15 +185,16 @@ class Proposal(TypedCell):
         """Return these steps and then those of *other*, with what remains of both."""
         if other is None:
             return self
-        first = replace(other, then=(), remains="", workloads=frozenset())
-        remains = ". ".join(filter(None, [self.remains, other.remains]))
+        first = replace(other, then=(), remains="", workloads=frozenset(), fallbacks=())
+        remains = join_sentences([self.remains, other.remains], ". ")
         steps = (*self.then, first, *other.then)
         return replace(self, then=steps, remains=remains, workloads=self.workloads | other.workloads)
 
     def rename(self, names: Mapping[str, str]) -> "Proposal":
         """Return these steps with each name that is in *names* replaced by its value."""
         then = tuple(step.rename(names) for step in self.then)
-        return replace(self, name=names.get(self.name, self.name), then=then)
+        fallbacks = tuple(fallback.rename(names) for fallback in self.fallbacks)
+        return replace(self, name=names.get(self.name, self.name), then=then, fallbacks=fallbacks)
 
     def without_setting(self) -> "Proposal":
         """Return the steps for the workloads that the leading setting does not edit, or all if there are no others."""
@@ -194,6 +233,21 @@ class Proposal(TypedCell):
         return is_same and [change[1:] for change in self.changes] == [change[1:] for change in other.changes]
 
 
+def _as_sentence(action: str) -> Sentence:
+    """Return *action* with a capital letter and without its full stop."""
+    parts = list(list_parts(action))
+    if parts and isinstance(parts[0], str):
+        parts[0] = parts[0][:1].upper() + parts[0][1:]
+    if parts and isinstance(parts[-1], str):
+        parts[-1] = parts[-1].removesuffix(".")
+    return Sentence(*parts)
+
+
+def _as_clause(sentence: str) -> Sentence:
+    first, *rest = list_parts(sentence)
+    return Sentence(first[:1].lower() + first[1:] if isinstance(first, str) else first, *rest)
+
+
 def count_nodes(count: int) -> str:
     """Return ``a node`` or, for example, ``3 nodes``."""
     return "a node" if count == 1 else f"{count} nodes"
@@ -217,10 +271,11 @@ def _join_new_nodes(steps: Sequence[Proposal]) -> list[Proposal]:
 def _join_group(first: Proposal, *others: Proposal) -> Proposal:
     if not others:
         return first
-    kinds = [first.details["node"], *(f"{count_nodes(step.times)} like {step.like}" for step in others)]
+    kinds = [Sentence(NodeName(first.details["node"]))]
+    kinds += (Sentence(f"{count_nodes(step.times)} like ", NodeName(step.like)) for step in others)
     total = first.times + sum(step.times for step in others)
     blocker = "; ".join(filter(None, [first.blocker, f"{total} nodes in all" if total > 2 else ""]))
-    details = {**first.details, "node": listed(kinds, len(kinds))}
+    details = {**first.details, "node": join_sentences(kinds[:-1], ", ") + " and " + kinds[-1]}
     return replace(first, details=details, blocker=blocker, alternative=others[-1].alternative or first.alternative)
 
 
