@@ -4,7 +4,9 @@ import math
 from collections.abc import Iterator, Sequence
 from datetime import UTC, datetime
 
+from gxsim.analysis.base.fix_table import Fix, select_fixes
 from gxsim.analysis.base.verdict import Verdict
+from gxsim.analysis.capacity.capacity_fixes import Concern
 from gxsim.analysis.capacity.load.load_basis import Unseen, UsageSource
 from gxsim.analysis.capacity.load.load_result import (
     FACTORS,
@@ -19,12 +21,14 @@ from gxsim.analysis.capacity.load.load_result import (
     PathOutage,
 )
 from gxsim.analysis.runs.failures import FailureKind
+from gxsim.model.k8s.names import name_in
 from gxsim.report.capacity.extrapolation import INSIDE_RANGE
 from gxsim.report.capacity.names import first_that_fits, join_names, join_nodes, shared_namespace
 from gxsim.report.common.answer import Essential, FixLine
 from gxsim.report.common.assumed import assumed_caveats
+from gxsim.report.common.block import Block
 from gxsim.report.common.proposals import proposal_fix
-from gxsim.report.text.formatting import counted, listed
+from gxsim.report.text.formatting import counted, listed, plural
 from gxsim.report.text.grid import Cell, Grid, Heading, row
 from gxsim.simulation.reasons import brief_text
 from gxsim.simulation.results.overloads import Bottleneck, Resource
@@ -144,9 +148,12 @@ def describe_outage(outage: PathOutage) -> str:
     losing = f"Losing {_name_failure(outage)}"
     if outage.locked_out:
         return f"{losing} locks out {join_names(outage.locked_out, 40)} until repair."
+    return f"{losing} {_describe_effect(outage)} until repair (cause: {_name_causes(outage)})."
+
+
+def _describe_effect(outage: PathOutage) -> str:
     paths = f"path {outage.paths[0]}" if len(outage.paths) == 1 else counted(len(outage.paths), "path")
-    effect = f"{'stops' if outage.is_certain else 'may stop'} {'all requests' if outage.is_total else paths}"
-    return f"{losing} {effect} until repair (cause: {_name_causes(outage)})."
+    return f"{'stops' if outage.is_certain else 'may stop'} {'all requests' if outage.is_total else paths}"
 
 
 def _name_causes(outage: PathOutage) -> str:
@@ -254,7 +261,7 @@ def unseen_facts(load: LoadLimits) -> Iterator[str]:
         steps = join_names(load.basis.unknown_steps, 30)
         names[names.index(Unseen.STATIONS)] = f"workers of {steps}" if steps else "workers"
     if names:
-        yield f"Not checked: {listed(names)}."
+        yield f"The input shows no limit for {listed(names, 6, conjunction='or')}, so less load may fit."
 
 
 def load_fixes(load: LoadLimits) -> Iterator[FixLine]:
@@ -264,19 +271,53 @@ def load_fixes(load: LoadLimits) -> Iterator[FixLine]:
 
 
 def load_caveats(load: LoadLimits) -> Iterator[str]:
-    """Yield the assumed usage or rate, what a failure takes down at any load, and any effect of scheduling order."""
+    """Yield all sentences of the foot."""
+    yield from list_load_assumptions(load)
+    yield from list_load_gaps(load)
+
+
+def list_load_assumptions(load: LoadLimits) -> Iterator[str]:
+    """Yield the assumed usage or rate, and how uncertain an extrapolated factor is. They belong under ``Assumed``."""
     yield from assumed_caveats(load.assumption)
-    if load.range and load.range.includes(1.0):
-        yield Essential(INSIDE_RANGE)
+    if extent := load.range:
+        extrapolated = f"Usage is extrapolated from a lower load, so {extent.estimate:g} times"
+        yield f"{extrapolated} could be {extent.describe().replace('–', ' to ')} times."
+        if extent.includes(1.0):
+            yield Essential(INSIDE_RANGE)
+
+
+def list_load_gaps(load: LoadLimits) -> Iterator[str]:
+    """Yield the failures and workloads that the factors leave out. They belong under ``Not checked``."""
     if stops := load.list_stops(N_MINUS_1) or load.list_stops(ZONE_DOWN):
-        yield f"The load limits exclude the outage from losing {listed([_name_failure(stop) for stop in stops], 2)}."
+        failures = listed([_name_failure(stop) for stop in stops], 2)
+        yield f"The load figures leave out the failure of {failures}, which stops requests at any load."
     for name, what in FAILURES.items():
         if name in load.limits and (stranded := sorted(map(str, load.limits[name].stranded))):
-            yield f"Not counted with {what} down: {join_names(stranded, 30)} (cannot move)."
+            yield f"The load with {what} down leaves out {join_names(stranded, 44)}, whose pods cannot move."
             break
     if contested := [SITUATIONS[name] for name, limit in load.limits.items() if limit.is_contested]:
         situations = "" if len(contested) == len(load.limits) else f" with {listed(contested, conjunction='or')}"
-        yield f"The maximum load{situations} depends on scheduling order; the lowest found is shown."
+        yield f"The load that fits{situations} depends on scheduling order; the lowest found is shown."
+
+
+def path_outage_block(load: LoadLimits, fixes: Sequence[Fix]) -> Block | None:
+    """Build the block on the worst failure that stops requests at any load, with its rows of *fixes*."""
+    if not load.outages:
+        return None
+    outage = load.outages[0]
+    subject = f"Zone {outage.failure.name}" if outage.situation == ZONE_DOWN else f"Node {_name_failure(outage)}"
+    if outage.locked_out:
+        effect, why = f"locks out {join_names(outage.locked_out, 40)}", "They enter the cluster only there."
+    else:
+        effect, causes = _describe_effect(outage), [str(cause) for cause in outage.causes]
+        why = f"Requests need {listed(causes, 3)}, which then {plural(len(causes), 'stays', 'stay')} down."
+        if outage.reason:
+            why += f" For {name_in(causes[0])}, {brief_text(outage.reason)}."
+    others = [_name_failure(other) for other in load.outages[1:] if other.situation == outage.situation]
+    if others:
+        why += f" Requests also fail without {listed(others, 3, conjunction='or')}."
+    title = f"{subject}: its failure {effect} until repair, at any load"
+    return Block(title=title, why=why, fixes=select_fixes(fixes, [Concern.PATH_OUTAGE]))
 
 
 def describe_undecided_objectives(load: LoadLimits) -> Iterator[str]:

@@ -24,6 +24,7 @@ from gxsim.report.capacity.prices import describe_list_prices, describe_missing_
 from gxsim.report.capacity.storage import storage_grids
 from gxsim.report.capacity.totals_change import change_answer
 from gxsim.report.common.answer import Answer
+from gxsim.report.common.block import Foot
 from gxsim.report.text.formatting import counted, listed, plural
 from gxsim.report.text.grid import Cell, Grid
 from gxsim.report.text.name_lists import current_name_lists
@@ -46,14 +47,12 @@ def totals_answer(result: CapacityTotals) -> Answer:
     if result.totals_change is not None:
         return change_answer(result)
     prices = result.prices
-    caveats = list(describe_missing_prices(prices))
-    if prices.list_dates:
-        caveats.append(describe_list_prices(prices.list_dates, prices.list_regions))
+    assumed = [describe_list_prices(prices.list_dates, prices.list_regions)] if prices.list_dates else []
+    checked = [*([ADJUSTED_POOLS] if has_adjusted_pools(result) else ()), *explain_totals(result)]
     return Answer(
         headline=totals_headline(result),
         table=totals_grid(result, MAX_NOTEBOOK_GROUPS),
-        facts=[*([ADJUSTED_POOLS] if has_adjusted_pools(result) else ()), *explain_totals(result)],
-        caveats=caveats,
+        foot=Foot(checked=checked, assumed=assumed, not_checked=list(describe_missing_prices(prices))),
         details=lambda: storage_grids(result),
         document=dict,
         beginning=result.beginning,

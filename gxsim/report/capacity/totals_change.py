@@ -20,7 +20,7 @@ from gxsim.report.capacity.group_cells import (
     format_number,
     title_of,
 )
-from gxsim.report.common.answer import Answer, Caption
+from gxsim.report.common.answer import Answer
 from gxsim.report.common.document import tables_document
 from gxsim.report.text.formatting import counted, listed, plural
 from gxsim.report.text.grid import Cell, Grid, headings, row
@@ -122,7 +122,7 @@ def with_totals_change(answer: Answer, result: CapacityTotals) -> Answer:
         answer,
         table=grid,
         second_table=second,
-        facts=[Caption(f"Totals: before → {result.when}."), *answer.facts],
+        foot=replace(answer.foot, checked=[f"The totals read: before → {result.when}.", *answer.foot.checked]),
         details=lambda: [*displaced, *answer.details()],
         document=build_document,
         main_table=TOTALS_CHANGE.name,

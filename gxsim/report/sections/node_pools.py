@@ -4,14 +4,13 @@ from collections import Counter
 from collections.abc import Iterator, Mapping, Sequence
 from typing import Any
 
+from gxsim.analysis.placement.refusal_fixes import advise_on_pool_refusals, list_decisive_refusals
 from gxsim.loader.nodes.prices import HOURS_PER_MONTH, format_money
 from gxsim.model.base.table import Table
 from gxsim.model.k8s.names import name_in
-from gxsim.model.k8s.node_pool import RefusalCause
 from gxsim.report.common.answer import FixLine
 from gxsim.report.text.formatting import approximate_range, counted, duration, listed, plural
 from gxsim.report.text.grid import Grid, Heading, headings, row
-from gxsim.simulation.reasons.pools import refusal_remedy
 from gxsim.simulation.results.node_pools import NEW_NODES, POOL_REFUSALS
 
 Row = Mapping[str, Any]
@@ -25,7 +24,7 @@ def find_pool_tables(tables: Mapping[str, Table]) -> tuple[Table | None, Table |
 
 def pool_facts(new_nodes: Table | None, refusals: Table | None, *, with_price: bool = True) -> Iterator[str]:
     """Yield a sentence on the first workload that gets no new node, and one on the nodes that are added."""
-    if refused := _decisive_rows(refusals):
+    if refused := list_decisive_refusals(refusals):
         names = [name_in(entry["workload"]) for entry in refused if entry["why"] == refused[0]["why"]]
         yield describe_refusal(listed(names, 2), len(names), refused[0]["why"], is_unknown=refused[0]["is_unknown"])
     if new_nodes:
@@ -41,21 +40,7 @@ def describe_refusal(subject: str, count: int, why: str, *, is_unknown: bool = F
 
 def pool_fixes(refusals: Table | None) -> list[FixLine]:
     """Return the fix for the most relevant of the *refusals*. If that one is unknown, a known limit comes first."""
-    entries = _decisive_rows(refusals)[:1]
-    if refusals and entries and entries[0]["is_unknown"]:
-        others = (entry for entry in refusals.rows() if entry["workload"] == entries[0]["workload"])
-        entries = [entry for entry in others if entry["cause"] == RefusalCause.AT_LIMIT][:1] + entries
-    remedies = (refusal_remedy(entry["cause"], entry["pool"]) for entry in entries)
-    return [FixLine(f"{remedy}.") for remedy in remedies if remedy]
-
-
-def _decisive_rows(refusals: Table | None) -> list[Row]:
-    """Return the first row of each workload, unless it only says that a pool has no autoscaler."""
-    first: dict[str, Row] = {}
-    for entry in refusals.rows() if refusals else ():
-        if entry["cause"] != RefusalCause.FIXED_SIZE:
-            first.setdefault(entry["workload"], entry)
-    return sorted(first.values(), key=lambda entry: -entry["pods"])
+    return [FixLine(fix.text) for fix in advise_on_pool_refusals(refusals)]
 
 
 def describe_new_nodes(nodes: Sequence[Row], *, with_price: bool = True) -> str:
