@@ -21,11 +21,12 @@ from gxsim.report.common.caveats import ranked_caveats
 from gxsim.report.common.gaps import explain_gaps
 from gxsim.report.html import (
     MAX_ROWS,
-    closing_html,
+    blocks_html,
+    changes_html,
     collapsed,
-    fixes_html,
+    findings_html,
+    foot_html,
     paragraph,
-    risks_html,
     table_html,
     verdict_html,
 )
@@ -73,8 +74,8 @@ def show_pods(variants: Variants[Any], settings: Settings) -> Screen:
     reply = variants.ask(question)
     result, report = reply.answer, reply._report
     picture = cluster_image(result) if isinstance(result, Placed) else failure_image(result)
-    outages = risks_html(report.risks, MAX_ROWS)
-    below = outages + table_html(_pending_grid(variants, settings), MAX_ROWS) + closing_html(report)
+    outages = findings_html(report, MAX_ROWS)
+    below = outages + table_html(_pending_grid(variants, settings), MAX_ROWS) + changes_html(report) + foot_html(report)
     return Screen(report.verdict_line, [question], verdict_html(report) + picture, below)
 
 
@@ -188,7 +189,9 @@ def show_storage(variants: Variants[Any], settings: Settings) -> Screen:
     above = verdict_html(report) + paragraph(["The forecast is for today's growth of data, with all nodes up."])
     above += chart_image(partial(draw_result, reply.answer), f"Storage over time. {report.headline}")
     table = table_html(report.table, MAX_ROWS) if report.table else ""
-    return Screen(report.verdict_line, [question], above, table + closing_html(report))
+    return Screen(
+        report.verdict_line, [question], above, findings_html(report) + table + changes_html(report) + foot_html(report)
+    )
 
 
 def show_plan(variants: Variants[Any], settings: Settings) -> Screen:
@@ -200,7 +203,12 @@ def show_plan(variants: Variants[Any], settings: Settings) -> Screen:
     report = reply._report
     picture = chart_image(partial(draw_plan, reply.answer.plan), f"Demand against capacity. {report.headline}")
     table = table_html(report.table, MAX_ROWS) if report.table else ""
-    return Screen(report.verdict_line, [question], verdict_html(report) + picture, table + closing_html(report))
+    return Screen(
+        report.verdict_line,
+        [question],
+        verdict_html(report) + picture,
+        findings_html(report) + table + changes_html(report) + foot_html(report),
+    )
 
 
 VIEWS: dict[str, Callable[[Variants[Any], Settings], Screen]] = {
@@ -242,7 +250,7 @@ def _headlines_html(reports: Sequence[Answer]) -> str:
     for report in reports:
         parts.append(verdict_html(report))
         if report.verdict is Verdict.UNKNOWN:
-            parts.append(fixes_html(report.fixes[:1]))
+            parts.append(blocks_html(report.blocks[:1]))
     return "".join(dict.fromkeys(parts))
 
 

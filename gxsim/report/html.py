@@ -9,14 +9,18 @@ from html import escape
 
 from gxsim.report.charts.palette import LIGHT
 from gxsim.report.common.answer import Answer, FixLine
+from gxsim.report.common.block import Block, Foot
 from gxsim.report.common.caveats import detail_grids
 from gxsim.report.common.changed import CHANGED_LABEL, describe_changes
-from gxsim.report.common.closing import MAX_FIXES, brief_closing, full_closing
+from gxsim.report.common.outline import build_outline
 from gxsim.report.common.risk import Risk, split_risks
-from gxsim.report.common.risk_list import RiskList, risks_grid
+from gxsim.report.common.risk_list import risks_grid
+from gxsim.report.common.spelling import without_screen_options
 from gxsim.report.text.grid import Cell, Grid, Heading, drop_constant_columns, with_inline_notes
 from gxsim.report.text.printable import printable
+from gxsim.util.sentences import NodeName, Sentence, list_parts
 
+MAX_FIXES = 3
 MAX_ROWS = 30  # in a notebook, where the DataFrame has all
 MAX_UNBROKEN_LENGTH, MAX_CELL_LENGTH = 32, 2000  # characters in a cell of a page
 # The rule is a translucent grey, which suits light and dark themes.
@@ -31,35 +35,45 @@ def answer_html(answer: Answer, *, figure: str = "", footer: str = "", max_rows:
     return cell_html(
         verdict_html(answer),
         figure,
-        risks_html(answer.risks, max_rows),
+        findings_html(answer, max_rows),
         *(table_html(grid, max_rows) for grid in answer.grids),
-        closing_html(answer),
+        changes_html(answer),
+        foot_html(answer),
         details_html(answer, max_rows),
         footer,
     )
 
 
-def closing_html(answer: Answer) -> str:
-    """Return the facts, fixes and caveats that fit below the table of a terminal, and the others collapsed."""
-    brief, full = brief_closing(answer), full_closing(answer)
-    shown = _sentences_html(brief.facts, brief.fixes, ()) + changes_html(answer) + paragraph(brief.caveats, small=True)
-    facts = [fact for fact in full.facts if fact not in brief.facts]
-    fixes = [fix for fix in full.fixes if fix not in brief.fixes]
-    caveats = [caveat for caveat in full.caveats if caveat not in brief.caveats]
-    if hidden := len(facts) + len(fixes) + len(caveats):
-        title = "More fixes and notes" if fixes else "More notes"
-        return shown + collapsed(f"{title} ({hidden})", _sentences_html(facts, fixes, caveats))
-    return shown
+def foot_html(answer: Answer) -> str:
+    """Return the foot as a terminal has it, except for ``Changed``. What it leaves to ``-v`` is collapsed."""
+    outline = build_outline(answer)
+    shown, omitted = without_screen_options(outline.foot), without_screen_options(outline.omitted)
+    if not omitted.sentences:
+        return _labels_html(shown)
+    return _labels_html(shown) + collapsed(f"More notes ({len(omitted.sentences)})", _labels_html(omitted))
+
+
+def _labels_html(foot: Foot) -> str:
+    by_label = foot.by_label
+    if step := foot.next_step:
+        by_label["Next"] = [Sentence(step.purpose + ": " if step.purpose else "", step.command)]
+    entries = [(label, "<br>".join(map(_text, sentences))) for label, sentences in by_label.items()]
+    return _definitions_html("foot", entries, label_width="7em")
+
+
+def _definitions_html(name: str, entries: Iterable[tuple[str, str]], *, label_width: str) -> str:
+    """Return *entries*, each a label and its HTML, in two columns."""
+    items = "".join(
+        f'<dt style="font-weight:600">{label}</dt><dd style="margin:0">{text}</dd>' for label, text in entries
+    )
+    style = f"display:grid;grid-template-columns:{label_width} minmax(0,1fr);gap:0.1em 0.5em;margin:0.2em 0 0.8em"
+    return f'<dl class="{name}" style="{style}">{items}</dl>' if items else ""
 
 
 def changes_html(answer: Answer) -> str:
     """Return the changes that were made to the cluster, or an empty string if there are none."""
     lines = describe_changes([change.with_portable_path() for change in answer.changes])
     return f"<p><strong>{CHANGED_LABEL}</strong>{'<br>'.join(map(_text, lines))}</p>" if lines else ""
-
-
-def _sentences_html(facts: Sequence[str], fixes: Sequence[FixLine], caveats: Sequence[str]) -> str:
-    return paragraph(facts) + "".join(map(_fix_html, fixes)) + paragraph(caveats, small=True)
 
 
 def cell_html(*fragments: str) -> str:
@@ -77,31 +91,35 @@ def verdict_html(answer: Answer) -> str:
     return f'<p class="verdict {answer.tone}"><strong>{badge}{_text(answer.headline)}</strong></p>'
 
 
-def risks_html(risks: Sequence[Risk], max_rows: int | None = None, *, with_trials: bool = False) -> str:
-    """Return the first *risks* as a numbered list. The others are named, and a collapsed table has all of them.
-
-    *with_trials* adds the options of the command line that simulate each fix.
-    """
-    if not risks:
-        return ""
-    shown = RiskList.of(risks)
-    items = "".join(_block_html(risk, with_trial=with_trials) for risk in shown.blocks)
-    numbered = f'<ol class="risks" style="padding-left:1.6em">{items}</ol>'
-    if len(split_risks(risks)) == len(shown.blocks):
-        return numbered
-    table = collapsed(f"All risks ({len(split_risks(risks))})", table_html(risks_grid(risks), max_rows))
-    return numbered + paragraph(shown.describe_rest()) + table
+def findings_html(answer: Answer, max_rows: int | None = None) -> str:
+    """Return the numbered blocks of *answer*. Its other risks are named, and a collapsed table has all of them."""
+    outline = build_outline(answer, max_label_lines=None)
+    content = blocks_html(outline.blocks) + "".join(table_html(grid, max_rows) for grid in outline.others)
+    count = len(split_risks(answer.risks))
+    if count > len(outline.risks.blocks):
+        content += collapsed(f"All risks ({count})", table_html(risks_grid(answer.risks), max_rows))
+    return content
 
 
-def _block_html(risk: Risk, *, with_trial: bool) -> str:
-    contents = {label: _text(text) for label, text in risk.list_sentences()}
-    if with_trial and risk.trial_options:
-        contents["Try"] = code(risk.trial_options)
-    entries = []
-    for label, content in contents.items():
-        entries.append(f'<dt style="font-weight:600">{label}</dt><dd style="margin:0">{content}</dd>')
-    style = "display:grid;grid-template-columns:4em 1fr;gap:0.1em 0.5em;margin:0.2em 0 0.8em"
-    return f'<li><strong>{_text(risk.title)}</strong><dl style="{style}">{"".join(entries)}</dl></li>'
+def risks_html(risks: Sequence[Risk], max_rows: int | None = None) -> str:
+    """Return *risks* as ``findings_html`` shows them."""
+    return findings_html(Answer(risks=risks, document=dict), max_rows)
+
+
+def blocks_html(blocks: Sequence[Block]) -> str:
+    """Return *blocks* as a numbered list. The commands and options that a terminal leaves to ``-v`` are collapsed."""
+    items = "".join(map(_block_html, blocks))
+    return f'<ol class="risks" style="padding-left:1.6em">{items}</ol>' if items else ""
+
+
+def _block_html(block: Block) -> str:
+    brief = block.list_entries()
+    further = [entry for entry in block.list_entries(verbose=True) if entry not in brief]
+    content = _definitions_html("block", ((label, _text(text)) for label, text in brief), label_width="4em")
+    if further:
+        commands = _definitions_html("block", ((label, _text(text)) for label, text in further), label_width="4em")
+        content += collapsed("Commands", commands)
+    return f"<li><strong>{_text(block.title)}</strong>{content}</li>"
 
 
 def table_html(grid: Grid, max_rows: int | None = None) -> str:
@@ -118,7 +136,7 @@ def table_html(grid: Grid, max_rows: int | None = None) -> str:
     body = "".join(table_row("td", cells) for cells in shown)
     table = f'<table style="{TABLE_STYLE}"><thead>{head}</thead><tbody>{body}</tbody></table>'
     cut = [f"Showing {len(shown)} of {len(grid.rows)} rows."] if len(shown) < len(grid.rows) else []
-    region = f'style="overflow-x:auto" tabindex="0" role="group" aria-label="{_text(grid.title)}"'
+    region = f'style="overflow-x:auto" tabindex="0" role="group" aria-label="{_escape(grid.title)}"'
     return f"<div {region}>{table}</div>{paragraph(cut, small=True)}"
 
 
@@ -132,7 +150,7 @@ def page_table_html(grid: Grid, max_rows: int | None = None) -> str:
         for column in grid.columns
     )
     body = "".join(f"<tr>{''.join(map(_page_cell, cells, grid.columns))}</tr>\n" for cells in shown)
-    region = f'class="box" tabindex="0" role="group" aria-label="{_text(grid.title)}"'
+    region = f'class="box" tabindex="0" role="group" aria-label="{_escape(grid.title)}"'
     return f"<div {region}><table><thead><tr>{head}</tr></thead><tbody>\n{body}</tbody></table></div>"
 
 
@@ -168,7 +186,7 @@ def paragraph(lines: Sequence[str], *, small: bool = False) -> str:
 def code(command: str) -> str:
     """Return *command* so that one click selects it and no line breaks inside an option."""
     words = [
-        f'<span style="white-space:pre">{_text(word)}</span>' if word.startswith("-") else _text(word)
+        f'<span style="white-space:pre">{_escape(word)}</span>' if word.startswith("-") else _escape(word)
         for word in command.split(" ")
     ]
     return f'<code style="user-select:all;white-space:pre-wrap;overflow-wrap:anywhere">{" ".join(words)}</code>'
@@ -206,4 +224,11 @@ def _class_attribute(*names: str) -> str:
 
 
 def _text(text: str) -> str:
+    """Escape *text*. Its commands and options become code."""
+    return "".join(
+        _escape(str(part)) if isinstance(part, str | NodeName) else code(str(part)) for part in list_parts(text)
+    )
+
+
+def _escape(text: str) -> str:
     return escape(printable(text))

@@ -4,13 +4,15 @@ from collections.abc import Iterator, Sequence
 from dataclasses import replace
 
 from gxsim.report.common.answer import Answer, FixLine
-from gxsim.report.common.caveats import detail_grids, ranked_caveats
-from gxsim.report.common.changed import CHANGED_LABEL, describe_changes
+from gxsim.report.common.block import Block, Foot
+from gxsim.report.common.caveats import detail_grids
+from gxsim.report.common.changed import describe_changes
+from gxsim.report.common.outline import build_outline
 from gxsim.report.common.risk_list import RiskList, risks_grid
-from gxsim.report.terminal import next_command
+from gxsim.report.common.spelling import with_input_options, without_screen_options
 from gxsim.report.text.grid import Grid
 from gxsim.report.text.markdown import SIGNS, escape_markdown, table_markdown
-from gxsim.report.text.printable import printable_line
+from gxsim.util.sentences import Sentence
 
 # GitHub drops the summary of a step above 1 MiB: docs.github.com/actions/reference/workflow-commands-for-github-actions
 MAX_BYTES = 2**20
@@ -23,19 +25,11 @@ def answer_markdown(
     if answer.beginning is not None:
         answer = replace(answer, beginning=answer.beginning.with_portable_paths())
     status = f"{SIGNS.get(answer.tone, '')}**{answer.status_word}** " if answer.status_word else ""
-    main = answer.grids
-    risks = RiskList.of(answer.risks)
-    if risks.rest:
-        main.insert(0, risks_grid(answer.risks))
-    opening = [status + escape_markdown(answer.headline), *risks_markdown(risks)]
+    outline = with_input_options(build_outline(answer, namespace=namespace, max_label_lines=None), input_options)
+    main = [risks_grid(answer.risks), *answer.grids] if outline.risks.rest else answer.grids
+    opening = [status + escape_markdown(answer.headline), *blocks_markdown(outline.blocks, verbose=True)]
     details = detail_grids(answer) if verbose else []
-    closing = [
-        *map(escape_markdown, answer.facts),
-        *(block for fix in answer.fixes for block in _fix_blocks(fix)),
-        *changes_markdown(answer),
-        *(["**Next:**", _code([next_command(answer, input_options)])] if answer.next_command else []),
-        *(f"> {escape_markdown(caveat)}" for caveat in ranked_caveats(answer, namespace)),
-    ]
+    closing = foot_markdown(without_screen_options(outline.foot), outline.changed)
     max_rows = max((len(grid.rows) for grid in (*main, *details)), default=0)
     while True:
         blocks = [*opening, *(_table(grid, max_rows) for grid in main), *closing]
@@ -52,13 +46,29 @@ def answer_markdown(
         max_rows = int(max_rows * 0.95 * MAX_BYTES / size_bytes)
 
 
-def risks_markdown(risks: RiskList) -> Iterator[str]:
-    """Yield an item of a numbered list for each block of *risks*, and then the sentences on the others."""
-    for number, risk in enumerate(risks.blocks, 1):
-        lines = [f"{number}. **{escape_markdown(risk.title)}**"]
-        lines += (f"   - **{label}:** {escape_markdown(text)}" for label, text in risk.list_sentences())
+def blocks_markdown(blocks: Sequence[Block], *, verbose: bool = False) -> Iterator[str]:
+    """Yield an item of a numbered list for each of *blocks*."""
+    for number, block in enumerate(blocks, 1):
+        marker = f"{number}. "
+        lines = [f"{marker}**{escape_markdown(block.title)}**"]
+        for label, text in block.list_entries(verbose=verbose):
+            lines.append(f"{' ' * len(marker)}- **{label}:** {escape_markdown(text)}")
         yield "\n".join(lines)
-    yield from map(escape_markdown, risks.describe_rest())
+
+
+def foot_markdown(foot: Foot, changed: Sequence[str] = ()) -> list[str]:
+    """Return a paragraph for each label of *foot*, after one on what was *changed*."""
+    by_label = {"Changed": changed, **foot.by_label}
+    if step := foot.next_step:
+        by_label["Next"] = [Sentence(step.purpose + ": " if step.purpose else "", step.command)]
+    return [f"**{label}:** {'<br>'.join(map(escape_markdown, texts))}" for label, texts in by_label.items() if texts]
+
+
+def risks_markdown(risks: RiskList) -> Iterator[str]:
+    """Yield an item of a numbered list for each block of *risks*, and then the table of the others."""
+    yield from blocks_markdown([risk.block for risk in risks.blocks])
+    if (others := risks.summarise_rest()).rows:
+        yield table_markdown(others)
 
 
 def _table(grid: Grid, max_rows: int) -> str:
@@ -70,21 +80,9 @@ def _table(grid: Grid, max_rows: int) -> str:
 
 def changes_markdown(answer: Answer) -> list[str]:
     """Return a paragraph on the changes that were made to the cluster, if there are any."""
-    lines = describe_changes(answer.changes)
-    return [f"**{CHANGED_LABEL.strip()}** {'<br>'.join(map(escape_markdown, lines))}"] if lines else []
+    return foot_markdown(Foot(), describe_changes(answer.changes))
 
 
 def fix_markdown(fix: FixLine) -> str:
     """Return the sentence of *fix*, with its label."""
     return f"**Fix:** {escape_markdown(fix.text)}"
-
-
-def _fix_blocks(fix: FixLine) -> Iterator[str]:
-    yield fix_markdown(fix)
-    if fix.commands:
-        yield _code([*fix.safeguard, *(["# Destructive:"] if fix.is_destructive else []), *fix.commands])
-
-
-def _code(commands: Sequence[str]) -> str:
-    """Indent *commands* as a code block. Unlike a fence, no text in them can end it."""
-    return "\n".join(f"    {printable_line(' '.join(command.splitlines()))}" for command in commands)

@@ -1,35 +1,56 @@
-"""Show an Answer in a terminal: verdict, risks or table, fixes and caveats."""
+"""Show an Answer in a terminal: its headline, numbered blocks, tables and foot."""
 
-import shlex
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, replace
 from functools import cache
+from typing import NamedTuple
 
 from gxsim.report.common.answer import Answer
+from gxsim.report.common.block import Block, Foot
 from gxsim.report.common.caveats import NOTES_GRID, detail_grids, with_brief_assumptions
-from gxsim.report.common.closing import add_pointer, brief_closing, closing_lines, full_closing, limit_closing
+from gxsim.report.common.outline import MAX_LABEL_LINES, WIDE, Outline, build_outline
 from gxsim.report.common.pointers import Pointers
-from gxsim.report.common.risk import Risk
-from gxsim.report.common.risk_list import MAX_BLOCKS, RiskList, risks_grid
+from gxsim.report.common.risk_list import MAX_BLOCKS, risks_grid
+from gxsim.report.common.spelling import with_input_options
 from gxsim.report.text.grid import Cell, Grid, drop_constant_columns, with_brief_notes
 from gxsim.report.text.name_lists import NameLists, current_name_lists, use_name_lists
-from gxsim.report.text.paragraphs import fold_command, labelled_lines, labelled_lines_with_command, paragraph_lines
+from gxsim.report.text.paragraphs import labelled_lines, paragraph_lines, wrap_sentence
 from gxsim.report.text.printable import printable_line
 from gxsim.report.text.table_block import TableBlock, share_lines
 from gxsim.report.text.terminal_table import Line, StyledText, lay_out, line_text
-from gxsim.report.text.wrapping import DEFAULT_WIDTH, display_width, wrap_text
+from gxsim.report.text.wrapping import DEFAULT_WIDTH, wrap_text
+from gxsim.util.sentences import Sentence, list_parts
 
-SCREEN_LINES = 24
+SCREEN_LINES = 48  # at the default width; a narrower terminal gets more
 MIN_ROWS = 3  # shown even if a narrow terminal leaves no space for them
 VERBOSE_LINES = 150
-# Sentences are never cut, so a long screen has fewer blocks. The last one is shown only on a short screen.
-MAX_RISK_SCREEN_LINES, MAX_LINES_WITH_ALL_BLOCKS = 48, 38
-MAX_TABLE_LINES_BELOW_RISKS = 8
-LABEL_WIDTH = len("Breaks: ")
+BLOCK_LABEL_WIDTH, FOOT_LABEL_WIDTH = len("Breaks: "), len("Not checked: ")
 # The most that these parts take of a verbose screen that would be longer.
 MAX_TABLE_LINES = 40
-MAX_VERBOSE_CLOSING_LINES = 36
 MAX_NOTES_LINES = 60
+
+
+class _Allowance(NamedTuple):
+    """The most *blocks* on a default screen, and the most lines of each label of the foot and of each table."""
+
+    blocks: int
+    label_lines: int
+    table_lines: int
+
+
+# Sentences are never cut. A screen that is too long tries the next of these, and so leaves whole facts to -v.
+ALLOWANCES = (
+    _Allowance(MAX_BLOCKS, MAX_LABEL_LINES, 20),
+    _Allowance(MAX_BLOCKS, MAX_LABEL_LINES, 10),
+    _Allowance(4, MAX_LABEL_LINES, 10),
+    _Allowance(4, 3, 8),
+    _Allowance(3, 3, 10),
+    _Allowance(3, 2, 8),
+    _Allowance(3, 1, 5),
+    _Allowance(2, 2, 8),
+    _Allowance(2, 1, 5),
+    _Allowance(1, 1, 5),
+)
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -46,23 +67,12 @@ class Screen:
     reserved_lines: int = 0  # that the command prints after the answer
 
 
-class _PointerText(StyledText):
-    """The line below a table that says where the rest of it is."""
-
-    __slots__ = ()
-
-
 def terminal_lines(answer: Answer, screen: Screen = Screen()) -> list[str]:
     """Return *answer* as lines of text. Unless *screen* is wide, their number is limited."""
-    if screen.verbose:
-        blocks = _verbose_blocks(answer, screen)
-    elif answer.risks:
-        blocks = _risk_screen(answer, screen)
-    else:
-        blocks = _brief_blocks(answer, screen)
-    if answer.risks and 0 < screen.height < _count_lines(blocks) + screen.reserved_lines:
-        blocks.append(verdict_lines(answer, screen.width))  # the first one has scrolled away
-    lines = [line for block in blocks if block for line in (*block, [])]
+    parts = _verbose_blocks(answer, screen) if screen.verbose else _default_screen(answer, screen)
+    if (answer.risks or answer.blocks) and 0 < screen.height < _count_lines(parts) + screen.reserved_lines:
+        parts.append(verdict_lines(answer, screen.width))  # the first one has scrolled away
+    lines = [line for part in parts if part for line in (*part, [])]
     return [line_text(line, colour=screen.colour) for line in lines[:-1]]
 
 
@@ -72,97 +82,74 @@ def verdict_lines(answer: Answer, width: int) -> list[Line]:
     return labelled_lines(label, answer.headline, width, answer.tone)
 
 
-def next_command(answer: Answer, input_options: Sequence[str]) -> str:
-    """Return the suggested command as it would be typed, or an empty string."""
-    return shlex.join(["gxsim", *answer.next_command, *input_options]) if answer.next_command else ""
+def count_screen_lines(width: int) -> int:
+    """Return the most lines of a default screen in a terminal of *width*."""
+    return max(SCREEN_LINES, SCREEN_LINES * DEFAULT_WIDTH // max(width, 1))
 
 
-def _brief_blocks(answer: Answer, screen: Screen) -> list[list[Line]]:
-    """Lay out the default screen. The table gets the lines that the verdict and the closing leave."""
-    pointers = Pointers(answer, is_verbose=False)
-    opening = verdict_lines(answer, screen.width)
-    command = next_command(answer, screen.input_options)
-
-    def lay_out_table(closing: Sequence[Line]) -> list[Line]:
-        blank_lines = 2 if closing else 1
-        space = SCREEN_LINES - len(opening) - len(closing) - blank_lines - screen.reserved_lines
-        return _main_table(answer, screen, pointers, None if _shows_all_rows(screen) else space)
-
-    content = brief_closing(answer, command, screen.namespace, screen.reserved_lines)
-    closing = closing_lines(content, screen.width)
-    table = lay_out_table(closing)
-    has_pointer = any(line and isinstance(line[0], _PointerText) for line in table)
-    if not has_pointer and _has_shortened_list([answer.headline, *content.sentences]):
-        add_pointer(closing, f"All names: {pointers.wide}", screen.width)
-        table = lay_out_table(closing)
-    return [opening, table, closing]
-
-
-def _risk_screen(answer: Answer, screen: Screen) -> list[list[Line]]:
-    """Lay out the default screen of an answer with risks, with as many numbered blocks as fit."""
-    opening = verdict_lines(answer, screen.width)
-    max_table_lines = None if _shows_all_rows(screen) else MAX_TABLE_LINES_BELOW_RISKS
-    table = _main_table(answer, screen, Pointers(answer, is_verbose=False), max_table_lines)
-    content = brief_closing(answer, next_command(answer, screen.input_options), screen.namespace)
-    closing = closing_lines(content, screen.width)
-    for count in range(MAX_BLOCKS, 0, -1):
-        parts = [opening, *_lay_out_risks(answer, screen, count), table, closing]
-        max_lines = MAX_LINES_WITH_ALL_BLOCKS if count == MAX_BLOCKS else MAX_RISK_SCREEN_LINES
-        if _count_lines(parts) + screen.reserved_lines <= max_lines:
+def _default_screen(answer: Answer, screen: Screen) -> list[list[Line]]:
+    """Lay out the default screen with the first allowance that fits."""
+    pointers, shows_all = Pointers(answer, is_verbose=False), _shows_all_rows(screen)
+    for allowance in ALLOWANCES:
+        outline = _build_outline(answer, screen, None if shows_all else allowance.blocks, allowance.label_lines)
+        max_lines = None if shows_all else allowance.table_lines
+        others = [_table_lines(grid, screen, None, max_lines) for grid in outline.others]
+        tables = [_table_lines(grid, screen, pointers, max_lines) for grid in answer.grids]
+        foot = _with_pointer_to_names(outline, answer.headline)
+        opening = [verdict_lines(answer, screen.width), *_lay_out_blocks(answer, outline, screen)]
+        parts = [*opening, *others, *tables, _foot_lines(outline.changed, foot, screen.width)]
+        if shows_all or _count_lines(parts) + screen.reserved_lines <= count_screen_lines(screen.width):
             break
     return parts
 
 
-def _lay_out_risks(answer: Answer, screen: Screen, max_blocks: int) -> list[list[Line]]:
-    """Return the numbered blocks and the lines on the other risks. A wide screen has a table of all instead."""
-    if not answer.risks:
-        return []
-    if screen.wide:
+def _build_outline(answer: Answer, screen: Screen, max_blocks: int | None, max_label_lines: int | None) -> Outline:
+    if screen.wide:  # it has a table of all risks instead of their blocks
+        answer = replace(answer, risks=())
+    outline = build_outline(answer, namespace=screen.namespace, max_blocks=max_blocks, max_label_lines=max_label_lines)
+    return with_input_options(outline, screen.input_options)
+
+
+def _with_pointer_to_names(outline: Outline, headline: str) -> Foot:
+    foot = outline.foot
+    texts = [headline, *foot.sentences, *(block.title for block in outline.blocks)]
+    if _has_shortened_list(texts) and not any(WIDE in list_parts(sentence) for sentence in foot.more):
+        return foot + Foot(more=[Sentence("Add ", WIDE, " for all names.")])
+    return foot
+
+
+def _lay_out_blocks(answer: Answer, outline: Outline, screen: Screen) -> list[list[Line]]:
+    parts = [_block_lines(number, block, screen) for number, block in enumerate(outline.blocks, 1)]
+    if screen.wide and answer.risks:
         header, rows, _ = lay_out(risks_grid(answer.risks), screen.width, wide=True)
-        return [[*header, *(line for row in rows for line in row)]]
-    risks = RiskList.of(answer.risks, None if _shows_all_rows(screen) else max_blocks)
-    blocks = [_block_lines(number, risk, screen) for number, risk in enumerate(risks.blocks, 1)]
-    rest = [line for sentence in risks.describe_rest() for line in paragraph_lines(sentence, screen.width)]
-    if risks.rest or _has_shortened_list(risk.title for risk in risks.blocks):
-        add_pointer(rest, "All risks: -o wide", screen.width)
-    return [*blocks, rest]
+        parts.insert(0, [*header, *(line for row in rows for line in row)])
+    return parts
 
 
-def _block_lines(number: int, risk: Risk, screen: Screen) -> list[Line]:
+def _block_lines(number: int, block: Block, screen: Screen) -> list[Line]:
     prefix, width = f"{number}. ", screen.width
     indent = " " * len(prefix)
-    first, *continued = wrap_text(printable_line(risk.title), width - len(prefix))
-    lines: list[Line] = [[StyledText(prefix + first, risk.tone, is_bold=True)]]
-    lines += ([StyledText(indent + text, risk.tone, is_bold=True)] for text in continued)
-    for label, text in risk.list_sentences(with_place=False):
-        lines += labelled_lines_with_command(indent + f"{label}:".ljust(LABEL_WIDTH), text, width)
-    if risk.where:
-        last = line_text(lines[-1], colour=False)
-        if last.endswith(".") and display_width(f"{last} {risk.where}") <= width:
-            lines[-1] = [*lines[-1], StyledText(f" {printable_line(risk.where)}")]
-        else:
-            lines += labelled_lines(indent + " " * LABEL_WIDTH, risk.where, width)
-    if screen.verbose and risk.trial_options:
-        for position, text in enumerate(fold_command(risk.trial_options, width - len(indent) - LABEL_WIDTH)):
-            label = "" if position else "Try:"
-            lines.append([StyledText(indent + label.ljust(LABEL_WIDTH), is_bold=True), StyledText(text)])
+    first, *continued = wrap_sentence(block.title, width - len(prefix))
+    lines: list[Line] = [[StyledText(prefix + first, block.tone, is_bold=True)]]
+    lines += ([StyledText(indent + text, block.tone, is_bold=True)] for text in continued)
+    for label, text in block.list_entries(verbose=screen.verbose):
+        lines += labelled_lines(indent + f"{label}:".ljust(BLOCK_LABEL_WIDTH), text, width)
     return lines
 
 
-def _main_table(answer: Answer, screen: Screen, pointers: Pointers, max_lines: int | None) -> list[Line]:
-    """Lay out the tables of the default screen. Each of two gets half of *max_lines*, and what the other leaves."""
-    if len(answer.grids) < 2:
-        return _table_lines(next(iter(answer.grids), None), screen, pointers, max_lines)
-    first, second = answer.grids
-    if max_lines is None:
-        return [*_table_lines(first, screen, pointers, None), [], *_table_lines(second, screen, pointers, None)]
-    space = max_lines - 1
-    lower = _table_lines(second, screen, pointers, space // 2)
-    upper = _table_lines(first, screen, pointers, space - len(lower))
-    return [*upper, [], *_table_lines(second, screen, pointers, space - len(upper))]
+def _foot_lines(changed: Sequence[str], foot: Foot, width: int) -> list[Line]:
+    """Lay out the foot. Each of its sentences starts a line, and the next command has one to itself."""
+    by_label = {"Changed": changed, **foot.by_label}
+    if step := foot.next_step:
+        by_label["Next"] = [*([step.purpose + ":"] if step.purpose else []), Sentence(step.command)]
+    lines = []
+    for label, sentences in by_label.items():
+        for position, sentence in enumerate(sentences):
+            lines += labelled_lines(("" if position else f"{label}:").ljust(FOOT_LABEL_WIDTH), sentence, width)
+    return lines
 
 
-def _table_lines(grid: Grid | None, screen: Screen, pointers: Pointers, max_lines: int | None) -> list[Line]:
+def _table_lines(grid: Grid | None, screen: Screen, pointers: Pointers | None, max_lines: int | None) -> list[Line]:
     """Lay out one table. With *max_lines*, it has no minor rows and may have brief notes."""
     if grid is not None and max_lines is not None:
         grid = _without_minor_rows(_fit_notes(grid, screen, max_lines))
@@ -174,18 +161,20 @@ def _table_lines(grid: Grid | None, screen: Screen, pointers: Pointers, max_line
 def _verbose_blocks(answer: Answer, screen: Screen) -> list[list[Line]]:
     """Lay out the default screen in full, then the detail tables, and last the notes on the input."""
     pointers = Pointers(answer, is_verbose=True)
+    outline = _build_outline(answer, screen, None if _shows_all_rows(screen) else MAX_BLOCKS, None)
     opening = verdict_lines(answer, screen.width)
-    for risk_lines in filter(None, _lay_out_risks(answer, screen, MAX_BLOCKS)):
-        opening += [[], *risk_lines]
-    content = full_closing(answer, next_command(answer, screen.input_options), screen.namespace)
-    closing = closing_lines(content, screen.width, verbose=True)
+    for lines in _lay_out_blocks(answer, outline, screen):
+        opening += [[], *lines]
+    closing = _foot_lines(outline.changed, outline.foot, screen.width)
+    if other_risks := _list_other_risks(answer, outline, screen):
+        opening += [[], *_table_block(other_risks, screen, pointers).lines(MAX_TABLE_LINES)]
     for grid in answer.grids[:-1]:
         max_lines = None if _shows_all_rows(screen) else MAX_TABLE_LINES
         opening += [[], *_table_block(grid, screen, pointers).lines(max_lines)]
-    last = answer.grids[-1] if answer.grids else _list_other_risks(answer, screen)
+    last = answer.grids[-1] if answer.grids else None
     main = _table_block(last, screen, pointers) if last and last.rows else None
     if answer.beginning is not None and not screen.wide:
-        answer = replace(answer, beginning=with_brief_assumptions(answer.beginning, content.caveats))
+        answer = replace(answer, beginning=with_brief_assumptions(answer.beginning, outline.foot.assumed))
     grids = _list_details(answer)
     details = [_detail_block(grid, screen, pointers) for grid in grids]
     blocks = [opening, main.lines() if main else [], closing, *(table.lines() for table in details)]
@@ -198,7 +187,6 @@ def _verbose_blocks(answer: Answer, screen: Screen) -> list[list[Line]]:
         return main.lines(None if _shows_all_rows(screen) else max_lines)
 
     table = cut_table(MAX_TABLE_LINES)
-    closing = limit_closing(content, screen.width, MAX_VERBOSE_CLOSING_LINES, pointers.wide)
     notes = []
     if grids and grids[-1].name == NOTES_GRID:
         details.pop()
@@ -211,11 +199,12 @@ def _verbose_blocks(answer: Answer, screen: Screen) -> list[list[Line]]:
     return [opening, table, closing, *shared, notes, index]
 
 
-def _list_other_risks(answer: Answer, screen: Screen) -> Grid | None:
+def _list_other_risks(answer: Answer, outline: Outline, screen: Screen) -> Grid | None:
     """Tabulate the risks that a verbose screen would otherwise only count."""
     if not answer.risks or _shows_all_rows(screen):
         return None
-    return RiskList.of(answer.risks).tabulate_rest()
+    grid = outline.risks.tabulate_rest()
+    return grid if grid.rows else None
 
 
 def _fit_details(
@@ -287,7 +276,7 @@ def _title_lines(grid: Grid, width: int) -> list[Line]:
     return lines
 
 
-def _table_block(grid: Grid, screen: Screen, pointers: Pointers, *, min_rows: int = 1) -> TableBlock:
+def _table_block(grid: Grid, screen: Screen, pointers: Pointers | None, *, min_rows: int = 1) -> TableBlock:
     """Lay out *grid* for *screen*, with a last line that points to any rows, names and columns that it leaves out."""
     header, rows, hidden_columns = lay_out(grid, screen.width, wide=screen.wide)
     row_texts = [text for cells in grid.rows for text in _list_texts(grid, cells)]
@@ -296,12 +285,12 @@ def _table_block(grid: Grid, screen: Screen, pointers: Pointers, *, min_rows: in
     def footer(shown: int) -> list[Line]:
         texts = []
         if shown < len(rows):
-            texts.append(f"… {len(rows) - shown} more: {pointers.point_to(grid)}")
-        elif _has_shortened_list(row_texts):
+            texts.append(f"… {len(rows) - shown} more: {pointers.point_to(grid) if pointers else WIDE}")
+        elif pointers and _has_shortened_list(row_texts):
             texts.append(f"All names: {pointers.point_to(grid)}")
         if hidden_columns and screen.verbose:
             texts.append(f"With -o wide: {', '.join(hidden_columns)}.")
-        return [[_PointerText(line, "quiet")] for text in texts for line in wrap_text(text, screen.width)]
+        return [[StyledText(line, "quiet")] for text in texts for line in wrap_text(text, screen.width)]
 
     return TableBlock(head=header, rows=rows, footer=footer, min_rows=min_rows)
 

@@ -5,7 +5,7 @@ A ``Sentence`` is a string, in the spelling of the shell. Tables and JSON theref
 """
 
 import shlex
-from collections.abc import Iterable
+from collections.abc import Callable, Iterable
 from dataclasses import dataclass
 from typing import Self
 
@@ -51,7 +51,17 @@ class NodeName:
         return self.name
 
 
-Part = str | Option | Command | NodeName
+@dataclass(frozen=True, slots=True)
+class Code:
+    """Other text to copy, such as an annotation or a line of YAML. No output breaks or changes it."""
+
+    text: str
+
+    def __str__(self) -> str:
+        return self.text
+
+
+Part = str | Option | Command | NodeName | Code
 
 
 class Sentence(str):
@@ -85,6 +95,12 @@ def list_parts(text: Part) -> tuple[Part, ...]:
     if isinstance(text, Sentence):
         return text.parts
     return (text,) if text else ()
+
+
+def map_parts(text: str, convert: Callable[[Part], Part]) -> str:
+    """Apply *convert* to each part of *text*. A subclass of ``Sentence`` stays what it is."""
+    kind = type(text) if isinstance(text, Sentence) else Sentence
+    return kind(*map(convert, list_parts(text)))
 
 
 def join_sentences(texts: Iterable[Part], separator: str = " ") -> Sentence:

@@ -4,15 +4,15 @@ import re
 
 from gxsim.commands.report.render import render
 from gxsim.report.common.answer import Answer
-from gxsim.report.common.closing import MAX_CLOSING_LINES
+from gxsim.report.common.gaps import explain_gaps
+from gxsim.report.common.outline import build_outline
 from gxsim.report.common.risk import split_risks
-from gxsim.report.terminal import DEFAULT_WIDTH, MAX_RISK_SCREEN_LINES, SCREEN_LINES, Screen, terminal_lines
+from gxsim.report.terminal import DEFAULT_WIDTH, SCREEN_LINES, Screen, terminal_lines
 from tests.support.paths import TESTS
 
 TRANSCRIPTS = TESTS / "testdata" / "transcripts"
 
-MAX_CAPTION_LINES = 3  # that explain a table of totals
-STOPGAP_LINES = 3  # that say what to do during an outage, and are never left out
+FOOT_LABELS = ("Changed", "Checked", "Assumed", "Not checked", "More", "Next")
 
 
 def screen(result, *, verbose=False, width=DEFAULT_WIDTH):
@@ -45,7 +45,7 @@ def outcomes(result):
 def fixes(result):
     """Return the text of all fixes: those of the risks, and those below them."""
     answer = result if isinstance(result, Answer) else render(result)
-    return " ".join([*(risk.fix for risk in answer.risks), *(fix.text for fix in answer.fixes)]).strip()
+    return " ".join(dict.fromkeys([*advice(answer), *(fix.text for fix in answer.fixes)])).strip()
 
 
 def reason_codes(risk):
@@ -62,24 +62,33 @@ def has_blocks(text):
     return "\n\n1. " in text
 
 
+def outline(result):
+    """Return all blocks and the whole foot of a result or an Answer, with what the report says about the input."""
+    answer = result if isinstance(result, Answer) else render(result)
+    return build_outline(explain_gaps(answer), max_blocks=None, max_label_lines=None)
+
+
+def advice(result, label=None):
+    """Return the texts of the fixes in all blocks, or of those with one *label*, such as "Needs"."""
+    return [fix.text for block in outline(result).blocks for fix in block.fixes if label in (None, fix.label)]
+
+
+def foot_of(text):
+    """Return the unwrapped text under each label of the foot of terminal output."""
+    labelled = re.findall(rf"^({'|'.join(FOOT_LABELS)}): +(.*(?:\n {{13}}.*)*)", text, re.MULTILINE)
+    return {label: unwrapped(sentences) for label, sentences in labelled}
+
+
 def assert_fits_screen(text, extra_closing_lines=0):
     lines = text.splitlines()
-    assert len(lines) <= (MAX_RISK_SCREEN_LINES if has_blocks(text) else SCREEN_LINES), text
+    assert len(lines) <= SCREEN_LINES, text
     assert max(map(len, lines)) <= DEFAULT_WIDTH, text
-    assert_brief_closing(text, extra_closing_lines)
+    assert_brief_closing(text)
 
 
 def assert_brief_closing(text, extra_lines=0):
-    paragraphs = text.split("\n\n")
-    has_second_table = len(paragraphs) > 2 and paragraphs[2].partition("\n")[0].isupper()
-    after_table = "\n".join(paragraphs[3 if has_second_table else 2 :])
-    if re.search(r"  REQUESTED  |CPU REQUESTED|^IDLE", text, re.MULTILINE):
-        extra_lines += MAX_CAPTION_LINES
-    if "kubectl taint node" in text:
-        extra_lines += STOPGAP_LINES
-    if has_blocks(text):
-        after_table = "" if re.match(r"\d+\. ", paragraphs[-1]) else paragraphs[-1]
-    assert len(after_table.splitlines()) <= MAX_CLOSING_LINES + extra_lines, text
+    """Check that the labels of the foot are in their order."""
+    assert list(foot_of(text)) == [label for label in FOOT_LABELS if label in foot_of(text)], text
 
 
 def assert_transcript(request, name, text):

@@ -19,7 +19,8 @@ from gxsim.cli.common.output import echo, echo_text, use_utf8_output
 from gxsim.cli.common.view import Format, View
 from gxsim.errors import ScenarioError
 from gxsim.report.common import document
-from gxsim.report.common.answer import STATUS_WORDS, Answer
+from gxsim.report.common.answer import STATUS_WORDS, Answer, Essential
+from gxsim.report.common.block import Foot
 from gxsim.report.common.caveats import input_gaps, note_caveats
 from gxsim.report.common.changed import describe_ineffective_changes
 from gxsim.report.common.gaps import describe_uncounted, explain_gaps
@@ -116,7 +117,7 @@ def _filter_answer(answer: Answer, row_filter: NamespaceFilter, namespace: str) 
         table=answer.table and row_filter.filter_grid(answer.table),
         second_table=answer.second_table and row_filter.filter_grid(answer.second_table),
         details=lambda: map(row_filter.filter_grid, details()),
-        caveats=[_cluster_wide_caveat(answer, namespace), *answer.caveats],
+        foot=Foot(checked=[Essential(_cluster_wide_caveat(answer, namespace))]) + answer.foot,
     )
 
 

@@ -15,6 +15,7 @@ from gxsim.analysis.scenario.result import Result
 from gxsim.analysis.targets.root_causes import ROOT_CAUSES
 from gxsim.loader.files.reader import AFTER
 from gxsim.report.common import document
+from gxsim.report.common.input_summary import list_statements
 from gxsim.report.failures.pull_request import fix_files
 from gxsim.report.page.files import DOCUMENT, PAGE, check_input_is_kept, table_files, write_texts
 from gxsim.report.text.name_lists import use_name_lists
@@ -93,7 +94,7 @@ def _write_run(result: Result, folder: str | Path, *, page: bool, loss: LossAnsw
     if loss is not None:  # the same answer as in the terminal and on the page
         answer = render_answer(loss, with_fixes=False)
         content |= {"verdict": str(answer.verdict), "headline": answer.headline}
-        content["answer"] = [answer.headline, *map(str, answer.facts)]
+        content["answer"] = list_statements(answer)
     texts = {DOCUMENT: document.format_json(content) + "\n", **table_files(result.tables)}
     if page:
         from gxsim.commands.failures.run.report.page.html import render

@@ -14,7 +14,7 @@ def mark_assumed(text: str, assumption: Assumption | None) -> str:
 
 
 def assumed_caveats(assumption: Assumption | None) -> list[str]:
-    """Return caveats with the value of *assumption* and where to replace it, or none if it was measured."""
+    """Return sentences for ``Foot.assumed`` on *assumption* and where to replace it, or none if it was measured."""
     if assumption is None:
         return []
     subject = f" for {assumption.subject}" if assumption.subject else ""
@@ -22,10 +22,10 @@ def assumed_caveats(assumption: Assumption | None) -> list[str]:
 
 
 def describe_assumed(value: str, field: str, source: str) -> list[str]:
-    """Say that *value* is assumed, and which *field* of the Model sets it. Its free-text *source* is left to ``-v``."""
+    """Name an assumed *value*, and the *field* of the Model that sets it. Its free-text *source* is left to ``-v``."""
     note = f'The author of the Model noted where {value} comes from: "{source}".'
     sources = [Detail(note)] if source else []
-    return [f"Assumed: {value}. Set {field} in the Model.", *sources]
+    return [f"The figures rest on {value}. To correct this, set {field} in the Model.", *sources]
 
 
 def _format_value(assumption: Assumption) -> str:

@@ -4,9 +4,20 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from typing import NamedTuple
 
+from gxsim.analysis.base.change import format_options
 from gxsim.analysis.base.fix_table import Fix
+from gxsim.report.common.locations import describe_location
 from gxsim.report.text.grid import Tone
-from gxsim.util.sentences import Command
+from gxsim.util.sentences import Code, Command, Sentence
+
+MAX_BRIEF_COMMANDS = 2  # of one fix, on the default screen
+
+
+class Entry(NamedTuple):
+    """A labelled line of a block."""
+
+    label: str
+    text: str
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -21,6 +32,8 @@ class Block:
         Whole sentences: the cause, and who else suffers.
     fixes
         Rows of the result's table ``fixes``. At most one has the label ``Fix`` or ``No fix``.
+    place
+        Where the fixes are made, if their own ``places`` do not say it.
     owners
         Empty unless the reader has asked for them.
     """
@@ -29,8 +42,31 @@ class Block:
     why: str
     breaks: str = ""
     fixes: Sequence[Fix] = ()
+    place: str = ""
     owners: Sequence[str] = ()
     tone: Tone = "warn"
+
+    def list_entries(self, *, verbose: bool = False) -> list[Entry]:
+        """Return the labelled lines below the title. Only if *verbose* do they have all commands and options."""
+        entries = [Entry("Owner", ", ".join(self.owners)), Entry("Why", self.why), Entry("Breaks", self.breaks)]
+        for position, fix in enumerate(self.fixes):
+            entries.append(Entry(str(fix.label), fix.text))
+            place = "; ".join(dict.fromkeys(map(describe_location, fix.places))) or ("" if position else self.place)
+            entries.append(Entry("Where", place))
+            if verbose or (len(fix.commands) <= MAX_BRIEF_COMMANDS and not (fix.is_destructive or fix.safeguard)):
+                entries += _list_commands(fix)
+            if verbose and fix.changes:
+                entries.append(Entry("Try", Sentence(Code(format_options(fix.changes)))))
+        if not self.fixes:
+            entries.append(Entry("Where", self.place))
+        return [entry for entry in entries if entry.text]
+
+
+def _list_commands(fix: Fix) -> list[Entry]:
+    entries = [Entry("First", Sentence(command)) for command in fix.safeguard]
+    if fix.is_destructive and fix.commands:
+        entries.append(Entry("Danger", "The following cannot be undone."))
+    return entries + [Entry("Run", Sentence(command)) for command in fix.commands]
 
 
 class NextStep(NamedTuple):
@@ -63,3 +99,38 @@ class Foot:
     not_checked: Sequence[str] = ()
     more: Sequence[str] = ()
     next_step: NextStep | None = None
+
+    @property
+    def by_label(self) -> dict[str, Sequence[str]]:
+        """The sentences under each label that has any, in the order of the report."""
+        labelled = {"Checked": self.checked, "Assumed": self.assumed, "Not checked": self.not_checked}
+        return {label: sentences for label, sentences in (labelled | {"More": self.more}).items() if sentences}
+
+    @property
+    def sentences(self) -> list[str]:
+        """The sentences under all labels."""
+        return [*self.checked, *self.assumed, *self.not_checked, *self.more]
+
+    def __add__(self, other: "Foot") -> "Foot":
+        """Join the sentences of both, without empty or repeated ones. The first next step wins."""
+        return Foot(
+            checked=_join(self.checked, other.checked),
+            assumed=_join(self.assumed, other.assumed),
+            not_checked=_join(self.not_checked, other.not_checked),
+            more=_join(self.more, other.more),
+            next_step=self.next_step or other.next_step,
+        )
+
+    def without(self, other: "Foot") -> "Foot":
+        """Return the sentences that *other* lacks."""
+        known = set(other.sentences)
+        return Foot(
+            checked=[sentence for sentence in self.checked if sentence not in known],
+            assumed=[sentence for sentence in self.assumed if sentence not in known],
+            not_checked=[sentence for sentence in self.not_checked if sentence not in known],
+            more=[sentence for sentence in self.more if sentence not in known],
+        )
+
+
+def _join(first: Sequence[str], second: Sequence[str]) -> list[str]:
+    return list(dict.fromkeys(filter(None, [*first, *second])))

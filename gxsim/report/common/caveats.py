@@ -1,6 +1,5 @@
-"""Caveats about the input: a ranked short list for the default output, and a full table for ``-v``."""
+"""Caveats about the input: ranked sentences for the foot, and a full table for ``-v``."""
 
-import textwrap
 from collections import defaultdict
 from collections.abc import Collection, Iterator, Sequence
 from dataclasses import replace
@@ -27,15 +26,17 @@ from gxsim.model.base.notes import (
 )
 from gxsim.model.k8s.export_command import EXPORTED_KINDS, LIST_PDBS, NEEDED_WITH
 from gxsim.model.k8s.status_reports import Trouble
-from gxsim.report.common.answer import Answer, Detail, Essential, OverrideNotice
+from gxsim.report.common.answer import Answer, Detail, Essential, with_prefix
+from gxsim.report.common.block import Foot
+from gxsim.report.common.loose_sentences import without_loose_sentences
 from gxsim.report.text.formatting import listed
 from gxsim.report.text.grid import Cell, Grid, Heading, row
 from gxsim.report.text.name_lists import current_name_lists
+from gxsim.util.sentences import Sentence
 from gxsim.util.units import counted
 
 NOTES_GRID = "notes"  # JSON has them beside the tables
 MAX_CAVEAT_LENGTH = 100
-MAX_ASSUMPTION_LENGTH = 180  # leaves the end of the second line for the pointer to -v
 MAX_SOURCE_LENGTH = 30
 MAX_SUBJECTS = 5  # per row of the notes table
 # Notes with these codes have a rank of their own. The others are ranked by category.
@@ -53,13 +54,13 @@ CONSEQUENCES = {  # of a missing kind whose role is not obvious
 }
 
 
-def ranked_caveats(answer: Answer, namespace: str = "") -> list[str]:
-    """List the caveats that could change *answer*, most important first.
+def describe_input(answer: Answer, namespace: str = "") -> Foot:
+    """Return the foot of *answer* with all about its input that could change it, most important first.
 
-    Caveats about the input and the initial cluster state are limited to *namespace*, if one is given.
+    What is said about the input and the initial cluster state is limited to *namespace*, if one is given.
     """
     if answer.beginning is None:
-        return list(answer.caveats)
+        return Foot() + answer.foot
     beginning = answer.beginning.filter_by_namespace(namespace)
     if answer.verdict is Verdict.UNKNOWN:  # its gaps lead the answer
         reasons = {gap.reason for gap in beginning.gaps}
@@ -70,33 +71,47 @@ def ranked_caveats(answer: Answer, namespace: str = "") -> list[str]:
     for note in beginning.notes:
         if note.category != LEFT_OUT:
             ranked[note.code if note.code in RANKED_CODES else None].append(note)
-    on_raft = note_caveats(ranked[NoteCode.ASSUMED_RAFT_GROUP])  # ranked low, because any sign against it is a gap
-    on_placement = note_caveats(ranked[NoteCode.GIVEN_PLACEMENT])
-    if ABOUT_START_UPS in answer.about and answer.verdict in (Verdict.OK, Verdict.WARNING):
-        on_placement = map(str, on_placement)  # no mere detail: with pods on other nodes, the failure may do harm
-    caveats = [
-        *describe_overridden_scaling(answer.beginning.notes),
-        *_describe_essential_notes(beginning.notes),
-        *input_gaps(beginning, answer.about),
-        *note_caveats(ranked[NoteCode.UNSAMPLED_TRACES]),  # the request rate may be far too low
-        *map(Essential, note_caveats(ranked[NoteCode.DUPLICATE])),  # one of two versions of an object is skipped
-        *answer.caveats,
-        *(_describe_traced_latency(beginning.notes) if ABOUT_PATHS in answer.about else ()),
-        *note_caveats(ranked[None]),
-        *([] if answer.reports_baseline else _baseline_problems(beginning)),
-        *on_placement,
-        *_uncertainties(beginning, answer.about),
-        *(on_raft if ABOUT_START_UPS in answer.about else map(Detail, on_raft)),  # it matters to failures only
-        *map(Detail, describe_planned(beginning) if judges_services else ()),
+    is_about_failures = ABOUT_START_UPS in answer.about
+    on_raft = describe_notes(ranked[NoteCode.ASSUMED_RAFT_GROUP])  # ranked low, because any sign against it is a gap
+    on_placement = describe_notes(ranked[NoteCode.GIVEN_PLACEMENT])
+    if is_about_failures and answer.verdict in (Verdict.OK, Verdict.WARNING):
+        on_placement = _mark(on_placement, Sentence)  # no mere detail: with pods on other nodes, a failure may do harm
+    feet = [
+        Foot(checked=list(describe_overridden_scaling(answer.beginning.notes))),
+        Foot(not_checked=[*_describe_essential_notes(beginning.notes), *input_gaps(beginning, answer.about)]),
+        describe_notes(ranked[NoteCode.UNSAMPLED_TRACES]),  # the request rate may be far too low
+        _mark(describe_notes(ranked[NoteCode.DUPLICATE]), Essential),  # one of two versions of an object is skipped
+        answer.foot,
+        _describe_traced_latency(beginning.notes) if ABOUT_PATHS in answer.about else Foot(),
+        describe_notes(ranked[None]),
+        Foot(checked=[] if answer.reports_baseline else list(_baseline_problems(beginning))),
+        on_placement,
+        _uncertainties(beginning, answer.about),
+        on_raft if is_about_failures else _mark(on_raft, Detail),
+        Foot(not_checked=[*map(Detail, describe_planned(beginning) if judges_services else ())]),
     ]
-    return [caveat for caveat in dict.fromkeys(caveats) if caveat not in answer.facts]
+    return sum(feet, Foot())
+
+
+def ranked_caveats(answer: Answer, namespace: str = "") -> list[str]:
+    """List the assumptions and gaps that could change *answer*, each as a sentence that needs no label."""
+    foot = describe_input(without_loose_sentences(replace(answer, facts=())), namespace)
+    return _list_unlabelled(foot)
+
+
+def _list_unlabelled(foot: Foot) -> list[str]:
+    return [*foot.not_checked, *(with_prefix("Assumed: ", sentence) for sentence in foot.assumed)]
+
+
+def _mark(foot: Foot, kind: type[Sentence]) -> Foot:
+    return replace(foot, assumed=[*map(kind, foot.assumed)], not_checked=[*map(kind, foot.not_checked)])
 
 
 def describe_overridden_scaling(notes: Sequence[Note]) -> Iterator[str]:
     """Yield a sentence on each requested replica count that an HPA overrides. It ends with an option to copy."""
     for note in notes:
         if note.code is NoteCode.SCALED_UNDER_HPA and note.first:
-            yield OverrideNotice(f"{note.subject} is not scaled as requested: {note.reason}")
+            yield Essential(f"{note.subject} is not scaled as requested: {note.reason}")
 
 
 def _describe_essential_notes(notes: Sequence[Note]) -> Iterator[str]:
@@ -106,12 +121,11 @@ def _describe_essential_notes(notes: Sequence[Note]) -> Iterator[str]:
             yield Essential(f"Ignored: {note.subject} ({note.reason}).")
 
 
-def _describe_traced_latency(notes: Sequence[Note]) -> Iterator[str]:
-    """Yield sentences on what a latency from traces assumes and omits."""
+def _describe_traced_latency(notes: Sequence[Note]) -> Foot:
+    """Say what a latency from traces assumes and omits."""
     balancing = [note for note in notes if note.code is NoteCode.ASSUMED_BALANCING]
-    if balancing:  # never shortened, because it ends with a line to copy
-        yield Essential(f"Assumed: {balancing[0].subject} ({balancing[0].reason}).")
-    yield from (_summarise(note.category, [note]) for note in notes if note.code is NoteCode.TIME_OUTSIDE_SPANS)
+    untraced = [_summarise_notes(note.category, [note]) for note in notes if note.code is NoteCode.TIME_OUTSIDE_SPANS]
+    return sum(untraced, Foot(assumed=[Essential(f"{note.subject} ({note.reason}).") for note in balancing[:1]]))
 
 
 def describe_planned(beginning: InputSummary) -> Iterator[str]:
@@ -193,28 +207,44 @@ def with_purpose(purpose: str, instruction: str) -> str:
     return f"{purpose}, {instruction[:1].lower()}{instruction[1:]}"
 
 
-def note_caveats(notes: Sequence[Note]) -> Iterator[str]:
-    """Yield one sentence per category of the *notes* that belong beside the verdict."""
-    yield from describe_overridden_scaling(notes)
-    yield from _describe_essential_notes(notes)
-    for note in notes:
-        if note.code is NoteCode.UNMATCHED_NAMES:  # never shortened, because it ends with a line to copy
-            yield f"Ignored: {note.subject} ({note.reason})."
+def note_caveats(notes: Sequence[Note]) -> list[str]:
+    """Return the sentences of ``describe_notes`` for a place that has no labels."""
+    foot = describe_notes(notes)
+    return [*foot.checked, *_list_unlabelled(foot)]
+
+
+def describe_notes(notes: Sequence[Note]) -> Foot:
+    """Sum up the *notes* that belong beside the verdict, in one sentence per category."""
+    unmatched = [f"Ignored: {note.subject} ({note.reason})." for note in notes if note.code is NoteCode.UNMATCHED_NAMES]
+    foot = Foot(
+        checked=list(describe_overridden_scaling(notes)), not_checked=[*_describe_essential_notes(notes), *unmatched]
+    )
     described = (NoteCode.REPLACED_MODEL, NoteCode.UNMATCHED_NAMES, NoteCode.GIVEN_PLACEMENT, NoteCode.SCALED_UNDER_HPA)
     prominent = [note for note in notes if note.first and not note.missing and note.code not in described]
     operators = [note for note in prominent if note.reason == OPERATOR_REASON]
     for category in CATEGORIES:
         others = [note for note in prominent if note.category == category and note not in operators]
         if category == ASSUMED:  # a list of subjects would not say what is assumed about them
-            yield from (_summarise(category, alike) for alike in _group_by_reason(others))
+            foot = sum((_summarise_notes(category, alike) for alike in _group_by_reason(others)), foot)
         elif others:
-            yield _summarise(category, others)
+            foot += _summarise_notes(category, others)
         if category == NOT_MODELLED and operators:
             kinds = list(dict.fromkeys(note.subject.partition(" ")[0] for note in operators))
-            yield f"Not simulated: the {'operator' if len(kinds) == 1 else 'operators'} of {listed(kinds, 3)}."
+            noun = "operator" if len(kinds) == 1 else "operators"
+            foot += Foot(not_checked=[f"Not simulated: the {noun} of {listed(kinds, 3)}."])
     for note in notes:
         if note.code is NoteCode.GIVEN_PLACEMENT:  # repeats what the user's own files say
-            yield Detail(_summarise(note.category, [note]))
+            foot += _mark(_summarise_notes(note.category, [note]), Detail)
+    return foot
+
+
+def _summarise_notes(category: str, notes: Sequence[Note]) -> Foot:
+    """Put a sentence about *notes* under its label. Assumptions must have the same reason."""
+    if category != ASSUMED:
+        return Foot(not_checked=[_summarise(category, notes)])
+    subjects = list(dict.fromkeys(_subject(note) for note in notes))
+    sentences = [f"{listed(subjects, count)} ({notes[0].reason.rstrip('.')})." for count in (3, 2, 1)]
+    return Foot(assumed=[next((text for text in sentences if len(text) <= MAX_CAVEAT_LENGTH), sentences[-1])])
 
 
 def _group_by_reason(notes: Sequence[Note]) -> list[list[Note]]:
@@ -232,12 +262,6 @@ def _summarise(category: str, notes: Sequence[Note]) -> str:
     if len(reasons) == 1:
         candidates = [*(f"{names} ({reasons[0]})" for names in candidates), *candidates]
     sentences = [f"{TITLES[category]}: {text}." for text in candidates]
-    if category == ASSUMED and len(reasons) == 1:  # the name of an object does not say what is assumed about it
-        with_reason = sentences[:3]
-        sentence = next((text for text in with_reason if len(text) <= MAX_CAVEAT_LENGTH), with_reason[-1])
-        if current_name_lists().min_names:
-            return sentence
-        return textwrap.shorten(sentence, MAX_ASSUMPTION_LENGTH, placeholder=" …).")
     if current_name_lists().is_complete:
         return sentences[0]
     return next((text for text in sentences if len(text) <= MAX_CAVEAT_LENGTH), sentences[-1])
@@ -263,16 +287,20 @@ def _baseline_problems(beginning: InputSummary) -> Iterator[str]:
         yield f"Already {'Pending or rejected' if len(beginning.refused) else 'Pending'}: {counted(missing, 'pod')}."
 
 
-def _uncertainties(beginning: InputSummary, about: Collection[str]) -> Iterator[str]:
-    """Yield caveats on simulated pod placement, assumed network delays and unknown dependencies."""
+def _uncertainties(beginning: InputSummary, about: Collection[str]) -> Foot:
+    """Describe simulated pod placement, assumed network delays and unknown dependencies."""
+    foot = Foot()
     is_simulated = beginning.placed and not (beginning.running or beginning.given)
     if ABOUT_START_UPS in about and (is_simulated or beginning.keeps_simulated_nodes):
-        yield "Pod placement is simulated and may differ in a real cluster."
-    if ABOUT_DELAYS in about:
-        yield from (_summarise(note.category, [note]) for note in beginning.notes if note.about == ABOUT_DELAYS)
+        foot += Foot(assumed=["Pod placement is simulated and may differ in a real cluster."])
+    for note in beginning.notes:
+        if ABOUT_DELAYS in about and note.about == ABOUT_DELAYS:
+            foot += _summarise_notes(note.category, [note])
     unknown, workloads = beginning.unknown_needs
     if unknown:
-        yield f"Dependencies of {unknown} of {counted(workloads, 'workload')} are unknown."
+        share = f"{unknown} of {counted(workloads, 'workload')}"
+        foot += Foot(not_checked=[f"Dependencies of {share} are unknown, so more may go down."])
+    return foot
 
 
 def input_grid(beginning: InputSummary) -> Grid:

@@ -4,6 +4,7 @@ import shlex
 from collections.abc import Sequence
 
 from gxsim.model.base.applied_change import AppliedChange, ChangeOutcome
+from gxsim.util.sentences import Code, Sentence
 
 CHANGED_LABEL = "Changed: "
 NO_EFFECT = {
@@ -23,8 +24,9 @@ def describe_ineffective_changes(changes: Sequence[AppliedChange]) -> list[str]:
 
 
 def describe_changes(changes: Sequence[AppliedChange]) -> list[str]:
-    """Return the lines under ``CHANGED_LABEL``: the options that took effect, and a sentence on each other one."""
-    return [*filter(None, [format_applied_changes(changes)]), *describe_ineffective_changes(changes)]
+    """Return the lines under ``Changed``: the options that took effect, and a sentence on each other one."""
+    applied = [Sentence(Code(format_applied_changes(changes)))]
+    return [*filter(None, applied), *describe_ineffective_changes(changes)]
 
 
 def _format_option(change: AppliedChange) -> str:

@@ -14,6 +14,7 @@ from typing import Any
 
 from gxsim.model.base.table import Table
 from gxsim.report.text.printable import CONTROL_CHARACTERS, printable
+from gxsim.util.sentences import Sentence
 from gxsim.version import VERSION
 
 API_VERSION = "gxsim/v1alpha1"
@@ -64,6 +65,8 @@ def to_json_types(value: Any) -> Any:
     """Convert *value* to JSON types, recursively. NaN becomes None, and infinity becomes a string."""
     if type(value) in JSON_SCALAR_TYPES or (type(value) is float and math.isfinite(value)):
         return value
+    if isinstance(value, Sentence):
+        return str(value)
     if isinstance(value, TableDocument):
         return value
     if isinstance(value, Mapping):

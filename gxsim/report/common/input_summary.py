@@ -17,13 +17,18 @@ PUBLIC_NOTE_FIELDS = ("category", "subject", "reason", "value", "source", "about
 
 def answer_document(answer: Answer) -> dict[str, Any]:
     """Return the JSON document of *answer* with its sentences and the description of its input."""
-    content = answer.json_document() | {"answer": [answer.headline, *map(str, answer.facts)]}
+    content = answer.json_document() | {"answer": list_statements(answer)}
     if answer.beginning is not None:
         notes = to_json_types(input_summary_document(answer.beginning, about=answer.about))
         content |= {name: value for name, value in notes.items() if name not in content}
     elif answer.case_changes:
         content["changed"] = _change_documents(change.with_portable_path() for change in answer.case_changes)
     return content
+
+
+def list_statements(answer: Answer) -> list[str]:
+    """Return the headline of *answer* and what it has checked, for the key ``answer`` of a JSON document."""
+    return [str(sentence) for sentence in (answer.headline, *answer.foot.checked, *answer.facts)]
 
 
 def _change_documents(changes: Iterable[AppliedChange]) -> list[dict[str, Any]]:

@@ -4,8 +4,10 @@ from collections.abc import Collection, Hashable, Iterable, Sequence
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING
 
+from gxsim.analysis.base.fix_table import Fix, Label
 from gxsim.analysis.targets.tiers import Tier
 from gxsim.model.base.object_ref import ObjectRef
+from gxsim.report.common.block import Block
 from gxsim.report.text.formatting import listed, time_range
 from gxsim.report.text.grid import Tone
 
@@ -47,6 +49,8 @@ class Risk:
         How often the harm occurs, if that depends on the order in which pods are scheduled.
     why, breaks, fix
         Whole sentences: the mechanism, who else suffers (empty if nobody is known to), and one action.
+    fixes
+        Its rows of the result's table ``fixes``.
     place
         Where the fix is made.
     level
@@ -79,6 +83,7 @@ class Risk:
     why: str
     breaks: str = ""
     fix: str = ""
+    fixes: tuple[Fix, ...] = ()
     place: str = ""
     level: str = ""
     trouble: "Trouble | None" = field(default=None, repr=False)
@@ -141,11 +146,21 @@ class Risk:
         """The sentence that follows the fix; empty if the place is unknown."""
         return f"Where: {self.place}." if self.place else ""
 
-    def list_sentences(self, *, with_place: bool = True) -> list[tuple[str, str]]:
-        """Return the label and the text of Owner, Why, Breaks and Fix, as far as they have one."""
-        fix = f"{self.fix} {self.where}".strip() if with_place else self.fix
-        texts = {"Owner": ", ".join(self.owners), "Why": self.why, "Breaks": self.breaks, "Fix": fix}
-        return [(label, text) for label, text in texts.items() if text]
+    @property
+    def block(self) -> Block:
+        """The risk as every output shows it."""
+        from gxsim.report.common.loose_sentences import UntriedFix
+
+        fixes = self.fixes or ((UntriedFix(Label.FIX, self.fix),) if self.fix else ())
+        return Block(
+            title=self.title,
+            why=self.why,
+            breaks=self.breaks,
+            fixes=fixes,
+            place=self.place,
+            owners=self.owners,
+            tone=self.tone,
+        )
 
 
 def describe_shares(shares: Collection["OrderShare"]) -> str:

@@ -1,37 +1,29 @@
 """Choose the risks that get a numbered block, and name the others. Start with ``RiskList.of``.
 
-Every output format shows the same blocks and sentences, and only lays them out.
+Every output format shows the same blocks and rows, and only lays them out.
 """
 
-from collections.abc import Iterable, Iterator, Sequence
+from bisect import bisect
+from collections.abc import Hashable, Iterable, Iterator, Sequence
 from typing import NamedTuple
 
-from gxsim.analysis.targets.importance import ImportanceClass
+from gxsim.analysis.base.fix_table import Label
 from gxsim.analysis.targets.tiers import Tier
 from gxsim.report.common.risk import ERROR_LEVEL, MAX_TITLE_NAMES, Risk, split_risks
+from gxsim.report.text.formatting import time_range
 from gxsim.report.text.grid import Cell, Grid, Heading, Wrapping, drop_constant_columns, row
 from gxsim.report.text.name_lists import listed
+from gxsim.util.sentences import Option, Sentence, join_sentences
 from gxsim.util.units import counted
 
 MAX_BLOCKS = 5
 MAX_URGENT_BLOCKS = 3  # so that what is broken now never displaces all other risks
 MAX_NAMES = 7  # in one list below the blocks
 MAX_NAMESPACES = 4
+MAX_URGENT_ROWS = 7
+DURATION_CLASSES_S = (120, 1800)  # outages in one class share a row
 RISKS_GRID = "risks"
-MISSED_LABEL, PERMANENT_LABEL = "Also missing a target", "Also down, with no automatic recovery"
-AFFECTED_LABEL, ZONE_LABEL, WARNING_LABEL = "Also affected", "Only if a zone fails", "Warnings"
-LATER_PERMANENT_LABEL = "Down until repair after a later failure"
-LATER_LABEL = "Affected by a later failure"
-# The lists of other affected subjects in their order, each with the most names that it has.
-LABELS = {
-    MISSED_LABEL: MAX_NAMES,
-    PERMANENT_LABEL: MAX_NAMES,
-    LATER_PERMANENT_LABEL: MAX_NAMES,
-    AFFECTED_LABEL: MAX_NAMES,
-    LATER_LABEL: MAX_NAMES,
-    ZONE_LABEL: 4,
-    WARNING_LABEL: 3,
-}
+NAMED_TIERS = (Tier.NOW, Tier.MISSED, Tier.ERROR, Tier.FAILURE, Tier.WARNING)
 
 
 class RiskList(NamedTuple):
@@ -51,19 +43,36 @@ class RiskList(NamedTuple):
         """The keys of the platform tools and the workloads outside production that the screen only counts."""
         return {key for risk in self._select(Tier.TOOL, Tier.NOT_PRODUCTION) for key in risk.keys}
 
-    def describe_rest(self) -> list[str]:
-        """Name the risks in production that have no block, and count the others. Each sentence starts a line."""
-        affected = self._select(Tier.MISSED, Tier.FAILURE, Tier.WARNING)
-        foundation = [risk for risk in affected if _is_zonal_foundation(risk)]
-        sentences = (
-            _describe_urgent(self._select(Tier.NOW, Tier.ERROR)),
-            _describe_foundation(foundation),
-            _describe_affected([risk for risk in affected if risk not in foundation], self.blocks),
-            _describe_lost_data(self._select(Tier.MISSED, Tier.FAILURE, Tier.WARNING, Tier.TOOL)),
-            _describe_security(self._select(Tier.SECURITY)),
-            _count_minor(self._select(Tier.TOOL), self._select(Tier.NOT_PRODUCTION)),
-        )
-        return [sentence for sentence in sentences if sentence]
+    def summarise_rest(self) -> Grid:
+        """Tabulate what else can happen in production, and to whom. Risks with the same outcome share a row."""
+        named = [risk for risk in self.rest if self._is_named(risk)]
+        groups: dict[Hashable, list[Risk]] = {}
+        for risk in named:
+            magnitude = bisect(DURATION_CLASSES_S, max(risk.downtimes_s, default=0))
+            groups.setdefault((risk.tier is Tier.MISSED, risk.harm, _get_trigger(risk), magnitude), []).append(risk)
+        triggers = {_get_trigger(risk) for risk in named}
+        common_trigger = triggers.pop() if len(triggers) == 1 and not self._select(Tier.SECURITY) else ""
+        rows = [_summarise_group(group, with_trigger=not common_trigger) for group in groups.values()]
+        if security := self._select(Tier.SECURITY):
+            rows.append(_summarise_security(security))
+        columns = (Heading(f"Other risks {common_trigger}".strip()), Heading("Affected", wrapping=Wrapping.WORDS))
+        urgent_rows = sum(group[0].tier.is_urgent for group in groups.values())
+        min_rows = min(urgent_rows, MAX_URGENT_ROWS)
+        return Grid(name="", title="Other risks", columns=columns, rows=tuple(rows), min_rows=min_rows)
+
+    def point_to_rest(self) -> list[Sentence]:
+        """Say which option shows all risks, and count those that are not even named."""
+        if not self.rest:
+            return []
+        minor = _count_minor(self._select(Tier.TOOL), self._select(Tier.NOT_PRODUCTION))
+        return [Sentence("Add ", Option("-o", "wide"), " for all risks", f", including {minor}." if minor else ".")]
+
+    def _is_named(self, risk: Risk) -> bool:
+        if risk.tier is Tier.TOOL:
+            return risk.stake.loses_data
+        if risk.stake.needs_zone_failure and risk.tier is Tier.WARNING:  # it would play down what a block says
+            return not any(risk.name in block.subjects for block in self.blocks)
+        return risk.tier in NAMED_TIERS
 
     def tabulate_rest(self) -> Grid:
         """List the subject and outcome of each risk that has no block, or that shares one with too many to name."""
@@ -82,7 +91,10 @@ def risks_grid(risks: Sequence[Risk]) -> Grid:
     rows = []
     for risk in split_risks(risks):
         harm, owners = Cell(risk.outcome, risk.tone), ", ".join(risk.owners)
-        rows.append(row(risk.name, risk.level, harm, owners, risk.why, risk.breaks, risk.fix, risk.place))
+        advice = join_sentences(
+            fix.text if fix.label is Label.FIX else f"{fix.label}: " + fix.text for fix in risk.block.fixes
+        )
+        rows.append(row(risk.name, risk.level, harm, owners, risk.why, risk.breaks, advice, risk.place))
     columns = tuple(Heading(title, keep_if_constant=True) for title in titles)
     return drop_constant_columns(Grid(name=RISKS_GRID, title="Risks", columns=columns, rows=tuple(rows)))
 
@@ -113,67 +125,27 @@ def _list_names(risks: Iterable[Risk]) -> list[str]:
     return names
 
 
-def _describe_urgent(risks: Sequence[Risk]) -> str:
-    by_harm: dict[str, list[Risk]] = {}
-    for risk in risks:
-        by_harm.setdefault(risk.harm, []).append(risk)
-    parts = [f"{listed(_list_names(group), MAX_NAMES)} ({harm})" for harm, group in by_harm.items()]
-    if len(parts) > MAX_NAMES:
-        parts[MAX_NAMES - 1 :] = [f"and {counted(len(parts) - MAX_NAMES + 1, 'other problem')}"]
-    return f"Also urgent: {'; '.join(parts)}." if parts else ""
+def _get_trigger(risk: Risk) -> str:
+    return risk.shared_trigger or risk.trigger
 
 
-def _is_zonal_foundation(risk: Risk) -> bool:
-    """Return True if one zone takes down what every workload needs, such as the control plane."""
-    return risk.stake.needs_zone_failure and risk.stake.rating.importance_class is ImportanceClass.FOUNDATION
+def _summarise_group(risks: Sequence[Risk], *, with_trigger: bool) -> tuple[Cell, ...]:
+    lead = risks[0]
+    downtimes_s = [downtime_s for risk in risks for downtime_s in risk.downtimes_s]
+    words = [
+        lead.harm,
+        f"for {time_range(downtimes_s)}" if downtimes_s else "",
+        _get_trigger(lead) if with_trigger else "",
+        "(target not met)" if lead.tier is Tier.MISSED else "",
+    ]
+    return row(Cell(" ".join(filter(None, words)), lead.tone), listed(_list_names(risks), MAX_NAMES))
 
 
-def _describe_foundation(risks: Sequence[Risk]) -> str:
-    outcomes = dict.fromkeys(f"{risk.short_name}, {risk.outcome}" for risk in risks)
-    return f"Also at risk: {'; '.join(outcomes)}." if outcomes else ""
-
-
-def _describe_affected(risks: Sequence[Risk], blocks: Sequence[Risk]) -> str:
-    """Name each subject once, under the worst that happens to it. Lost data has its own sentence."""
-    sentences, named = [], set[str]()
-    for label, max_names in LABELS.items():
-        if label == AFFECTED_LABEL:  # the bare name adds nothing to a block on an outage
-            named.update(name for block in blocks if block.stake.is_down for name in block.subjects)
-        if label == ZONE_LABEL:  # from here on, the bare name would play down what its block says
-            named.update(name for block in blocks for name in block.subjects)
-        group = [risk for risk in risks if _choose_label(risk) == label and risk.name not in named]
-        if group:
-            sentences.append(f"{label}: {listed(_list_names(group), max_names)}.")
-        named.update(risk.name for risk in group)
-    return " ".join(sentences)
-
-
-def _choose_label(risk: Risk) -> str | None:
-    if risk.tier is Tier.MISSED:
-        return MISSED_LABEL
-    if risk.stake.needs_zone_failure:
-        return ZONE_LABEL
-    if risk.stake.is_permanent:
-        return LATER_PERMANENT_LABEL if risk.stake.needs_later_failure else PERMANENT_LABEL
-    if risk.stake.loses_data:
-        return None
-    if risk.tier is Tier.WARNING:
-        return WARNING_LABEL
-    return LATER_LABEL if risk.stake.needs_later_failure else AFFECTED_LABEL
-
-
-def _describe_lost_data(risks: Sequence[Risk]) -> str:
-    names = _list_names(risk for risk in risks if risk.stake.loses_data)
-    return f"At risk of data loss: {listed(names, MAX_NAMES)}." if names else ""
-
-
-def _describe_security(risks: Sequence[Risk]) -> str:
-    if not risks:
-        return ""
+def _summarise_security(risks: Sequence[Risk]) -> tuple[Cell, ...]:
     errors = sum(risk.stake.is_error for risk in risks)
     counts = [counted(count, noun) for count, noun in ((errors, "error"), (len(risks) - errors, "warning")) if count]
-    link = ", such as" if risks[1:] else ", for"
-    return f"Security: {listed(counts)}{link} {risks[0].short_name} ({risks[0].harm})."
+    link = ", such as" if risks[1:] else ","
+    return row(f"security: {listed(counts)}{link} {risks[0].harm}", listed(_list_names(risks), MAX_NAMESPACES))
 
 
 def _count_minor(tools: Sequence[Risk], not_production: Sequence[Risk]) -> str:
@@ -183,8 +155,8 @@ def _count_minor(tools: Sequence[Risk], not_production: Sequence[Risk]) -> str:
             errors = _list_names(risk for risk in risks if risk.stake.is_error)
             remark = f", with errors in {listed(errors, MAX_NAMESPACES)}" if errors else ""
             namespaces = listed(list(_list_namespaces(risks)), MAX_NAMESPACES)
-            parts.append(f"{counted(len(risks), 'risk')} {place} ({namespaces}){remark}")
-    return f"Not shown: {'; '.join(parts)}." if parts else ""
+            parts.append(f"{len(risks)} {place} ({namespaces}){remark}")
+    return " and ".join(parts)
 
 
 def _list_namespaces(risks: Sequence[Risk]) -> Iterator[str]:

@@ -10,6 +10,7 @@ from gxsim.model.k8s.node_names import shorten_node_names
 from gxsim.report.common.answer import Answer, FixLine, Standalone
 from gxsim.report.common.risk import Risk
 from gxsim.report.text.grid import Grid
+from gxsim.util.sentences import NodeName, Part, map_parts
 
 DOMAIN_NAME = re.compile(r"[\w-]+(?:\.[\w-]+)+")
 
@@ -28,6 +29,16 @@ def with_short_node_names(answer: Answer, state: ClusterState) -> Answer:
         headline=shorten(answer.headline),
         bound=shorten(answer.bound),
         risks=[_shorten_risk(risk, short_names) for risk in answer.risks],
+        blocks=[
+            replace(block, title=shorten(block.title), why=shorten(block.why), breaks=shorten(block.breaks))
+            for block in answer.blocks
+        ],
+        foot=replace(
+            answer.foot,
+            checked=[*map(shorten, answer.foot.checked)],
+            assumed=[*map(shorten, answer.foot.assumed)],
+            not_checked=[*map(shorten, answer.foot.not_checked)],
+        ),
         table=answer.table and _shorten_grid(answer.table, shorten),
         second_table=answer.second_table and _shorten_grid(answer.second_table, shorten),
         facts=[fact if isinstance(fact, Standalone) else shorten(fact) for fact in answer.facts],
@@ -56,7 +67,13 @@ def _find_short_names(state: ClusterState) -> dict[str, str]:
 
 def _shorten_text(short_names: Mapping[str, str], text: str) -> str:
     """Replace the *short_names* in *text*, which stays Essential or Detail if it is."""
-    return type(text)(DOMAIN_NAME.sub(lambda name: short_names.get(name[0], name[0]), text))
+
+    def shorten(part: Part) -> Part:
+        if isinstance(part, NodeName):
+            return NodeName(short_names.get(part.name, part.name))
+        return DOMAIN_NAME.sub(lambda name: short_names.get(name[0], name[0]), part) if isinstance(part, str) else part
+
+    return map_parts(text, shorten)
 
 
 def _shorten_fix(fix: FixLine, short_names: Mapping[str, str]) -> FixLine:

@@ -4,7 +4,7 @@ import json
 import re
 from collections.abc import Callable, Mapping
 from dataclasses import replace
-from functools import cache, partial
+from functools import cache
 from typing import Any, NamedTuple
 
 from jinja2 import Environment, PackageLoader, StrictUndefined
@@ -71,7 +71,10 @@ def _environment() -> Environment:
     environment.filters.update(
         verdict=_trusted(html.verdict_html),
         changes=_trusted(html.changes_html),
-        risks=_trusted(partial(html.risks_html, with_trials=True)),
+        risks=_trusted(html.risks_html),
+        findings=_trusted(html.findings_html),
+        blocks=_trusted(html.blocks_html),
+        foot=_trusted(html.foot_html),
         table=_trusted(html.page_table_html),
         fixes=_trusted(html.fixes_html),
         code=_trusted(html.code),

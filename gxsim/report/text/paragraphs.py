@@ -5,36 +5,45 @@ import re
 from gxsim.report.text.grid import Tone
 from gxsim.report.text.printable import printable_line
 from gxsim.report.text.terminal_table import Line, StyledText
-from gxsim.report.text.wrapping import display_width, find_commands, wrap_text
+from gxsim.report.text.wrapping import display_width, wrap_text
+from gxsim.util.sentences import Code, Command, NodeName, Part, list_parts
 
 SHELL_WORD = re.compile(r"""(?:'[^']*'|"[^"]*"|\S)+""")
 
 
 def paragraph_lines(text: str, width: int, tone: Tone = "") -> list[Line]:
     """Wrap *text* to *width*."""
-    return [[StyledText(line, tone)] for line in wrap_text(printable_line(text), width)]
+    return [[StyledText(line, tone)] for line in wrap_sentence(text, width)]
 
 
 def labelled_lines(label: str, text: str, width: int, tone: Tone = "") -> list[Line]:
     """Wrap *text* with a hanging indent after *label*."""
-    first, *others = wrap_text(printable_line(text), max(width - len(label), 20))
+    first, *others = wrap_sentence(text, max(width - len(label), 20))
     return [
         [StyledText(label, tone, is_bold=True), StyledText(first)],
         *([StyledText(" " * len(label) + line)] for line in others),
     ]
 
 
-def labelled_lines_with_command(label: str, text: str, width: int) -> list[Line]:
-    """Wrap *text* after *label*. A command at its end can be pasted: it has no full stop, and fits *width*."""
-    commands = find_commands(text)
-    if not (commands and text.endswith(f" {commands[-1]}.") and commands[-1].count(" ") > 1):
-        return labelled_lines(label, text, width)
-    lines = labelled_lines(label, text.removesuffix("."), width)
-    if len(lines) == 1:
-        return lines
-    folded = fold_command(commands[-1], width - len(label))
-    introduction = labelled_lines(label, text.removesuffix(f" {commands[-1]}."), width)
-    return [*introduction, *([StyledText(" " * len(label) + line)] for line in folded)]
+def wrap_sentence(text: str, width: int) -> list[str]:
+    """Wrap *text* so that what is to be copied stays on one line. A command that is too long for one is folded."""
+    plain, kept = "", []
+    for part in list_parts(text):
+        spelled = printable_line(str(part))
+        if not isinstance(part, str | NodeName):
+            kept.append((len(plain), len(plain) + len(spelled)))
+        plain += spelled
+    lines = wrap_text(plain, width, kept)
+    commands = [printable_line(str(part)) for part in list_parts(text) if _can_fold(part)]
+    folded = []
+    for line in lines:
+        is_long_command = display_width(line) > width and any(line.startswith(command) for command in commands)
+        folded += fold_command(line, width) if is_long_command else [line]
+    return folded
+
+
+def _can_fold(part: Part) -> bool:
+    return isinstance(part, Command) or (isinstance(part, Code) and part.text.startswith("--"))
 
 
 def fold_command(command: str, width: int) -> list[str]:

@@ -1,7 +1,7 @@
 """Wrap sentences between words, or after ``/`` or ``-`` in a long name. Commands are never wrapped."""
 
 import re
-from collections.abc import Iterator
+from collections.abc import Sequence
 from unicodedata import combining, east_asian_width
 
 DEFAULT_WIDTH = 100  # when the output is not a terminal
@@ -19,12 +19,12 @@ _PART = re.compile(r".+?(?:[/-]+(?=\S)|$)")  # one segment of a long name
 _CONTINUED = re.compile(r" +--?[a-z].*|.* \\")  # a line of a multi-line command
 
 
-def wrap_text(text: str, width: int) -> list[str]:
-    """Wrap *text* into lines of *width*. Only a command or an unbreakable part of a name can be longer."""
+def wrap_text(text: str, width: int, kept: Sequence[tuple[int, int]] = ()) -> list[str]:
+    """Wrap *text* into lines of *width*. Only the spans *kept* and an unbreakable part of a name can be longer."""
     if display_width(text) <= width or _CONTINUED.fullmatch(text):
         return [text]
     lines = [""]
-    for piece in _unbreakable_parts(text, width):
+    for piece in _unbreakable_parts(text, width, kept):
         if lines[-1].strip() and display_width((lines[-1] + piece).rstrip()) > width:
             lines.append("")
         lines[-1] += piece
@@ -34,11 +34,6 @@ def wrap_text(text: str, width: int) -> list[str]:
 def is_command(text: str) -> bool:
     """Return True if *text* consists of one gxsim or kubectl command."""
     return re.fullmatch(_COMMAND, text) is not None
-
-
-def find_commands(text: str) -> list[str]:
-    """Return the gxsim and kubectl commands in *text*, without trailing punctuation."""
-    return [piece["command"].rstrip(",;.") for piece in _PIECE.finditer(text) if piece["command"]]
 
 
 def split_name(name: str) -> list[str]:
@@ -53,12 +48,17 @@ def display_width(text: str) -> int:
     return sum(2 if east_asian_width(char) in "WF" else 1 for char in text if not combining(char))
 
 
-def _unbreakable_parts(text: str, width: int) -> Iterator[str]:
-    """Yield the parts of *text* that must not be broken, each with its trailing spaces."""
+def _unbreakable_parts(text: str, width: int, kept: Sequence[tuple[int, int]]) -> list[str]:
+    """List the parts of *text* that must not be broken, each with its trailing spaces."""
     indent = len(text) - len(text.lstrip())
+    parts: list[str] = []
     for piece in _PIECE.finditer(text):
         available = width - indent if piece.start() == indent else width
-        if piece["command"] or display_width(piece[0].rstrip()) <= available:
-            yield piece[0]
+        spans = [start for start, end in kept if start < piece.end() and piece.start() < end]
+        if spans and spans[0] < piece.start():
+            parts[-1] += piece[0]
+        elif spans or piece["command"] or display_width(piece[0].rstrip()) <= available:
+            parts.append(piece[0])
         else:
-            yield from split_name(piece[0])
+            parts += split_name(piece[0])
+    return parts

@@ -19,7 +19,6 @@ from gxsim.commands.failures.run.report.summary import RunSummary
 from gxsim.report.charts.time_axis import STEPS_S, all_marks, zoom_spans
 from gxsim.report.common.advice import recovery_fixes
 from gxsim.report.common.answer import Answer, FixLine
-from gxsim.report.common.closing import list_separate_fixes
 from gxsim.report.common.faults import describe_faults
 from gxsim.report.common.gaps import explain_gaps
 from gxsim.report.common.recorded import recorded_lines
@@ -76,7 +75,7 @@ def render(result: Result, loss: LossAnswer | None = None) -> str:
     answer = _explain_gaps_portably(answer) if loss is None else _as_loss(answer, loss)
     if result.verdict is not Verdict.OK:
         advice = result.tables if loss is None else loss.advice
-        answer = replace(answer, fixes=[*list_separate_fixes(answer), *recovery_fixes(advice)])
+        answer = replace(answer, fixes=[*answer.fixes, *recovery_fixes(advice)])
     picture = draw_causes(loss.judged) if loss is not None and loss.judged else None
     context: dict[str, Any] = page_context(answer) | {"picture": picture}
     if picture:  # it stands for the causes, so the fixes follow it at once

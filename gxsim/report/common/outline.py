@@ -1,0 +1,112 @@
+"""What every output shows of an Answer: its numbered blocks, the table of other findings, and its complete foot.
+
+Start with ``build_outline``. The terminal, Markdown and HTML only lay an ``Outline`` out.
+"""
+
+import math
+from collections.abc import Sequence
+from dataclasses import dataclass, replace
+
+from gxsim.report.common.answer import Answer, Detail, Essential
+from gxsim.report.common.block import Block, Foot
+from gxsim.report.common.caveats import describe_input
+from gxsim.report.common.changed import describe_changes
+from gxsim.report.common.loose_sentences import without_loose_sentences
+from gxsim.report.common.risk_list import MAX_BLOCKS, RiskList
+from gxsim.report.text.grid import Cell, Grid, Heading, row
+from gxsim.util.sentences import Option, Sentence, list_parts
+
+MIN_OWN_BLOCKS = 2  # of ``Answer.blocks``, which risks do not displace
+MAX_LABEL_LINES = 4
+FOOT_LINE_LENGTH = 87  # beside a label, at the default width
+VERBOSE, WIDE = Option("-v"), Option("-o", "wide")
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Outline:
+    """The *blocks* of a report, the tables that name the *others*, the *changed* lines and the rest of its *foot*.
+
+    *omitted* has the sentences that the foot leaves to ``-v``.
+    """
+
+    risks: RiskList
+    blocks: Sequence[Block]
+    others: Sequence[Grid]
+    changed: Sequence[str]
+    foot: Foot
+    omitted: Foot
+
+
+def build_outline(
+    answer: Answer,
+    *,
+    namespace: str = "",
+    max_blocks: int | None = MAX_BLOCKS,
+    max_label_lines: int | None = MAX_LABEL_LINES,
+) -> Outline:
+    """Choose what to show of *answer*. None lifts a limit. What is said about the input is limited to *namespace*."""
+    answer = without_loose_sentences(answer)
+    own_count = len(answer.blocks)
+    if max_blocks is None:
+        risks = RiskList.of(answer.risks, None)
+    else:
+        risks = RiskList.of(answer.risks, max(max_blocks - min(own_count, MIN_OWN_BLOCKS), 1))
+        if max_label_lines is not None:  # only risks are too many to print with -v
+            own_count = max(max_blocks - len(risks.blocks), 1)
+    others = [risks.summarise_rest(), _tabulate_titles(answer.blocks[own_count:])]
+    foot = describe_input(answer, namespace)
+    shown = foot if max_label_lines is None else _shorten_foot(foot, max_label_lines)
+    omitted = foot.without(shown)
+    more = [*shown.more, *risks.point_to_rest()]
+    if not any(VERBOSE in list_parts(sentence) for sentence in more) and max_label_lines is not None:
+        more += _point_to_details(answer, omitted, has_hidden_blocks=bool(answer.blocks[own_count:]))
+    return Outline(
+        risks=risks,
+        blocks=[*(risk.block for risk in risks.blocks), *answer.blocks[:own_count]],
+        others=[grid for grid in others if grid.rows],
+        changed=describe_changes(answer.changes),
+        foot=replace(shown, more=more),
+        omitted=omitted,
+    )
+
+
+def _tabulate_titles(blocks: Sequence[Block]) -> Grid:
+    rows = tuple(row(Cell(block.title, block.tone)) for block in blocks)
+    return Grid(name="", title="Other findings", columns=(Heading("Other findings"),), rows=rows)
+
+
+def _shorten_foot(foot: Foot, max_lines: int) -> Foot:
+    return replace(
+        foot,
+        checked=_choose_sentences(foot.checked, max_lines),
+        assumed=_choose_sentences(foot.assumed, max_lines),
+        not_checked=_choose_sentences(foot.not_checked, max_lines),
+        more=_choose_sentences(foot.more, max_lines),
+    )
+
+
+def _choose_sentences(sentences: Sequence[str], max_lines: int) -> list[str]:
+    """Keep the first of *sentences*, those after it that fit *max_lines*, and all that are Essential."""
+    chosen: list[str] = []
+    lines = 0
+    for sentence in sentences:
+        if isinstance(sentence, Detail):
+            continue
+        lines += math.ceil(len(sentence) / FOOT_LINE_LENGTH)
+        if lines <= max_lines or not chosen or isinstance(sentence, Essential):
+            chosen.append(sentence)
+    return chosen
+
+
+def _point_to_details(answer: Answer, omitted: Foot, *, has_hidden_blocks: bool) -> list[Sentence]:
+    """Say what ``-v`` adds. Assumptions and gaps are counted, so that those on the screen do not pass for all."""
+    count = sum(not isinstance(sentence, Detail) for sentence in (*omitted.assumed, *omitted.not_checked))
+    if has_hidden_blocks:
+        subject = "the causes and fixes of the other findings"
+    elif count:
+        subject = f"details and {count} more {'caveat' if count == 1 else 'caveats'}"
+    elif omitted.sentences or answer.details is not tuple:
+        subject = "details"
+    else:
+        return []
+    return [Sentence("Add ", VERBOSE, f" for {subject}.")]
