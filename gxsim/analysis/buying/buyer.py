@@ -79,6 +79,7 @@ class NodeBuyer:
         self.best: Counts | None = None
         self.largest: Counts | None = None
         self.shortages: dict[Counts, PendingPods | None] = {}
+        self._wrong_zone: set[int] = set()  # offers that some Pending pod could use only in another zone
 
     def buy(self, start: Counts) -> Counts | None:
         """Return a mix that is enough, searching from *start*. Return None if more nodes stop helping."""
@@ -86,6 +87,9 @@ class NodeBuyer:
         if self.best is not None:
             self.balance()
             self._shrink()
+            # The nodes that a zone needed for its own pods may also hold those for which the others were added.
+            for offer in sorted(self._wrong_zone):
+                self._shrink_shape([offer])
         return self.best
 
     def economise(self) -> None:
@@ -192,6 +196,9 @@ class NodeBuyer:
             self.largest = counts
             is_surviving = np.array([not shortage.zone or offer.zone != shortage.zone for offer in market.offers], bool)
             useful = self._cluster.select_offers((market.max_counts > counts) & is_surviving, shortage)
+            for offers in market.shapes:
+                if not shortage.zone and useful[list(offers)].any():
+                    self._wrong_zone.update(offer for offer in offers if not useful[offer])
             tries = tries_by_offers[useful.tobytes()]
             tries.append((shortage.workload, len(shortage.pods)))
             is_stalled = len(tries) >= MIN_TRIES and len(set(tries[-MAX_STALLED_TRIES:])) == 1

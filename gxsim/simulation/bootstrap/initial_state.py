@@ -132,7 +132,7 @@ class InitialStateBuilder:
         self.placement = placement
         self.placed_nodes = _resolve_placement(state, placement)
         self.restored: set[int] = set()  # rows of the pods that run, or ran, where the input says
-        self.new_node_pods: set[int] = set()  # rows of the pods that snapshot DaemonSets create for added nodes
+        self.new_node_pods: set[int] = set()  # rows of the pods that running DaemonSets create for added nodes
         self.replacing: set[int] = set()  # rows of the owners that were waiting for departed pods to leave
         self.has_free_volumes = any(not volume.claim for volume in state.cluster.volumes)
         self.volumes = VolumeRestorer(state)
@@ -341,7 +341,7 @@ class InitialStateBuilder:
             row = try_create_pod(state, pod, self.admission, LONG_AGO_S)
             if row is None:
                 return
-            if is_later:
+            if self._is_for_new_node(pod) and (is_later or self.pods_by_owner[owner]):
                 self.new_node_pods.add(row)
             if nodes and state.pod_node[row] == PENDING:
                 self._bind(row, nodes.pop(0), ORIGIN_PLACEMENT)

@@ -42,6 +42,42 @@ def test_spare_nodes_are_not_bought_in_the_zone_that_fails(write):
     assert buy(path, FailureTolerance(zone=True)) == {"b0": 2}
 
 
+class ZonalNeed:
+    """Some pods need a node anywhere, and then one pod needs *in_b* nodes in zone b, which also hold the others."""
+
+    def __init__(self, expansion, in_b):
+        self.shortage, self.in_b = expansion.find_shortage(expansion.nothing), in_b
+        self.is_in_b = np.array([offer.zone == "b" for offer in expansion.market.offers])
+
+    def find_shortage(self, counts):
+        self.has_any = any(counts)
+        return None if self.has_any and self.is_in_b @ counts >= self.in_b else self.shortage
+
+    def is_ruled_out(self, counts):
+        return False
+
+    def select_offers(self, candidates, shortage):
+        return candidates & self.is_in_b if self.has_any else candidates
+
+
+@pytest.mark.parametrize(("in_b", "zones"), [(0, ["a"]), (1, ["b"])])
+def test_a_node_that_one_zone_needs_replaces_the_one_bought_before(write, in_b, zones):
+    nodes = [b.node("a", zone="a"), b.node("b", zone="b"), b.node("b2", zone="b")]
+    placed = gxsim.place(write(*nodes, b.deployment("shop/web", 13, cpu="1")))
+    expansion = MonthExpansion(PlannedCluster(placed.case, placed.state), FailureTolerance(), (), is_thorough=True)
+    market = expansion.market
+    counts = NodeBuyer(ZonalNeed(expansion, in_b), market, np.ones(len(market.offers))).buy(market.nothing)
+    assert [offer.zone for offer, count in zip(market.offers, counts, strict=True) for _ in range(count)] == zones
+
+
+def test_a_new_node_gets_its_daemon_before_the_pods_that_wait_for_it(write):
+    agent = b.running(b.workload("DaemonSet", "ops/agent", cpu="1"), ["a"])
+    del agent[0]["metadata"]["creationTimestamp"]  # as for a manifest whose pods an earlier step has placed
+    waiting = b.pod("shop/wide", cpu="3500m")
+    state = gxsim.place(write(b.node("a"), b.node("new"), *agent, waiting)).state
+    assert [state.pod_key(pod) for pod in state.pending_pods()] == ["shop/wide"]
+
+
 def test_nothing_is_bought_for_a_pod_that_no_node_takes(write):
     assert buy(write(*NODES, b.deployment("shop/huge", 1, cpu="9")), FailureTolerance()) is None
 

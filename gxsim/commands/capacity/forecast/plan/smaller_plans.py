@@ -90,7 +90,8 @@ def find_preemption_saving(
     """
     months = [planner.expand_month(cluster, is_thorough=True, skips_autoscaled=True) for cluster in clusters]
     busiest = _BusiestMonths(planner, months)
-    counts = busiest.build_buyer(reserves).reduce(busiest.planned)
+    buyer = busiest.build_buyer(reserves)
+    counts = buyer.trim(buyer.reduce(busiest.planned))
     if not is_worth_preempting(sum(busiest.planned), sum(counts)):
         return None
     by_shape = Counter[str]()
