@@ -23,6 +23,15 @@ def test_agreeing_orders_do_not_end_the_search_after_a_tight_one(order):
     assert search_orders(tight=[order]) == (MAX_RUNS, False)
 
 
+@pytest.mark.parametrize(("differing", "runs"), [((), MIN_RUNS), ((2,), MAX_RUNS)])
+def test_a_search_that_trusts_agreement_stops_only_if_the_orders_agree_and_says_so(differing, runs):
+    search = OrderSearch(WorkBudget(10_000), 10, trusts_agreement=True)
+    search.record(False, is_tight=True)
+    for order in search:
+        search.record(order in differing, is_tight=True)
+    assert (search.runs, len(search.list_notes())) == (runs, runs == MIN_RUNS)
+
+
 def test_another_outcome_prolongs_the_search():
     assert search_orders(differing=[2]) == (MAX_RUNS, False)
 

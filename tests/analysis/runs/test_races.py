@@ -190,6 +190,16 @@ def recorded(monkeypatch):
     return searches
 
 
+@pytest.mark.parametrize(
+    ("every_order", "runs"), [(False, MIN_RUNS), pytest.param(True, MAX_RUNS, marks=pytest.mark.slow)]
+)
+def test_a_blocked_upgrade_stops_after_a_few_orders_that_agree(tmp_path, recorded, every_order, runs):
+    objects = [*app("db", "1", ["a"]), *app("web", "2", ["a"]), *app("cart", "1", ["a"])]
+    path = write_cluster(tmp_path, {"a": "8", "b": "3"}, *objects, builders.pdb("shop/db", minAvailable=1))
+    assert gxsim.upgrade(path, advise=False, every_order=every_order).is_blocked
+    assert len(recorded) == runs
+
+
 @pytest.mark.parametrize(("cpu", "runs"), [("5", MIN_RUNS), pytest.param("2", MAX_RUNS, marks=pytest.mark.slow)])
 def test_few_orders_suffice_only_while_each_leaves_room_to_spare(tmp_path, recorded, cpu, runs):
     """No proof covers a pod with a hard spread constraint."""
