@@ -55,22 +55,22 @@ class Trial:
 
     def list_pods(self, target: ObjectTarget) -> list[int]:
         """Return the rows of the active pods of *target*."""
-        return self._pods[target.kind, target.key]
+        return self.pods.get((target.kind, target.key), [])
 
     def count_unready(self, target: ObjectTarget) -> int:
         """Count the pods of *target* that are Pending or not Ready."""
-        return int(np.count_nonzero(~self.start.state.pod_ready[self._pods[target.kind, target.key]]))
+        return int(np.count_nonzero(~self.start.state.pod_ready[self.list_pods(target)]))
 
     def check_replica_quota(self, target: ObjectTarget) -> Objection | None:
         """Return the quota to raise if it kept *target* from getting its second pod."""
-        if len(self._pods[target.kind, target.key]) > 1:
+        if len(self.list_pods(target)) > 1:
             return None
         return check_quota(self.start.state, replicated_workloads(self.case.cluster)[target])
 
     def is_confined(self, target: ObjectTarget, *, is_zonal: bool, needs_majority: bool) -> bool:
         """Return True if one node, or one zone, holds so many pods of *target* that its failure is an outage."""
         state = self.start.state
-        rows = state.pod_node[self._pods[target.kind, target.key]].tolist()
+        rows = state.pod_node[self.list_pods(target)].tolist()
         nodes = [state.nodes[row] for row in rows if row != PENDING]
         domains = Counter(node_location(node, "Zone") if is_zonal else node.name for node in nodes)
         fatal = (len(nodes) + 1) // 2 if needs_majority else len(nodes)
@@ -78,14 +78,15 @@ class Trial:
 
     def list_displaced(self, before: "Trial") -> list[str]:
         """Return the keys of the Deployments and StatefulSets with a pod that is no longer where it was *before*."""
-        return sorted({key for key, _ in before._placement - self._placement})
+        return sorted({key for key, _ in before.placement - self.placement})
 
     @cached_property
-    def _placement(self) -> Counter[tuple[str, str]]:
+    def placement(self) -> Counter[tuple[str, str]]:
+        """The pods of the Deployments and StatefulSets, counted by the key of their workload and their node."""
         state = self.start.state
         return Counter(
             (key, state.nodes[row].name)
-            for (kind, key), pods in self._pods.items()
+            for (kind, key), pods in self.pods.items()
             if kind in ("Deployment", "StatefulSet")
             for row in state.pod_node[pods].tolist()
             if row != PENDING
@@ -109,7 +110,7 @@ class Trial:
     def find_unreplaced_node(self, target: ObjectTarget) -> str:
         """Name a node of *target* whose failure leaves one of its pods Pending, or return ""."""
         state = self.start.state
-        rows = sorted(set(state.pod_node[self._pods[target.kind, target.key]].tolist()) - {PENDING})
+        rows = sorted(set(state.pod_node[self.list_pods(target)].tolist()) - {PENDING})
         nodes = (state.nodes[row].name for row in rows[:MAX_REPLACEMENT_CHECKS])
         return next((node for node in nodes if self.find_pending(node)[target.key]), "")
 
@@ -118,7 +119,7 @@ class Trial:
         return {}
 
     @cached_property
-    def _pods(self) -> defaultdict[tuple[str, str], list[int]]:
+    def pods(self) -> dict[tuple[str, str], list[int]]:
         """The rows of the active pods, by the kind and key of their workload."""
         state, pods = self.start.state, defaultdict[tuple[str, str], list[int]](list)
         owners = pod_top_owners(state)
@@ -126,4 +127,4 @@ class Trial:
             owner = state.owners[owners[pod]]
             pods[owner.kind_in_cluster, owner.key].append(pod)
             pods[ANY_KIND, owner.key].append(pod)
-        return pods
+        return dict(pods)

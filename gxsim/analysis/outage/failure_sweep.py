@@ -402,8 +402,12 @@ class FailureSweep:
 
     def in_order(self, pod_order: int) -> "FailureSweep":
         """Return a sweep like this one, without its outcomes, whose runs handle pods in another order."""
+        return self.with_start(self.start.in_order(pod_order))
+
+    def with_start(self, start: SimulationStart) -> "FailureSweep":
+        """Return a sweep like this one, without its outcomes, of the cluster at *start*."""
         return FailureSweep(
-            self.start.in_order(pod_order),
+            start,
             namespace=self.namespace,
             at_s=self.begin_s,
             duration_s=self.duration_s,

@@ -64,6 +64,8 @@ class ObjectionCode(Enum):
     BLOCKS_REPLACEMENT = "a replacement pod stays Pending if {} fails"
     HARMFUL = "{}"
     NO_GAIN = "no benefit"
+    UNDECIDED = "its effect is unknown"
+    CONFLICTS = "it cannot be made together with an earlier fix"
     LESS_GAIN = "less benefit"
     FIXED_BY_CHART = "chart {} fixes it at one replica"
     EVICTION_FAILS = "faster eviction was tried ({})"
@@ -221,19 +223,26 @@ def format_fix(fix: Shorthand, ambiguous: Collection[str]) -> str:
 
 def format_options(fixes: Iterable[Shorthand], ambiguous: Collection[str]) -> str:
     """Return the shell-quoted options that apply *fixes*. See ``format_fix``."""
-    return " ".join(str(_to_change(fix, ambiguous)) for fix in fixes)
+    return " ".join(str(to_change(fix, ambiguous)) for fix in fixes)
 
 
 def list_fix_changes(fixes: Iterable[Shorthand], cluster: Cluster) -> list[Change]:
     """Return the options that ``format_options`` prints for *fixes* to *cluster*, so that a trial applies the same."""
     ambiguous = ambiguous_workloads(cluster)
-    return [_to_change(fix, ambiguous) for fix in dict.fromkeys(fixes)]
+    return [to_change(fix, ambiguous) for fix in dict.fromkeys(fixes)]
 
 
-def _to_change(fix: Shorthand, ambiguous: Collection[str]) -> Change:
+def to_change(fix: Shorthand, ambiguous: Collection[str] = ()) -> Change:
+    """Return the option that applies *fix*. See ``format_fix``."""
     if fix.target.kind == QUOTA:
         return Change("set", f"{fix.target.namespace}/quota/{fix.target.name}:{fix.argument}")
     return Change(WITH, format_fix(fix, ambiguous))
+
+
+def find_copied_node(change: Change) -> str:
+    """Return the name of the node of which *change* adds a copy, or "" for any other change."""
+    option, _, name = change.value.partition("=")
+    return name if (change.option, option) == (WITH, OPTIONS[Remedy.ADD_NODE]) else ""
 
 
 def parse_fixes(texts: str | Sequence[str], cluster: Cluster, namespace: str = "") -> list[Shorthand]:

@@ -1,0 +1,151 @@
+"""The findings that a command wants fixed, and the candidates to try for each."""
+
+from collections.abc import Callable, Mapping, Sequence
+from dataclasses import dataclass, field
+from math import inf
+from typing import Any
+
+from gxsim.analysis.base.change import Change
+from gxsim.analysis.base.fix_locations import FixLocation
+from gxsim.analysis.base.fix_table import Effort, Label, Measure
+from gxsim.analysis.outage.comparison import DOWNTIME_NOISE_S
+from gxsim.analysis.remediation.fixes import TOPOLOGY_KEYS, group_by_workload
+from gxsim.analysis.remediation.proposal import Proposal
+from gxsim.analysis.remediation.remedy import Remedy
+from gxsim.model.base.table import Table
+from gxsim.model.k8s.cluster import Cluster
+from gxsim.util.sentences import Command, join_sentences
+
+UNDECIDED = frozenset({"unknown", "undecided"})  # in a row whose measure is empty
+HIGHER_IS_BETTER = frozenset({"headroom"})  # the names of tables
+ASKS_FOR_INPUT = frozenset(
+    {
+        Remedy.UNKNOWN_POOL,
+        Remedy.UNKNOWN_PROCESSES,
+        Remedy.DECLARE_COPIES,
+        Remedy.DECLARE_VOLUME,
+        Remedy.DECLARE_FAILOVER,
+        Remedy.DECLARE_START,
+        Remedy.DECLARE_DEPENDENCY,
+    }
+)
+
+
+@dataclass(frozen=True, slots=True)
+class Candidate:
+    """One way to end a finding.
+
+    Attributes
+    ----------
+    text
+        The action, as imperative sentences without the last full stop, because the gain follows in brackets.
+    changes
+        The options that make it. Without any, it is not tried, and gets its *label*.
+    conditions
+        The sentences that follow the gain, without their full stops.
+    effort, assumes, places, commands, safeguard, is_destructive
+        As in ``Fix``.
+    workloads
+        The keys of the workloads whose pods it adds or replaces.
+    obstacle
+        Why it is not tried, as a clause. Set it also if the gain would rest on a value that gxsim cannot know.
+    spreads_pods
+        Whether it helps only if the pods of its workloads get different nodes.
+    needs_old_pods
+        Whether the pods that it replaces must run beside the new ones for a while, as for an import of their data.
+    """
+
+    text: str
+    changes: tuple[Change, ...] = ()
+    conditions: tuple[str, ...] = field(default=(), kw_only=True)
+    effort: Effort = field(default=Effort.SETTING, kw_only=True)
+    assumes: tuple[str, ...] = field(default=(), kw_only=True)
+    places: tuple[FixLocation, ...] = field(default=(), kw_only=True)
+    commands: tuple[Command, ...] = field(default=(), kw_only=True)
+    safeguard: tuple[Command, ...] = field(default=(), kw_only=True)
+    is_destructive: bool = field(default=False, kw_only=True)
+    workloads: frozenset[str] = field(default=frozenset(), kw_only=True)
+    label: Label = field(default=Label.TO_DO, kw_only=True)
+    obstacle: str = field(default="", kw_only=True)
+    spreads_pods: bool = field(default=False, kw_only=True)
+    needs_old_pods: bool = field(default=False, kw_only=True)
+
+    @classmethod
+    def from_proposal(cls, proposal: Proposal, cluster: Cluster, places: Sequence[FixLocation] = ()) -> "Candidate":
+        """Return the candidate that carries out all steps of *proposal* in *cluster*."""
+        steps, known = proposal.steps, proposal.known
+        fixes = [fix for step in steps for fix in step.fixes]
+        workloads = {target.key for target in group_by_workload(fixes)}
+        workloads.update(*(step.edited for step in steps), (step.name for step in steps if step.edits))
+        conditions = list(dict.fromkeys(condition for step in steps for condition in step.conditions))
+        assumes = [f"{step.name} is stateless" for step in steps if step.remedy is Remedy.REPLICA_IF_STATELESS]
+        assumes += conditions
+        conditions.append(proposal.remains)
+        if known:
+            workloads.update(workload.key for workload in known.workloads)
+            opening = "This is a migration:" if known.entry.is_migration else "This setting has a downside:"
+            conditions += [f"{opening} {known.entry.downside}"] if known.entry.downside else []
+            conditions += known.remarks
+            assumes += known.conditions
+        return cls(
+            join_sentences((step.action for step in proposal.joined_steps), ". "),
+            proposal.list_options(cluster),
+            conditions=tuple(filter(None, conditions)),
+            effort=Effort.MIGRATION if known and known.entry.is_migration else Effort.SETTING,
+            assumes=tuple(assumes),
+            places=tuple(places),
+            workloads=frozenset(workloads),
+            label=Label.NEEDS if proposal.remedy in ASKS_FOR_INPUT else Label.TO_DO,
+            obstacle=known.obstacle if known else "",
+            spreads_pods=any(fix.kind in TOPOLOGY_KEYS for fix in fixes),
+            needs_old_pods=bool(known and known.entry.becomes and known.entry.becomes.replaces_pods),
+        )
+
+    @property
+    def can_be_tried(self) -> bool:
+        return bool(self.changes) and not self.obstacle
+
+
+@dataclass(frozen=True, slots=True, eq=False)
+class Finding:
+    """What one block of a screen reports, and the *candidates* that may end it, cheapest first.
+
+    Attributes
+    ----------
+    subjects
+        The keys by which a report finds its fixes. They become ``Fix.subjects``.
+    measures
+        Its rows in the result, one selection for each object of the block. A fix has to improve the first.
+    candidates
+        The search ends at the first that passes or cannot be tried.
+    describe_gain
+        Words the first measure before and after a fix, for the brackets behind its action. A downtime needs none.
+    """
+
+    subjects: tuple[str, ...]
+    measures: tuple[Measure, ...]
+    candidates: Sequence[Candidate]
+    describe_gain: Callable[[float, float], str] | None = None
+
+
+def read_measure(measure: Measure, tables: Mapping[str, Table]) -> float | None:
+    """Return the value of *measure* in *tables*, or None if one of its rows is undecided."""
+    rows = measure.select_rows(tables)
+    if not measure.column:
+        return float(len(rows))
+    if any(row[measure.column] is None and _is_undecided(row) for row in rows):
+        return None
+    return max((float(row[measure.column] or 0.0) for row in rows), default=0.0)
+
+
+def _is_undecided(row: Mapping[str, Any]) -> bool:
+    return not UNDECIDED.isdisjoint(map(str, row.values()))
+
+
+def is_gain(measure: Measure, before: float, after: float) -> bool:
+    """Return True if *after* is better than *before*. A time must fall by more than random timing could explain."""
+    if measure.table in HIGHER_IS_BETTER:
+        return after > before
+    if measure.column.endswith("_s") and 0 < before < inf:
+        return after < max(before - DOWNTIME_NOISE_S, before / 2)
+    return after < before

@@ -1,0 +1,137 @@
+"""Word what ``try_fix`` has found out about a candidate, as a row of the table ``fixes``."""
+
+from collections import Counter
+from collections.abc import Iterable, Sequence
+from dataclasses import dataclass, field
+from math import inf
+
+from gxsim.analysis.advice.candidate import Candidate, Finding
+from gxsim.analysis.base.change import Change
+from gxsim.analysis.base.fix_table import Fix, Label, MeasuredFinding
+from gxsim.analysis.edits.edits import list_changes
+from gxsim.analysis.placement.admission_denials import describe_quota_limits
+from gxsim.analysis.placement.required_quotas import RequiredQuotas
+from gxsim.analysis.remediation.fixes import NOT_SIMULATED, Objection, Shorthand, list_new_nodes, to_change
+from gxsim.analysis.remediation.proposal import count_nodes
+from gxsim.kube.apiserver.pod_requests import Quantities
+from gxsim.util.sentences import NodeName, Sentence, join_sentences, list_parts
+from gxsim.util.units import approximate_duration, listed
+
+MAX_NAMES = 3
+
+
+@dataclass(eq=False)
+class Attempt:
+    """A *candidate* for *findings*, with the copies of *nodes* and the limits of *quotas* that it needs.
+
+    It is made for the first finding. Once it has passed, *measured* holds what it does to each of them.
+    """
+
+    candidate: Candidate
+    findings: list[Finding]
+    nodes: list[str] = field(default_factory=list)
+    quotas: dict[str, Quantities] = field(default_factory=dict)
+    measured: dict[Finding, list[MeasuredFinding]] = field(default_factory=dict)
+    not_helped: list[str] = field(default_factory=list)
+
+    @property
+    def changes(self) -> tuple[Change, ...]:
+        """The options of the candidate with its nodes and limits, in the order in which they are applied."""
+        limits = (Shorthand.for_quota(key, *limit) for key in sorted(self.quotas) for limit in self.quotas[key].items())
+        first = [to_change(fix) for fix in (*list_new_nodes(self.nodes), *limits)]
+        raised = {name_field(change) for change in first if change.option == "set"}
+        return tuple(
+            list_changes([*first, *(item for item in self.candidate.changes if name_field(item) not in raised)])
+        )
+
+    def raise_quotas(self, required: RequiredQuotas) -> None:
+        for quota, limits in required.items():
+            self.quotas[quota] = self.quotas.get(quota, {}) | limits
+
+
+def name_field(change: Change) -> str:
+    """Return the object and the field that a ``--set`` assigns, or "" for any other change."""
+    return change.value.rpartition("=")[0] if change.option == "set" else ""
+
+
+def describe_tried(attempt: Attempt, earlier: Sequence[Attempt]) -> Fix:
+    """Return the fix for *attempt*, which has passed. The fixes *earlier* come before it on the screen."""
+    candidate, finding = attempt.candidate, attempt.findings[0]
+    _, before, after = attempt.measured[finding][0]
+    gain = (finding.describe_gain or describe_downtime)(before or 0.0, after or 0.0)
+    sentences: list[str] = []
+    if attempt.nodes:
+        is_shared = any(Counter(attempt.nodes) & Counter(other.nodes) for other in earlier)
+        ending = " first, unless an earlier fix has added them" if is_shared else " first"
+        sentences.append("Add " + _describe_nodes(attempt.nodes) + ending)
+    if attempt.quotas:
+        sentences.append(f"{'Then' if attempt.nodes else 'First'} raise {describe_quota_limits(attempt.quotas)}")
+    sentences += [_with_remark(candidate.text, gain), *candidate.conditions]
+    if attempt.not_helped:
+        sentences.append(f"It does not help {listed(attempt.not_helped, MAX_NAMES)}")
+    measured = tuple(item for items in attempt.measured.values() for item in items)
+    return _build_fix(Label.FIX, sentences, candidate, attempt.measured, attempt.changes, measured)
+
+
+def describe_untried(candidate: Candidate, findings: Sequence[Finding], why: str = "") -> Fix:
+    """Return *candidate* without a gain. *why* is the clause that says what kept it from being tried."""
+    remark = ""
+    if candidate.obstacle:
+        remark = f"{NOT_SIMULATED}, because {candidate.obstacle}"
+    elif candidate.changes:
+        remark = f"{NOT_SIMULATED}{why}"
+    sentences = [_with_remark(candidate.text, remark), *candidate.conditions]
+    return _build_fix(candidate.label, sentences, candidate, findings, candidate.changes)
+
+
+def describe_rejected(candidate: Candidate, finding: Finding, objection: Objection) -> Fix:
+    """Say that *candidate* was tried for *finding*, and why it failed."""
+    text = join_sentences([f"This failed in a simulation ({objection}):", _as_sentence(candidate.text)])
+    return Fix(Label.NO_FIX, text, finding.subjects, changes=candidate.changes)
+
+
+def describe_downtime(before_s: float, after_s: float, without_outage: str = "none") -> str:
+    """Word a gain in downtime. *without_outage* is what remains of it if there is none."""
+    after = approximate_duration(after_s) if after_s else without_outage
+    if before_s == inf:  # the title of the block says how long that is
+        return f"cuts the downtime to {after}"
+    return f"downtime {approximate_duration(before_s)} → {after}"
+
+
+def _build_fix(
+    label: Label,
+    sentences: Iterable[str],
+    candidate: Candidate,
+    findings: Iterable[Finding],
+    changes: tuple[Change, ...],
+    measured: tuple[MeasuredFinding, ...] = (),
+) -> Fix:
+    return Fix(
+        label,
+        join_sentences(map(_as_sentence, sentences)),
+        tuple(dict.fromkeys(subject for finding in findings for subject in finding.subjects)),
+        changes=changes,
+        findings=measured,
+        effort=candidate.effort,
+        assumes=candidate.assumes,
+        commands=candidate.commands,
+        safeguard=candidate.safeguard,
+        is_destructive=candidate.is_destructive,
+        places=candidate.places,
+    )
+
+
+def _describe_nodes(likes: Sequence[str]) -> Sentence:
+    *others, last = (Sentence(f"{count_nodes(count)} like ", NodeName(like)) for like, count in Counter(likes).items())
+    return join_sentences([join_sentences(others, ", "), last], " and ")
+
+
+def _with_remark(text: str, remark: str) -> Sentence:
+    return Sentence(text, " (", remark, ")") if remark else Sentence(text)
+
+
+def _as_sentence(clause: str) -> Sentence:
+    """Capitalise *clause*, and end it with a full stop unless it ends in a command to copy."""
+    first, *rest = parts = list_parts(clause)
+    is_open = isinstance(parts[-1], NodeName) or (isinstance(parts[-1], str) and not parts[-1].endswith("."))
+    return Sentence(first[:1].upper() + first[1:] if isinstance(first, str) else first, *rest, "." if is_open else "")

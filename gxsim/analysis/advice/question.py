@@ -1,0 +1,100 @@
+"""The question that a user has asked, in a form that ``try_fix`` can ask again about a changed cluster."""
+
+from collections.abc import Callable, Mapping, Sequence
+from dataclasses import dataclass, field
+from functools import cached_property
+from typing import NamedTuple
+
+from gxsim.analysis.advice.candidate import Finding, read_measure
+from gxsim.analysis.base.change import Change
+from gxsim.analysis.base.fix_table import Measure
+from gxsim.analysis.base.verdict import Verdict
+from gxsim.analysis.edits.edits import parse_edits
+from gxsim.analysis.edits.revisions import Revision
+from gxsim.analysis.outage.failure_sweep import FailureSweep
+from gxsim.analysis.outage.impact import Impact
+from gxsim.analysis.runs.runner import SimulationStart
+from gxsim.loader.case import Case
+from gxsim.model.base.table import Table
+
+
+@dataclass(frozen=True)
+class Reply:
+    """What a trial compares of a result.
+
+    *tables* need hold only those that the findings measure. The *verdict* and the *impacts* must not get worse. A value
+    in *measured* takes the place of the one in the tables, and is None if it is undecided.
+    """
+
+    tables: Mapping[str, Table]
+    verdict: Verdict | None = None
+    impacts: Sequence[Impact] = ()
+    measured: Mapping[Measure, float | None] = field(default_factory=dict)
+
+    def has_value(self, measure: Measure) -> bool:
+        return measure in self.measured or measure.table in self.tables
+
+    def read(self, measure: Measure) -> float | None:
+        """Return the value of *measure*, or None if it is undecided."""
+        return self.measured[measure] if measure in self.measured else read_measure(measure, self.tables)
+
+
+class ChangedCluster(NamedTuple):
+    """The *revision* with the user's changes and the *changes* of some candidates, which are for the *findings*."""
+
+    revision: Revision
+    changes: tuple[Change, ...]
+    findings: Sequence[Finding]
+
+    @property
+    def case(self) -> Case:
+        """The input that a command gets with all these changes."""
+        return self.revision.checked_case
+
+    @property
+    def start(self) -> SimulationStart:
+        """The initial state of ``case``."""
+        return self.revision.checked_start
+
+
+@dataclass(frozen=True, eq=False)
+class Question:
+    """A question about *case*, which includes the user's changes, and the *reply* that it got.
+
+    Attributes
+    ----------
+    ask
+        Asks again, without a search for fixes. It may raise ScenarioError.
+    start
+        The initial state of *case*, if it is at hand.
+    sweep
+        The failures of *start* that were simulated already, if there are any.
+    apply
+        Applies a candidate's changes together with the user's. Pass it only if these were not made by the function
+        ``apply_changes``, or if *ask* needs the revisions in between.
+    checks_cluster
+        Whether the new pods must become Ready and other failures must not get worse. Turn it off only if *ask* sees
+        to both, or if the changes are for a later date.
+    can_advise
+        Whether the command has ``--advise``, which lifts the budget.
+    """
+
+    case: Case
+    reply: Reply
+    ask: Callable[[ChangedCluster], Reply]
+    start: SimulationStart | None = field(default=None, kw_only=True)
+    sweep: FailureSweep | None = field(default=None, kw_only=True)
+    apply: Callable[[Sequence[Change]], Revision] | None = field(default=None, kw_only=True)
+    checks_cluster: bool = field(default=True, kw_only=True)
+    can_advise: bool = field(default=False, kw_only=True)
+
+    def apply_changes(self, changes: Sequence[Change]) -> Revision:
+        """Apply *changes* as the command line would after the user's own options. Raises ScenarioError."""
+        if self.apply:
+            return self.apply(changes)
+        return self.first.apply_edits(parse_edits(changes))
+
+    @cached_property
+    def first(self) -> Revision:
+        """The revision of *case*, whose placement all trials share."""
+        return Revision.first(self.case, known_state=self.start.state if self.start else None, finds_outages=False)

@@ -1,0 +1,265 @@
+"""The checks of ``try_fix`` on a changed cluster: do its pods run, and does any other failure get worse?"""
+
+from collections import Counter
+from collections.abc import Callable, Collection, Iterator, Sequence
+from dataclasses import replace
+from functools import cached_property, partial
+from types import MappingProxyType
+from typing import NamedTuple
+
+from gxsim.analysis.advice.candidate import Candidate
+from gxsim.analysis.advice.plan_nodes import find_nodes_against_preemption, find_nodes_for_failures, find_nodes_for_pods
+from gxsim.analysis.advice.question import ChangedCluster, Question
+from gxsim.analysis.advice.trial import ANY_KIND, Trial
+from gxsim.analysis.gaps.assumed_cluster import has_assumed_nodes
+from gxsim.analysis.inputs.input_summary import rejected_pods_table
+from gxsim.analysis.inputs.rollout_notes import STALLED
+from gxsim.analysis.outage.comparison import find_regressions
+from gxsim.analysis.outage.failure_sweep import FailureSweep
+from gxsim.analysis.outage.impact import Impact, is_route
+from gxsim.analysis.placement.required_quotas import RequiredQuotas, find_required_quotas
+from gxsim.analysis.remediation.causes import Unavailability
+from gxsim.analysis.remediation.fixes import Objection, ObjectionCode, list_new_nodes
+from gxsim.analysis.remediation.unblock import Unblocker
+from gxsim.analysis.runs.failures import Failure, fail_nodes
+from gxsim.analysis.targets.applications import Applications
+from gxsim.kube.controllers.volume.ephemeral_claims import create_trial_pod
+from gxsim.kube.scheduler import trial_state
+from gxsim.kube.state import PENDING
+from gxsim.loader.scenario.targets import ObjectTarget
+from gxsim.model.catalogue.reservations import is_placeholder
+from gxsim.model.k8s.names import split_key
+from gxsim.model.k8s.pod import PodAffinity
+from gxsim.simulation.dependencies.workloads import BATCH_KINDS
+
+MAX_RECEIVERS = 4  # nodes with new pods whose failure is rescheduled, besides the fullest
+
+
+class Setback(NamedTuple):
+    """A failed check. *workloads* are the keys of those that are to blame, if it shows any.
+
+    *find_nodes* names the nodes whose copies would remove the *objection*, and *quotas* are the limits that would.
+    """
+
+    objection: Objection
+    workloads: frozenset[str] = frozenset()
+    find_nodes: Callable[[], Sequence[str]] = tuple
+    quotas: RequiredQuotas = MappingProxyType({})
+
+
+class ClusterBefore:
+    """The cluster of *question* without any fix, with all that its trials share."""
+
+    def __init__(self, question: Question):
+        self._question = question
+
+    @cached_property
+    def trial(self) -> Trial:
+        question = self._question
+        return Trial(question.case, (), question.start or question.first.start, origin=question.first)
+
+    @cached_property
+    def sweep(self) -> FailureSweep:
+        return self._question.sweep or FailureSweep(self.trial.start)
+
+    @cached_property
+    def applications(self) -> Applications:
+        return Applications(self.sweep.classifier)
+
+    @cached_property
+    def required_quotas(self) -> RequiredQuotas:
+        return find_required_quotas(self.trial.start.state)
+
+
+class ClusterChecks:
+    """Compares the cluster *before* with the one that *candidates* have *changed*, which has copies of *new_nodes*."""
+
+    def __init__(
+        self, before: ClusterBefore, changed: ChangedCluster, candidates: Sequence[Candidate], new_nodes: Sequence[str]
+    ):
+        self._before, self._changed, self._candidates, self._new_nodes = before, changed, candidates, new_nodes
+        self._old = before.trial
+        self._new = Trial(self._old.case, list_new_nodes(new_nodes), changed.start, origin=self._old.origin)
+        self._workloads = frozenset[str]().union(*(candidate.workloads for candidate in candidates))
+
+    def check_pods(self) -> Setback | None:
+        """Check that all pods run, and that the other workloads still find nodes after a failure. Nothing is run."""
+        checks = (self._check_quotas, self._check_ready, self._check_preemption, self._check_spread)
+        checks_of_capacity = (self._check_old_pods, self._check_headroom)
+        if has_assumed_nodes(self._old.case.cluster):
+            return next(filter(None, (check() for check in checks)), None)
+        return next(filter(None, (check() for check in (*checks, *checks_of_capacity))), None)
+
+    def _check_quotas(self) -> Setback | None:
+        required, before = find_required_quotas(self._new.start.state), self._before.required_quotas
+        if short := {quota: limits for quota, limits in required.items() if limits != before.get(quota)}:
+            return Setback(Objection(ObjectionCode.QUOTA_FULL), quotas=short)
+        return None
+
+    def _check_ready(self) -> Setback | None:
+        unready = set(_count_unready(self._new) - _count_unready(self._old))
+        unready |= _find_stalled(self._new) - _find_stalled(self._old)
+        if unready or _count_rejected(self._new) > _count_rejected(self._old):
+            find_nodes = partial(find_nodes_for_pods, self._new, _as_targets(unready), None)
+            return Setback(Objection(ObjectionCode.NOT_READY), frozenset(unready), find_nodes)
+        return None
+
+    def _check_preemption(self) -> Setback | None:
+        revision = self._changed.revision
+        steps = revision.since(self._old.origin) or [revision]
+        victims = {str(row["workload"].ref) for step in steps for row in step.rolled_out.preempted}
+        victims &= set(self._new.list_displaced(self._old)) - self._workloads - _find_placeholders(self._old)
+        if not victims:
+            return None
+        scaled = [target for target in _as_targets(self._workloads) if self._old.list_pods(target)]
+        find_nodes = partial(find_nodes_against_preemption, self._new, self._old, scaled)
+        return Setback(Objection(ObjectionCode.PREEMPTS, min(victims)), find_nodes=find_nodes)
+
+    def _check_spread(self) -> Setback | None:
+        """Check that pods which are meant to back each other up have more than one node."""
+        spread = _as_targets({key for item in self._candidates if item.spreads_pods for key in item.workloads})
+        confined = [
+            target
+            for target in spread
+            if self._new.list_pods(target)[1:] and self._new.is_confined(target, is_zonal=False, needs_majority=False)
+        ]
+        if not confined:
+            return None
+        find_nodes = partial(find_nodes_for_pods, self._new, confined, None)
+        objection = Objection(ObjectionCode.MOVES_RISK, "another node")
+        return Setback(objection, frozenset(target.key for target in confined), find_nodes)
+
+    def _check_old_pods(self) -> Setback | None:
+        """Check that the new pods of each migration fit beside the old ones, which the rollout has dropped."""
+        for candidate in self._candidates:
+            if candidate.needs_old_pods and (likes := self._find_nodes_beside_old_pods(candidate.workloads)):
+                return Setback(Objection(ObjectionCode.NOT_READY), candidate.workloads, partial(tuple, likes))
+        return None
+
+    def _find_nodes_beside_old_pods(self, workloads: Collection[str]) -> list[str]:
+        state, case, pods = trial_state(self._old.start.state), self._old.case, list[int]()
+        for row in (row for target in _as_targets(workloads) for row in self._new.list_pods(target)):
+            # The new volumes do not exist in this state, and the old pods have the labels that the new ones avoid.
+            template = replace(
+                self._new.start.state.template_of(row),
+                claims=(),
+                pod_anti_affinity=PodAffinity(),
+                topology_spread_constraints=(),
+            )
+            pods.append(create_trial_pod(state, f"migrated-{len(pods)}", template))
+        unblocker = Unblocker(state, case.model, case.profile, is_wanted=lambda _, pod: pod in pods)
+        proposal = unblocker.propose([Unavailability(pending=tuple(pods))], added=self._new_nodes) if pods else None
+        return proposal.new_nodes if proposal else []
+
+    def _check_headroom(self) -> Setback | None:
+        """Check that no failure of a node leaves more pods Pending. Spare pods of the changed workloads may."""
+        if self._new.placement == self._old.placement:
+            return None
+        fullest = [node for node in self._old.costliest_nodes if node in self._new.start.state.node_index]
+        nodes = dict.fromkeys((*fullest, *self._receivers[:MAX_RECEIVERS]))
+        lost = {node: count for node in nodes if (count := self._count_newly_pending(node)) > 0}
+        if not lost:
+            return None
+        worst_first = sorted(lost, key=lambda node: -lost[node])
+        failures = [Unavailability((self._new.start.state.node_index[node],)) for node in worst_first]
+        spare = {key for key in self._moved if not any(self._is_newly_stranded(key, node) for node in lost)}
+        find_nodes = partial(find_nodes_for_failures, self._new, failures, spare)
+        return Setback(Objection(ObjectionCode.USES_HEADROOM, worst_first[0]), find_nodes=find_nodes)
+
+    def _count_newly_pending(self, node: str) -> int:
+        pending = self._new.find_pending(node)
+        stranded = sum(self._is_newly_stranded(key, node) for key in self._moved.intersection(pending))
+        others = sum(count for key, count in pending.items() if key not in self._moved)
+        if others and node in self._old.start.state.node_index:
+            others -= sum(count for key, count in self._old.find_pending(node).items() if key not in self._moved)
+        return stranded + max(others, 0)
+
+    def _is_newly_stranded(self, key: str, node: str) -> bool:
+        """Return True if the failure of *node* leaves the workload *key* no pod, and none did before the change."""
+        [target] = _as_targets([key])
+        if not 0 < len(self._new.list_pods(target)) <= self._new.find_pending(node)[key]:
+            return False
+        hosts = [host for (other, host) in self._old.placement if other == key]
+        return bool(hosts) and all(
+            self._old.find_pending(host)[key] < len(self._old.list_pods(target)) for host in hosts
+        )
+
+    def list_nodes_to_fail(self) -> Iterator[str]:
+        """Yield the nodes whose failure is most likely to get worse: those with new pods, and then the fullest."""
+        if self._new.placement != self._old.placement and not has_assumed_nodes(self._old.case.cluster):
+            present = self._old.start.state.node_index.keys() & self._new.start.state.node_index.keys()
+            yield from (
+                node for node in dict.fromkeys((*self._receivers, *self._old.costliest_nodes)) if node in present
+            )
+
+    def check_failure(self, node: str) -> Setback | None:
+        """Simulate the failure of *node* without and with the changes, and check that nothing gets worse."""
+        old, new = (sweep.evaluate(_fail(sweep, node)) for sweep in (self._before.sweep, self._sweep))
+        if old.lacks_room:  # which pods then lose is random, and ``_check_headroom`` has counted them
+            return None
+        if objection := self.compare_impacts(old.impacts, new.impacts):
+            find_nodes = partial(find_nodes_for_failures, self._new, [Unavailability(new.failure.nodes)], self._moved)
+            text = f"it is worse for {objection.object} if {node} fails"
+            return Setback(Objection(ObjectionCode.HARMFUL, text), find_nodes=find_nodes)
+        return None
+
+    def compare_impacts(self, before: Sequence[Impact], after: Sequence[Impact]) -> Objection | None:
+        """Return the first outage or loss of data in *after* that is new or worse.
+
+        A moved pod takes its risks to its new node. What begins in such a pod is left to the checks above.
+        """
+        known = {vertex.key for vertex in self._before.sweep.classifier.graph.vertices}
+        for _, impact in find_regressions(before, after):
+            is_severe = impact.is_felt or impact.is_overload or (impact.loses_files and impact.verdict.is_error)
+            if not is_severe or is_route(impact) or str(impact.root_object) not in known:
+                continue
+            behind = self._before.applications.workloads(impact.root_object)
+            if self._moved.isdisjoint([str(impact.root_object), *(workload.key for workload in behind)]):
+                return Objection(ObjectionCode.WORSE, impact.name)
+        return None
+
+    @cached_property
+    def _sweep(self) -> FailureSweep:
+        return self._before.sweep.with_start(self._new.start)
+
+    @cached_property
+    def _moved(self) -> frozenset[str]:
+        """The keys of the workloads that the candidates name, or that have a pod in a new place."""
+        return self._workloads | {key for key, _ in self._new.placement - self._old.placement}
+
+    @cached_property
+    def _receivers(self) -> list[str]:
+        """The names of the nodes that have got pods, those with the most first."""
+        counts = Counter(node for _, node in (self._new.placement - self._old.placement).elements())
+        return sorted(counts, key=lambda node: (-counts[node], node))
+
+
+def _fail(sweep: FailureSweep, node: str) -> Failure:
+    return fail_nodes(sweep.start.state, [sweep.start.state.node_index[node]])
+
+
+def _as_targets(keys: Collection[str]) -> list[ObjectTarget]:
+    pairs = map(split_key, sorted(keys))
+    return [ObjectTarget(kind=ANY_KIND, name=name, namespace=namespace) for namespace, name in pairs]
+
+
+def _count_unready(trial: Trial) -> Counter[str]:
+    """Count the pods that are Pending or not Ready, by workload. Jobs and placeholders need not be Ready."""
+    state, counts = trial.start.state, Counter[str]()
+    for (kind, key), pods in trial.pods.items():
+        if kind != ANY_KIND and kind not in BATCH_KINDS and not is_placeholder(state.template_of(pods[0])):
+            counts[key] += sum(state.pod_node[pod] == PENDING or not state.pod_ready[pod] for pod in pods)
+    return counts
+
+
+def _find_placeholders(trial: Trial) -> set[str]:
+    return {key for (_, key), pods in trial.pods.items() if is_placeholder(trial.start.state.template_of(pods[0]))}
+
+
+def _find_stalled(trial: Trial) -> set[str]:
+    gaps = (note.gap for note in trial.start.case.notes if note.gap)
+    return {str(ref) for gap in gaps if gap.cause == STALLED for ref in gap.objects}
+
+
+def _count_rejected(trial: Trial) -> int:
+    return sum(rejected_pods_table(trial.start.state).columns["missing"])

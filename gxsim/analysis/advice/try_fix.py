@@ -1,0 +1,360 @@
+"""The one trial of fixes: apply a candidate, ask the user's question again, and look for new harm.
+
+The first candidates of all findings share a rollout. After a setback that none of them is to blame for, each is tried
+alone, and gets the quota and the nodes that it lacks. A last rollout checks that the accepted ones fit together.
+"""
+
+from collections import Counter
+from collections.abc import Iterable, Iterator, Sequence
+from dataclasses import dataclass
+from functools import reduce
+from itertools import islice
+from math import inf
+from operator import or_
+from typing import NamedTuple
+
+from gxsim.analysis.advice.candidate import Candidate, Finding, is_gain
+from gxsim.analysis.advice.fix_sentences import (
+    Attempt,
+    describe_rejected,
+    describe_tried,
+    describe_untried,
+    name_field,
+)
+from gxsim.analysis.advice.question import ChangedCluster, Question, Reply
+from gxsim.analysis.advice.trial_checks import ClusterBefore, ClusterChecks, Setback
+from gxsim.analysis.base.change import Change
+from gxsim.analysis.base.fix_table import Fix, MeasuredFinding
+from gxsim.analysis.edits.edits import list_changes
+from gxsim.analysis.remediation.fixes import Objection, ObjectionCode, find_copied_node
+from gxsim.analysis.remediation.proposal import MAX_CANDIDATES
+from gxsim.analysis.runs.work_budget import is_large_cluster
+from gxsim.analysis.targets.root_causes import ROOT_CAUSES
+from gxsim.errors import ScenarioError
+from gxsim.model.k8s.names import namespace_in
+from gxsim.util.progress import SIMULATE, step
+
+MAX_ROLLOUTS, MAX_FAILURE_RUNS = 12, 6  # for a default screen
+MAX_REPAIRS = 4  # of one trial: pods that a quota has rejected may then lack a node, and their PVCs more quota
+FAILURES_PER_TRIAL, THOROUGH_FAILURES_PER_TRIAL = 2, 4
+# These objections are limits of the simulation, and say nothing against the candidate.
+NOT_SIMULATED_BECAUSE = {
+    ObjectionCode.INVALID: "gxsim could not apply it to this input",
+    ObjectionCode.REPLACES_NAMED_PODS: "it replaces pods that a fault names",
+    ObjectionCode.UNDECIDED: "the input does not show its effect",
+}
+OVER_BUDGET = Objection(ObjectionCode.OVER_BUDGET)
+
+
+@dataclass(slots=True)
+class TrialBudget:
+    """The *rollouts* that are left, and the *failure_runs* that look for harm. Asking again is part of a rollout."""
+
+    rollouts: float = MAX_ROLLOUTS
+    failure_runs: float = MAX_FAILURE_RUNS
+
+    @classmethod
+    def unlimited(cls) -> "TrialBudget":
+        return cls(inf, inf)
+
+
+def try_fix(question: Question, findings: Sequence[Finding], budget: TrialBudget | None = None) -> list[Fix]:
+    """Try the candidates of *findings*, and return their rows for the table ``fixes``, in the same order.
+
+    A finding gets a ``Fix`` from the first candidate that passes. Otherwise it gets ``No fix`` for one that has failed,
+    and a ``To do`` or ``Needs`` for the next one that was not tried. Findings with the same fix share its row.
+
+    The default *budget* is that of a screen, which tries nothing in a large cluster. Put the worst finding first.
+    """
+    if not any(candidate.can_be_tried for finding in findings for candidate in finding.candidates):
+        return _Search(question, findings, TrialBudget(0, 0)).run()
+    with step(SIMULATE, "fixes"):
+        return _Search(question, findings, budget or _choose_budget(question)).run()
+
+
+def _choose_budget(question: Question) -> TrialBudget:
+    has_state = question.start or question.case.cluster.nodes
+    is_large = has_state and is_large_cluster((question.start or question.first.start).state)
+    return TrialBudget(0, 0) if is_large else TrialBudget()
+
+
+class _Rollout(NamedTuple):
+    """A *changed* cluster whose pods run, and the *checks* that have shown that."""
+
+    changed: ChangedCluster
+    checks: ClusterChecks | None
+
+
+class _Search:
+    def __init__(self, question: Question, findings: Sequence[Finding], budget: TrialBudget):
+        self._question, self._findings, self._budget = question, findings, budget
+        self._before = ClusterBefore(question)
+        self._queues = {finding: list(finding.candidates[:MAX_CANDIDATES]) for finding in findings}
+        self._accepted: list[Attempt] = []
+        self._passed_together: list[Sequence[Attempt]] = []
+        self._rejected: dict[Finding, tuple[Candidate, Objection]] = {}
+        self._untried: dict[Finding, str] = {}  # what keeps the first in its queue from a trial
+        self._unshared: set[Finding] = set()  # the fix of another finding has not ended these
+
+    def run(self) -> list[Fix]:
+        while attempts := self._choose_attempts():
+            shared = [
+                attempt for attempt in attempts if not _list_new_nodes([attempt])
+            ]  # the others could lean on these
+            alone = [[attempt] for attempt in attempts if attempt not in shared]
+            for group in sorted(filter(None, [shared, *alone]), key=lambda group: attempts.index(group[0])):
+                self._try(group)
+        self._accepted.sort(key=lambda attempt: min(map(self._findings.index, attempt.measured)))
+        self._fit_together()
+        return list(dict.fromkeys(self._list_fixes()))
+
+    # Choosing what to try
+
+    def _list_open(self) -> list[Finding]:
+        ended = {finding for attempt in self._accepted for finding in attempt.measured} | self._untried.keys()
+        return [
+            finding
+            for finding, queue in self._queues.items()
+            if finding not in ended and finding.measures and queue and queue[0].can_be_tried
+        ]
+
+    def _choose_attempts(self) -> list[Attempt]:
+        """Return the next candidates. A finding joins an earlier attempt that may end it too, or waits for it."""
+        attempts: list[Attempt] = []
+        for finding in self._list_open():
+            candidate = self._queues[finding][0]
+            if self._question.reply.read(finding.measures[0]) is None:
+                self._reject(finding, Objection(ObjectionCode.UNDECIDED))
+            elif any(_contradict(candidate.changes, attempt.changes) for attempt in self._accepted):
+                self._reject(finding, Objection(ObjectionCode.CONFLICTS))
+                return attempts or self._choose_attempts()
+            elif host := next((attempt for attempt in attempts if _overlap(attempt.candidate, candidate)), None):
+                is_same = host.candidate.changes == candidate.changes
+                host.findings += [finding] if is_same or finding not in self._unshared else []
+            else:
+                attempts.append(Attempt(candidate, [finding]))
+        return attempts
+
+    def _reject(self, finding: Finding, objection: Objection) -> None:
+        if objection.code is ObjectionCode.OVER_BUDGET:
+            self._untried[finding] = " without --advise" if self._question.can_advise else ", to keep this answer quick"
+        elif objection.code in NOT_SIMULATED_BECAUSE:
+            self._untried[finding] = f", because {NOT_SIMULATED_BECAUSE[objection.code]}"
+        else:
+            self._rejected.setdefault(finding, (self._queues[finding].pop(0), objection))
+
+    def _reject_attempt(self, attempt: Attempt, objection: Objection) -> None:
+        for finding in attempt.findings:
+            if self._queues[finding][0].changes == attempt.candidate.changes:
+                self._reject(finding, objection)
+            else:
+                self._unshared.add(finding)
+
+    # One trial
+
+    def _try(self, group: Sequence[Attempt]) -> None:
+        """Accept or reject each attempt of *group*, and separate them if they fail together."""
+        setback = self._repair(group, asks=True)
+        if setback is None:
+            return
+        if len(group) == 1 or setback.objection is OVER_BUDGET:
+            for attempt in group:
+                self._reject_attempt(attempt, setback.objection)
+            return
+        blamed = [attempt for attempt in group if attempt.candidate.workloads & setback.workloads] or group
+        for attempt in group:
+            attempt.quotas, attempt.measured, attempt.not_helped = {}, {}, []
+        others = [attempt for attempt in group if attempt not in blamed]
+        parts = filter(None, [others, *([attempt] for attempt in blamed)])
+        for part in sorted(parts, key=lambda part: group.index(part[0])):
+            self._try(part)
+
+    def _repair(self, group: Sequence[Attempt], *, asks: bool) -> Setback | None:
+        """Check *group*, and add the quota and the nodes that it lacks. Return the setback that remains."""
+        setback = None
+        for repairs in range(1 + MAX_REPAIRS):
+            if self._budget.rollouts < (2 if asks else 1):  # the last one is for ``_fit_together``
+                return Setback(OVER_BUDGET)
+            rollout = self._roll_out(group)
+            if asks and repairs > 1 and isinstance(rollout, _Rollout):
+                rollout = self._drop_spare_nodes(group) or rollout
+            if isinstance(rollout, _Rollout):
+                setback = self._ask(group, rollout) if asks else None
+            else:
+                setback = rollout
+            if setback is None or not _supply(group, setback, shares_nodes=not asks):
+                break
+        return setback
+
+    def _roll_out(self, group: Sequence[Attempt]) -> _Rollout | Setback:
+        """Apply the changes of *group*, and check all that takes no further run."""
+        self._budget.rollouts -= 1
+        question, changes = self._question, _join_changes(group)
+        findings = [finding for attempt in group for finding in attempt.findings]
+        try:
+            changed = ChangedCluster(question.apply_changes(changes), changes, findings)
+            if changed.revision.has_nodes and changed.revision.refused:
+                return Setback(Objection(ObjectionCode.INVALID))
+            if not (question.checks_cluster and question.case.cluster.nodes and changed.revision.has_nodes):
+                return _Rollout(changed, None)
+            candidates = [attempt.candidate for attempt in group]
+            checks = ClusterChecks(self._before, changed, candidates, _list_new_nodes(group))
+        except ScenarioError as error:
+            return _explain_error(error)
+        return checks.check_pods() or _Rollout(changed, checks)
+
+    def _drop_spare_nodes(self, group: Sequence[Attempt]) -> _Rollout | None:
+        """Remove the nodes that later ones have made unnecessary. Return the rollout without them, if there are any."""
+        smallest = None
+        for attempt in group:
+            for like in dict.fromkeys(attempt.nodes[:-1]):
+                if self._budget.rollouts < MAX_ROLLOUTS / 3:
+                    break
+                needed = list(attempt.nodes)
+                attempt.nodes.remove(like)
+                if isinstance(rollout := self._roll_out(group), _Rollout):
+                    smallest = rollout
+                else:
+                    attempt.nodes = needed
+        return smallest
+
+    def _ask(self, group: Sequence[Attempt], rollout: _Rollout) -> Setback | None:
+        try:
+            return self._judge(group, self._question.ask(rollout.changed), rollout.checks)
+        except ScenarioError as error:
+            return _explain_error(error)
+
+    def _judge(self, group: Sequence[Attempt], reply: Reply, checks: ClusterChecks | None) -> Setback | None:
+        """Settle each attempt of *group* by its measures in *reply*, unless they do harm together."""
+        objections = {attempt: self._measure(attempt, reply) for attempt in group}
+        helpful = [attempt for attempt in group if objections[attempt] is None]
+        if helpful and (setback := self._find_harm(reply, checks)):
+            return setback
+        for attempt, objection in objections.items():
+            if objection:
+                self._reject_attempt(attempt, objection)
+            else:
+                self._unshared.update(attempt.findings)
+        self._accepted += helpful
+        self._passed_together.append(helpful)
+        return None
+
+    def _measure(self, attempt: Attempt, reply: Reply) -> Objection | None:
+        """Record the gains of *attempt*, or return why its first finding has none."""
+        attempt.measured, attempt.not_helped = {}, []
+        for finding in attempt.findings:
+            measures = filter(reply.has_value, finding.measures)
+            values = [MeasuredFinding(item, self._question.reply.read(item), reply.read(item)) for item in measures]
+            if values and values[0].measure == finding.measures[0] and _has_gain(values[0]):
+                attempt.measured[finding] = list(filter(_has_gain, values))
+                unhelped = (value for value in values if not (_has_gain(value) or None in value))
+                attempt.not_helped += (value.measure.where[0][1] for value in unhelped if value.measure.where)
+            elif finding is attempt.findings[0]:
+                is_undecided = not values or values[0].after is None
+                return Objection(ObjectionCode.UNDECIDED if is_undecided else ObjectionCode.NO_GAIN)
+        return None
+
+    def _find_harm(self, reply: Reply, checks: ClusterChecks | None) -> Setback | None:
+        before = self._question.reply
+        if before.verdict is not None and reply.verdict is not None and reply.verdict > before.verdict:
+            return Setback(Objection(ObjectionCode.HARMFUL, f"the verdict becomes {reply.verdict}"))
+        was_permanent, permanent = _list_permanent(before), _list_permanent(reply)
+        if len(permanent) > len(was_permanent):
+            return Setback(Objection(ObjectionCode.WORSE, min(permanent - was_permanent)))
+        if checks is None:
+            return None
+        if objection := checks.compare_impacts(before.impacts, reply.impacts):
+            return Setback(objection)
+        most = THOROUGH_FAILURES_PER_TRIAL if self._budget.failure_runs == inf else FAILURES_PER_TRIAL
+        for node in islice(checks.list_nodes_to_fail(), int(min(most, self._budget.failure_runs))):
+            self._budget.failure_runs -= 1
+            if setback := checks.check_failure(node):
+                return setback
+        return None
+
+    # All fixes together
+
+    def _fit_together(self) -> None:
+        """Give the accepted fixes what they need to be made together. If nothing does, withdraw the last."""
+        while len(self._accepted) > 1 and not any(set(self._accepted) <= set(group) for group in self._passed_together):
+            supplied = [(attempt, list(attempt.nodes), dict(attempt.quotas)) for attempt in self._accepted]
+            self._budget.rollouts = max(self._budget.rollouts, 3)  # a conflict must not go unnoticed
+            if self._repair(self._accepted, asks=False) is None:
+                return
+            for attempt, nodes, quotas in supplied:
+                attempt.nodes, attempt.quotas = nodes, quotas
+            self._reject_attempt(self._accepted.pop(), Objection(ObjectionCode.CONFLICTS))
+
+    def _list_fixes(self) -> Iterator[Fix]:
+        attempts = {finding: attempt for attempt in reversed(self._accepted) for finding in attempt.measured}
+        left: dict[tuple[Candidate, str], list[Finding]] = {}
+        for finding, queue in self._queues.items():
+            if queue and finding not in attempts:
+                left.setdefault((queue[0], self._untried.get(finding, "")), []).append(finding)
+        for finding, queue in self._queues.items():
+            if attempt := attempts.get(finding):
+                yield describe_tried(attempt, self._accepted[: self._accepted.index(attempt)])
+                continue
+            if finding in self._rejected:
+                candidate, objection = self._rejected[finding]
+                yield describe_rejected(candidate, finding, objection)
+            if queue:
+                why = self._untried.get(finding, "")
+                yield describe_untried(queue[0], left[queue[0], why], why)
+
+
+def _explain_error(error: ScenarioError) -> Setback:
+    names_pods = ".selector.pods." in str(error.path)  # a fault may name pods that a candidate replaces
+    return Setback(Objection(ObjectionCode.REPLACES_NAMED_PODS if names_pods else ObjectionCode.INVALID))
+
+
+def _supply(group: Sequence[Attempt], setback: Setback, *, shares_nodes: bool) -> bool:
+    """Give the attempts behind *setback* the quota or the nodes that remove it. Return False if none do.
+
+    Several attempts get nodes only if it *shares_nodes*, because each must otherwise show how many it needs alone.
+    """
+    changes = _join_changes(group)
+    for quota, limits in setback.quotas.items():
+        for attempt in group:
+            if len(group) == 1 or namespace_in(quota) in map(namespace_in, attempt.candidate.workloads):
+                attempt.raise_quotas({quota: limits})
+    if not setback.quotas and (shares_nodes or len(group) == 1) and (likes := setback.find_nodes()):
+        blamed = [attempt for attempt in group if attempt.candidate.workloads & setback.workloads]
+        last = (blamed or [attempt for attempt in group if attempt.candidate.workloads] or group)[-1]
+        shared = Counter(_list_new_nodes(group)) - Counter(_list_new_nodes([last]))
+        last.nodes += [*(like for like in shared.elements() if like in likes), *likes]
+    return _join_changes(group) != changes
+
+
+def join_changes(groups: Iterable[Sequence[Change]]) -> tuple[Change, ...]:
+    """Return the options that make several fixes together. They share equal ones, such as their new nodes."""
+    return tuple(list_changes(reduce(or_, map(Counter, groups), Counter[Change]()).elements()))
+
+
+def _join_changes(group: Sequence[Attempt]) -> tuple[Change, ...]:
+    return join_changes(attempt.changes for attempt in group)
+
+
+def _list_new_nodes(group: Sequence[Attempt]) -> list[str]:
+    return list(filter(None, map(find_copied_node, _join_changes(group))))
+
+
+def _overlap(first: Candidate, second: Candidate) -> bool:
+    """Return True if *first* includes *second*, or if they change the same workload or field."""
+    is_included = Counter(second.changes) <= Counter(first.changes)
+    return is_included or bool(first.workloads & second.workloads) or _contradict(first.changes, second.changes)
+
+
+def _contradict(changes: Sequence[Change], others: Sequence[Change]) -> bool:
+    """Return True if *changes* and *others* give one field different values."""
+    fields = {name_field(change): change for change in others if name_field(change)}
+    return any(fields.get(name_field(change), change) != change for change in changes)
+
+
+def _has_gain(value: MeasuredFinding) -> bool:
+    return value.before is not None and value.after is not None and is_gain(value.measure, value.before, value.after)
+
+
+def _list_permanent(reply: Reply) -> set[str]:
+    rows = reply.tables[ROOT_CAUSES.name].rows() if ROOT_CAUSES.name in reply.tables else ()
+    return {row["object"] for row in rows if row["permanent"]}

@@ -1,0 +1,106 @@
+"""``try_fix`` with the question of ``lose``, and candidates that are written by hand."""
+
+from math import inf
+
+import gxsim
+from gxsim.analysis.advice.candidate import Candidate, Finding, is_gain
+from gxsim.analysis.advice.question import Question, Reply
+from gxsim.analysis.advice.try_fix import TrialBudget, try_fix
+from gxsim.analysis.base.change import Change, format_options
+from gxsim.analysis.base.fix_table import Label, Measure
+from gxsim.analysis.edits.revisions import apply_changes
+from tests.support import builders as k8s
+
+
+def app(name, nodes, cpu="1"):
+    deployment = k8s.deployment(f"shop/{name}", len(nodes), cpu=cpu)
+    return [*k8s.running(deployment, nodes), k8s.service(f"shop/{name}")]
+
+
+def nodes(**cpus):
+    return k8s.snapshot(*(k8s.node(name, cpu=cpu) for name, cpu in cpus.items()))
+
+
+def replica(name, **options):
+    changes = Change("changes", f"replica=shop/{name}"), Change("changes", f"spread=shop/{name}")
+    return Candidate(f"Run 2 replicas of {name}", changes, workloads=frozenset({f"shop/{name}"}), **options)
+
+
+def outage(name, *candidates):
+    return Finding((name,), (Measure("root_causes", "downtime_s", (("object", f"shop/{name}"),)),), candidates)
+
+
+def try_for_loss(case, *findings, budget=None, asked=None):
+    case = case if isinstance(case, gxsim.Case) else gxsim.load(case)
+
+    def reply(changed_case):
+        result = gxsim.lose(changed_case, "a", advise=False)
+        return Reply(result.tables, result.verdict, result.impacts)
+
+    def ask(changed):
+        if asked is not None:
+            asked.append(changed)
+        return reply(changed.case)
+
+    return try_fix(Question(case, reply(case), ask, can_advise=True), findings, budget)
+
+
+ROOMY = [*nodes(a="4", b="6", c="8"), *app("web", ["a"]), *app("cart", ["a"])]
+
+
+def test_fixes_that_pass_share_one_rollout_and_keep_their_own_options():
+    asked = []
+    web, cart = try_for_loss(ROOMY, outage("web", replica("web")), outage("cart", replica("cart")), asked=asked)
+    assert (web.label, web.changes, cart.changes) == (Label.FIX, replica("web").changes, replica("cart").changes)
+    assert web.findings[0].before > web.findings[0].after == 0
+    assert len(asked) == 1
+
+
+def test_a_candidate_without_a_gain_gives_way_to_the_next():
+    useless = Candidate("Add a PDB", (Change("changes", "budget=shop/web"),))
+    [fix] = try_for_loss(ROOMY, outage("web", useless, replica("web")))
+    assert (fix.label, fix.changes) == (Label.FIX, replica("web").changes)
+    failed, manual = try_for_loss(ROOMY, outage("web", useless, Candidate("Free the disk")))
+    assert (failed.label, manual.label, manual.text) == (Label.NO_FIX, Label.TO_DO, "Free the disk.")
+
+
+def test_a_replica_that_takes_the_headroom_of_another_workload_gets_a_node_first():
+    cluster = [*nodes(a="1500m", b="2500m", c="2100m"), *app("web", ["a"]), *app("checkout", ["c"], cpu="2")]
+    [fix] = try_for_loss(cluster, outage("web", replica("web")))
+    assert fix.label is Label.FIX
+    assert "--with node=" in format_options(fix.changes)
+    fixed = apply_changes(gxsim.load(cluster), fix.changes)
+    assert gxsim.lose(fixed, "c", advise=False).verdict == "outage"
+    assert gxsim.lose(cluster, "c", changes="replica=shop/web", advise=False).verdict == "permanent-outage"
+
+
+def test_a_full_quota_is_raised_first():
+    quota = k8s.resource("ResourceQuota", "shop/cap", spec={"hard": {"pods": "2"}})
+    [fix] = try_for_loss([*ROOMY, quota], outage("web", replica("web")))
+    assert fix.label is Label.FIX
+    assert fix.changes[0].value.startswith("shop/quota/cap:spec.hard[pods]=")
+
+
+def test_what_was_not_tried_promises_no_gain():
+    invalid = Candidate("Scale it", (Change("scale", "shop/absent=2"),))
+    for candidate, budget, reason in [
+        (replica("web"), TrialBudget(0, 0), "without --advise"),
+        (replica("web", obstacle="its limit is unknown"), None, "its limit is unknown"),
+        (invalid, None, "could not apply it"),
+    ]:
+        [fix] = try_for_loss(ROOMY, outage("web", candidate), budget=budget)
+        assert (fix.label, fix.findings) == (Label.TO_DO, ())
+        assert reason in fix.text
+
+
+def test_findings_that_one_candidate_ends_share_its_fix():
+    both = Candidate("Run 2 of each", (*replica("web").changes, *replica("cart").changes))
+    [fix] = try_for_loss(ROOMY, outage("web", both), outage("cart", replica("cart")))
+    assert (fix.subjects, len(fix.findings)) == (("web", "cart"), 2)
+
+
+def test_a_time_must_fall_by_more_than_noise_and_headroom_must_rise():
+    downtime, pods = Measure("root_causes", "downtime_s"), Measure("headroom", "pods")
+    assert [is_gain(downtime, 340, after) for after in (330, 75)] == [False, True]
+    assert [is_gain(downtime, inf, after) for after in (inf, 400)] == [False, True]
+    assert [is_gain(pods, 3, after) for after in (2, 4)] == [False, True]
