@@ -142,6 +142,7 @@ class FinalState:
             cluster=cluster,
             model=model,
             placement=None,
+            without_plan=None,
             notes=notes,
             objects=self._documents,
             loaded_objects=self._documents,

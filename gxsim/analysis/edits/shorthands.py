@@ -42,7 +42,7 @@ from gxsim.kube.apiserver.admission_context import object_namespace
 from gxsim.kube.state.volume_nodes import pinning_volumes
 from gxsim.loader.case import Case
 from gxsim.loader.scenario.targets import find_node, find_pods
-from gxsim.model.base.notes import ASSUMED, Note
+from gxsim.model.base.notes import ASSUMED, Note, NoteCode
 from gxsim.util.units import listed
 
 Expansion = Callable[[Sequence[Shorthand], SimulationStart], Edit]
@@ -85,7 +85,7 @@ def _start_edit(fixes: Iterable[Shorthand]) -> Edit:
 
 
 def _note(subject: str, effect: str) -> Note:
-    return Note(category=ASSUMED, subject=subject, reason=f"--with {effect}", first=True)
+    return Note(category=ASSUMED, subject=subject, reason=f"--with {effect}", first=True, code=NoteCode.SHORTHAND)
 
 
 def _argument(fix: Shorthand) -> Argument:

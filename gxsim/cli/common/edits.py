@@ -17,7 +17,7 @@ if TYPE_CHECKING:
 HELP = {  # in the order in which the changes are applied
     "add_node": "Add nodes: m6i.xlarge,count=2 or cpu=16,memory=64Gi, or copies of a node or pool/NAME. "
     "zone=NAME chooses their zone.",
-    "apply": "Apply these manifests.",
+    "apply": "Apply these manifests, or the plan that --out has written.",
     "set": "Set a field, such as deploy/web:spec.replicas=3 or model:kubelet.start=10s. "
     "-= subtracts, as in node/*:status.allocatable.cpu-=500m.",
     "scale": "Scale workloads, such as deploy/web=5 or shop/api-*=2.",

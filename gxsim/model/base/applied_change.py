@@ -13,13 +13,40 @@ class ChangeOutcome(StrEnum):
     NOT_SIMULATED = "not simulated"  # it edits only fields or objects that gxsim does not read
 
 
+@dataclass(frozen=True, slots=True, kw_only=True)
+class ClusterTotals:
+    """The size of a cluster. The monthly cost of its nodes is None if one of them has no price."""
+
+    nodes: int
+    pods: int
+    pending_pods: int
+    cost_per_month: float | None
+    currency: str
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class AppliedPlan:
+    """The Plan in *file*, and the cluster *before* and *after* it. These are None if the input has no nodes."""
+
+    file: str
+    steps: int
+    migrations: int
+    assumes: tuple[str, ...]
+    before: ClusterTotals | None
+    after: ClusterTotals | None
+
+
 @dataclass(frozen=True, slots=True)
 class AppliedChange:
-    """One change, as the command-line *flag* and its *value*. Credentials in the value are masked."""
+    """One change, as the command-line *flag* and its *value*, and the *plan* if it applies one.
+
+    Credentials in the value are masked.
+    """
 
     flag: str
     value: str
     outcome: ChangeOutcome = ChangeOutcome.APPLIED
+    plan: AppliedPlan | None = None
 
     @property
     def has_effect(self) -> bool:

@@ -3,10 +3,14 @@
 import shlex
 from collections.abc import Sequence
 
-from gxsim.model.base.applied_change import AppliedChange, ChangeOutcome
-from gxsim.util.sentences import Code, Sentence
+from gxsim.loader.nodes.prices import format_money
+from gxsim.model.base.applied_change import AppliedChange, AppliedPlan, ChangeOutcome, ClusterTotals
+from gxsim.report.common.answer import Detail, Essential
+from gxsim.util.sentences import Code, Option, Sentence
+from gxsim.util.units import counted, listed, plural
 
 CHANGED_LABEL = "Changed: "
+MAX_ASSUMPTIONS_LENGTH = 220  # of those of a plan, on the default screen
 NO_EFFECT = {
     ChangeOutcome.UNCHANGED: "has no effect, because the cluster is already like that.",
     ChangeOutcome.NOT_SIMULATED: "has no effect on what gxsim simulates.",
@@ -26,7 +30,40 @@ def describe_ineffective_changes(changes: Sequence[AppliedChange]) -> list[str]:
 def describe_changes(changes: Sequence[AppliedChange]) -> list[str]:
     """Return the lines under ``Changed``: the options that took effect, and a sentence on each other one."""
     applied = [Sentence(Code(format_applied_changes(changes)))]
-    return [*filter(None, applied), *describe_ineffective_changes(changes)]
+    plans = (_describe_plan(change.plan) for change in changes if change.plan and change.has_effect)
+    return [*filter(None, applied), *plans, *describe_ineffective_changes(changes)]
+
+
+def list_plan_assumptions(changes: Sequence[AppliedChange]) -> list[str]:
+    """Return the sentences under ``Assumed`` on the plans among *changes*. The first is never left to ``-v``."""
+    clauses = [clause.rstrip(".") for change in changes if change.plan for clause in change.plan.assumes]
+    if not clauses:
+        return []
+    count = 1
+    while count < len(clauses) and len("; ".join(clauses[: count + 1])) <= MAX_ASSUMPTIONS_LENGTH:
+        count += 1
+    first = Essential(f"The plan assumes that {'; '.join(clauses[:count])}.")
+    if rest := clauses[count:]:
+        first = Essential(first, f" It makes {counted(len(rest), 'more assumption')}, which ", Option("-v"), " lists.")
+    return [first, *(Detail(f"The plan assumes that {clause}.") for clause in rest)]
+
+
+def _describe_plan(plan: AppliedPlan) -> str:
+    text = f"The plan has {counted(plan.steps, 'step')}"
+    if plan.migrations:
+        text += f", of which {plan.migrations} {plural(plan.migrations, 'is a migration', 'are migrations')}"
+    if not (plan.before and plan.after):
+        return f"{text}."
+    return f"{text}. Before it: {_describe_totals(plan.before)}. After it: {_describe_totals(plan.after)}."
+
+
+def _describe_totals(totals: ClusterTotals) -> str:
+    nodes, pods = counted(totals.nodes, "node"), counted(totals.pods, "pod")
+    if totals.cost_per_month is not None:
+        nodes += f" for {format_money(totals.cost_per_month, totals.currency)} a month"
+    if totals.pending_pods:
+        pods += f" ({totals.pending_pods} Pending)"
+    return listed([nodes, pods])
 
 
 def _format_option(change: AppliedChange) -> str:

@@ -1,6 +1,7 @@
 """The part of every JSON result that describes the input: what it lacks, its initial state, and its notes."""
 
 from collections.abc import Collection, Iterable
+from dataclasses import asdict
 from typing import Any
 
 from gxsim.analysis.inputs.input_summary import InputSummary
@@ -32,7 +33,13 @@ def list_statements(answer: Answer) -> list[str]:
 
 
 def _change_documents(changes: Iterable[AppliedChange]) -> list[dict[str, Any]]:
-    return [{"option": change.flag, "value": change.value, "outcome": change.outcome} for change in changes]
+    documents = []
+    for change in changes:
+        document: dict[str, Any] = {"option": change.flag, "value": change.value, "outcome": change.outcome}
+        if change.plan:
+            document["plan"] = {name: value for name, value in asdict(change.plan).items() if name != "file"}
+        documents.append(document)
+    return documents
 
 
 def input_summary_document(beginning: InputSummary, *, about: Collection[str] = ()) -> dict[str, Any]:

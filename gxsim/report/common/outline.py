@@ -10,7 +10,7 @@ from dataclasses import dataclass, replace
 from gxsim.report.common.answer import Answer, Detail, Essential
 from gxsim.report.common.block import Block, Foot
 from gxsim.report.common.caveats import describe_input
-from gxsim.report.common.changed import describe_changes
+from gxsim.report.common.changed import describe_changes, list_plan_assumptions
 from gxsim.report.common.loose_sentences import without_loose_sentences
 from gxsim.report.common.risk_list import MAX_BLOCKS, RiskList
 from gxsim.report.text.grid import Cell, Grid, Heading, row
@@ -54,7 +54,7 @@ def build_outline(
         if max_label_lines is not None:  # only risks are too many to print with -v
             own_count = max(max_blocks - len(risks.blocks), 1)
     others = [risks.summarise_rest(), _tabulate_titles(answer.blocks[own_count:])]
-    foot = describe_input(answer, namespace)
+    foot = describe_input(answer, namespace) + Foot(assumed=list_plan_assumptions(answer.changes))
     shown = foot if max_label_lines is None else _shorten_foot(foot, max_label_lines)
     omitted = foot.without(shown)
     more = [*shown.more, *risks.point_to_rest()]

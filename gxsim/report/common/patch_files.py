@@ -9,7 +9,7 @@ from pathlib import Path
 
 from gxsim.analysis.edits.at_source import SourceChange
 from gxsim.analysis.inputs.edit import Patch
-from gxsim.loader.files.reader import PATCHES, SUGGESTED_PATCH
+from gxsim.loader.files.reader import PATCHES, PLAN, SUGGESTED_PATCH
 from gxsim.loader.render.checkout import find_checkout
 from gxsim.loader.write_back.editor import BareChart
 from gxsim.loader.write_back.yaml_text import dump_yaml
@@ -98,7 +98,7 @@ def repository_of(file: Path) -> Path:
 
 def find_generated_patches(folder: Path) -> set[Path]:
     """Return the fixes that gxsim wrote to the output *folder*. Other files there are the user's."""
-    patterns = (f"{PATCHES}/*.yaml", f"{VALUES}/*.yaml", "source*.diff", SUMMARY, EXCEPTIONS)
+    patterns = (f"{PATCHES}/*.yaml", f"{VALUES}/*.yaml", "source*.diff", SUMMARY, EXCEPTIONS, PLAN)
     paths = (path for pattern in patterns for path in folder.glob(pattern))
     readable = (path for path in paths if path.is_file() and os.access(path, os.R_OK))
     headers = SUGGESTED_PATCH.encode(), SUMMARY_HEADER.encode(), EXCEPTIONS_HEADER.encode()

@@ -5,20 +5,16 @@ from __future__ import annotations
 import re
 from collections.abc import Iterable, Mapping
 from pathlib import Path
-from typing import TYPE_CHECKING
 
 import msgspec
 
 from gxsim.errors import ScenarioError
 from gxsim.loader.case import Case
-from gxsim.loader.files.reader import PATCHES
+from gxsim.loader.files.reader import PATCHES, PLAN
 from gxsim.model.base.table import Table
 from gxsim.report.common import document
 from gxsim.report.common.patch_files import VALUES, find_generated_patches
 from gxsim.util.atomic_write import check_not_input, write_files
-
-if TYPE_CHECKING:
-    pass
 
 PAGE, DOCUMENT, TABLES = "report.html", "result.json", "tables"
 
@@ -42,6 +38,8 @@ def write_texts(
     ):
         raise ScenarioError(str(link), "is a symbolic link, which gxsim does not follow; remove it")
     check_input_is_kept(case, folder, contents)
+    if PLAN in texts and (folder / PLAN).exists() and folder / PLAN not in find_generated_patches(folder):
+        raise ScenarioError(str(folder / PLAN), "gxsim did not write this file; choose another output folder")
     try:
         for parent in sorted({folder, *(path.parent for path in contents)}, reverse=True):
             parent.mkdir(parents=True, exist_ok=True)
@@ -60,7 +58,8 @@ def check_input_is_kept(case: Case, folder: Path, written: Iterable[Path] = ()) 
     """
     changed = _earlier_files(folder)
     changed = {*changed, *written} - {folder / DOCUMENT} if changed else {folder / DOCUMENT, *written}
-    inputs = (file for file, name in case.file_names.items() if name in case.digests)
+    inputs = [file for file, name in case.file_names.items() if name in case.digests]
+    inputs += (change.plan.file for change in case.changes if change.plan)
     check_not_input(sorted(changed | find_generated_patches(folder)), inputs, "choose another output folder")
 
 

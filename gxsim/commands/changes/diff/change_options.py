@@ -9,6 +9,7 @@ from dataclasses import replace
 
 from gxsim.analysis.base.change import WITH, Change
 from gxsim.analysis.edits.edits import CHANGE_ORDER
+from gxsim.analysis.edits.plans import expand_plans
 from gxsim.analysis.edits.revisions import Revision
 from gxsim.analysis.edits.rollouts import combine_steps
 from gxsim.commands.changes.review.base.change import SimulatedChange, simulate_change
@@ -29,7 +30,7 @@ def edit_new_side(
         node_documents = [document for document in old.objects if document.kind in ("Node", "CSINode")]
         cluster = replace(new.cluster, nodes=old.cluster.nodes, csi_nodes=old.cluster.csi_nodes)
         new = replace(new, cluster=cluster, objects=(*new.objects, *node_documents))
-    edits = [change for change in changes if change.option in OPTIONS_OF_OBJECTS]
+    edits = [change for change in changes if _edits_objects(change)]
     new = Revision.first(new, strict=strict).apply_changes(edits, variables).case_before_rollout
     return replace(sides, old=old, new=new)
 
@@ -38,7 +39,7 @@ def roll_out_later_changes(
     sides: ChangeInputs, changes: Sequence[Change], *, strict: bool
 ) -> tuple[ChangeInputs, SimulatedChange | None]:
     """Roll out the change between *sides*, then the other *changes*. Without any, nothing is simulated yet."""
-    later = [change for change in changes if change.option not in OPTIONS_OF_OBJECTS]
+    later = [change for change in changes if not _edits_objects(change)]
     if not later:
         return sides, None
     change = simulate_change(sides)
@@ -49,6 +50,11 @@ def roll_out_later_changes(
     rollout = replace(combine_steps(steps), placed=replace(last.placed, case=last.case))
     applied = SimulatedChange(change.old.placed, rollout, {**change.refused, **last.refused})
     return replace(sides, new=last.case), applied
+
+
+def _edits_objects(change: Change) -> bool:
+    """Return True if *change* needs no running cluster. A Plan stays whole, so one of its changes may decide that."""
+    return all(part.option in OPTIONS_OF_OBJECTS for part in expand_plans([change]))
 
 
 def _with_node_documents(case: Case) -> Case:

@@ -18,6 +18,7 @@ from gxsim.kube.controllers.admission.pod_control import NewPod
 from gxsim.kube.state import ClusterState, pod_workload_key
 from gxsim.loader.case import Case
 from gxsim.loader.nodes.cloned_nodes import documents_by_name
+from gxsim.loader.scenario.plan_files import find_plan_file
 from gxsim.model.base.notes import ASSUMED, Note
 from gxsim.model.k8s.cluster import Claim, Cluster
 from gxsim.model.k8s.pod import PodTemplate
@@ -87,7 +88,10 @@ def withdraw_pod(state: ClusterState, pod: int) -> NewPod:
 
 def _check_only_adds(case: Case, path: str, variables: Mapping[str, str] | None) -> None:
     """Raise ScenarioError if the file at *path* has an object whose change would take effect before its month."""
-    where, [edit] = Argument("apply", path), parse_edits({"apply": path}, variables)
+    where = Argument("apply", path)
+    if find_plan_file(path):
+        raise ScenarioError(where, "a dated file can only add objects, but this is a Plan; apply it undated")
+    [edit] = parse_edits({"apply": path}, variables)
     unchanged = {id(document) for document in case.objects}
     existing = {document.identity for document in case.objects}
     for document in edit.apply(list(case.objects)):
