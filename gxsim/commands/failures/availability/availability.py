@@ -4,11 +4,12 @@ import shlex
 import sys
 from collections import Counter, defaultdict
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 from datetime import UTC, datetime
 from pathlib import Path
 from typing import Any, Unpack
 
+from gxsim.analysis.base.fix_table import FIXES, Fix, tabulate_fixes
 from gxsim.analysis.base.result import CommandResult
 from gxsim.analysis.base.verdict import Verdict, derive_verdict
 from gxsim.analysis.edits.change_outcomes import mask_change
@@ -18,8 +19,6 @@ from gxsim.analysis.gaps.external_controllers import workloads_on_nodes
 from gxsim.analysis.gaps.pool_notes import add_notes_on_all_pools
 from gxsim.analysis.inputs.case import Input, Scheduler, resolve_case
 from gxsim.analysis.inputs.input_summary import InputSummary, summarise_input
-from gxsim.analysis.remediation.proposal import Proposal
-from gxsim.analysis.remediation.propose import propose_control_plane
 from gxsim.commands.failures.availability.fault_tree.bounds import UnavailabilitySample
 from gxsim.commands.failures.availability.fault_tree.cut_sets import round_for_ranking
 from gxsim.commands.failures.availability.fault_tree.exact import ExactSolution, solve_each
@@ -27,7 +26,11 @@ from gxsim.commands.failures.availability.fault_tree.histories import YEAR_S
 from gxsim.commands.failures.availability.fault_tree.rare_events import RareEventApproximation, approximate
 from gxsim.commands.failures.availability.fault_tree.sampled import estimate
 from gxsim.commands.failures.availability.fault_tree.system import FaultTree
-from gxsim.commands.failures.availability.proposals import propose_for_part
+from gxsim.commands.failures.availability.fixes import (
+    advise_on_control_plane,
+    advise_on_part,
+    advise_on_present_outages,
+)
 from gxsim.commands.failures.availability.rates import (
     NODE,
     PART_DESCRIPTIONS,
@@ -72,6 +75,7 @@ MAX_FIXES, MAX_SCENARIOS = 5, 10
 PRECISION, PRECISION_TO_CHECK = 0.02, 0.05  # relative half-width of the 95% interval
 EVENTS, EVENTS_TO_CHECK = 10_000_000, 2_000_000  # sampling budget; smaller if sampling only checks analytic results
 YEAR_MINUTES = YEAR_S / 60
+MIN_SAVING_MINUTES = 1 / 60  # less is not worth a fix
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -108,8 +112,11 @@ class Availability(CommandResult):
         Scenario documents that simulate the most likely cut sets of the product, by file name.
     seed : int
         Seed of the sampled values.
-    proposals : tuple
-        Fixes for the workloads that the first part of ``fix_first`` takes down. ``str`` gives their text.
+    fixes : Table
+        What to do about the first part of ``fix_first``, the control plane and what is down now.
+    down_minutes_without_plan : float or None
+        The overall yearly downtime without the Plan that was applied. None if there was none, or if it changes what is
+        down without any failure.
     """
 
     availability: Table
@@ -133,7 +140,20 @@ class Availability(CommandResult):
     seed: int
     beginning: InputSummary
     case: Case
-    proposals: tuple[Proposal, ...] = ()
+    fixes: Table = field(default_factory=lambda: FIXES.table(()))
+    down_minutes_without_plan: float | None = None
+
+    @property
+    def down_minutes(self) -> float | None:
+        """The overall yearly downtime. None if everything is down without any failure."""
+        return next((row["down_minutes"] for row in self.availability.rows() if row["kind"] == PRODUCT), None)
+
+    @property
+    def saved_minutes(self) -> float | None:
+        """The yearly downtime that the applied Plan saves, or None if ``down_minutes_without_plan`` is."""
+        if self.down_minutes is None or self.down_minutes_without_plan is None:
+            return None
+        return self.down_minutes_without_plan - self.down_minutes
 
     @property
     def harm(self) -> Verdict:
@@ -162,11 +182,6 @@ class Availability(CommandResult):
             if cut_set["parts"] in nodes and (cut_set["kind"], cut_set["subject"]) == (SUBJECT_KINDS[GROUP], ETCD):
                 return cut_set
         return None
-
-    @property
-    def control_plane_fix(self) -> Proposal | None:
-        """The fix for the ``control_plane_cut_set``."""
-        return propose_control_plane() if self.control_plane_cut_set else None
 
     @property
     def unmeasured_rates(self) -> str:
@@ -221,13 +236,13 @@ def availability(
     autoscaling : bool, default True
         Let node pools add and replace nodes. With False, the cluster has a fixed size.
     **changes : str or sequence of str
-        Changes to make first, as for ``whatif``.
+        Changes to make first, as for ``whatif``. With ``apply="plan"``, the result has ``saved_minutes``.
 
     Returns
     -------
     Availability
-        Has the tables ``availability``, ``cut_sets``, ``importance``, ``fix_first``, ``failure_rates`` and
-        ``recovery_times``.
+        Has the tables ``availability``, ``cut_sets``, ``importance``, ``fix_first``, ``failure_rates``,
+        ``recovery_times`` and ``fixes``.
 
     Raises
     ------
@@ -262,7 +277,7 @@ def availability(
             Note(category=NO_EFFECT, subject=f"not_in_product {name}", reason=suggest_name(name, keys), first=True)
         )
     worst_parts = solved.rank_parts(PRODUCT)[:1]
-    return Availability(
+    result = Availability(
         availability=AVAILABILITY.table(map(solved.availability_row, solved.keys)),
         cut_sets=CUT_SETS.table(row for key in solved.keys for row in solved.cut_set_rows(key)),
         importance=IMPORTANCE.table(row for key in solved.keys for row in solved.importance_rows(key)),
@@ -287,8 +302,22 @@ def availability(
         seed=seed,
         beginning=replace(start, notes=(*solved.notes(), *notes)),
         case=case,
-        proposals=propose_for_part(structure, worst_parts[0]) if worst_parts else (),
     )
+    result = replace(result, fixes=tabulate_fixes(_list_fixes(result, structure, worst_parts)))
+    if case.without_plan:
+        before = availability(case.without_plan, seed=seed, namespace=namespace, not_in_product=not_in_product)
+        if set(before.failing) == set(result.failing):  # the overall downtime leaves those out
+            result = replace(result, down_minutes_without_plan=before.down_minutes)
+    return result
+
+
+def _list_fixes(result: Availability, structure: ClusterFaultTree, worst_parts: Sequence[int]) -> Iterator[Fix]:
+    if result.failing:
+        yield advise_on_present_outages()
+    if worst_parts and result.fix_first.columns["gain_minutes"][0] >= MIN_SAVING_MINUTES:
+        yield from advise_on_part(structure, worst_parts[0])
+    if result.control_plane_cut_set:
+        yield advise_on_control_plane()
 
 
 def solve_tractable_subjects(system: FaultTree) -> dict[str, ExactSolution]:

@@ -9,8 +9,10 @@ from itertools import groupby, islice
 from operator import itemgetter
 from typing import Any
 
-from gxsim.commands.failures.availability.availability import BOUNDS, EXACT, Availability
+from gxsim.analysis.base.fix_table import list_fixes, select_fixes
+from gxsim.commands.failures.availability.availability import BOUNDS, EXACT, MIN_SAVING_MINUTES, Availability
 from gxsim.commands.failures.availability.caveats import describe_unknown_restores
+from gxsim.commands.failures.availability.fixes import CONTROL_PLANE, DOWN_NOW
 from gxsim.commands.failures.availability.formatting import format_availability, format_downtime
 from gxsim.commands.failures.availability.subjects import PRODUCT, SUBJECT_KINDS, AvailabilitySubject
 from gxsim.commands.failures.availability.tables import (
@@ -25,13 +27,14 @@ from gxsim.commands.failures.availability.tables import (
     RECOVERIES,
 )
 from gxsim.model.base.notes import ABOUT_NODE_FAILURE, ABOUT_OUTAGES
-from gxsim.report.common.answer import Answer, Essential, FixLine
+from gxsim.report.common.answer import Answer, Essential
+from gxsim.report.common.block import Block, Foot, NextStep
 from gxsim.report.common.document import tables_document
-from gxsim.report.common.proposals import proposal_fix
 from gxsim.report.text.formatting import approximate_duration, approximate_range, listed, percent, plural
 from gxsim.report.text.grid import Cell, Grid, Heading, Tone, headings, row
 from gxsim.report.text.short_names import list_whole_names
 from gxsim.simulation.dependencies.graph import ENTRY, GROUP, PATH, SERVICE
+from gxsim.util.sentences import Sentence, gxsim_command
 from gxsim.util.units import counted, human_duration
 
 Row = Mapping[str, Any]
@@ -39,11 +42,9 @@ SERVICE_KIND, GROUP_KIND = SUBJECT_KINDS[SERVICE], SUBJECT_KINDS[GROUP]
 MAX_CAUSES = 3  # per subject in the details
 MAX_CUT_SETS = 10  # of the overall downtime
 NAMES_WIDTH, CAUSE_WIDTH, LINE_WIDTH = 40, 29, 100
-TIE = 0.01  # savings within this share of the largest count as equal
-MIN_SAVING_MINUTES = 1 / 60  # less is not worth a fix
 BANDS = (99.0, 99.7, 99.9, 99.99, 99.999)  # subjects between two of these percentages can share a row
 TONES: Mapping[int, Tone] = {0: "bad", 1: "bad", 2: "bad", 3: "warn"}  # by band
-BACKGROUND_GROUP = ("background; not counted", len(BANDS))  # as its cause and band
+BACKGROUND_GROUP = ("background, so not counted", len(BANDS))  # as its cause and band
 REDUNDANT = "simultaneous failures"  # the cause for all subjects in the best band that survive any single failure
 NODE_DOMAIN = re.compile(r"\b((?:node|disk of) [a-z0-9-]+)\.[a-z][a-z0-9.-]*")
 NOUNS = {SUBJECT_KINDS[ENTRY]: "entry point", SUBJECT_KINDS[PATH]: "request path"}
@@ -56,11 +57,14 @@ def availability_answer(result: Availability) -> Answer:
     return Answer(
         verdict=result.verdict,
         headline=_headline(result),
+        blocks=list(_blocks(result)),
         table=_subjects_table(result),
-        facts=list(_facts(result)),
-        fixes=list(_fixes(result)),
-        next_command=_next_command(result),
-        caveats=list(_caveats(result)),
+        foot=Foot(
+            checked=list(_list_checks(result)),
+            assumed=list(_list_assumptions(result)),
+            not_checked=list(_list_gaps(result)),
+            next_step=_next_step(result),
+        ),
         details=lambda: [
             _cut_sets_grid(result),
             _savings_grid(result),
@@ -72,7 +76,11 @@ def availability_answer(result: Availability) -> Answer:
             _commands_grid(result),
         ],
         document=lambda: tables_document(
-            "AvailabilityResult", result.tables.values(), seed=result.seed, failing=list(result.failing)
+            "AvailabilityResult",
+            result.tables.values(),
+            seed=result.seed,
+            failing=list(result.failing),
+            **_compare_with_plan(result),
         ),
         main_table=AVAILABILITY.name,
         beginning=result.beginning,
@@ -82,11 +90,19 @@ def availability_answer(result: Availability) -> Answer:
     )
 
 
+def _compare_with_plan(result: Availability) -> dict[str, Any]:
+    if result.saved_minutes is None:
+        return {}
+    return {"downMinutesWithoutPlan": result.down_minutes_without_plan, "savedMinutes": result.saved_minutes}
+
+
 def rates_caveats(result: Availability) -> list[str]:
     """Return a one-item list with a caveat if *result* uses default or assumed failure rates, or else an empty list."""
     origins = {rate["origin"] for rate in result.failure_rates.rows() if rate["parts"]}
     unmeasured = [RATE_ORIGINS[origin] for origin in ("default", "chosen") if origin in origins]
-    return [f"Uses {listed(unmeasured)} failure rates; set failureRates in the Model."] if unmeasured else []
+    if not unmeasured:
+        return []
+    return [f"The downtimes rest on {listed(unmeasured)} failure rates. Set your own as failureRates in the Model."]
 
 
 def _overall_rows(rows: Iterable[Row]) -> list[Row]:
@@ -122,6 +138,19 @@ def _name(subject: Row) -> str:
 
 
 def _headline(result: Availability) -> str:
+    """Give the overall downtime, and what an applied Plan saves of it."""
+    headline, saved_minutes = _describe_downtime(result), result.saved_minutes
+    if saved_minutes is None or result.down_minutes_without_plan is None:
+        return headline
+    if abs(saved_minutes) < MIN_SAVING_MINUTES:
+        return f"{headline} The plan does not change that."
+    effect = f"{'saves' if saved_minutes > 0 else 'adds'} {format_downtime(abs(saved_minutes))}"
+    return (
+        f"{headline} The plan {effect} a year; without it, expect {format_downtime(result.down_minutes_without_plan)}."
+    )
+
+
+def _describe_downtime(result: Availability) -> str:
     overall, down = _overall(result), _already_down(result)
     if overall is None:
         return f"Already down without any failure: {list_whole_names(down, 50)}."
@@ -175,12 +204,13 @@ def _subjects_table(result: Availability) -> Grid:
     rows = [row(names_cell(down), Cell("0%", "bad"), "always", "already down")] if down else []
     for (cause, band), group in groups.items():
         downtimes = dict.fromkeys(format_downtime(subject["down_minutes"]) for subject in (group[-1], group[0]))
-        downtime = "-".join(text.lstrip("~") for text in downtimes) if len(downtimes) > 1 else next(iter(downtimes))
+        downtime = " to ".join(text.lstrip("~") for text in downtimes) if len(downtimes) > 1 else next(iter(downtimes))
         availability = Cell(format_availability(group[0]["available_percent"]), TONES.get(band, ""))
         rows.append(row(names_cell(map(_name, group)), availability, downtime, cause))
     columns = (
         Heading(f"Service ({namespace})" if namespace else "Service"),
-        *headings(AVAILABILITY, "available_percent", "down_minutes"),
+        Heading("Available", numeric=True),
+        Heading("Downtime a year", numeric=True),
         Heading("Main cause"),
     )
     return Grid(name=AVAILABILITY.name, title="Availability", columns=columns, rows=tuple(rows))
@@ -213,23 +243,49 @@ def _share(cut_set: Row) -> str:
     return percent(cut_set["share_percent"]) if cut_set["share_percent"] >= 1 else "<1%"
 
 
-def _facts(result: Availability) -> Iterator[str]:
-    yield from map(_sentence, result.shut_out[:1])
+def _blocks(result: Availability) -> Iterator[Block]:
+    fixes = list_fixes(result.fixes)
+    if down := _already_down(result):
+        why = " ".join(map(_sentence, result.shut_out[:1]))
+        yield Block(
+            title=f"{list_whole_names(down, 60)}: down now",
+            why=why
+            or f"{plural(len(down), 'It is', 'They are')} down without any failure, so the yearly figures omit that.",
+            fixes=select_fixes(fixes, [DOWN_NOW]),
+            tone="bad",
+        )
+    worst = next(result.fix_first.rows(), None)
+    if worst and (for_worst := select_fixes(fixes, [worst["part"]])):
+        part = _short_component(worst["part"])
+        yield Block(
+            title=f"{part[0].upper()}{part[1:]}: causes {format_downtime(worst['gain_minutes'])} of downtime a year",
+            why=_explain_part(result, worst),
+            fixes=for_worst,
+        )
+    if cut_set := result.control_plane_cut_set:
+        yield Block(
+            title=f"Control plane: down {format_downtime(cut_set['down_minutes'])} a year",
+            why=f"etcd loses its quorum if {_short_cause(cut_set)} fails.",
+            fixes=select_fixes(fixes, [CONTROL_PLANE]),
+        )
+
+
+def _explain_part(result: Availability, fix: Row) -> str:
+    """Say what the part of the row *fix* of ``fix_first`` takes down, and how much its repair time matters."""
+    alone = (cut_set for cut_set in result.cut_sets.rows() if cut_set["parts"] == fix["part"])
+    names = [_name(cut_set) for cut_set in alone if cut_set["kind"] != PRODUCT]
+    why = "It causes outages only together with other failures."
+    if names:
+        why = f"Its failure alone takes down {list_whole_names(names, 60)}."
+    if fix["faster_gain_minutes"] >= MIN_SAVING_MINUTES:
+        why += f" Repairs that take half as long would save {format_downtime(fix['faster_gain_minutes'])} a year."
+    return why
+
+
+def _list_checks(result: Availability) -> Iterator[str]:
     cut_sets = _overall_rows(result.cut_sets.rows())[:MAX_CAUSES]
     if causes := [f"{_short_component(cut_set['parts'])} ({_share(cut_set)})" for cut_set in cut_sets]:
-        while len(causes) > 1 and len(f"Top causes: {', '.join(causes)}.") > LINE_WIDTH:
-            causes.pop()
-        yield f"Top {plural(len(causes), 'cause', 'causes')}: {', '.join(causes)}."
-    if cut_set := result.control_plane_cut_set:
-        cause, downtime = _short_cause(cut_set), format_downtime(cut_set["down_minutes"])
-        yield f"The control plane is down {downtime} a year because {cause} fails."
-    if names := _manual_recoveries(result):
-        yield f"Assumed to be restored by hand after a node failure: {list_whole_names(names, 46)}."
-    overall = _overall(result)
-    if overall and overall["may_be_down_minutes"] is not None:
-        with_inferred = format_downtime(overall["may_be_down_minutes"])
-        if with_inferred != format_downtime(overall["down_minutes"]):
-            yield f"With inferred dependencies, downtime rises to {with_inferred} a year (see gxsim graph)."
+        yield f"The overall downtime comes mostly from failures of {listed(causes)}."
 
 
 def _manual_recoveries(result: Availability) -> list[str]:
@@ -239,49 +295,44 @@ def _manual_recoveries(result: Availability) -> list[str]:
     return list(dict.fromkeys(recovery["workload"] for recovery in rows if recovery["back"] == NOT_BY_ITSELF))
 
 
-def _fixes(result: Availability) -> Iterator[FixLine]:
-    savings = list(_saving_fixes(result))
-    yield from savings[:1]
-    if cut_set := result.control_plane_cut_set:
-        yield FixLine(f"{result.control_plane_fix}, so that etcd survives the loss of {_short_cause(cut_set)}.")
-    yield from savings[1:]
+def _next_step(result: Availability) -> NextStep | None:
+    if result.failing or not result.lose_arguments:
+        return None
+    return NextStep("Simulate the main cause, and try its fixes", gxsim_command("lose", *result.lose_arguments))
 
 
-def _saving_fixes(result: Availability) -> Iterator[FixLine]:
-    """Yield fixes for the component whose failure causes the most downtime, if that is worth a fix."""
-    fix = next(result.fix_first.rows(), None)
-    if fix is None or fix["gain_minutes"] < MIN_SAVING_MINUTES:
-        return
-    yield from map(proposal_fix, result.proposals)
-    if fix["faster_gain_minutes"] >= MIN_SAVING_MINUTES:
-        shares = {part["part"]: part["fussell_vesely"] for part in _overall_rows(result.importance.rows())}
-        tied = [_short_component(part) for part, share in shares.items() if share >= (1 - TIE) * shares[fix["part"]]]
-        saving = f"saves {format_downtime(fix['faster_gain_minutes'])} a year{' each' if len(tied) > 1 else ''}"
-        yield FixLine(f"Halve the repair time of {list_whole_names(tied, 42)} ({saving}).")
-
-
-def _next_command(result: Availability) -> Sequence[str]:
-    if result.failing:
-        return ["check"]
-    return ["lose", *result.lose_arguments] if result.lose_arguments else []
-
-
-def _caveats(result: Availability) -> Iterator[str]:
+def _list_assumptions(result: Availability) -> Iterator[str]:
     yield from rates_caveats(result)
+    if names := _manual_recoveries(result):
+        yield f"After a node failure, somebody restores {list_whole_names(names, 46)} by hand."
     if result.lost_nodes:
-        yield f"Assumed to stay down: {list_whole_names(result.lost_nodes, 60)}."
+        yield f"{list_whole_names(result.lost_nodes, 60)} {plural(len(result.lost_nodes), 'is', 'are')} never repaired."
+    overall = _overall(result)
+    if overall and overall["may_be_down_minutes"] is not None:
+        with_inferred = format_downtime(overall["may_be_down_minutes"])
+        if with_inferred != format_downtime(overall["down_minutes"]):
+            yield Sentence(
+                "The dependencies that ",
+                gxsim_command("graph"),
+                f" only infers do not count. With them, the downtime rises to {with_inferred} a year.",
+            )
+
+
+def _list_gaps(result: Availability) -> Iterator[str]:
     lost_data = describe_unknown_restores(result.restores)
     for doubt in result.doubts:
         yield Essential(_sentence(doubt)) if doubt == lost_data else _sentence(doubt)
     if result.not_in_product:
-        yield f"Excluded on request: {list_whole_names([*map(_display_name, result.not_in_product)], 70)}."
+        names = list_whole_names([*map(_display_name, result.not_in_product)], 70)
+        yield f"As you asked, the overall downtime leaves out {names}."
     if result.unneeded and _overall(result):
-        yield f"Not counted, as nothing is known to depend on them: {list_whole_names(result.unneeded, 45)}."
+        names = list_whole_names(result.unneeded, 45)
+        yield f"The overall downtime leaves out {names}, which nothing is known to need."
     subjects = list(result.availability.rows())
-    if names := [_name(subject) for subject in subjects if subject["method"] == BOUNDS]:
-        yield f"Causes and savings are approximate for: {list_whole_names(names, 55)}."
-    if names := [_name(subject) for subject in subjects if subject["method"] not in (EXACT, BOUNDS)]:
-        yield f"Too large to find the causes for: {list_whole_names(names, 60)}."
+    if large := [_name(subject) for subject in subjects if subject["method"] == BOUNDS]:
+        yield f"The causes and savings of {list_whole_names(large, 55)} are approximate."
+    if large := [_name(subject) for subject in subjects if subject["method"] not in (EXACT, BOUNDS)]:
+        yield f"The causes of {list_whole_names(large, 60)} are too many to find, so a larger one may be missing."
 
 
 def _sentence(clause: str) -> str:
@@ -346,7 +397,7 @@ def _subjects_grid(result: Availability) -> Grid:
         )
     columns = (
         *headings(AVAILABILITY, "subject", "down_minutes"),
-        Heading("95% interval", numeric=True),
+        Heading("95% interval of the downtime", numeric=True),
         *headings(AVAILABILITY, "year_p90_minutes", "outages_per_year", "outage_p50_s", "outage_p99_s"),
     )
     return Grid(name=AVAILABILITY.name, title="Downtime and outages", columns=columns, rows=tuple(rows))
@@ -406,7 +457,7 @@ def _rates_grid(result: Availability) -> Grid:
             rows.append(row(rate["kind"], str(rate["parts"]), mtbf, repair, origin, rate["source"]))
     columns = (
         *headings(FAILURE_RATES, "kind", "parts", "mtbf_s"),
-        Heading("MTTR", numeric=True),
+        Heading("Time to repair", numeric=True),
         *headings(FAILURE_RATES, "origin", "source"),
     )
     return Grid(name=FAILURE_RATES.name, title="Failure rates", columns=columns, rows=tuple(rows))

@@ -44,7 +44,7 @@ def test_the_worst_service_and_its_cause_come_first(shop):
     worst = grid_rows(answer.table)[0]
     assert answer.verdict is Verdict.AT_RISK
     assert (worst["Service (shop)"], worst["Main cause"]) == ("postgres", "node worker-2")
-    assert answer.next_command[:2] == ["lose", "node/worker-2"]
+    assert answer.foot.next_step.command.arguments[:2] == ("lose", "node/worker-2")
 
 
 @pytest.mark.slow
@@ -52,7 +52,7 @@ def test_no_table_claims_more_precision_than_failure_rates_support(shop):
     text = screen(shop, verbose=True)
     assert "exact" not in text.lower()
     assert "99.9999" not in text
-    assert "100%" not in [row["Availability"] for row in grid_rows(render(shop).table)]
+    assert "100%" not in [row["Available"] for row in grid_rows(render(shop).table)]
 
 
 @pytest.mark.slow
@@ -73,6 +73,7 @@ def test_default_output_fits_one_screen(name):
 @pytest.mark.skipif(not DUMPS.exists(), reason="needs the OpenShift snapshot")
 def test_a_single_control_plane_node_and_a_bare_pod_get_their_fixes():
     answer = render(gxsim.availability(DUMPS / "own-openshift" / "dump.yaml"))
-    bare_pod, control_plane = (fix.text for fix in answer.fixes[:2])
-    assert ("community-operators-7xk2m" in bare_pod, "master-0" in control_plane) == (True, True)
-    assert any("control plane" in fact for fact in answer.facts)
+    worst, control_plane = answer.blocks[-2:]
+    assert "community-operators-7xk2m" in worst.fixes[0].text
+    assert "master-0" in control_plane.why
+    assert control_plane.fixes

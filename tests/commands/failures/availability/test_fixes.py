@@ -3,6 +3,7 @@
 import pytest
 
 import gxsim
+from gxsim.analysis.base.fix_table import list_fixes
 from tests.support.builders import node, owner_reference, pod, service, snapshot, write_list
 
 
@@ -19,6 +20,7 @@ def test_a_static_pod_needs_a_second_node_only_if_it_has_no_peer(tmp_path, hosts
 
     result = gxsim.availability(write_list(tmp_path / "cluster.json", objects))
 
-    names = [proposal.name for proposal in result.proposals]
+    names = [name for fix in list_fixes(result.fixes) for name in fix.subjects]
+    assert set(result.fixes.columns["label"]) == {"To do"}
     assert "shop/web" in names
     assert ("shop/proxy-a" in names) is is_proposed

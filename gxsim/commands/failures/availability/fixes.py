@@ -1,31 +1,46 @@
-"""Propose fixes for the part whose failure causes the most downtime."""
+"""The table ``fixes`` of ``availability``. None is tried, because each trial would take a whole fault tree."""
 
 from collections.abc import Iterator
 
+from gxsim.analysis.base.fix_table import Fix, Label
 from gxsim.analysis.outage.impact_classes import ImpactClassifier
 from gxsim.analysis.remediation.causes import TooFewPods, find_too_few_pods
 from gxsim.analysis.remediation.proposal import Proposal
-from gxsim.analysis.remediation.propose import propose_fix
+from gxsim.analysis.remediation.propose import propose_control_plane, propose_fix
 from gxsim.commands.failures.availability.rates import ZONE
 from gxsim.commands.failures.availability.structure import ClusterFaultTree
 from gxsim.simulation.dependencies.graph import PATH, Vertex
 from gxsim.simulation.dependencies.propagation import FAILS, propagate_failure
 from gxsim.simulation.dependencies.single_points import SinglePoints
+from gxsim.util.sentences import Sentence, gxsim_command
 
 MAX_PROPOSALS = 2
+DOWN_NOW, CONTROL_PLANE = "down now", "control plane"  # the subjects of fixes, besides the titles of parts
 
 
-def propose_for_part(structure: ClusterFaultTree, part: int) -> tuple[Proposal, ...]:
-    """Return fixes for the workloads that the failure of *part* alone takes down.
+def advise_on_present_outages() -> Fix:
+    """Return the action for what is down without any failure."""
+    return Fix(Label.TO_DO, Sentence("Find the cause with ", gxsim_command("check"), "."), (DOWN_NOW,))
+
+
+def advise_on_control_plane() -> Fix:
+    """Return the action for an etcd that loses its quorum with one node."""
+    return Fix(Label.TO_DO, str(propose_control_plane()) + ".", (CONTROL_PLANE,))
+
+
+def advise_on_part(structure: ClusterFaultTree, part: int) -> list[Fix]:
+    """Return actions for the workloads that the failure of *part* alone takes down, or else for its repair.
 
     Those that stop the most request paths come first, then those with the longest downtime.
     """
-    proposals: dict[str, Proposal] = {}
+    title, cluster = structure.failures[part].title, structure.steady.settled.case.cluster
+    fixes: dict[str, Fix] = {}
     for proposal in _propose_each(structure, part):
-        proposals.setdefault(proposal.name, proposal)
-        if len(proposals) == MAX_PROPOSALS:
+        fix = Fix(Label.TO_DO, str(proposal) + ".", (title, proposal.name), changes=proposal.list_options(cluster))
+        fixes.setdefault(proposal.name, fix)
+        if len(fixes) == MAX_PROPOSALS:
             break
-    return tuple(proposals.values())
+    return list(fixes.values()) or [Fix(Label.TO_DO, f"Shorten the time that a repair of {title} takes.", (title,))]
 
 
 def _propose_each(structure: ClusterFaultTree, part: int) -> Iterator[Proposal]:
