@@ -5,8 +5,9 @@ A ``Sentence`` is a string, in the spelling of the shell. Tables and JSON theref
 """
 
 import shlex
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Iterable, Sequence
 from dataclasses import dataclass
+from itertools import takewhile
 from typing import Self
 
 
@@ -88,6 +89,18 @@ def gxsim_command(*words: str | Option) -> Command:
     """Build a command of gxsim from its subcommand, its arguments and its options."""
     arguments = tuple(word for word in words if isinstance(word, str))
     return Command("gxsim", arguments, tuple(word for word in words if isinstance(word, Option)))
+
+
+def parse_command(words: Sequence[str]) -> Command:
+    """Build a command of gxsim from the *words* after ``gxsim``, in which the arguments precede the options."""
+    arguments = list(takewhile(lambda word: not word.startswith("-"), words))
+    options: list[Option] = []
+    for word in words[len(arguments) :]:
+        if word.startswith("-") or options[-1].value is not None:
+            options.append(Option(word))
+        else:
+            options[-1] = Option(options[-1].name, word)
+    return gxsim_command(*arguments, *options)
 
 
 def list_parts(text: Part) -> tuple[Part, ...]:

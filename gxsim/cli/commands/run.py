@@ -123,6 +123,7 @@ def _run_replay(case: Case, view: View, seed: int | None, out: Path | None, *, h
     from gxsim.commands.report.capacity_page import write_capacity_page
     from gxsim.commands.report.render import render
     from gxsim.report.common.answer import Essential
+    from gxsim.report.common.block import Foot
     from gxsim.report.page import files
     from gxsim.util.atomic_write import check_folder
 
@@ -134,7 +135,9 @@ def _run_replay(case: Case, view: View, seed: int | None, out: Path | None, *, h
     if out is not None:
         written = files.summary(write_capacity_page(result, answer, case, out, has_page=has_page), out)
         answer = (
-            replace(answer, facts=[*answer.facts, Essential(f"Written: {written}")]) if view.is_terminal else answer
+            replace(answer, foot=answer.foot + Foot(more=[Essential(f"Written: {written}")]))
+            if view.is_terminal
+            else answer
         )
     show_answer(answer, view)
     return result.passed
@@ -159,7 +162,8 @@ def print_answer(answer: Answer, view: View, *, written: str = "") -> None:
     """Print the *answer* of a run. *written* says where its files are."""
     from gxsim.cli.common.answers import show_answer
     from gxsim.report.common.answer import Essential
+    from gxsim.report.common.block import Foot
 
     if written and view.is_terminal and not view.quiet:
-        answer = replace(answer, facts=[*answer.facts, Essential(f"Written: {written}")])
+        answer = replace(answer, foot=answer.foot + Foot(more=[Essential(f"Written: {written}")]))
     show_answer(answer, view)

@@ -219,6 +219,7 @@ def _show_cluster(
     from gxsim.commands.failures.survive.report.drift import drift_caveats
     from gxsim.commands.failures.survive.report.plan_summary import with_plan_summary
     from gxsim.commands.failures.survive.report.screen import survive_answer
+    from gxsim.report.common.block import Foot
 
     with_fixes = not (view.quiet or view.is_data)
     plan = result.plan if with_plan and with_fixes else None
@@ -233,7 +234,7 @@ def _show_cluster(
     elif plan:
         answer = with_plan_summary(answer, result, plan, options)
     if plan:
-        answer = replace(answer, caveats=[*dict.fromkeys((*drift, *answer.caveats))])
+        answer = replace(answer, foot=Foot(assumed=drift) + answer.foot)
     show_answer(answer, view, reserved_lines=1 if out else 0)
     if view.is_data or view.quiet:  # otherwise the report has them
         for warning in (*drift, *result.warnings):

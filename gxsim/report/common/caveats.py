@@ -200,13 +200,6 @@ def export_hint(beginning: InputSummary, kinds: Collection[str]) -> str:
     return f"Use gxsim snapshot, or run {command}"
 
 
-def with_purpose(purpose: str, instruction: str) -> str:
-    """Begin *instruction* with the clause *purpose*, unless it starts with a purpose, condition or fact of its own."""
-    if instruction.startswith(("To ", "If ", "The ")):
-        return instruction
-    return f"{purpose}, {instruction[:1].lower()}{instruction[1:]}"
-
-
 def note_caveats(notes: Sequence[Note]) -> list[str]:
     """Return the sentences of ``describe_notes`` for a place that has no labels."""
     foot = describe_notes(notes)

@@ -20,6 +20,8 @@ from gxsim.loader.scenario.kinds import bundled_name
 from gxsim.model.base.object_ref import ObjectRef
 from gxsim.model.spec.suite import UNAVAILABLE, Disruption, is_target
 from gxsim.report.common.answer import Answer, Essential
+from gxsim.report.common.block import Block, Foot
+from gxsim.report.common.gaps import build_need, with_needs
 from gxsim.report.common.risk import Risk, split_risks
 from gxsim.report.failures.connection_errors import describe_share
 from gxsim.report.failures.data_recovery import describe_workload_loss
@@ -31,7 +33,12 @@ from gxsim.report.failures.impacts import (
 from gxsim.report.failures.luck import describe_downtime, describe_luck
 from gxsim.report.failures.mechanisms import describe_mechanism
 from gxsim.report.failures.overloads import describe_lack
-from gxsim.report.failures.unknown_starts import describe_unknown_start, unknown_start_facts, unknown_starts_grid
+from gxsim.report.failures.unknown_starts import (
+    build_start_blocks,
+    describe_backoffs,
+    describe_unknown_start,
+    unknown_starts_grid,
+)
 from gxsim.report.failures.unseen import (
     absent_backends_grid,
     describe_unseen,
@@ -43,6 +50,7 @@ from gxsim.report.failures.unseen import (
 from gxsim.report.text.formatting import UNTIL_REPAIR, approximate_duration, counted, duration, listed, plural
 from gxsim.report.text.grid import Cell, Grid, Heading, Tone, Wrapping, headings, row
 from gxsim.simulation.dependencies.graph import CONTROL_PLANE, DNS, PROVIDER_NAMES, Vertex
+from gxsim.util.sentences import Option, Sentence, gxsim_command, join_sentences
 
 MAX_PINNED_ROWS = 12  # applications that stay down or miss a target are shown even if the screen is full
 FULL_TABLE_WIDTH = 120  # below this, failures without a target may be hidden
@@ -380,8 +388,17 @@ def with_accepted_risks(sentence: str, assessment: Assessment) -> str:
     return f"{sentence.removesuffix('.')} ({counted(assessment.accepted_risks, 'accepted risk')})."
 
 
-def suite_facts(assessment: Assessment, risks: Sequence[Risk] = ()) -> Iterator[str]:
-    """Yield a line that names the suites and their expired exceptions, and one on how to decide possible clients."""
+def with_suite_notes(answer: Answer, assessment: Assessment) -> Answer:
+    """Add to *answer* which suites judge it, what they leave out, and what would decide the undecided targets."""
+    foot = Foot(
+        checked=[*_describe_suites(assessment)],
+        not_checked=[*describe_backoffs(assessment), *_list_unjudged(assessment)],
+    )
+    blocks = [*build_start_blocks(assessment, answer.risks), *_build_dependency_blocks(assessment)]
+    return with_needs(replace(answer, foot=answer.foot + foot), blocks)
+
+
+def _describe_suites(assessment: Assessment) -> Iterator[str]:
     suite = assessment.judge.suite
     if suite.files:
         names = [bundled_name(name) or name for name in suite.names]
@@ -391,25 +408,34 @@ def suite_facts(assessment: Assessment, risks: Sequence[Risk] = ()) -> Iterator[
         yield Essential(sentence) if expired else sentence
     if suite.exceptions and assessment.fails and (unmatched := assessment.judge.unmatched_exceptions()):
         yield f"Exceptions that match no object: {listed([*dict.fromkeys(item.object for item in unmatched)], 2)}."
-    yield from map(Essential, unknown_start_facts(assessment, risks))
+
+
+def _build_dependency_blocks(assessment: Assessment) -> Iterator[Block]:
+    """Yield the blocks on targets that are undecided only because a dependency is unknown."""
     undecided = [item.impact for item in assessment.judgements if item.fails and not item.unknown_start]
     doubts = [impact for impact in undecided if impact.effect is Effect.AT_RISK]
     if not doubts or assessment.applications_with(Status.VIOLATED):
         return
     unseen = [str(impact.dependency) for impact in doubts if is_route(impact) and impact.is_preexisting]
     if unseen:
-        yield Essential(f"Add {listed([*dict.fromkeys(unseen)], 2)} to the input, or correct the route.")
-    if len(unseen) < len(doubts):
-        yield Essential("Declare or reject each possible dependency under needs in a Model, or add an exception.")
+        names = listed([*dict.fromkeys(unseen)], 2)
+        why = "A route sends requests there, so its target is undecided."
+        yield build_need(f"{names}: not in the input", why, f"Add {names} to the input, or correct the route.")
+    if clients := [impact.name for impact in doubts if not (is_route(impact) and impact.is_preexisting)]:
+        title = f"{listed([*dict.fromkeys(clients)], 2)}: may miss a recovery target"
+        why = "gxsim only infers a dependency on what goes down."
+        yield build_need(
+            title, why, "Declare or reject each possible dependency under needs in a Model, or add an exception."
+        )
 
 
-def suite_caveats(assessment: Assessment) -> Iterator[str]:
+def _list_unjudged(assessment: Assessment) -> Iterator[str]:
     """Yield what the suite states and this answer does not judge."""
     suite = assessment.judge.suite
     if suite.has_targets and not assessment.has_targets:
-        yield "The suite has no target for this event; use --max-downtime."
+        yield Sentence("The suite has no target for this event; use ", Option("--max-downtime"), ".")
     if others := [expectation.text for expectation in suite.expectations if not is_target(expectation)]:
-        yield f"Left to gxsim check: {listed(others, 2)}."
+        yield Sentence("Left to ", gxsim_command("check"), f": {listed(others, 2)}.")
 
 
 def exceptions_grid(assessment: Assessment) -> Grid:
@@ -439,11 +465,9 @@ def with_assessment(answer: Answer, assessment: Assessment | None) -> Answer:
     sentences = (_describe_erased_data(assessment), answer.headline, targets_sentence(assessment))
     judged = replace(
         answer,
-        headline=with_accepted_risks(" ".join(filter(None, sentences)), assessment),
-        facts=[*_status_facts(assessment, answer.risks), *suite_facts(assessment, answer.risks), *answer.facts],
+        headline=with_accepted_risks(join_sentences(sentences), assessment),
+        foot=Foot(checked=[*_status_facts(assessment, answer.risks)]) + answer.foot,
         fixes=() if is_settled else answer.fixes,
-        next_command=() if is_settled else answer.next_command,
-        caveats=[*suite_caveats(assessment), *answer.caveats],
         details=lambda: [
             applications_grid(assessment),
             unseen_grid(assessment),
@@ -455,7 +479,7 @@ def with_assessment(answer: Answer, assessment: Assessment | None) -> Answer:
         document=lambda: answer.document() | suite_fields(assessment),
         unfiltered_tables=(*answer.unfiltered_tables, APPLICATIONS.name, EXCEPTIONS.name),
     )
-    return with_absent_backends(with_unseen(judged, assessment), assessment)
+    return with_absent_backends(with_unseen(with_suite_notes(judged, assessment), assessment), assessment)
 
 
 def _describe_erased_data(assessment: Assessment) -> str:
@@ -477,7 +501,7 @@ def _status_facts(assessment: Assessment, risks: Sequence[Risk]) -> Iterator[str
     worst = [next(iter(outcomes.values())).worst for outcomes in assessment.outcomes.values()]
     worst = [judgement for judgement in worst if not (judgement.fails and judgement.application in with_risk)]
     label = assessment.judge.applications.label
-    for status, title in ((Status.VIOLATED, "Missed"), (Status.UNDECIDED, "Undecided")):
+    for status, title in ((Status.VIOLATED, "Targets missed"), (Status.UNDECIDED, "Targets undecided")):
         names = [f"{label(item.application)} ({_compare_with_target(item)})" for item in worst if item.status is status]
         if names:
             yield f"{title}: {listed(names, 3)}."

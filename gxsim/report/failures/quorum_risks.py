@@ -23,4 +23,4 @@ def describe_quorum_risks(risks: Sequence[Impact]) -> str:
     """Say in one line which domains stop the first group of *risks*, and which other groups are as exposed."""
     first, *others = dict.fromkeys(risk.name for risk in risks)
     sentence = f"Losing {name_domains(risk for risk in risks if risk.name == first)} breaks the quorum of {first}."
-    return f"{sentence} Also at risk: {listed(others, 2)}." if others else sentence
+    return f"{sentence} One failure domain can also stop {listed(others, 2)}." if others else sentence

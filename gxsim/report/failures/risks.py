@@ -24,8 +24,15 @@ APPLICATION_TITLES = {
     ALL_USERS: "requests",
 }
 KIND_TITLES = {ApplicationKind.USERS: USERS_PREFIX + "{}", ApplicationKind.CHANNEL: "channel {}"}
-OPENINGS = {Consequence.DOWN: "", Consequence.MAY_BE_DOWN: "Possibly ", Consequence.DEGRADED: "Degraded service in "}
-ERROR_OPENINGS = OPENINGS | {Consequence.DOWN: "Errors in ", Consequence.MAY_BE_DOWN: "Possibly errors in "}
+OUTAGE_TEXTS = {
+    Consequence.DOWN: "{}.",
+    Consequence.MAY_BE_DOWN: "{} may fail too; gxsim only infers that dependency.",
+    Consequence.DEGRADED: "Degraded service in {}.",
+}
+ERROR_TEXTS = OUTAGE_TEXTS | {
+    Consequence.DOWN: "Errors in {}.",
+    Consequence.MAY_BE_DOWN: "{} may have errors too; gxsim only infers that dependency.",
+}
 WITHOUT_CONTROL_PLANE = "No pod is replaced, scaled or failed over."
 MAX_BROKEN_NAMES = 4
 # A hash or a UUID, by which no owner knows a workload.
@@ -109,12 +116,13 @@ def list_keys(judge: Judge, refs: Iterable[ObjectRef]) -> frozenset[str]:
 def describe_victims(judge: Judge, dependants: Sequence[Judgement], cause_s: float | None) -> str:
     """Name what a cause that lasts *cause_s* takes down, and then what it may take down or degrades."""
     worst_first = sorted(dependants, key=Consequence.of, reverse=True)
-    openings = OPENINGS if choose_verbs(worst_first) is VERBS else ERROR_OPENINGS
+    texts = OUTAGE_TEXTS if choose_verbs(worst_first) is VERBS else ERROR_TEXTS
     sentences: list[str] = []
     for consequence, names in name_dependants(judge, worst_first, cause_s).items():
-        sentences.append(f"{openings[consequence]}{listed(names, 2 if sentences else MAX_BROKEN_NAMES)}.")
-    text = " ".join(sentences[:2])
-    return text[:1].upper() + text[1:] if text.startswith(("all requests", "channel ")) else text
+        if " " in names[0].partition(" (")[0] and texts[consequence].startswith("{}"):  # a phrase, and no object's name
+            names[0] = names[0][:1].upper() + names[0][1:]
+        sentences.append(texts[consequence].format(listed(names, 2 if sentences else MAX_BROKEN_NAMES)))
+    return " ".join(sentences[:2])
 
 
 def _describe_users(judge: Judge, impacts: Sequence[Impact]) -> str:

@@ -12,7 +12,9 @@ from gxsim.analysis.targets.assessment import Assessment
 from gxsim.model.catalogue.store_rules import Form
 from gxsim.model.catalogue.store_settings import OPERATOR_SYNC_STANDBYS, PARITY
 from gxsim.model.spec.suite import Disruption
-from gxsim.report.common.answer import Answer, Essential, FixLine
+from gxsim.report.common.answer import Answer
+from gxsim.report.common.block import Foot
+from gxsim.report.common.gaps import build_need, with_needs
 from gxsim.report.text.formatting import counted, listed
 from gxsim.simulation.dependencies.quorum_stores import find_requirement, member_count
 from gxsim.simulation.reasons import Reason, ReasonCode
@@ -50,8 +52,7 @@ def with_store_notes(answer: Answer, impacts: Iterable[Impact], assessment: Asse
     undecided = [impact for impact in impacts if impact.verdict is Verdict.UNKNOWN]
     if assessment:
         undecided = [judgement.impact for judgement in assessment.judgements if judgement.verdict is Verdict.UNKNOWN]
-    problems: list[str] = []
-    fixes: list[FixLine] = []
+    blocks = []
     with_risk = {key for risk in answer.risks for key in risk.keys}  # their blocks give the cause and a fix
     # A migration or a new setting is needless if the store fails over already, which only the annotation can say.
     with_change = {key for risk in answer.risks if risk.proposal and risk.proposal.known for key in risk.keys}
@@ -64,18 +65,11 @@ def with_store_notes(answer: Answer, impacts: Iterable[Impact], assessment: Asse
         has_block = str(pauses.store) in with_risk
         if not has_block or str(pauses.store) in with_change:
             impact = next(impact for impact in undecided if impact.payload is pauses)
-            step, problem = str(propose_for_impact(impact)), _describe_problem(pauses, question)
-            problems += [] if has_block or problem == headline else [problem]
-            fixes.append(FixLine(Essential(step) if is_undecided and not fixes else step, subjects=[str(pauses.store)]))
-    problems += _describe_requirements(assessment) if assessment else ()
-    position = 0 if is_undecided else 1  # a certain outage comes first
-    return replace(
-        answer,
-        headline=headline,
-        facts=[*problems[:MAX_NAMED], *answer.facts],
-        fixes=[*answer.fixes[:position], *fixes, *answer.fixes[position:]],
-        caveats=[*answer.caveats, *_list_caveats(impacts, assessment)],
-    )
+            title, need = f"{pauses.store}: may not fail over", str(propose_for_impact(impact))
+            blocks.append(build_need(title, _describe_problem(pauses, question), need))
+    requirements = list(_describe_requirements(assessment)) if assessment else []
+    foot = Foot(checked=requirements[:MAX_NAMED]) + answer.foot + Foot(assumed=[*_list_caveats(impacts, assessment)])
+    return with_needs(replace(answer, headline=headline, foot=foot), blocks)
 
 
 def _describe_requirements(assessment: Assessment) -> Iterator[str]:

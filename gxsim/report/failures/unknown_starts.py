@@ -5,6 +5,9 @@ from collections.abc import Iterator, Sequence
 from gxsim.analysis.targets.assessment import Assessment
 from gxsim.analysis.targets.judge import Judgement, Status
 from gxsim.analysis.targets.unknown_starts import UnknownStart
+from gxsim.report.common.answer import Essential
+from gxsim.report.common.block import Block
+from gxsim.report.common.gaps import build_need
 from gxsim.report.common.risk import Risk
 from gxsim.report.text.formatting import duration, listed
 from gxsim.report.text.grid import Grid, Heading, row
@@ -20,21 +23,24 @@ def describe_unknown_start(judgement: Judgement, start: UnknownStart) -> str:
     return f"{start.workload.name}: {start.cause}" if judgement.impact.dependency else start.cause
 
 
-def unknown_start_facts(assessment: Assessment, risks: Sequence[Risk] = ()) -> Iterator[str]:
-    """Yield the reason or the fix for targets that only a crash back-off or an unknown start time leaves undecided.
+def describe_backoffs(assessment: Assessment) -> Iterator[str]:
+    """Yield a sentence on the targets that only a crash back-off leaves undecided."""
+    callers = [judgement.application for judgement in assessment.judgements if _may_miss_by_backoff(judgement)]
+    if callers and not assessment.applications_with(Status.VIOLATED):
+        names = listed([*dict.fromkeys(map(assessment.judge.applications.label, callers))], 2)
+        yield Essential(f"If a liveness probe checks the backend, CrashLoopBackOff prolongs the outage of {names}.")
 
-    The fix is left out if it is that of the first of *risks*.
-    """
+
+def build_start_blocks(assessment: Assessment, risks: Sequence[Risk]) -> Iterator[Block]:
+    """Yield a block on the first target that an unknown start time leaves undecided, unless *risks* begin with it."""
     if assessment.applications_with(Status.VIOLATED):
         return
-    if callers := [judgement.application for judgement in assessment.judgements if _may_miss_by_backoff(judgement)]:
-        names = listed([*dict.fromkeys(map(assessment.judge.applications.label, callers))], 2)
-        yield f"If a liveness probe checks the backend, CrashLoopBackOff prolongs the outage of {names}."
     for judgement in assessment.unknown_starts.values():
-        if judgement.fails and judgement.unknown_start:
-            fix, first = judgement.unknown_start.fix, risks[0].proposal if risks else None
-            if first is None or first.action != fix:
-                yield f"{fix}."
+        if judgement.fails and (start := judgement.unknown_start):
+            first = risks[0].proposal if risks else None
+            if first is None or first.action != start.fix:
+                why = f"Its target depends on that time, which is unknown: {start.cause}."
+                yield build_need(f"{start.workload}: takes an unknown time to start", why, f"{start.fix}.")
             return
 
 

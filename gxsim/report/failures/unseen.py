@@ -14,11 +14,13 @@ from gxsim.analysis.targets.unseen import NO_ENDPOINT
 from gxsim.loader.render.unrendered import UnrenderedCause
 from gxsim.model.base.notes import GapReason
 from gxsim.report.common.answer import Answer, Essential, FixLine
+from gxsim.report.common.block import Block, Foot
 from gxsim.report.common.exception_entries import format_entry
-from gxsim.report.common.gaps import describe_gap, describe_uncounted
+from gxsim.report.common.gaps import build_gap_blocks, build_need, describe_uncounted, with_needs
 from gxsim.report.common.risk_list import RiskList
 from gxsim.report.text.formatting import counted, listed, plural
 from gxsim.report.text.grid import Grid, Heading, row
+from gxsim.util.sentences import Option, Sentence
 
 CAUSES = {
     GapReason.PODS_NOT_IN_INPUT: "its pods are not in the input",
@@ -63,22 +65,37 @@ def with_unseen(answer: Answer, assessment: Assessment) -> Answer:
     share = f"{count} of {counted(len(without_users(assessment.applications)), 'application')}"
     consequence = plural(count, "was not simulated, so its target is", "were not simulated, so their targets are")
     sentence = f"{share} {consequence} undecided."
-    if answer.verdict is not Verdict.UNKNOWN:  # worse risks may push theirs off the screen
-        return replace(answer, facts=[sentence, *answer.facts], fixes=[*answer.fixes, *unseen_fixes(assessment)])
+    with_block = {risk.subject for risk in RiskList.of(answer.risks).blocks}
+    blocks = _build_blocks(assessment, [workload for workload in workloads if workload.ref not in with_block])
+    if answer.verdict is not Verdict.UNKNOWN:
+        return with_needs(replace(answer, foot=Foot(not_checked=[sentence]) + answer.foot), blocks)
     shown = {workload.ref for workload in workloads}
     others = [gap for gap in answer.beginning.gaps if not (gap.objects and shown.issuperset(gap.objects))]
-    texts = [describe_gap(gap, answer.beginning) for gap in others]
-    uncounted = [Essential(unread)] if (unread := describe_uncounted(others)) else []
-    with_block = {risk.subject for risk in RiskList.of(answer.risks).blocks}
-    unfixed = [workload for workload in workloads if workload.ref not in with_block]
-    fixes = [*_list_fixes(assessment, unfixed), *(text.remedy for text in texts)]
-    return replace(
+    blocks += build_gap_blocks(others, answer.beginning)
+    answer = replace(
         answer,
         headline=with_undecided(sentence, len(assessment.undecided) - count),
-        facts=[*uncounted, *(text.problem for text in texts), *answer.facts],
-        fixes=[*(FixLine(Essential(text)) for text in dict.fromkeys(fixes)), *answer.fixes],
+        foot=Foot(not_checked=[Essential(describe_uncounted(others))]) + answer.foot,
         explains_gaps=True,
     )
+    return with_needs(answer, blocks)
+
+
+def _build_blocks(assessment: Assessment, workloads: Sequence[UnseenWorkload]) -> list[Block]:
+    blocks = []
+    for group in _group_by_step(workloads):
+        names = listed([str(workload.ref) for workload in group], MAX_NAMED)
+        title = f"{names}: not simulated, so {plural(len(group), 'its target is', 'their targets are')} undecided"
+        why = " ".join(map(explain_unseen, group[:MAX_NAMED]))
+        blocks.append(build_need(title, why, *_list_fixes(assessment, group)))
+    return blocks
+
+
+def _group_by_step(workloads: Sequence[UnseenWorkload]) -> list[list[UnseenWorkload]]:
+    groups: dict[tuple[GapReason, str], list[UnseenWorkload]] = {}
+    for workload in workloads:
+        groups.setdefault((workload.reason, workload.fix), []).append(workload)
+    return list(groups.values())
 
 
 def with_undecided(sentence: str, count: int) -> str:
@@ -97,13 +114,15 @@ def with_absent_backends(answer: Answer, assessment: Assessment) -> Answer:
     hosts = [backend.host for backend in assessment.absent_backends]
     if not hosts:
         return answer
-    sentence = f"Not in the input, so assumed to stay up: {listed(hosts, MAX_NAMED_HOSTS)}."
+    names = listed(hosts, MAX_NAMED_HOSTS)
     if answer.verdict is not Verdict.WARNING:
-        return replace(answer, caveats=[*answer.caveats, sentence])
+        sentence = f"{names} {plural(len(hosts), 'is', 'are')} not in the input, and so assumed to stay up."
+        return replace(answer, foot=answer.foot + Foot(assumed=[sentence]))
     service = assessment.absent_backends[0].service
     subject, accepted = ("that backend", service) if len(hosts) == 1 else ("those backends", "each Service")
-    fix = FixLine(f"Add {subject} with -f, or accept {accepted} in a Suite (rule {NO_ENDPOINT}).")
-    return replace(answer, facts=[sentence, *answer.facts], fixes=[*answer.fixes, fix])
+    need = Sentence(f"Add {subject} with ", Option("-f"), f", or accept {accepted} in a Suite (rule {NO_ENDPOINT}).")
+    why = f"Workloads call {subject}, which gxsim assumes to stay up."
+    return with_needs(answer, [build_need(f"{names}: not in the input", why, need)])
 
 
 def absent_backends_grid(assessment: Assessment) -> Grid:
@@ -136,10 +155,8 @@ def unseen_grid(assessment: Assessment) -> Grid:
 
 def _list_fixes(assessment: Assessment, workloads: Sequence[UnseenWorkload]) -> Iterator[str]:
     """Yield one step for each group of *workloads* that the same step settles."""
-    groups: dict[tuple[GapReason, str], list[UnseenWorkload]] = {}
-    for workload in workloads:
-        groups.setdefault((workload.reason, workload.fix), []).append(workload)
-    for (reason, fix), group in groups.items():
+    for group in _group_by_step(workloads):
+        reason, fix = group[0].reason, group[0].fix
         names = listed([workload.ref.with_kind for workload in group], MAX_NAMED)
         if reason is GapReason.SKIPPED_WORKLOAD:
             yield from (f"Correct {item.ref.with_kind} at {item.source}: {item.problem}." for item in group)

@@ -1,5 +1,6 @@
 """Report a drain of some nodes, or an upgrade of all."""
 
+import shlex
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
 from functools import partial
@@ -9,7 +10,7 @@ from gxsim.analysis.base.verdict import Verdict
 from gxsim.analysis.drain.blockers import NO_API_SERVER, NODE_DOWN, PREEMPTED
 from gxsim.analysis.drain.drain_plan import DrainPlan
 from gxsim.analysis.drain.upgrade_plan import NOT_READY, UpgradePlan
-from gxsim.analysis.outage.impact import IMPACTS, Impact, worst_verdict
+from gxsim.analysis.outage.impact import IMPACTS, worst_verdict
 from gxsim.analysis.remediation.remedy import Remedy
 from gxsim.analysis.runs.races import find_blocked_share, races_in_namespace
 from gxsim.analysis.targets.judge import Judge
@@ -28,7 +29,8 @@ from gxsim.model.base.notes import ABOUT_CONTROL_PLANE_NODES, ABOUT_OUTAGES
 from gxsim.model.base.table import Table
 from gxsim.report.capacity.names import first_that_fits, join_nodes
 from gxsim.report.common.advice import recovery_fixes, recovery_grids
-from gxsim.report.common.answer import Answer, Detail, Essential, Standalone
+from gxsim.report.common.answer import Answer, Detail, Essential
+from gxsim.report.common.block import Foot, NextStep
 from gxsim.report.common.document import tables_document
 from gxsim.report.common.risk import Risk
 from gxsim.report.common.short_node_names import with_short_node_names
@@ -54,6 +56,7 @@ from gxsim.report.text.formatting import counted, duration, listed, time_range
 from gxsim.simulation.dependencies.graph import GROUP
 from gxsim.simulation.reasons import Cause
 from gxsim.simulation.upgrade import NO_API, NOT_BACK
+from gxsim.util.sentences import Command, Option, Sentence
 
 RUN_FIELDS = ("duration_s", "fastest_duration_s", "slowest_duration_s", "seed", "runs", "done_runs")
 MAX_HARM_LENGTH = 60  # what the subject leaves of one line
@@ -89,11 +92,11 @@ def drain_answer(
         with_fixes=with_fixes,
         with_advice=with_advice,
         headline=_headline(subject, plan, risks.all),
-        facts=[
+        checked=[
             *race_facts(_races(plan, namespace)),
             *overloaded_already_facts(impacts),
             *pool_facts(plan.new_nodes, plan.pool_refusals),
-            *_drain_facts(plan, impacts),
+            *_drain_facts(plan),
         ],
         document=lambda: tables_document("DrainResult", plan.tables.values(), verdict=str(verdict), **fields),
         about=ABOUT_OUTAGES,
@@ -126,7 +129,7 @@ def upgrade_answer(
         with_fixes=with_fixes,
         with_advice=with_advice,
         headline=headline,
-        facts=[
+        checked=[
             *race_facts(_races(plan, namespace)),
             *course,
             *overloaded_already_facts(impacts),
@@ -165,7 +168,7 @@ def _answer(
     *,
     with_fixes: bool,
     with_advice: bool,
-    facts: Sequence[str],
+    checked: Sequence[str],
     **fields: Any,
 ) -> Answer:
     """Build the Answer for a drain or an upgrade. *fields* are further fields of it, such as the headline."""
@@ -178,13 +181,17 @@ def _answer(
     answer = Answer(
         verdict=plan.verdict,
         risks=arranged.risks,
-        facts=[*_describe_other_namespaces(plan), *map(Essential, arranged.notes), *risks.list_facts(), *facts],
+        foot=Foot(
+            checked=[*_describe_other_namespaces(plan), *map(Essential, arranged.notes), *risks.list_facts(), *checked],
+            assumed=[*load_caveats(impacts, harms, plan.beginning), *_list_assumed(plan)],
+            not_checked=[*_list_unchecked(plan)],
+            next_step=_choose_next_step(plan),
+        ),
         fixes=[
             *([] if has_new_limit else pool_fixes(plan.pool_refusals)),
             *race_fixes(races),
             *(recovery_fixes(advice, outage_end(plan)) if with_advice else ()),
         ],
-        caveats=[*load_caveats(impacts, harms, plan.beginning), *_caveats(plan)],
         details=lambda: [
             impact_details(map(risks.wording.describe, risks.wording.impacts)),
             *race_grids(races),
@@ -324,7 +331,7 @@ def _total_time(plan: Plan) -> str:
     return time_range([plan.fastest_duration_s, plan.slowest_duration_s])
 
 
-def _drain_facts(plan: DrainPlan, impacts: Sequence[Impact]) -> Iterator[str]:
+def _drain_facts(plan: DrainPlan) -> Iterator[str]:
     names = plan.nodes.columns["node"]
     if len(names) > 1:
         yield Essential(f"Drain order, with all cordoned first: {join_nodes(names, 60)}.")
@@ -339,9 +346,17 @@ def _drain_facts(plan: DrainPlan, impacts: Sequence[Impact]) -> Iterator[str]:
     if plan.only_control_plane_node:
         node = join_nodes([plan.only_control_plane_node], 32)
         yield f"{node} is the only control-plane node; rebooting it stops the API server."
-    is_safe = plan.done_runs == plan.runs and not any(impact.verdict > Verdict.WARNING for impact in impacts)
-    if is_safe and not len(plan.races) and len(names) == 1 and not (plan.verdict.is_error or plan.fails_on()):
-        yield Standalone(f"Run: {plan.commands[0]}")
+
+
+def _choose_next_step(plan: Plan) -> NextStep | None:
+    """Suggest the real drain of a single node, if it is safe."""
+    if not isinstance(plan, DrainPlan) or len(plan.nodes) != 1:
+        return None
+    is_safe = plan.done_runs == plan.runs and not any(impact.verdict > Verdict.WARNING for impact in plan.impacts)
+    if not is_safe or len(plan.races) or plan.verdict.is_error or plan.fails_on():
+        return None
+    program, *arguments = shlex.split(plan.commands[0])
+    return NextStep("Drain the node", Command(program, tuple(arguments)))
 
 
 def _upgrade_course(plan: UpgradePlan) -> Iterator[str]:
@@ -386,23 +401,27 @@ def _with_dns(fact: str, plan: Plan) -> str:
     return fact
 
 
-def _caveats(plan: Plan) -> Iterator[str]:
-    if plan.done_runs == plan.runs and plan.slowest_duration_s is None:
-        yield "With the slowest pod timings, a drain times out."
+def _list_unchecked(plan: Plan) -> Iterator[str]:
     if isinstance(plan, UpgradePlan):
         if skipped := [node["node"] for node in plan.nodes.rows() if node["outcome"] == NOT_READY]:
             yield f"Not Ready, so skipped: {join_nodes(skipped, 60)}."
         if plan.runs == 1 and not len(plan.races) and PREEMPTED in plan.obstacles.columns["cause"]:
-            yield "Which pods are preempted may vary; use --runs 24."
-        if plan.is_away_assumed:
-            yield f"Assumed: {duration(plan.away_s)} per {'new node or reboot' if plan.surge else 'reboot'} (--for)."
+            yield Sentence("Which pods are preempted may vary; use ", Option("--runs", "24"), ".")
     unprobed = [impact.name for impact in plan.unprobed_starts if not (impact.dependency or impact.is_background)]
     if unprobed and plan.done_runs and not (plan.assessment and plan.assessment.fails):
         yield describe_unprobed(unprobed)
+
+
+def _list_assumed(plan: Plan) -> Iterator[str]:
+    if plan.done_runs == plan.runs and plan.slowest_duration_s is None:
+        yield "With the slowest pod timings, a drain times out."
+    if isinstance(plan, UpgradePlan) and plan.is_away_assumed:
+        step = "new node or reboot" if plan.surge else "reboot"
+        yield Sentence(f"Each {step} takes {duration(plan.away_s)}. To correct this, use ", Option("--for"), ".")
     if plan.assumed and plan.assessment and _has_untargeted_downtime(plan):
         yield f"The longest times assume the slowest pod {plan.assumed}; targets are judged by the usual timings."
     elif plan.assumed:
-        yield f"The time that pods take to {plan.assumed} is assumed."
+        yield f"The input does not show how long pods take to {plan.assumed}, so times are ranges."
 
 
 def _has_untargeted_downtime(plan: Plan) -> bool:

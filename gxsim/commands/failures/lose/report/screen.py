@@ -33,6 +33,7 @@ from gxsim.model.k8s.node_names import shorten_node_names
 from gxsim.report.capacity.placement import moves_grids
 from gxsim.report.common.advice import recovery_fixes, recovery_grids
 from gxsim.report.common.answer import Answer, Detail, Essential, FixLine
+from gxsim.report.common.block import Foot, NextStep
 from gxsim.report.common.document import tables_document
 from gxsim.report.common.gaps import describe_gap
 from gxsim.report.common.proposals import proposal_fix
@@ -51,7 +52,7 @@ from gxsim.report.failures.impact_rows import (
 )
 from gxsim.report.failures.impact_table import impact_details
 from gxsim.report.failures.impacts import background_clause
-from gxsim.report.failures.missing_nodes import describe_missing_nodes, explain_how_to_add_nodes
+from gxsim.report.failures.missing_nodes import describe_missing_nodes, with_missing_nodes
 from gxsim.report.failures.overloads import overload_clause, overloaded_already_facts, with_load
 from gxsim.report.failures.races import race_clause, race_facts, race_fixes, race_grids
 from gxsim.report.failures.stores import name_undecided_stores, with_store_notes
@@ -72,6 +73,7 @@ from gxsim.simulation.dependencies.graph import CONTROL_PLANE, SERVICE, Vertex
 from gxsim.simulation.dependencies.outages import OutageKind, find_outages
 from gxsim.simulation.reasons import brief_text
 from gxsim.simulation.results.ranges import DURATION
+from gxsim.util.sentences import Option, Sentence, gxsim_command, parse_command
 from gxsim.util.units import duration_argument, human_bytes, human_duration
 
 MAX_HEADLINE_LENGTH = 92  # one line after "OUTAGE"
@@ -110,18 +112,22 @@ def lose_answer(
         verdict=result.verdict,
         headline=headline,
         risks=arranged.risks,
-        facts=[
-            *_describe_quorums(result, quorums),
-            *risks.describe_settled(),
-            *_describe_new_places(result),
-            *_facts(result),
-            *map(Essential, arranged.notes),  # last, since a command to paste would hide what follows it
-        ],
         fixes=fixes,
-        next_command=_next_command(result, arguments, has_patches=arranged.has_patches and not is_written)
-        if with_fixes
-        else (),
-        caveats=[*load_caveats(result.impacts, harms, result.beginning), *_caveats(result)],
+        foot=Foot(
+            checked=[
+                *_describe_quorums(result, quorums),
+                *risks.describe_settled(),
+                *_describe_new_places(result),
+                *_list_checked(result),
+                *_describe_baseline(result),
+                *map(Essential, arranged.notes),
+            ],
+            assumed=[*load_caveats(result.impacts, harms, result.beginning), *_list_assumed(result)],
+            not_checked=[*_list_unchecked(result)],
+            next_step=_choose_next_step(result, arguments, has_patches=arranged.has_patches and not is_written)
+            if with_fixes
+            else None,
+        ),
         details=lambda: [
             impact_details(map(wording.describe, wording.impacts)),
             *race_grids(result.races),
@@ -185,8 +191,7 @@ def immediate_impact_answer(impact: ImmediateImpact) -> Answer:
         verdict=impact.verdict,
         headline=headline,
         risks=arrange_risks(risks.open, Adviser(judge), try_fixes=False).risks,
-        facts=list(risks.describe_settled()),
-        fixes=[FixLine(explain_how_to_add_nodes(impact.beginning))],
+        foot=Foot(checked=list(risks.describe_settled())),
         details=lambda: [impact_details(map(describe, impact.impacts))],
         document=lambda: tables_document(
             "LoseResult", impact.tables.values(), headline=headline, verdict=str(impact.verdict), recovery="unknown"
@@ -195,7 +200,7 @@ def immediate_impact_answer(impact: ImmediateImpact) -> Answer:
         beginning=impact.beginning,
         is_namespace_filtered=True,
     )
-    return with_short_node_names(with_assessment(answer, impact.assessment), judge.classifier.state)
+    return with_short_node_names(with_assessment(with_missing_nodes(answer), impact.assessment), judge.classifier.state)
 
 
 def _down_before(result: LossAnswer) -> list[str]:
@@ -361,7 +366,7 @@ def _describe_quorums(result: LossAnswer, quorums: Sequence[KeptQuorum]) -> Iter
         yield Essential(text)
 
 
-def _facts(result: LossAnswer) -> Iterator[str]:
+def _list_checked(result: LossAnswer) -> Iterator[str]:
     """Yield what the blocks do not show, most important first."""
     if result.taken_down and result.outages:
         yield f"The changes take down {listed(result.taken_down, 2)} even before the failure."
@@ -371,7 +376,11 @@ def _facts(result: LossAnswer) -> Iterator[str]:
         yield f"At least {counted(count, 'Service')} in other namespaces {plural(count, 'goes', 'go')} down."
     if nodes := result.terminated_nodes:
         subject = plural(len(nodes), "Its pool terminates", "Their pools terminate")
-        yield Essential(f"{subject} {listed(nodes, 2)} before the failure ends. To prevent that, add --no-autoscaling.")
+        yield Essential(
+            f"{subject} {listed(nodes, 2)} before the failure ends. To prevent that, add ",
+            Option("--no-autoscaling"),
+            ".",
+        )
     yield from _data_facts(result)
     yield from pool_facts(result.new_nodes, result.pool_refusals)
     down = {service["service"] for service in result.lost}
@@ -380,7 +389,9 @@ def _facts(result: LossAnswer) -> Iterator[str]:
         subject = f"Webhook {webhooks[0]} is down and rejects" if len(webhooks) == 1 else ""
         yield f"{subject or f'{len(webhooks)} webhooks are down and reject'} new pods (failurePolicy: Fail)."
     if broken := sorted({pod["workload"] for pod in result.not_restartable.rows() if pod["stops"]}):
-        yield f"{listed(broken, 2)} cannot restart even without the failure; see gxsim check."
+        yield Sentence(
+            f"{listed(broken, 2)} cannot restart even without the failure; see ", gxsim_command("check"), "."
+        )
     if thin := list(dict.fromkeys(filter(None, result.missing_pods.columns["leaves"]))):
         yield f"Quorum: {thin[0]}."
     failovers = (impact for impact in result.impacts if impact.effect is Effect.FAILS_OVER and impact.is_certain)
@@ -461,11 +472,17 @@ def _connection_facts(result: LossAnswer) -> Iterator[str]:
     yield f"{when}, {bound}{shares[names[0]]:.0%} of connections to {listed([*map(name_in, names)], 2)} fail."
 
 
-def _caveats(result: LossAnswer) -> Iterator[str]:
+def _list_assumed(result: LossAnswer) -> Iterator[str]:
     cluster, has_nodes = result.state.cluster, any(target.nodes for target in result.targets)
     if has_nodes and pods_on_unknown_nodes(result.state).any():
         lacking = "has no pods" if cluster.lacks("Pod") else "has the pods of some namespaces only"
         yield f"The snapshot {lacking}, so gxsim placed the missing ones."
+    if result.partly_evicted:
+        yield "Evictions pause when too many nodes are down; which pods move before then is random."
+
+
+def _list_unchecked(result: LossAnswer) -> Iterator[str]:
+    cluster = result.state.cluster
     if not cluster.services and not cluster.lacks("Service"):
         yield "The input has no Services."
     if result.verdict is not Verdict.UNKNOWN:  # otherwise the gaps lead the answer
@@ -475,8 +492,9 @@ def _caveats(result: LossAnswer) -> Iterator[str]:
         yield "Longhorn's disks are not in the input, so it was not checked that they can take the lost replicas."
     if result.unknown_copies:
         yield f"The input does not show whether {listed(result.unknown_copies, 2)} has a copy on another node."
-    if result.partly_evicted:
-        yield "Evictions pause when too many nodes are down; which pods move before then is random."
+
+
+def _describe_baseline(result: LossAnswer) -> Iterator[str]:
     diagnostics = {vertex.key for vertex in result.health.graph.diagnostics}
     if unstable := [name for name in result.anyway if name not in diagnostics]:
         yield f"Down at times even without the failure: {listed(unstable, 2)}."
@@ -501,17 +519,17 @@ def _default_arguments(result: LossAnswer) -> list[str]:
     return arguments + [word for option, value in options.items() if value for word in (option, value)]
 
 
-def _next_command(result: LossAnswer, arguments: Sequence[str], *, has_patches: bool) -> list[str]:
-    """Return the arguments of the gxsim command to suggest next, or an empty list if nothing runs.
-
-    That is *arguments* with ``--out`` if it *has_patches* to save, and otherwise ``survive``.
-    """
+def _choose_next_step(result: LossAnswer, arguments: Sequence[str], *, has_patches: bool) -> NextStep | None:
+    """Suggest *arguments* with ``--out`` if the result *has_patches* to save, and otherwise ``survive``."""
+    if result.verdict is Verdict.OK and result.assessment is not None:
+        return None
     if has_patches:
-        return [*arguments, "--out", "fixes"]
+        return NextStep("Write the fixes as files", parse_command([*arguments, "--out", "fixes"]))
     if result.runs_nothing:
-        return []
+        return None
     targets = (word for pair in pairwise(arguments) if pair[0] in ("--suite", "--max-downtime") for word in pair)
-    return ["survive", *(["-n", result.namespace] if result.namespace else []), *targets]
+    words = ["survive", *(["-n", result.namespace] if result.namespace else []), *targets]
+    return NextStep("Try the failure of every node", parse_command(words))
 
 
 def _grid(name: str, title: str, titles: Sequence[str], rows: Iterable[Sequence[str | Cell]], legend: str = "") -> Grid:

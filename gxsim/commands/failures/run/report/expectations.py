@@ -52,8 +52,12 @@ def expectation_caveats(result: Result) -> Iterator[str]:
         yield f"Expectations ignore Services without pods: {listed(empty, MAX_NAMES)}."
     if result.not_judged:
         yield f"Skipped: {counted(len(result.not_judged), 'expectation')} about other namespaces."
+
+
+def describe_assumed_runs(result: Result) -> Iterator[str]:
+    """Yield a sentence on the assumed run times of the Jobs that expectations judge."""
     if run_times_s := {name: time_s for item in result.verdicts for name, time_s in item.assumed_run_s.items()}:
-        yield f"Assumed: {describe_assumed_run_times(run_times_s)}."
+        yield f"The expectations rest on {describe_assumed_run_times(run_times_s)}."
 
 
 def expectations_grid(result: Result) -> Grid:

@@ -9,7 +9,11 @@ from gxsim.analysis.outage.effects import Effect, StoreLoss
 from gxsim.analysis.runs.races import RACES
 from gxsim.analysis.scenario.result import Result
 from gxsim.commands.failures.run.assess import create_adviser
-from gxsim.commands.failures.run.report.expectations import describe_expectations, expectation_caveats
+from gxsim.commands.failures.run.report.expectations import (
+    describe_assumed_runs,
+    describe_expectations,
+    expectation_caveats,
+)
 from gxsim.commands.failures.run.report.result_json import result_document
 from gxsim.commands.failures.run.report.summary import RunSummary
 from gxsim.model.base.notes import (
@@ -21,6 +25,7 @@ from gxsim.model.base.notes import (
 )
 from gxsim.report.common.advice import recovery_fixes
 from gxsim.report.common.answer import Answer, Essential
+from gxsim.report.common.block import Foot, NextStep
 from gxsim.report.common.faults import describe_faults
 from gxsim.report.common.short_node_names import with_short_node_names
 from gxsim.report.failures.arrange_risks import arrange_risks
@@ -31,6 +36,7 @@ from gxsim.report.failures.user_fixes import load_caveats
 from gxsim.report.sections.beyond_horizon import horizon_caveats
 from gxsim.report.sections.node_pools import find_pool_tables, pool_facts
 from gxsim.report.text.grid import Grid
+from gxsim.util.sentences import Option, gxsim_command, join_sentences
 
 
 def run_answer(
@@ -76,13 +82,16 @@ def summary_answer(summary: RunSummary, *, with_fixes: bool = True) -> Answer:
         headline=headline,
         risks=arranged.risks,
         table=impact_grid(summary.other_rows),
-        facts=[*map(Essential, arranged.notes), *facts, *(summary.event.describe_settled() if arranged.risks else ())],
-        next_command=_explain_command(summary),
-        caveats=[
-            *race_caveats(races),
-            *_caveats(result),
-            *load_caveats(summary.caused, summary.harms, result.beginning),
-        ],
+        foot=Foot(
+            checked=[
+                *map(Essential, arranged.notes),
+                *facts,
+                *(summary.event.describe_settled() if arranged.risks else ()),
+            ],
+            assumed=[*describe_assumed_runs(result), *load_caveats(summary.caused, summary.harms, result.beginning)],
+            not_checked=[*race_caveats(races), *_list_unchecked(result)],
+            next_step=_choose_next_step(summary),
+        ),
         details=lambda: [*race_grids(races), *_details(summary)],
         document=lambda: result_document(result, headline, facts),
         main_table="services",
@@ -103,7 +112,7 @@ def quiet_answer(result: Result, answer: Answer) -> Answer:
     ``-q`` prints nothing else that would explain the exit code.
     """
     sentences = [answer.headline, describe_expectations(result), *horizon_caveats(result.case)]
-    return replace(answer, headline=" ".join(filter(None, sentences)))
+    return replace(answer, headline=join_sentences(sentences))
 
 
 def about_run(result: Result) -> tuple[str, ...]:
@@ -115,19 +124,20 @@ def about_run(result: Result) -> tuple[str, ...]:
     return *ABOUT_OUTAGES, ABOUT_ETCD, *of_nodes
 
 
-def _explain_command(summary: RunSummary) -> tuple[str, ...]:
+def _choose_next_step(summary: RunSummary) -> NextStep | None:
     """Suggest tracing a Service of the first risk, if the run can be repeated from the input options alone."""
     result = summary.result
     if not summary.services_down or result.command[1:2] != ("run",) or "--seed" in result.command:
-        return ()
+        return None
     keys = summary.risks[0].keys if summary.risks else frozenset()
     worst = next((impact for impact in summary.services_down if impact.name in keys), summary.services_down[0])
     assert worst.outage is not None
     longest = max(worst.outage.intervals, key=lambda interval: interval.to_s - interval.from_s)
-    return "explain", f"{worst.object.namespace}/svc/{worst.object.name}", "--at", f"{math.floor(longest.from_s) + 1}s"
+    service, time = f"{worst.object.namespace}/svc/{worst.object.name}", f"{math.floor(longest.from_s) + 1}s"
+    return NextStep(f"See why {worst.name} is down", gxsim_command("explain", service, Option("--at", time)))
 
 
-def _caveats(result: Result) -> Iterator[str]:
+def _list_unchecked(result: Result) -> Iterator[str]:
     yield from horizon_caveats(result.case)
     if result.case.scenario.incident and result.case.scenario.incident.differs:
         yield "The recorded incident differs from this simulation."

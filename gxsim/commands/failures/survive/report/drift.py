@@ -5,20 +5,26 @@ from collections.abc import Iterator
 from gxsim.commands.failures.survive.drift import SourceDrift
 from gxsim.loader.write_back.origins import DriftedObject
 from gxsim.report.text.formatting import listed
+from gxsim.util.sentences import Command, Option, Sentence, join_sentences
 from gxsim.util.units import plural
 
 
 def drift_caveats(drift: SourceDrift) -> Iterator[str]:
     """Yield at most one caveat: that values seem to be missing, and that the running cluster copes differently."""
-    sentences, differences = [], drift.differences
+    sentences, differences = list[str](), drift.differences
     if in_charts := [difference for difference in differences if difference.chart]:
         charts = [*dict.fromkeys(difference.chart for difference in in_charts)]
         subject = (
             f"{plural(len(charts), 'Chart', 'Charts')} {listed(charts, 2)} {plural(len(charts), 'renders', 'render')}"
         )
         sentences.append(
-            f"{subject} differently from what runs ({_describe_drift(in_charts[0])}). "
-            "Pass the output of helm get values -o yaml with --values."
+            Sentence(
+                f"{subject} differently from what runs ({_describe_drift(in_charts[0])}). Pass the output of ",
+                Command("helm", ("get", "values", "-o", "yaml")),
+                " with ",
+                Option("--values"),
+                ".",
+            )
         )
     if drift.running and drift.deployed:
         now, then = set(drift.running.down_services), set(drift.deployed.down_services)
@@ -32,7 +38,7 @@ def drift_caveats(drift: SourceDrift) -> Iterator[str]:
             f"This answer assumes that the source is deployed ({examples}). As the cluster runs, {effect}."
         )
     if sentences:
-        yield " ".join(sentences)
+        yield join_sentences(sentences)
 
 
 def _describe_drift(drift: DriftedObject) -> str:

@@ -115,7 +115,7 @@ def summarise_accepted_risks(assessment: Assessment) -> str:
         parts.append(listed(others, most))
     clients = len(assessment.applications_with(Status.ACCEPTED)) - len(losing_data)
     remark = f", with {counted(clients, 'dependant')}" if clients > 0 else ""
-    return f"Accepted risks: {'; '.join(parts)}{remark} (-v)." if losing_data else ""
+    return f"Accepted risks: {'; '.join(parts)}{remark}." if losing_data else ""
 
 
 def _list_doubts(assessment: Assessment, *, has_owners: bool) -> Iterator[tuple[Application, _Row]]:

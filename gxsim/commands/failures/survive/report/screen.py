@@ -47,6 +47,7 @@ from gxsim.report.capacity.names import MAX_TWO_LINES, first_that_fits, join_nam
 from gxsim.report.common.advice import as_sentence
 from gxsim.report.common.answer import Answer, Detail, Essential, FixLine
 from gxsim.report.common.assumed import assumed_caveats, mark_assumed
+from gxsim.report.common.block import Foot, NextStep
 from gxsim.report.common.caveats import has_assumed_nodes
 from gxsim.report.common.document import tables_document
 from gxsim.report.common.proposals import proposal_fix
@@ -56,18 +57,17 @@ from gxsim.report.common.short_node_names import shorten_nodes, with_short_node_
 from gxsim.report.common.unknown import groups_note
 from gxsim.report.failures.applications import (
     list_shown,
-    suite_caveats,
-    suite_facts,
     suite_fields,
     targets_sentence,
     with_accepted_risks,
+    with_suite_notes,
 )
 from gxsim.report.failures.cause_headlines import describe_leading_failures, name_lose_target
 from gxsim.report.failures.connection_errors import detection_facts, error_clause
 from gxsim.report.failures.effects import NAMES, describe_effect
 from gxsim.report.failures.impacts import background_names
 from gxsim.report.failures.luck import luck_clause
-from gxsim.report.failures.missing_nodes import describe_missing_nodes, explain_how_to_add_nodes
+from gxsim.report.failures.missing_nodes import describe_missing_nodes, with_missing_nodes
 from gxsim.report.failures.overloads import describe_lack, overload_facts, overloaded_names, with_load
 from gxsim.report.failures.quorum_risks import describe_quorum_risks
 from gxsim.report.failures.races import ORDER_MATTERS
@@ -85,6 +85,7 @@ from gxsim.report.text.formatting import UNTIL_REPAIR, approximate_duration, cou
 from gxsim.report.text.grid import Grid, Heading, row
 from gxsim.report.text.short_names import list_whole_names
 from gxsim.simulation.dependencies.graph import SERVICE
+from gxsim.util.sentences import Sentence, gxsim_command, parse_command
 
 ABOUT_SURVIVAL = (*ABOUT_OUTAGES, ABOUT_CONTROL_PLANE_NODES)
 # Building the document would search for the gains of the score.
@@ -117,10 +118,13 @@ def survive_answer(
         bound=NOTHING_TO_TEST if result.is_idle else "",
         risks=risks,
         table=None if risks else main_grid(result),
-        facts=[*map(Essential, notes), *_facts(result, ranked)],
+        foot=Foot(
+            checked=[*map(Essential, notes), *_list_checked(result, ranked)],
+            assumed=[*_list_assumed(result)],
+            not_checked=[*_list_undecided_clients(result), *_list_unchecked(result)],
+            next_step=_choose_next_step(result, options, risks),
+        ),
         fixes=_list_other_fixes(result, risks) if with_fixes else (),
-        next_command=_next_command(result, options, risks),
-        caveats=[*_caveats(result)],
         details=lambda: [
             *detail_grids(result, with_causes=with_causes),
             unseen_grid(result.assessment),
@@ -139,10 +143,11 @@ def survive_answer(
         cluster_wide_parts="the control plane and node loads",
     )
     impacts = (judgement.impact for judgement in result.assessment.judgements)
+    answer = with_suite_notes(answer, result.assessment)
     answer = with_absent_backends(with_unseen(answer, result.assessment), result.assessment)
     answer = with_store_notes(answer, impacts, result.assessment)
     if result.lacks_nodes:
-        answer = replace(answer, fixes=[FixLine(Essential(explain_how_to_add_nodes(result.beginning))), *answer.fixes])
+        answer = with_missing_nodes(answer)
     return with_short_node_names(answer, result.judge.classifier.state)
 
 
@@ -345,8 +350,7 @@ def _overloads(result: Survival) -> Sequence[Impact]:
     return next((damage.overloads for damage in damages), result.may_overload)
 
 
-def _facts(result: Survival, risks: Sequence[Risk]) -> Iterator[str]:
-    yield from _list_undecided_clients(result)
+def _list_checked(result: Survival, risks: Sequence[Risk]) -> Iterator[str]:
     if not result.runs_nothing and (summary := " ".join(_summary(result))):
         yield summary
     yield from _describe_harmless_nodes(result)
@@ -354,7 +358,6 @@ def _facts(result: Survival, risks: Sequence[Risk]) -> Iterator[str]:
     yield from _describe_spot_outages(result)
     if warnings := _list_quorum_warnings(result, risks):
         yield describe_quorum_risks(warnings)
-    yield from suite_facts(result.assessment, risks)
     named = {judgement.impact.name for risk in risks if risk.root_cause for judgement in risk.root_cause.judgements}
     unnamed = (f"{name}: {cause}." for name, cause in result.already_down.items() if name not in named)
     if risks or result.harmful():  # otherwise the table lists them
@@ -362,7 +365,7 @@ def _facts(result: Survival, risks: Sequence[Risk]) -> Iterator[str]:
     if result.runs_nothing:
         return
     if not (result.lacks_nodes or result.assessment.outcomes or result.judge.suite.relaxes):
-        yield from _resilience(result)
+        yield from map(Detail if risks else str, _resilience(result))
     yield from overload_facts(_overloads(result))
     if not (result.judge.suite.relaxes or result.verdict.is_error):
         yield from detection_facts(damage for damage in result.damages if damage.kind == ONE_NODE)
@@ -380,7 +383,7 @@ def _facts(result: Survival, risks: Sequence[Risk]) -> Iterator[str]:
     if without_pods and not result.already_down:
         yield f"Services that select no pods: {listed(without_pods, 2)}."
     if result.cannot_restart:
-        yield f"Pods of {listed(result.cannot_restart, 2)} cannot restart; see gxsim check."
+        yield Sentence(f"Pods of {listed(result.cannot_restart, 2)} cannot restart; see ", gxsim_command("check"), ".")
     if webhooks := sorted({name for names in result.matrix.columns["lost_webhooks"] for name in names}):
         yield f"Webhooks that reject new pods during some failures: {listed(webhooks, 2)}."
     if services := sorted({name for names in result.matrix.columns["back_earlier"] for name in names}):
@@ -440,9 +443,9 @@ def _list_undecided_clients(result: Survival) -> Iterator[str]:
     names = list_whole_names(list(map(assessment.judge.applications.label, clients)), MAX_UNDECIDED_WIDTH)
     doubts = (item for item in assessment.judgements if item.fails and item.application in clients)
     if all(item.impact.effect is Effect.AT_RISK and not item.unknown_start for item in doubts):
-        yield f"Undecided: {names} may need what goes down. Fix that, or declare dependencies in a Model."
+        yield f"The targets of {names} are undecided, because they may need what goes down. A Model can declare that."
     else:
-        yield f"Undecided: {names}. Fix the causes above first."
+        yield f"The targets of {names} are undecided until the causes above are fixed."
 
 
 def _summary(result: Survival) -> Iterator[str]:
@@ -503,20 +506,26 @@ def _unsafe_pairs(result: Survival) -> Iterator[str]:
         yield f"{share} {plural(len(pairs), 'causes', 'cause')} {outages}{worst}."
 
 
-def _caveats(result: Survival) -> Iterator[str]:
-    if IGNORES_REPAIR in result.warnings:
-        yield as_sentence(IGNORES_REPAIR)
+def _list_assumed(result: Survival) -> Iterator[str]:
     yield from drift_caveats(result.drift)
     yield from assumed_caveats(_find_assumption(result))
-    yield from suite_caveats(result.assessment)
     if result.beginning is not None and result.beginning.lacks_pods:
         yield "The snapshot has no pods, so gxsim placed them."
+
+
+def _list_unchecked(result: Survival) -> Iterator[str]:
+    if IGNORES_REPAIR in result.warnings:
+        yield as_sentence(IGNORES_REPAIR)
     if not result.has_services:
         yield f"{result.namespace or 'The input'} has no Services."
     if not result.lacks_nodes:
         yield from coverage_caveats(result)
     if result.has_untried_orders or result.uncompared:
-        yield "The limit on simulations left some scheduling orders untried; gxsim lose NODE compares more."
+        yield Sentence(
+            "The limit on simulations left some scheduling orders untried; ",
+            gxsim_command("lose"),
+            " compares more for one node.",
+        )
     if result.anyway:
         yield f"Down at times even without a failure: {listed(result.anyway, 2)}."
     if result.region_label or ZONES in result.asked or REGIONS in result.asked:
@@ -531,36 +540,44 @@ def _find_assumption(result: Survival) -> Assumption | None:
     return None
 
 
-def _next_command(result: Survival, options: Sequence[str], risks: Sequence[Risk]) -> list[str]:
+def _choose_next_step(result: Survival, options: Sequence[str], risks: Sequence[Risk]) -> NextStep | None:
     """Suggest ``check`` during an outage, a plan for a patch or a missed target, or else the first risk's failure."""
     if result.already_down:
-        return ["check"]
+        return NextStep("See what is broken now", gxsim_command("check"))
+    plan = NextStep("Write the fixes as a plan", parse_command(["survive", *options, "--out", "plan"]))
     missed = (item for item in result.assessment.judgements if item.status is Status.VIOLATED)
     missed = (item for item in missed if item.impact.effect is not Effect.CONNECTIONS_FAIL)  # no plan shortens these
     has_patch = bool(risks) and risks[0].has_patch
     if result.planning and (has_patch or any(item.failure is not Disruption.DRAIN for item in missed)):
-        return ["survive", *options, "--out", "plan"]
+        return plan
     if result.planning and result.assessment.lucky and not result.assessment.fails:
-        return ["survive", *options, "--out", "plan"]
+        return plan
     if result.judge.suite and result.verdict is Verdict.OK:
-        return []
-    if unseen := list_undecided(result.assessment):  # a plan proposes the exceptions
+        return None
+    if unseen := list_undecided(result.assessment):
         is_acceptable = all(workload.is_acceptable for workload in unseen)
-        return ["survive", *options, "--out", "plan"] if is_acceptable and result.planning else []
+        return NextStep("Write the exceptions", plan.command) if is_acceptable and result.planning else None
+    if words := _name_worst_failure(result, risks):
+        return NextStep("See what the worst failure stops", parse_command([*words, *options]))
+    return None
+
+
+def _name_worst_failure(result: Survival, risks: Sequence[Risk]) -> list[str]:
+    """Return the subcommand and the arguments that repeat the worst failure, or an empty list if none does harm."""
     for cause in (risk.root_cause for risk in risks):
         if cause and cause.failed and not cause.lead.impact.recovery and not result.has_one_node:
-            return ["lose", name_lose_target(cause), *options]
+            return ["lose", name_lose_target(cause)]
     for outcome in _missed_outcomes(result):
         if outcome.failure is Disruption.DRAIN:
-            return ["drain", "--all", *options]
+            return ["drain", "--all"]
         prefix = "zone/" if outcome.failure is Disruption.ZONE else ""
-        return ["lose", prefix + outcome.worst_failure, *options]
+        return ["lose", prefix + outcome.worst_failure]
     for node in result.at_risk:
-        return ["lose", node, *options]
+        return ["lose", node]
     for kind in (ONE_NODE, ZONES):
         for damage in result.harmful(kind)[:1]:
-            return ["lose", damage.label if kind == ONE_NODE else f"zone/{damage.failure.name}", *options]
-    return ["lose", result.nodes[0], *options] if result.has_one_node else []
+            return ["lose", damage.label if kind == ONE_NODE else f"zone/{damage.failure.name}"]
+    return ["lose", result.nodes[0]] if result.has_one_node else []
 
 
 def _missed_outcomes(result: Survival) -> Iterator[ApplicationOutcome]:

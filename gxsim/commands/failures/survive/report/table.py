@@ -32,12 +32,14 @@ from gxsim.report.text.short_names import MAX_ROW_NAMES, list_whole_names
 from gxsim.simulation.dependencies.graph import CHANNEL, DNS, PATH, SERVICE
 from gxsim.simulation.dependencies.propagation import FAILS, STATES
 from gxsim.simulation.reasons.causes import format_cause
+from gxsim.util.sentences import Option, Sentence
 
 LOADS = ("requests", "limits", "usage")
 MAX_EXPLAINED = 12  # the worst failures, which are simulated again for their causes
 TABLE_WIDTH = 82  # what the column "Stay down" and the gaps leave of 100
 MIN_IMPACT_WIDTH = 24
 MAX_OWNERS_WIDTH = 18
+HOW_TO_SIMULATE_MORE = Sentence(" To simulate more, raise ", Option("--max-losses"), ".")
 
 
 def area_noun(result: Survival, kind: str) -> str:
@@ -269,11 +271,15 @@ def coverage_caveats(result: Survival) -> list[str]:
     if result.verdict.is_error:  # no pair could change that
         skips_pairs = False
     if not parts:
-        return ["Skipped node pairs (--max-losses)."] if skips_pairs else []
+        return (
+            [Sentence("Skipped node pairs, which could cause outages too.", HOW_TO_SIMULATE_MORE)]
+            if skips_pairs
+            else []
+        )
     rest = [f"{inconclusive} are inconclusive"] if inconclusive else []
     if estimated := result.count(ONE_NODE, EvaluationMethod.ESTIMATED):
-        rest.insert(0, f"estimated {counted(estimated, 'node')}")
+        rest.insert(0, f"estimated the downtimes for {counted(estimated, 'node')}")
     others = "; ".join(rest) or "the rest were checked on the dependency graph"
     if skips_pairs:
         others += "; skipped node pairs"
-    return [f"Simulated {listed(parts)}; {others} (--max-losses)."]
+    return [Sentence(f"Simulated {listed(parts)}; {others}.", HOW_TO_SIMULATE_MORE)]

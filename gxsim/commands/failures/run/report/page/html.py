@@ -18,7 +18,7 @@ from gxsim.commands.failures.run.report.screen import summary_answer
 from gxsim.commands.failures.run.report.summary import RunSummary
 from gxsim.report.charts.time_axis import STEPS_S, all_marks, zoom_spans
 from gxsim.report.common.advice import recovery_fixes
-from gxsim.report.common.answer import Answer, FixLine
+from gxsim.report.common.answer import Answer, Essential, FixLine
 from gxsim.report.common.faults import describe_faults
 from gxsim.report.common.gaps import explain_gaps
 from gxsim.report.common.recorded import recorded_lines
@@ -71,7 +71,10 @@ def render(result: Result, loss: LossAnswer | None = None) -> str:
     If *result* is the run of a *loss*, the page opens with the verdict, root causes and fixes of ``gxsim lose``.
     """
     summary, scenario = RunSummary(result, result.namespace), result.case.scenario
-    answer = replace(summary_answer(summary, with_fixes=loss is None), facts=recorded_lines(scenario))
+    answer = summary_answer(summary, with_fixes=loss is None)
+    answer = replace(
+        answer, foot=replace(answer.foot, checked=[*map(Essential, recorded_lines(scenario))], next_step=None)
+    )
     answer = _explain_gaps_portably(answer) if loss is None else _as_loss(answer, loss)
     if result.verdict is not Verdict.OK:
         advice = result.tables if loss is None else loss.advice
@@ -112,7 +115,13 @@ def _explain_gaps_portably(answer: Answer) -> Answer:
 def _as_loss(answer: Answer, loss: LossAnswer) -> Answer:
     """Return the summary of *loss* with the details of its run."""
     summary = _explain_gaps_portably(lose_answer(loss))
-    return replace(summary, next_command=(), details=answer.details, beginning=answer.beginning, about=answer.about)
+    return replace(
+        summary,
+        foot=replace(summary.foot, next_step=None),
+        details=answer.details,
+        beginning=answer.beginning,
+        about=answer.about,
+    )
 
 
 def _scaled_context(result: Result, details: Sequence[Grid], scale: float) -> dict[str, Any]:
