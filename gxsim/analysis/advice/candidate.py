@@ -120,12 +120,15 @@ class Finding:
         The search ends at the first that passes or cannot be tried.
     describe_gain
         Words the first measure before and after a fix, for the brackets behind its action. A downtime needs none.
+    describe_shared_gain
+        Takes its place if the fix also ends other findings. It gets the subjects of all of them.
     """
 
     subjects: tuple[str, ...]
     measures: tuple[Measure, ...]
     candidates: Sequence[Candidate]
     describe_gain: Callable[[float, float], str] | None = None
+    describe_shared_gain: Callable[[Sequence[str]], str] | None = None
 
 
 def read_measure(measure: Measure, tables: Mapping[str, Table]) -> float | None:

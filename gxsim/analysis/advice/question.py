@@ -13,6 +13,7 @@ from gxsim.analysis.edits.edits import parse_edits
 from gxsim.analysis.edits.revisions import Revision
 from gxsim.analysis.outage.failure_sweep import FailureSweep
 from gxsim.analysis.outage.impact import Impact
+from gxsim.analysis.remediation.fixes import Objection
 from gxsim.analysis.runs.runner import SimulationStart
 from gxsim.loader.case import Case
 from gxsim.model.base.table import Table
@@ -23,13 +24,15 @@ class Reply:
     """What a trial compares of a result.
 
     *tables* need hold only those that the findings measure. The *verdict* and the *impacts* must not get worse. A value
-    in *measured* takes the place of the one in the tables, and is None if it is undecided.
+    in *measured* takes the place of the one in the tables, and is None if it is undecided. *harm* is what else the
+    command holds against the changes, such as a new finding.
     """
 
     tables: Mapping[str, Table]
     verdict: Verdict | None = None
     impacts: Sequence[Impact] = ()
     measured: Mapping[Measure, float | None] = field(default_factory=dict)
+    harm: Objection | None = None
 
     def has_value(self, measure: Measure) -> bool:
         return measure in self.measured or measure.table in self.tables

@@ -98,9 +98,7 @@ class _Search:
 
     def run(self) -> list[Fix]:
         while attempts := self._choose_attempts():
-            shared = [
-                attempt for attempt in attempts if not _list_new_nodes([attempt])
-            ]  # the others could lean on these
+            shared = [attempt for attempt in attempts if not _adds_nodes(attempt)]  # the others could lean on these
             alone = [[attempt] for attempt in attempts if attempt not in shared]
             for group in sorted(filter(None, [shared, *alone]), key=lambda group: attempts.index(group[0])):
                 self._try(group)
@@ -256,6 +254,8 @@ class _Search:
 
     def _find_harm(self, reply: Reply, checks: ClusterChecks | None) -> Setback | None:
         before = self._question.reply
+        if reply.harm:
+            return Setback(reply.harm)
         if before.verdict is not None and reply.verdict is not None and reply.verdict > before.verdict:
             return Setback(Objection(ObjectionCode.HARMFUL, f"the verdict becomes {reply.verdict}"))
         was_permanent, permanent = _list_permanent(before), _list_permanent(reply)
@@ -337,6 +337,10 @@ def _join_changes(group: Sequence[Attempt]) -> tuple[Change, ...]:
 
 def _list_new_nodes(group: Sequence[Attempt]) -> list[str]:
     return list(filter(None, map(find_copied_node, _join_changes(group))))
+
+
+def _adds_nodes(attempt: Attempt) -> bool:
+    return any(change.option == "add_node" or find_copied_node(change) for change in attempt.changes)
 
 
 def _overlap(first: Candidate, second: Candidate) -> bool:
