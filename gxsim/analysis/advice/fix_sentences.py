@@ -59,6 +59,8 @@ def describe_tried(attempt: Attempt, earlier: Sequence[Attempt]) -> Fix:
     candidate, finding = attempt.candidate, attempt.findings[0]
     _, before, after = attempt.measured[finding][0]
     gain = (finding.describe_gain or describe_downtime)(before or 0.0, after or 0.0)
+    if finding.describe_shared_gain and len(attempt.measured) > 1:
+        gain = finding.describe_shared_gain([subject for ended in attempt.measured for subject in ended.subjects])
     sentences: list[str] = []
     if attempt.nodes:
         is_shared = any(Counter(attempt.nodes) & Counter(other.nodes) for other in earlier)
