@@ -103,6 +103,11 @@ def parse_command(words: Sequence[str]) -> Command:
     return gxsim_command(*arguments, *options)
 
 
+def kubectl_command(*words: str, namespace: str = "") -> Command:
+    """Build a command of kubectl, in *namespace* if its object has one."""
+    return Command("kubectl", (*words, "-n", namespace) if namespace else words)
+
+
 def list_parts(text: Part) -> tuple[Part, ...]:
     """Return the parts of *text*. Anything but a ``Sentence`` is its own only part."""
     if isinstance(text, Sentence):

@@ -33,6 +33,7 @@ from gxsim.simulation.dependencies.health import HealthInterval
 from gxsim.simulation.dependencies.propagation import WORKING
 from gxsim.simulation.reasons import Reason, ReasonCode
 from gxsim.util.kernels.uptime import NEVER, Windows, intersect_windows, subtract_windows, union_windows
+from gxsim.util.units import listed
 
 if TYPE_CHECKING:
     from gxsim.analysis.outage.failure_screen import FailureScreen
@@ -50,6 +51,12 @@ REASONS = {
     ErrorCause.HEALTH_CHECKS: ReasonCode.NODE_STILL_BALANCED,
     ErrorCause.PARTITION: ReasonCode.CALLS_CROSS_PARTITION,
 }
+LASTING_CAUSES = (
+    ErrorCause.KEPT_ENDPOINTS,
+    ErrorCause.KEPT_LEADER,
+    ErrorCause.FIXED_ENDPOINTS,
+    ErrorCause.UNDETECTED_ENDPOINTS,
+)
 
 
 class ErrorTolerance(NamedTuple):
@@ -278,6 +285,10 @@ class RunErrors:
         sources = sorted(ObjectRef(*source) for source in active)
         if cause in (ErrorCause.DNS_CACHE, ErrorCause.PARTITION):
             sources = []
+        elif cause in LASTING_CAUSES:  # the other Services drop their dead endpoints once the node is noticed
+            lasting = (source for source in errors.sources if self._is_lasting(dead[source]))
+            alike = [ObjectRef(*source) for source in lasting if self._find_lasting_cause([source]) is cause]
+            sources = [source for source in sources if source in alike] or sources
         paused = union_windows([self._errors.pauses.get(part, NEVER) for part in parts])
         pauses = tuple((from_s, to_s) for from_s, to_s in paused.tolist())
         payload = FailedConnections(
@@ -289,7 +300,9 @@ class RunErrors:
             pauses,
             may_serve_peers=any(map(self._errors.dead.may_serve_peers, errors.sources)),
         )
-        names = f"{len(sources)} Services" if len(sources) > 1 else "".join(source.name for source in sources)
+        names = listed([source.name for source in sources], 2) if sources else ""
+        if sources[1:] and cause not in LASTING_CAUSES:
+            names = f"{len(sources)} Services"
         return Impact(
             ref,
             Effect.CONNECTIONS_FAIL,

@@ -3,6 +3,7 @@
 from collections.abc import Iterable
 
 from gxsim.analysis.placement.unschedulable import CONDITION_TAINT_CODES, INELIGIBLE_NODES
+from gxsim.model.k8s.conditions import BY_TAINT
 from gxsim.model.k8s.fit_error import NODE_AFFINITY_CONSTRAINTS, Constraint, FitError, Violation
 from gxsim.util.units import listed
 
@@ -42,7 +43,18 @@ def constraint_label(violation: Violation) -> str:
     """Name a violated constraint in a word or two."""
     if violation.constraint is Constraint.RESOURCE:
         return resource_label(violation.names[0])
+    if _is_pressure(violation):
+        return BY_TAINT[violation.names[0]].type
     return CONSTRAINT_LABELS.get(violation.constraint, str(violation))
+
+
+def _is_pressure(violation: Violation) -> bool:
+    return violation.constraint is Constraint.TAINT and violation.names[0] in BY_TAINT
+
+
+def _is_eligible(violation: Violation) -> bool:
+    """Return True if the pod is meant for the nodes with *violation*. Pressure is a fault of the node, not a rule."""
+    return violation.constraint not in INELIGIBLE_NODES or _is_pressure(violation)
 
 
 def list_blockers(counts: Iterable[tuple[Violation, int]], *, all_nodes: bool) -> list[str]:
@@ -51,14 +63,14 @@ def list_blockers(counts: Iterable[tuple[Violation, int]], *, all_nodes: bool) -
     Cordons then come last of all, because the failed or drained nodes are cordoned in the simulation.
     """
     violations = [violation for violation, _ in counts]
-    eligible = [violation for violation in violations if all_nodes or violation.constraint not in INELIGIBLE_NODES]
+    eligible = [violation for violation in violations if all_nodes or _is_eligible(violation)]
     uncordoned = [violation for violation in violations if violation.constraint is not Constraint.CORDON]
     return list(dict.fromkeys(map(constraint_label, eligible or uncordoned or violations)))
 
 
 def find_decisive_blockers(error: FitError) -> list[tuple[Violation, int]]:
     """Return the violations that each reject every node that the pod may use. They are the real shortage."""
-    eligible = [entry for entry in error.blocking if entry[0].constraint not in INELIGIBLE_NODES]
+    eligible = [entry for entry in error.blocking if _is_eligible(entry[0])]
     candidates = error.node_count - sum(count for _, count in error.blocking) + sum(count for _, count in eligible)
     return [(violation, count) for violation, count in eligible if count >= candidates]
 

@@ -16,15 +16,16 @@ NEARLY_FULL = 0.9  # of the memory of a node; chosen, as for a container's limit
 
 
 class MemoryOverrun(NamedTuple):
-    """The memory that the pods of a ``workload`` use and request on one node."""
+    """The memory that one ``pod`` of a ``workload`` uses and requests."""
 
+    pod: int
     workload: str
     used_bytes: float
     requested_bytes: int
 
 
 class FullNode(NamedTuple):
-    """A ``node`` that uses a ``share`` of its memory, and the workload there that is furthest above its request."""
+    """A ``node`` that uses a ``share`` of its memory, and the pod there that is furthest above its request."""
 
     node: str
     share: float
@@ -56,13 +57,10 @@ def find_full_nodes(state: ClusterState, model: Model) -> list[FullNode]:
 
 
 def _find_overrun(state: ClusterState, usage: PodUsage, pods: Sequence[int]) -> MemoryOverrun | None:
-    by_workload = defaultdict[str, list[int]](list)
-    for pod in pods:
-        by_workload[pod_workload_key(state, pod)].append(pod)
     overruns = []
-    for workload, replicas in by_workload.items():
-        requested_bytes = int(state.requests_of(replicas)[:, MEMORY].sum())
-        overruns.append(MemoryOverrun(workload, usage.peak_memory_bytes(state, replicas), requested_bytes))
+    for pod in pods:  # a sum over the replicas would hide the one that is far above its request
+        used_bytes, requested_bytes = usage.peak_memory_bytes(state, [pod]), int(state.requests_of(pod)[MEMORY])
+        overruns.append(MemoryOverrun(pod, pod_workload_key(state, pod), used_bytes, requested_bytes))
     worst = max(overruns, key=lambda overrun: overrun.used_bytes - overrun.requested_bytes)
     return worst if worst.used_bytes > worst.requested_bytes else None
 
@@ -72,4 +70,4 @@ def describe_overrun(overrun: MemoryOverrun | None) -> str:
     if overrun is None:
         return "no pod there is known to use more than it requests"
     requested = human_bytes(overrun.requested_bytes) if overrun.requested_bytes else "none"
-    return f"{overrun.workload} uses {human_bytes(overrun.used_bytes)} there, but requests {requested}"
+    return f"a pod of {overrun.workload} uses {human_bytes(overrun.used_bytes)} there, but requests {requested}"

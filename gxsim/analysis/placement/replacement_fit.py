@@ -12,7 +12,7 @@ from gxsim.kube.controllers.volume.ephemeral_claims import missing_ephemeral_cla
 from gxsim.kube.controllers.volume.immediate_claims import bind_immediately
 from gxsim.kube.scheduler import Framework, SchedulerProfile, trial_state
 from gxsim.kube.state import ClusterState
-from gxsim.model.k8s.fit_error import Constraint
+from gxsim.model.k8s.fit_error import Constraint, FitError
 from gxsim.model.k8s.pod import PodTemplate
 from gxsim.simulation.reasons import Reason
 
@@ -25,6 +25,7 @@ class SchedulingFailure(NamedTuple):
     message: str
     plugin: str
     constraint: Constraint | None = None
+    fit_error: FitError | None = None
 
 
 class ReplacementFit:
@@ -102,7 +103,9 @@ class ReplacementFit:
         rejection = decision.diagnosis.blocking.rejection_for(int(state.pod_node[pod]))
         message = Reason.unschedulable(decision.diagnosis.fit_error).text(brief=True)
         return (
-            SchedulingFailure(message, rejection.plugin, rejection.violations[0].constraint)
+            SchedulingFailure(
+                message, rejection.plugin, rejection.violations[0].constraint, decision.diagnosis.fit_error
+            )
             if rejection
             else SchedulingFailure(message, "")
         )

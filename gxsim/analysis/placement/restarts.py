@@ -32,7 +32,7 @@ from gxsim.loader.apply.required_objects import reference_path
 from gxsim.loader.case import Case
 from gxsim.loader.source_locations import ObjectField
 from gxsim.model.k8s.denial import Denial
-from gxsim.model.k8s.fit_error import Constraint
+from gxsim.model.k8s.fit_error import Constraint, FitError
 from gxsim.model.k8s.pod import Pod, PodTemplate
 from gxsim.model.k8s.rbac import Key
 from gxsim.simulation.bootstrap.snapshot import has_no_status
@@ -59,7 +59,7 @@ class RestartObstacle(Struct, frozen=True):
     """A problem that a replacement pod meets at one ``stage``, with the ``place`` of the field that causes it.
 
     If ``stops`` is False, it is only a warning. ``denial`` is set for admission, and ``constraint`` for a volume that
-    the scheduler rejects. ``summary`` and ``fix`` replace the default wording.
+    the scheduler rejects. ``fit_error`` is set if no node fits. ``summary`` and ``fix`` replace the default wording.
     """
 
     stage: str
@@ -70,6 +70,7 @@ class RestartObstacle(Struct, frozen=True):
     constraint: Constraint | None = None
     summary: str = ""
     fix: str = ""
+    fit_error: FitError | None = None
 
 
 class UnknownRequirement(NamedTuple):
@@ -308,7 +309,7 @@ class _RestartChecker:
             )
         if new_node.refusal:
             message = f"{message}; {refusal_reason(new_node.refusal)}"
-        return RestartObstacle(KUBELET if plugin == KUBELET else SCHEDULER, message, place)
+        return RestartObstacle(KUBELET if plugin == KUBELET else SCHEDULER, message, place, fit_error=failure.fit_error)
 
     def _find_broken_pvc(self, stored: PodTemplate, message: str) -> RestartObstacle | None:
         """Return an obstacle with *message* if a PVC of the pod template *stored* is Lost or being deleted."""

@@ -37,6 +37,7 @@ from gxsim.analysis.remediation.propose import (
 from gxsim.analysis.remediation.remedy import Remedy
 from gxsim.analysis.remediation.safety import NEEDS_REPLICATION
 from gxsim.analysis.remediation.unblock import Unblocker, WorkloadUnblocker
+from gxsim.analysis.remediation.unready_pods import propose_for_unready
 from gxsim.analysis.runs.reschedule import NodeDisruption, pods_on_nodes
 from gxsim.analysis.targets.applications import CONTROL_PLANE_APPLICATION
 from gxsim.analysis.targets.judge import Judge, Judgement, Status
@@ -44,6 +45,7 @@ from gxsim.analysis.targets.luck import MIN_REDUNDANT, Luck
 from gxsim.analysis.targets.mechanisms import waits_for_control_plane
 from gxsim.analysis.targets.root_causes import Harm, RootCause
 from gxsim.kube.kubelet.node_local_data import find_misplaced_data
+from gxsim.kube.scheduler import Framework
 from gxsim.kube.state import PENDING, ClusterState, pod_workload_key
 from gxsim.loader.case import Case
 from gxsim.model.k8s.fit_error import CAPACITY_CONSTRAINTS
@@ -122,6 +124,7 @@ KINDS = {  # the kinds of the remedies that are more specific than a table shows
     Remedy.RAISE_QUOTA: Remedy.QUOTA,
     Remedy.POOL_LIMIT: Remedy.NODE,
     Remedy.REBALANCE: Remedy.SPREAD,
+    Remedy.SPREAD_THROUGH_OWNER: Remedy.THROUGH_OWNER,
     Remedy.ZONE_SPREAD: Remedy.SPREAD,
     Remedy.THIRD_MEMBER: Remedy.SPARE_MEMBER,
     Remedy.RESTORE_MEMBERS: Remedy.SPARE_MEMBER,
@@ -215,6 +218,8 @@ class RemedyChooser:
         remedy = self._find_plain_remedy(cause, codes)
         if remedy is Remedy.DECLARE_START and (start := cause.worst.unknown_start):
             return Choice(remedy, Proposal.from_text(start.fix, start.workload))
+        if remedy is Remedy.UNKNOWN and cause.harm is Harm.DOWN_NOW and (repair := self._propose_repair(cause)):
+            return Choice(remedy, repair)
         if remedy:
             return self._with_failover_timeout(_choose_plainly(remedy, cause), cause)
         if isinstance(impact.payload, Overloaded):
@@ -240,10 +245,7 @@ class RemedyChooser:
         if stranded is None:
             return None
         disruption = NodeDisruption.DRAIN if cause.failure is Disruption.DRAIN else NodeDisruption.FAILURE
-        if disruption not in self._unblockers:
-            unblocker = Unblocker(self._state, self._case.model, self._case.profile, disruption)
-            self._unblockers[disruption] = WorkloadUnblocker(unblocker)
-        return self._unblockers[disruption].propose(stranded)
+        return self._get_unblocker(disruption).propose(stranded)
 
     def propose_shared_nodes(self, causes: Sequence[RootCause], workloads: Collection[str]) -> Proposal | None:
         """Return one set of new nodes for the pods that the failures of *causes* leave Pending in all *workloads*."""
@@ -254,6 +256,24 @@ class RemedyChooser:
             return pod_workload_key(state, pod) in workloads
 
         return Unblocker(self._state, self._case.model, self._case.profile, disruption, is_wanted).propose(failures)
+
+    def _get_unblocker(self, disruption: NodeDisruption) -> WorkloadUnblocker:
+        if disruption not in self._unblockers:
+            unblocker = Unblocker(self._state, self._case.model, self._case.profile, disruption)
+            self._unblockers[disruption] = WorkloadUnblocker(unblocker)
+        return self._unblockers[disruption]
+
+    def _propose_repair(self, cause: RootCause) -> Proposal | None:
+        """Return the fix for the first pod of *cause* that is not Ready now, unless its node has failed."""
+        state = self._state
+        unready = (state.pod_active & ~state.pod_ready).nonzero()[0].tolist()
+        pod = next((pod for pod in unready if self._is_own_pod(pod, cause)), None)
+        if pod is None or (state.pod_node[pod] != PENDING and not state.nodes[state.pod_node[pod]].ready):
+            return None
+        if state.pod_node[pod] == PENDING and (error := Framework(state, self._case.profile).decide(pod).fit_error):
+            stranded = Unschedulable.of_pod(state, pod, error)
+            return self._get_unblocker(NodeDisruption.FAILURE).propose(stranded, state.pending_pods())
+        return propose_for_unready(state, self._case, pod)
 
     def _propose_for_weakness(self, weakness: Weakness, cause: RootCause) -> Proposal:
         if weakness is Weakness.CONTROL_PLANE:

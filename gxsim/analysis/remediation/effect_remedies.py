@@ -2,7 +2,7 @@
 
 from gxsim.analysis.base.verdict import Verdict
 from gxsim.analysis.outage.effects import Effect, TrafficProblem, UnsimulatedRequests
-from gxsim.analysis.outage.impact import Impact
+from gxsim.analysis.outage.impact import Impact, is_route
 from gxsim.analysis.outage.slow_etcd import MAX_FSYNC_S
 from gxsim.analysis.remediation.proposal import Proposal
 from gxsim.analysis.state.reported_trouble import describe_next_step
@@ -39,6 +39,14 @@ def _describe_repair(reason: Reason) -> str:
     """Say what ends an outage that is under way for *reason*, or return "" if that alone does not tell."""
     if reason.code is ReasonCode.BACKEND_SCALED_TO_ZERO:
         return f"scale {reason.object} up"
+    if reason.code is ReasonCode.BACKEND_DOES_NOT_EXIST:
+        return f"point the route at an existing Service, or create Service {reason.object}"
+    if reason.code is ReasonCode.BACKEND_LACKS_PORT:
+        return f"point the route at a port that Service {reason.object} has"
+    if reason.code is ReasonCode.BACKEND_NOT_IN_INPUT:
+        return f"add Service {reason.object} to the input, or point the route at an existing Service"
+    if reason.code is ReasonCode.NO_NAMED_PORT:
+        return "set the targetPort of the Service to a port that its pods have"
     if reason.code is ReasonCode.TERMINATING_AT_START:
         return f"find out why pod {reason.object} does not stop, from its logs and its finalizers"
     return describe_next_step(reason.details["report"]) if reason.code is ReasonCode.REPORTS_CONDITION else ""
@@ -59,7 +67,7 @@ def propose_for_effect(impact: Impact) -> Proposal | None:
     selects_no_pod = any(reason.code is ReasonCode.SELECTS_NO_POD for reason in list_reasons(impact.reason))
     effect = Effect.NO_PODS if selects_no_pod and not impact.dependency else impact.effect
     action = ACTIONS.get(effect, "").format(name=impact.name)
-    if impact.is_preexisting and not impact.dependency:
+    if impact.is_preexisting and (is_route(impact) or not impact.dependency):
         action = next(filter(None, map(_describe_repair, list_reasons(impact.reason))), action)
     if isinstance(impact.payload, TrafficProblem):
         action = impact.payload.fix

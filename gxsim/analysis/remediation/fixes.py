@@ -164,11 +164,12 @@ Shorthands = tuple[Shorthand, ...]
 
 def replicated_workloads(cluster: Cluster) -> dict[ObjectTarget, Workload]:
     """Return the workloads that have their own replica count and pod template."""
-    return {
-        ObjectTarget(kind=workload.kind, name=workload.name, namespace=workload.namespace): workload
-        for workload in cluster.workloads
-        if _is_replicated(workload)
-    }
+    return {target_of(workload): workload for workload in cluster.workloads if _is_replicated(workload)}
+
+
+def target_of(workload: Workload) -> ObjectTarget:
+    """Return *workload* as the target of a fix."""
+    return ObjectTarget(kind=workload.kind, name=workload.name, namespace=workload.namespace)
 
 
 def _is_replicated(workload: Workload) -> bool:

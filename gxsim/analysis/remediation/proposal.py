@@ -30,6 +30,7 @@ if TYPE_CHECKING:
     from gxsim.analysis.remediation.known_remedies import KnownRemedy
 
 MAX_CANDIDATES = 3
+HIDDEN_CAUSES = (Remedy.RELIEVE_NODE, Remedy.GIVE_UP_VOLUME)
 
 
 @dataclass(frozen=True, slots=True)
@@ -43,7 +44,7 @@ class Proposal(TypedCell):
     *blocker* is the recorded reason for the harm, as a clause such as ``blocked by CPU``; it is empty if the text of
     the remedy gives that reason. A remedy that adds a node adds *times* copies of the node *like*. A *purpose* is a
     clause that begins the sentence, and an *alternative* one that ends it. *patches* make the change, where ``--out``
-    can write it.
+    can write it. A *hint* is a further sentence on this step, such as its command.
 
     The steps in *then* are needed as well. *remains* says what all steps together do not end, or what was not checked.
     A fix for the Pending pods of several *workloads* lists the keys of all that its settings and nodes are for.
@@ -76,6 +77,7 @@ class Proposal(TypedCell):
     subject: ObjectRef | None = field(default=None, compare=False)
     known: "KnownRemedy | None" = None
     moves: "ClearingMoves | None" = None
+    hint: str = ""
     edits: tuple[Change, ...] = field(default=(), compare=False)
     fallbacks: tuple["Proposal", ...] = field(default=(), compare=False)
 
@@ -137,8 +139,7 @@ class Proposal(TypedCell):
     def sentence(self) -> str:
         """The ``action`` with its reasons and conditions, but without the further steps and what remains."""
         remarks = [self._fill(self.remedy.objection), self.blocker]
-        if self.changes:
-            remarks += NOT_SIMULATED, *self.conditions
+        remarks += (NOT_SIMULATED, *self.conditions) if self.changes else self.conditions
         return self._word([remark for remark in remarks if remark])
 
     def _word(self, remarks: Sequence[str]) -> str:
@@ -149,6 +150,7 @@ class Proposal(TypedCell):
             text = f"{self.purpose}, " + _as_clause(text)
         if self.alternative:
             text += ("; " if self.is_decision else ", or ") + self.alternative
+        text = join_sentences([text, self.hint], ". ")
         return f"{self.moves}. Otherwise, " + _as_clause(text) if self.moves else text
 
     def _fill(self, template: str) -> str:
@@ -163,6 +165,11 @@ class Proposal(TypedCell):
         for text, key, _, _ in Formatter().parse(template):
             parts += [text, values[key]] if key else [text]
         return Sentence(*parts)
+
+    @property
+    def cause(self) -> str:
+        """A sentence on what lies behind the scheduler's message, or "" if that message says it all."""
+        return _as_sentence(self._fill(self.remedy.objection)) + "." if self.remedy in HIDDEN_CAUSES else ""
 
     @property
     def has_patches(self) -> bool:

@@ -10,8 +10,6 @@ from math import ceil, isfinite
 
 import numpy as np
 
-from gxsim.analysis.buying.copy_market import choose_node_to_copy
-from gxsim.analysis.placement.blocker_labels import describe_blockers, resource_label
 from gxsim.analysis.placement.new_node import NewNodePredictor
 from gxsim.analysis.remediation.actions import choose_action, describe_grounds
 from gxsim.analysis.remediation.causes import (
@@ -31,6 +29,7 @@ from gxsim.analysis.remediation.changes import (
     allow_one_eviction,
     find_toleration_s,
     list_changes,
+    list_edits,
     scale_to,
 )
 from gxsim.analysis.remediation.decisions import find_grounds
@@ -41,10 +40,9 @@ from gxsim.analysis.remediation.fixes import (
     ObjectionCode,
     Shorthand,
     Shorthands,
+    target_of,
 )
 from gxsim.analysis.remediation.known_remedies import KnownRemedy
-from gxsim.analysis.remediation.neighbours import find_neighbour
-from gxsim.analysis.remediation.node_copies import find_allowed_by_pod_rules, find_large_enough
 from gxsim.analysis.remediation.preemption import propose_for_preemption
 from gxsim.analysis.remediation.proposal import Proposal
 from gxsim.analysis.remediation.redundancy import (
@@ -65,15 +63,15 @@ from gxsim.analysis.remediation.safety import (
     list_conditions,
     list_replica_objections,
     list_single_pod_objections,
+    shared_volumes,
 )
+from gxsim.analysis.remediation.scheduling import STAYS_ATTACHED, propose_for_confinement, propose_for_unschedulable
 from gxsim.analysis.remediation.second_replica import is_assumed_stateless, needs_confirmation
-from gxsim.analysis.remediation.unbound_claims import propose_for_unbound_claim
-from gxsim.analysis.remediation.usable_nodes import find_tolerated_nodes, find_usable_nodes
+from gxsim.analysis.remediation.usable_nodes import find_tolerated_nodes, find_usable_nodes, lacks_on_demand_node
 from gxsim.analysis.runs.reschedule import rescheduling_blocker
-from gxsim.kube.controllers.admission.node_name import allowed_nodes
+from gxsim.analysis.state.unready_pods import find_reported_pod
 from gxsim.kube.datastores.resolution import index_declared_stores
 from gxsim.kube.demand.containers import find_memory_peaks
-from gxsim.kube.scheduler.plugins.taint_toleration import first_untolerated
 from gxsim.kube.state import (
     MEMORY,
     NO_OWNER,
@@ -86,70 +84,26 @@ from gxsim.kube.state import (
 )
 from gxsim.kube.state.ownership import active_pods_of, owners_with_key
 from gxsim.kube.state.usage import PodUsage
-from gxsim.kube.state.volume_nodes import (
-    describe_volume_topology,
-    disk_nodes,
-    find_pinning_volumes,
-    volume_nodes,
-)
-from gxsim.loader.node_pools.membership import is_tainted_control_plane
-from gxsim.loader.nodes.cloned_nodes import is_pool_taint, new_node_like
-from gxsim.loader.scenario.targets import ObjectTarget
 from gxsim.model.base.object_ref import ObjectRef
 from gxsim.model.catalogue.lookup import find_software, guess_datastore
 from gxsim.model.catalogue.software import Category
-from gxsim.model.k8s.cluster import Volume, Workload
-from gxsim.model.k8s.fit_error import INTER_POD_CONSTRAINTS, NODE_AFFINITY_CONSTRAINTS, Constraint, FitError
-from gxsim.model.k8s.node import Node, zone_of
-from gxsim.model.k8s.node_pool import NODE_COUNT, SPOT_LABELS, PoolRefusal, RefusalCause, is_spot
-from gxsim.model.k8s.pod import PodTemplate
+from gxsim.model.k8s.cluster import Workload
+from gxsim.model.k8s.fit_error import FitError
+from gxsim.model.k8s.node import zone_of
+from gxsim.model.k8s.node_pool import is_spot
 from gxsim.model.k8s.remedy_entry import SEVERAL_NODES, SHARED_NODE, SHARED_ZONE
 from gxsim.model.spec.model import Model, find_usage
 from gxsim.simulation.dependencies.single_points import SinglePoints
-from gxsim.simulation.raft.control_plane_roles import control_plane_roles
 from gxsim.simulation.reasons import ReasonCode
-from gxsim.simulation.reasons.pools import format_limit
 from gxsim.simulation.results.overloads import Bottleneck, Resource, Shortage
+from gxsim.util.sentences import Sentence, kubectl_command
 from gxsim.util.units import listed
 
 THROTTLED_SHARE = 0.25  # assumed: below this share of its CPU limit, the work itself may be what is slow
 HPA_MARGINS = (1.5, 3.0)  # assumed: an HPA aims below full use, so it wants more pods than just end the overload
 THIRD_SITE = "a third zone or site"
-STAYS_ATTACHED = "The pod may still wait until its failed node is tainted out-of-service"
+REVERTS_EDITS = (ObjectionCode.ADDON_MANAGED, ObjectionCode.OPERATOR_OWNED)
 NEEDS_ONLY_NODE = (ObjectionCode.ADDON_MANAGED, ObjectionCode.DAEMON_SET)  # these follow the number of nodes
-VOLUME_PLACE_CONSTRAINTS = frozenset({Constraint.VOLUME_NODE_AFFINITY, Constraint.VOLUME_ZONE})
-MISSING_VOLUME_CONSTRAINTS = frozenset(
-    {
-        Constraint.NO_MATCHING_PV,
-        Constraint.STORAGE_CAPACITY,
-        Constraint.BOUND_PV_MISSING,
-        Constraint.PV_NOT_FOUND,
-        Constraint.PVC_NOT_FOUND,
-        Constraint.PVC_LOST,
-        Constraint.PVC_UNBOUND,
-    }
-)
-FULL_NODE_REMEDIES = {  # the first that applies
-    Constraint.VOLUME_COUNT: Remedy.ATTACH_LIMIT,
-    Constraint.POD_COUNT: Remedy.POD_LIMIT,
-    Constraint.RESOURCE: Remedy.ADD_NODE,
-}
-SEPARATING_RULES = {
-    Constraint.POD_ANTI_AFFINITY: "pod anti-affinity",
-    Constraint.EXISTING_POD_ANTI_AFFINITY: "anti-affinity of other pods against those",
-    Constraint.TOPOLOGY_SPREAD: "topology spread constraints",
-    Constraint.HOST_PORT: "hostPort",
-}
-WITHOUT_OWN_CAUSE = (  # their sentences do not say what blocks the pod
-    Remedy.ADD_NODE,
-    Remedy.SPARE_NODE,
-    Remedy.POOL_SIZE,
-    Remedy.FREE_NODE,
-    Remedy.ONLY_NODE,
-    Remedy.LARGER_NODE,
-    Remedy.CONTROL_PLANE_NODE,
-    Remedy.SCHEDULING_RULES,
-)
 LIMIT_REMEDIES = {
     Resource.MEMORY_LIMIT: Remedy.MEMORY_GROWTH,
     Resource.NODE_MEMORY: Remedy.MEMORY_REQUEST,
@@ -174,9 +128,9 @@ def propose_fix(cause: Cause, state: ClusterState, model: Model) -> Proposal:
             proposal = _with_volume_node(_add_redundancy(cause, state, model), cause, state, model)
             return _with_eviction(proposal, cause.failed[0], state, model)
         case Unschedulable():
-            return _with_blocker(_make_schedulable(cause, state, model), describe_blockers(cause.fit_error))
+            return propose_for_unschedulable(cause, state, model)
         case Confined():
-            return _widen(cause, state, model)
+            return propose_for_confinement(cause, state, model)
         case Preempted():
             return propose_for_preemption(cause)
         case NodeOutOfMemory():
@@ -209,7 +163,7 @@ def propose_for_target(cause: Cause, state: ClusterState, model: Model, excess_s
         return proposal
     if check_quota(state, workload) or not (proposal.is_decision or needs_confirmation(state.cluster, workload)):
         return proposal
-    fixes = (Shorthand(Remedy.FASTER_EVICTION, _target_of(workload)),)
+    fixes = (Shorthand(Remedy.FASTER_EVICTION, target_of(workload)),)
     if find_toleration_s(workload.template) - TOLERATION_S < excess_s or check_fixes(state, model, fixes, pod):
         return proposal
     return _change(state, workload, fixes)
@@ -238,7 +192,7 @@ def propose_dns_checks(population: str, model: Model) -> Proposal:
 def propose_on_demand_node(state: ClusterState, workloads: Iterable[Workload]) -> Proposal | None:
     """Return a node for the first of *workloads* that only Spot nodes take, but not by its own choice."""
     for workload in workloads:
-        if _lacks_on_demand_node(state, workload.template):
+        if lacks_on_demand_node(state, workload.template):
             return Proposal(Remedy.ON_DEMAND_NODE, workload.key)
     return None
 
@@ -249,12 +203,6 @@ def propose_leaving_spot(state: ClusterState, workloads: Iterable[Workload]) -> 
         if all(is_spot(state.nodes[row]) for row in find_usable_nodes(state, workload.template)):
             return Proposal(Remedy.ONLY_SPOT, workload.key)
     return None
-
-
-def _lacks_on_demand_node(state: ClusterState, template: PodTemplate) -> bool:
-    nodes = [state.nodes[row] for row in find_usable_nodes(state, template)]
-    on_demand = [replace(node, labels={k: v for k, v in node.labels.items() if k not in SPOT_LABELS}) for node in nodes]
-    return all(map(is_spot, nodes)) and bool(allowed_nodes(template, on_demand))
 
 
 def propose_for_overload(cause: Shortage, saturation: float | None = None) -> Proposal:
@@ -272,7 +220,7 @@ def propose_for_overload(cause: Shortage, saturation: float | None = None) -> Pr
             list_maximums(max_replicas, saturation)[0],
         )
         change = ValueChange(hpa, "maxReplicas", str(max_replicas), str(maximum))
-        return Proposal(Remedy.CHANGE, proposal.name, changes=(change,))
+        return Proposal(Remedy.CHANGE, proposal.name, changes=(change,), edits=list_edits([change]))
     return proposal
 
 
@@ -308,6 +256,8 @@ def _add_redundancy(cause: TooFewPods, state: ClusterState, model: Model) -> Pro
             return Proposal(Remedy.DECISION, name, details, objections=(objection,), remains=_describe_downside(known))
         if len(state.nodes) == 1 and objection.code in NEEDS_ONLY_NODE:
             return Proposal(Remedy.SECOND_NODE, name)
+        if workload and objection.code in REVERTS_EDITS and len(cause.failed) > 1 and not cause.is_quorum:
+            return _separate_owned_pods(cause, workload, objection, state)
         is_owned = workload and workload.replicas < 2 and objection == check_edit(workload)
         return _decision(state, name, workload, objection, *(list_replica_objections(state, pod) if is_owned else ()))
     assert workload is not None
@@ -327,7 +277,7 @@ def _add_redundancy(cause: TooFewPods, state: ClusterState, model: Model) -> Pro
         return _decision(state, name, workload, objection)
     if not cause.gets_node and (confinement := _find_confinement(state, workload, is_zonal=cause.is_zonal)):
         return confinement
-    for fixes in list_redundancy_fixes(cause, _target_of(workload), workload, state, model):
+    for fixes in list_redundancy_fixes(cause, target_of(workload), workload, state, model):
         objection = check_fixes(state, model, fixes, pod)
         if objection is None:
             if adds_replica(fixes) and (quota := check_quota(state, workload)):
@@ -335,9 +285,25 @@ def _add_redundancy(cause: TooFewPods, state: ClusterState, model: Model) -> Pro
             return _change(state, workload, fixes)
     assert objection is not None  # the causes that have no fix have returned above
     if objection.code is ObjectionCode.ALREADY_SET:
-        details = {"domain": "zone" if cause.is_zonal else "node", "setting": objection.object}
-        return Proposal(Remedy.REBALANCE, name, details, objections=(objection,))
+        return _rebalance(cause, name, objection, f"it has {objection.object}", state)
     return _decision(state, name, workload, objection)
+
+
+def _separate_owned_pods(cause: TooFewPods, workload: Workload, owner: Objection, state: ClusterState) -> Proposal:
+    """Return the fix for replicas that fail together, and whose *owner* would revert a spread constraint."""
+    if confinement := _find_confinement(state, workload, is_zonal=cause.is_zonal):
+        return confinement
+    if workload.kind == "Deployment" and not shared_volumes(workload):
+        return _rebalance(cause, workload.key, owner, "the scheduler prefers to separate them", state)
+    details = {"domain": "zone" if cause.is_zonal else "node", "owner": owner.object}
+    return Proposal(Remedy.SPREAD_THROUGH_OWNER, workload.key, details, objections=(owner,))
+
+
+def _rebalance(cause: TooFewPods, name: str, objection: Objection, rule: str, state: ClusterState) -> Proposal:
+    details, hint = {"domain": "zone" if cause.is_zonal else "node", "rule": rule}, ""
+    if pod := find_reported_pod(state, cause.failed[-1]):
+        hint = Sentence("Run ", kubectl_command("delete", "pod", pod.name, namespace=pod.template.namespace))
+    return Proposal(Remedy.REBALANCE, name, details, objections=(objection,), hint=hint)
 
 
 def _find_quorum_remedy(cause: TooFewPods, workload: Workload | None, state: ClusterState) -> KnownRemedy | None:
@@ -395,7 +361,7 @@ def _with_eviction(proposal: Proposal, pod: int, state: ClusterState, model: Mod
     workload = None if row == NO_OWNER else state.owners[row].workload
     if workload is None or workload.kind == "StatefulSet" or isfinite(find_toleration_s(workload.template)):
         return proposal  # a StatefulSet waits for its old pod anyway
-    fixes = (Shorthand(Remedy.FASTER_EVICTION, _target_of(workload)),)
+    fixes = (Shorthand(Remedy.FASTER_EVICTION, target_of(workload)),)
     if check_replaceable(state, pod, workload) or check_fixes(state, model, fixes, pod):
         return proposal
     step = replace(_change(state, workload, fixes), blocker="its pods never leave a failed node")
@@ -412,7 +378,7 @@ def _with_volume_node(proposal: Proposal, cause: TooFewPods, state: ClusterState
         return proposal
     if NewNodePredictor(state).predict(pod).is_possible:
         return proposal
-    step = _make_schedulable(Unschedulable.of_pod(state, pod, FitError(0), nodes), state, model)
+    step = propose_for_unschedulable(Unschedulable.of_pod(state, pod, FitError(0), nodes), state, model)
     return replace(proposal, then=(step,), remains=STAYS_ATTACHED) if step.like else proposal
 
 
@@ -425,10 +391,6 @@ def _count_ready(state: ClusterState, rows: Sequence[int]) -> int:
     """Count the Ready pods whose top-level owner is in *rows*."""
     is_ready, top_owners = state.pod_active & state.pod_ready, pod_top_owners(state)
     return sum(int(np.count_nonzero(is_ready & (top_owners == row))) for row in rows)
-
-
-def _target_of(workload: Workload) -> ObjectTarget:
-    return ObjectTarget(kind=workload.kind, name=workload.name, namespace=workload.namespace)
 
 
 def _change(state: ClusterState, workload: Workload, fixes: Shorthands) -> Proposal:
@@ -456,227 +418,6 @@ def _decision(state: ClusterState, name: str, workload: Workload | None, *object
     grounds = find_grounds(state, workload, objections)
     details = {"action": choose_action(grounds), "grounds": describe_grounds(grounds)}
     return Proposal(Remedy.DECISION, name, details, objections=grounds.objections)
-
-
-# ---- scheduling -------------------------------------------------------------------------------------------------
-
-
-def _with_blocker(proposal: Proposal, blocker: str) -> Proposal:
-    return replace(proposal, blocker=blocker) if proposal.remedy in WITHOUT_OWN_CAUSE else proposal
-
-
-def _widen(cause: Confined, state: ClusterState, model: Model) -> Proposal:
-    """Return the fix that gives a confined workload a node for the time when its own nodes are down."""
-    workload, blocker = cause.workload, cause.rule and f"restricted by {cause.rule}"
-    if workload.kind == "DaemonSet":
-        return Proposal(Remedy.ANY_NODE, workload.key, blocker=blocker)
-    if cause.is_zonal:
-        return Proposal(Remedy.ONE_ZONE, workload.key, blocker=blocker)
-    volumes = find_pinning_volumes(state, workload.template)
-    stranded = Unschedulable(workload.key, workload.template, volumes, FitError(0), cause.nodes)
-    proposal = _with_blocker(_make_schedulable(stranded, state, model), blocker)
-    if proposal.remedy is Remedy.VOLUME_NODE:
-        return replace(proposal, remains=STAYS_ATTACHED)
-    if proposal.remedy is Remedy.LARGER_NODE and (resources := _list_excess_requests(state, workload.template)):
-        return replace(proposal, blocker=f"blocked by {listed(resources)}")
-    return proposal
-
-
-def _list_excess_requests(state: ClusterState, template: PodTemplate) -> list[str]:
-    """Name the resources of which a pod of *template* requests more than any of its nodes has."""
-    nodes = [state.nodes[row] for row in find_usable_nodes(state, template)]
-    requests = sorted(template.requests.items())
-    excess = (name for name, amount in requests if all(node.allocatable.get(name, 0) < amount for node in nodes))
-    return list(map(resource_label, excess))
-
-
-def _make_schedulable(cause: Unschedulable, state: ClusterState, model: Model) -> Proposal:
-    """Work out what the pod needs from the nodes that it may use. The scheduler's message also counts all others."""
-    name, template, error = cause.name, cause.template, cause.fit_error
-    violations = (error.pod_violation, *(violation for violation, _ in error.blocking))
-    if missing := next((v for v in violations if v and v.constraint in MISSING_VOLUME_CONSTRAINTS), None):
-        is_unbound = missing.constraint is Constraint.PVC_UNBOUND
-        for_claim = propose_for_unbound_claim(state, template, name) if is_unbound else None
-        return for_claim or Proposal(Remedy.VOLUME, name, {"why": missing.text("nodes ")})
-    if error.pod_violation and error.pod_violation.constraint is Constraint.DEVICE_OBJECT_MISSING:
-        return Proposal(Remedy.DEVICE_OBJECT, name, {"why": error.pod_violation.text("nodes ")})
-    eligible, servers = find_usable_nodes(state, template), set(control_plane_roles(state, model).nodes)
-    if not eligible:
-        selected = allowed_nodes(template, state.nodes)
-        proposal = _admit_to_nodes(name, selected, servers, error.constraints)
-        keys = list_untolerated_keys(template, state.nodes[min(selected - servers)]) if selected - servers else ()
-        remark = f"untolerated taint {listed(keys)}" if keys else ""
-        return replace(proposal, blocker=remark, taints=keys)
-    if places := _find_separate_places(state, cause.volumes):
-        return Proposal(Remedy.VOLUMES_APART, name, {"places": listed(places)})
-    is_bound = cause.is_daemon or template.names_its_nodes
-    for volume in cause.volumes:
-        eligible &= set(volume_nodes(state, volume))
-        is_bound |= bool(disk_nodes(state, volume))
-        if not eligible and (disks := disk_nodes(state, volume)):
-            return _admit_to_disk(name, template, state.nodes[disks[0]])
-        if not eligible and (place := describe_volume_topology(volume)):
-            return Proposal(Remedy.VOLUME_PLACE, name, {"place": place})
-    if not eligible:
-        return Proposal(Remedy.REACH_VOLUME, name)
-    if Constraint.DEVICES in error.constraints and not is_bound:
-        return Proposal(Remedy.DEVICES, name)
-    if is_bound:
-        return _free_own_node(cause, state, model, eligible)
-    return _propose_first_node(cause, state, eligible)
-
-
-def _find_separate_places(state: ClusterState, volumes: Sequence[Volume]) -> list[str]:
-    """Return the places of *volumes* if they differ and no node reaches them all. A new node would not either."""
-    places = sorted({describe_volume_topology(volume) for volume in volumes} - {""})
-    if len(places) < 2:
-        return []
-    shared_nodes = set.intersection(*(set(volume_nodes(state, volume)) for volume in volumes))
-    return [] if shared_nodes else places
-
-
-def _admit_to_disk(name: str, template: PodTemplate, node: Node) -> Proposal:
-    """Return the fix for a pod that may not use the *node* whose disk has its volume. No new node would help."""
-    keys = list_untolerated_keys(template, node)
-    if not (keys and allowed_nodes(template, [node])):
-        return Proposal(Remedy.REACH_VOLUME, name)
-    return Proposal(Remedy.TAINTED_VOLUME_NODE, name, {"node": node.name, "taint": listed(keys)}, taints=keys)
-
-
-def list_untolerated_keys(template: PodTemplate, node: Node) -> tuple[str, ...]:
-    """Return the keys of the node's permanent taints that *template* does not tolerate."""
-    permanent = (taint for taint in node.taints if is_pool_taint(taint.key))
-    return tuple(sorted({taint.key for taint in permanent if first_untolerated([taint], template.tolerations)}))
-
-
-def _free_own_node(cause: Unschedulable, state: ClusterState, model: Model, eligible: set[int]) -> Proposal:
-    """Return the fix for a pod that is tied to the *eligible* nodes, so that a new node is of no use."""
-    name, constraints = cause.name, cause.fit_error.constraints
-    requests = state.request_vector(cause.template, cause.template.requests)
-    large_enough = [row for row in eligible if (state.allocatable[row] >= requests).all()]
-    if not large_enough and Constraint.RESOURCE in constraints:
-        return Proposal(Remedy.LARGER_NODE, name)
-    node = min(large_enough or eligible)
-    details = {"node": state.nodes[node].name}
-    is_full = not constraints.isdisjoint(FULL_NODE_REMEDIES)
-    if cause.is_daemon and is_full:
-        return Proposal(Remedy.DAEMON_PRIORITY, name)
-    if _are_unavailable(cause, state, eligible):
-        return Proposal(Remedy.ONLY_NODE, name, details)
-    if not is_full:
-        return _relax_rules(cause)
-    neighbour = find_neighbour(state, model, node, name, cause.template)
-    return Proposal(Remedy.FREE_NODE, name, details, alternative=str(neighbour or ""))
-
-
-def _propose_first_node(cause: Unschedulable, state: ClusterState, eligible: set[int]) -> Proposal:
-    """Return a copy of one of the *eligible* nodes that takes the pod, or else why no copy would.
-
-    This is only the first step. ``Unblocker`` buys the nodes for all pods from the same market.
-    """
-    name = cause.name
-    models = eligible.difference(cause.failed) if cause.is_zonal else eligible
-    if not models:
-        zonal_volumes = filter(describe_volume_topology, cause.volumes)
-        is_stranded = any(set(volume_nodes(state, volume)).issubset(cause.failed) for volume in zonal_volumes)
-        return Proposal(Remedy.FAILED_VOLUME_ZONE if is_stranded else Remedy.FAILED_ZONE, name)
-    models = {row for row in models if not cause.failure.takes_down(state, new_node_like(state.nodes[row]))}
-    if not models:
-        return _propose_other_nodes(state, name, cause.template)
-    workers = {row for row in models if not is_tainted_control_plane(state.nodes[row], state.cluster)}
-    if not workers:
-        return Proposal(Remedy.CONTROL_PLANE_NODE, name)
-    models = find_large_enough(cause, state, workers)
-    if not models:
-        return Proposal(Remedy.LARGER_NODE, name)
-    models = find_allowed_by_pod_rules(cause, state, models)
-    if not models:
-        return Proposal(Remedy.POD_RULES, name)
-    nodes, refusal = [state.nodes[row] for row in sorted(models)], _find_refusal_at_limit(cause, state)
-    of_full_pool = [node for node in nodes if refusal and _is_in_pool(state, node, refusal)]
-    like = choose_node_to_copy(state, of_full_pool or nodes)
-    assert like is not None  # all are workers
-    return _describe_new_nodes(cause, state, like, refusal)
-
-
-def _propose_other_nodes(state: ClusterState, name: str, template: PodTemplate) -> Proposal:
-    """Return the fix for pods of *template* whose nodes all match the selector of a failure."""
-    return Proposal(Remedy.ON_DEMAND_NODE if _lacks_on_demand_node(state, template) else Remedy.FAILED_SELECTION, name)
-
-
-def propose_new_nodes(cause: Unschedulable, state: ClusterState, like: Node) -> Proposal:
-    """Return the step that adds the ``new_nodes`` of *cause* as copies of the node *like*, with the reason for it."""
-    proposal = _describe_new_nodes(cause, state, like, _find_refusal_at_limit(cause, state))
-    return _with_blocker(proposal, describe_blockers(cause.fit_error))
-
-
-def _describe_new_nodes(cause: Unschedulable, state: ClusterState, like: Node, refusal: PoolRefusal | None) -> Proposal:
-    if refusal and _is_in_pool(state, like, refusal):
-        return _raise_pool_limit(cause, refusal, like)
-    name, constraints = cause.name, cause.fit_error.constraints
-    details, fixes = {"node": like.name}, (Shorthand.for_node(Remedy.ADD_NODE, like.name),)
-    new_node = Proposal(Remedy.SPARE_NODE, name, details, fixes, like=like.name, times=cause.new_nodes)
-    eligible = find_usable_nodes(state, cause.template)
-    eligible = eligible.intersection(*(volume_nodes(state, volume) for volume in cause.volumes))
-    if _are_unavailable(cause, state, eligible):
-        places = filter(None, map(describe_volume_topology, cause.volumes))
-        if place := next(places, ""):
-            return replace(new_node, remedy=Remedy.VOLUME_NODE, details={**details, "place": place})
-        return new_node
-    for constraint, remedy in FULL_NODE_REMEDIES.items():
-        if constraint in constraints:
-            return replace(new_node, remedy=remedy)
-    for constraint, rule in SEPARATING_RULES.items():
-        if constraint in constraints:
-            return replace(new_node, remedy=Remedy.SEPARATE_NODE, details={**details, "rule": rule})
-    return _relax_rules(cause)
-
-
-def _are_unavailable(cause: Unschedulable, state: ClusterState, nodes: Iterable[int]) -> bool:
-    return all(row in cause.failed or state.nodes[row].unschedulable or not state.nodes[row].ready for row in nodes)
-
-
-def _relax_rules(cause: Unschedulable) -> Proposal:
-    name, error = cause.name, cause.fit_error
-    if error.constraints & VOLUME_PLACE_CONSTRAINTS and not error.constraints & INTER_POD_CONSTRAINTS:
-        return Proposal(Remedy.REACH_VOLUME, name)
-    return Proposal(Remedy.SCHEDULING_RULES, name)
-
-
-def _find_refusal_at_limit(cause: Unschedulable, state: ClusterState) -> PoolRefusal | None:
-    """Return why no pool adds a node for the pod of *cause*, if only its limit prevents that."""
-    refusal = NewNodePredictor(state).predict_for_template(cause.template).refusal
-    return refusal if refusal and refusal.cause is RefusalCause.AT_LIMIT and refusal.limit else None
-
-
-def _is_in_pool(state: ClusterState, node: Node, refusal: PoolRefusal) -> bool:
-    """Return True if *node* belongs to the pool of *refusal*, or if that has no node to measure its limit by."""
-    groups = [group for group in state.cluster.node_pools if group.family == refusal.pool.partition("/")[0]]
-    return any(group.has(node) for group in groups) or not any(
-        group.has(other) for group in groups for other in state.nodes
-    )
-
-
-def _raise_pool_limit(cause: Unschedulable, refusal: PoolRefusal, like: Node) -> Proposal:
-    """Return the limit that allows the new nodes *like* this one."""
-    assert refusal.limit is not None
-    (resource, limit), pool = refusal.limit, refusal.pool.partition("/")[0]
-    step = 1 if resource == NODE_COUNT else like.capacity.get(resource) or like.allocatable.get(resource)
-    if not step:
-        return Proposal(Remedy.POOL_LIMIT, cause.name, {"limit": f" {pool}"})
-    current, new = format_limit(resource, limit), format_limit(resource, limit + step * cause.new_nodes)
-    change = ValueChange(ObjectRef("NodePool", "", pool), "limit", current, new)
-    return Proposal(Remedy.POOL_SIZE, cause.name, {"pool": pool}, changes=(change,), like=like.name)
-
-
-def _admit_to_nodes(name: str, selected: set[int], servers: set[int], constraints: Collection[Constraint]) -> Proposal:
-    """Return the fix for a pod that selects no node, or tolerates none of the *selected* ones."""
-    if selected and selected <= servers and NODE_AFFINITY_CONSTRAINTS.isdisjoint(constraints):
-        return Proposal(Remedy.UNTAINTED_NODE, name)
-    if selected and NODE_AFFINITY_CONSTRAINTS.isdisjoint(constraints):
-        return Proposal(Remedy.TOLERATE_TAINT, name)
-    rule = "tolerations and node selection" if selected else "nodeSelector or node affinity"
-    return Proposal(Remedy.NODE_SELECTION, name, {"rule": rule})
 
 
 # ---- resources --------------------------------------------------------------------------------------------------
@@ -789,7 +530,7 @@ def _allow_eviction(cause: BlockingPdb, state: ClusterState) -> Proposal:
     if owner := check_edit(pdb):
         return _decision(state, f"PDB {pdb.key}", None, owner)
     if workload.replicas < 2:
-        target = _target_of(workload)
+        target = target_of(workload)
         scaled = _change(state, workload, (Shorthand(Remedy.REPLICA, target),))
         return scaled if pdb.min_available == 1 else replace(scaled, changes=scaled.changes + relaxed)
     is_complete = _count_ready(state, _find_owner_rows(state, workload)) >= workload.replicas

@@ -41,9 +41,10 @@ class Remedy(Enum):
     DEFAULT_STRATEGY = "Remove maxUnavailable and maxSurge from {name}, so that the default strategy keeps a pod Ready"
     ONE_POD_DOWN = "Check that {name} carries its load with one pod down"
     ONE_UNAVAILABLE = "Use RollingUpdate with maxUnavailable: 1 for {name}, unless its pods share a ReadWriteOnce PVC"
-    RECREATE = "Run {name} as one replica with strategy Recreate and its own PVC, or use ReadWriteMany"
+    RECREATE = "Set strategy: Recreate in {name}, so that the old pod stops before the new one starts"
+    ALLOW_UNAVAILABLE = "Set maxUnavailable: 1 in {name}, so that an old pod makes room for a new one"
     # Data
-    OWN_PVC = "Give each pod of {name} its own PVC, use ReadWriteMany, or add a required pod affinity"
+    OWN_PVC = "Give each pod of {name} its own PVC, or use a ReadWriteMany volume"
     OFF_DISK_BACKUP = "Store the backups of {name} off the disk that holds the data"
     BACKUP = "Keep a backup of {name} off its node"
     FRESHER_COPY = "Replicate or back up the writes of {name} sooner"
@@ -103,6 +104,7 @@ class Remedy(Enum):
     MATCHING_NODE = "Add a node that {name} may use"
     UNCORDON = "Uncordon {name}"
     AWAIT_NODE = "Uncordon {node} as soon as you can, and drain no other node until the pod is Ready again"
+    MAX_PODS = "Raise the kubelet's maxPods on {nodes} to {limit}, and restart the kubelet"
     NODE_UP = "Repair {name}"
     CONTROL_PLANE = "Run {size} healthy control-plane nodes"
     ZONAL_CONTROL_PLANE = "Run {size} healthy control-plane nodes in different zones"
@@ -138,11 +140,21 @@ class Remedy(Enum):
     DECLARE_START = "Declare the start time of {name} in a Model"
     DECLARE_DEPENDENCY = "Declare what needs {name} in a Model"
     UNKNOWN = "Read the events and logs of the pods of {name} with kubectl describe and kubectl logs"
+    # Pods that are not Ready
+    READ_EVENTS = "Read why {name} is not Ready: {command}"
+    READ_LOGS = "Read why {name} exits: {command}"
+    OOM_LIMIT = "Raise the memory limit of container {container} in {name} above {limit}, or find the leak"
+    OOM_REQUEST = "Give container {container} in {name} a memory request that covers its usage, or find the leak"
+    NODE_PLUGIN = "Run the node plugin of the CSI driver {driver} on {node}"
     # Decisions on redundancy
     DECISION = "{action}", "{grounds}"
     REBALANCE = (
         "Delete one pod of {name}, so that its replacement starts in another {domain}",
-        "its pods share a {domain}, although it has {setting}",
+        "its pods share a {domain}, although {rule}",
+    )
+    SPREAD_THROUGH_OWNER = (
+        "Spread the pods of {name} over {domain}s in the settings of {owner}",
+        "that would revert an edit of the workload",
     )
     REPAIR_PODS = "Repair the pods of {name} that are not Ready", "kubectl describe shows what they wait for"
     SCHEDULE_PODS = "Get the Pending pods of {name} scheduled first", "gxsim place shows why they fit no node"
@@ -163,7 +175,17 @@ class Remedy(Enum):
     DEVICE_OBJECT = "Create the missing object that {name} needs for its devices", "{why}"
     REACH_VOLUME = "Let {name} run on a node that can reach its volume", "none of the nodes that it selects can"
     VOLUMES_APART = "Move the volumes of {name} to one place", "they are in {places}, and no node can reach them all"
-    NODE_SELECTION = "Correct the {rule} of {name}, or add a node that matches", "no node does"
+    NODE_SELECTION = "Correct the nodeSelector or node affinity of {name}, or add a node that matches", "no node does"
+    SELECTED_TAINT = (
+        "Add a toleration for the taint {taint} to {name}, or let it select other nodes",
+        "every node that it selects is tainted",
+    )
+    RELIEVE_NODE = "{text}", "{node} has {condition}, so it takes no new pods"
+    END_CORDON = "Uncordon {node} once its maintenance is over", "it is the only node that {name} can use"
+    GIVE_UP_VOLUME = (
+        "Bring {node} back, or else delete the PVC {pvc}, which gives up its data",
+        "its volume is on the disk of {node}, which is not in the cluster",
+    )
     TOLERATE_TAINT = "Add a toleration to {name}, or add an untainted node", "every node that it selects is tainted"
     TAINTED_VOLUME_NODE = "Add a toleration for the taint {taint} to {name}", "its volume is on {node}"
     DEFAULT_CLASS = (
@@ -205,6 +227,11 @@ class Remedy(Enum):
     # Decisions on memory
     MEMORY_LIMIT = "Raise the memory limit of {name}", "it is below the measured usage"
     MEMORY_REQUEST = "Raise the memory request of {name}", "it is below the usage"
+    REQUEST_USAGE = "Raise the memory request of {name} to {request}, which a pod on {node} uses"
+    MOVE_THEN_REQUEST = (
+        "Move other pods off {node} first, and then raise the memory request of {name} to {request}",
+        "that request fits on no node now, so the pod would stay Pending",
+    )
     NODE_MEMORY = "Raise the memory request of {name} to its usage", "rescheduled pods exhaust node memory"
     MEMORY_GROWTH = "Raise the memory limit of {name}, or spread its load over more pods", "its memory grows with load"
     # Decisions on requests

@@ -94,7 +94,8 @@ class RemedyFinder:
 
         remedies = []
         for judgement in cause.judgements:
-            if VOLUME_DOWN in _list_risks(judgement):  # the cause may be a storage pod, and its clients the victims
+            # The cause may be a storage pod, and its clients the victims. They may have failed with it on one node.
+            if VOLUME_DOWN in _list_risks(judgement) or (not cause.own and judgement.impact.own_outage):
                 for workload in find_workloads(judgement.impact.object):
                     remedies += self.for_workload(workload, [VOLUME_DOWN])
         risks = {risk for judgement in cause.own for risk in _list_risks(judgement)}

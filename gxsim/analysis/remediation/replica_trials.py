@@ -23,6 +23,7 @@ from gxsim.kube.controllers.workloads.missing_pods import missing_pods, next_pod
 from gxsim.kube.scheduler import Framework, SchedulerProfile, trial_state
 from gxsim.kube.state import NO_OWNER, PENDING, ClusterState
 from gxsim.kube.state.ownership import owners_with_key, pods_by_top_owner
+from gxsim.model.k8s.cluster import Workload
 from gxsim.model.k8s.names import namespace_in
 from gxsim.model.k8s.pod import PodTemplate, Toleration, TopologySpreadConstraint
 from gxsim.model.k8s.selectors import LabelSelector
@@ -149,6 +150,10 @@ class ReplicaTrial:
         template = self._admission.mutate(self.state, pod.template, pod.owner)
         tolerations = (Toleration(key, "Exists", "", "") for key in wanted.taints)
         return replace(template, tolerations=(*template.tolerations, *tolerations)) if wanted.taints else template
+
+    def get_scaled(self, row: int) -> Workload:
+        """Return the wanted workload in *row* with the number of replicas that it has in this trial."""
+        return replace(self._before.owners[row].workload, replicas=self._replicas[row])
 
     def _find_bounds(self, row: int) -> tuple[int, int]:
         """Return maxSurge and maxUnavailable of the workload in *row*. Only the surge of a Deployment counts."""

@@ -3,6 +3,7 @@
 from collections.abc import Mapping, Sequence
 from dataclasses import replace
 
+from gxsim.analysis.remediation.changes import set_field
 from gxsim.analysis.remediation.patches import honor_taints_patch
 from gxsim.analysis.remediation.proposal import Proposal
 from gxsim.analysis.remediation.remedy import Remedy
@@ -15,6 +16,7 @@ from gxsim.analysis.runs.reschedule import (
 from gxsim.kube.controllers.volume.ephemeral_claims import create_trial_pod
 from gxsim.kube.scheduler import Decision, Framework, SchedulerProfile
 from gxsim.kube.state import NO_OWNER, ClusterState, pod_top_owner
+from gxsim.model.base.object_ref import ObjectRef
 from gxsim.model.k8s.cluster import Workload
 from gxsim.model.k8s.fit_error import Constraint
 from gxsim.util.units import listed
@@ -46,7 +48,13 @@ def propose_honoring(workloads: Mapping[str, Workload]) -> Proposal:
     """Return the step that sets ``nodeTaintsPolicy: Honor`` in the *workloads*."""
     patches = tuple(filter(None, map(honor_taints_patch, workloads.values())))
     names = listed(list(workloads), MAX_EDITED)
-    return Proposal(Remedy.HONOR_TAINTS, names, patches=patches, edited=frozenset(workloads))
+    edits = []
+    for workload in workloads.values():
+        for position, rule in enumerate(workload.template.topology_spread_constraints):
+            if rule.when_unsatisfiable == "DoNotSchedule":
+                path = f"spec.template.spec.topologySpreadConstraints[{position}].nodeTaintsPolicy"
+                edits.append(set_field(ObjectRef(*workload.full_key), path, "Honor"))
+    return Proposal(Remedy.HONOR_TAINTS, names, patches=patches, edited=frozenset(workloads), edits=tuple(edits))
 
 
 def _find_workload_to_edit(state: ClusterState, decision: Decision) -> Workload | None:

@@ -31,8 +31,9 @@ from gxsim.analysis.placement.required_quotas import RequiredQuotas, find_reject
 from gxsim.analysis.remediation.causes import BlockingPdb, Cause, Preempted, Unavailability, Unschedulable
 from gxsim.analysis.remediation.fixes import Shorthand
 from gxsim.analysis.remediation.mix_trials import MixTrial
+from gxsim.analysis.remediation.pod_limits import propose_max_pods
 from gxsim.analysis.remediation.proposal import Proposal
-from gxsim.analysis.remediation.propose import STAYS_ATTACHED, propose_fix, propose_new_nodes
+from gxsim.analysis.remediation.propose import propose_fix
 from gxsim.analysis.remediation.remedy import Remedy
 from gxsim.analysis.remediation.replica_trials import (
     ReplicaPrecheck,
@@ -40,7 +41,9 @@ from gxsim.analysis.remediation.replica_trials import (
     WantedReplicas,
     find_wanted_replicas,
 )
-from gxsim.analysis.remediation.safety import check_edit, find_single_node_volume
+from gxsim.analysis.remediation.rollout_settings import offer_strategy
+from gxsim.analysis.remediation.safety import find_single_node_volume
+from gxsim.analysis.remediation.scheduling import STAYS_ATTACHED, propose_new_nodes
 from gxsim.analysis.remediation.spread_settings import propose_honoring, try_settings
 from gxsim.analysis.runs.parallel import Nodes
 from gxsim.analysis.runs.reschedule import (
@@ -166,9 +169,9 @@ class Unblocker:
         if for_surge is None:
             return for_replicas
         if for_replicas is None:
-            surging = (self.state.owners[row] for row in trial.surge_pods)
-            stuck = [owner for owner in surging if owner.key in for_surge.workloads or for_surge.is_decision]
-            return with_surge_alternative(for_surge, [owner.workload for owner in stuck])
+            surging = map(trial.get_scaled, trial.surge_pods)
+            stuck = [workload for workload in surging if workload.key in for_surge.workloads or for_surge.is_decision]
+            return offer_strategy(for_surge, self.state, self.profile, stuck)
         if len(for_surge.new_nodes) <= len(for_replicas.new_nodes) or for_surge.remains:
             return for_replicas
         return replace(for_surge, remains=WITH_SURGE) if for_surge.workloads >= for_replicas.workloads else for_replicas
@@ -176,7 +179,8 @@ class Unblocker:
 
 def _with_quota_limits(proposal: Proposal, limits: RequiredQuotas) -> Proposal:
     details = {"limits": describe_quota_limits(limits)}
-    return replace(proposal, name=_list_names(sorted(limits)), details=details, quota_limits=limits)
+    fixes = tuple(Shorthand.for_quota(key, *limit) for key in sorted(limits) for limit in sorted(limits[key].items()))
+    return replace(proposal, name=_list_names(sorted(limits)), details=details, fixes=fixes, quota_limits=limits)
 
 
 def raise_quota_for_all(proposal: Proposal, others: Iterable[Proposal]) -> Proposal:
@@ -209,16 +213,6 @@ def drop_quota(proposal: Proposal | None) -> Proposal | None:
 def mark_first_step(proposal: Proposal) -> Proposal:
     """Add to *proposal* that nothing has looked for the blockers behind it."""
     return replace(proposal, remains=proposal.remains or FIRST_STEP)
-
-
-def with_surge_alternative(proposal: Proposal, workloads: Sequence[Workload]) -> Proposal:
-    """Add to *proposal* the setting with which the rollouts of *workloads* need no surge pod, if that is safe."""
-    # An only pod would go down, and an operator would revert the edit.
-    if not workloads or any(workload.replicas < 2 or check_edit(workload) for workload in workloads):
-        return proposal
-    *steps, last = replace(proposal, then=()), *proposal.then
-    steps.append(replace(last, alternative=", or ".join(filter(None, [last.alternative, "set maxUnavailable: 1"]))))
-    return replace(steps[0], then=tuple(steps[1:]))
 
 
 class WorkloadUnblocker:
@@ -577,16 +571,18 @@ class _StepSearch:
         proposals = [propose_honoring(honoring)] if honoring else []
         proposals += self._propose_nodes()
         for decision, names in self._decisions.values():
-            others = f"the same holds for {_list_names(names[1:])}" if names[1:] else ""
+            is_shared = names[1:] and decision.remedy is not Remedy.RELIEVE_NODE  # that names no workload
+            others = f"the same holds for {_list_names(names[1:])}" if is_shared else ""
             proposals.append(replace(decision, blocker="; ".join(filter(None, [decision.blocker, others]))))
         if not proposals:
             return None
-        return replace(
-            proposals[0],
-            then=tuple(proposals[1:]),
-            remains=". ".join(self._list_remainders(left)),
-            workloads=frozenset(self._stranded - self._decided),
-        )
+        remains, workloads = ". ".join(self._list_remainders(left)), frozenset(self._stranded - self._decided)
+        proposal = replace(proposals[0], then=tuple(proposals[1:]), remains=remains, workloads=workloads)
+        if all(step.remedy is Remedy.POD_LIMIT for step in proposals) and not (left or self._unmet):
+            shortages = [(need.cause, len(need.shortage.pods)) for need in self._needs]
+            if setting := propose_max_pods(self._state, shortages):
+                return replace(setting, name=proposal.name, workloads=workloads).or_else(proposal)
+        return proposal
 
     def _list_served(self, like: str) -> list[_Need]:
         return [need for need in self._served[like] if need.cause.name not in self._decided]

@@ -1,9 +1,13 @@
 """Find the nodes on which a workload may run at all, however full they are."""
 
+from dataclasses import replace
+
 from gxsim.kube.controllers.admission.node_name import allowed_nodes
 from gxsim.kube.scheduler.plugins.taint_toleration import first_untolerated
 from gxsim.kube.state import ClusterState
 from gxsim.loader.nodes.cloned_nodes import is_pool_taint
+from gxsim.model.k8s.node import Node
+from gxsim.model.k8s.node_pool import SPOT_LABELS, is_spot
 from gxsim.model.k8s.pod import PodTemplate
 
 
@@ -21,3 +25,16 @@ def find_tolerated_nodes(state: ClusterState, template: PodTemplate) -> set[int]
 def find_usable_nodes(state: ClusterState, template: PodTemplate) -> set[int]:
     """Return the rows of the nodes that *template* both selects and tolerates."""
     return allowed_nodes(template, state.nodes) & find_tolerated_nodes(state, template)
+
+
+def list_untolerated_keys(template: PodTemplate, node: Node) -> tuple[str, ...]:
+    """Return the keys of the node's permanent taints that *template* does not tolerate."""
+    permanent = (taint for taint in node.taints if is_pool_taint(taint.key))
+    return tuple(sorted({taint.key for taint in permanent if first_untolerated([taint], template.tolerations)}))
+
+
+def lacks_on_demand_node(state: ClusterState, template: PodTemplate) -> bool:
+    """Return True if only Spot nodes take a pod of *template*, although it does not ask for them."""
+    nodes = [state.nodes[row] for row in find_usable_nodes(state, template)]
+    on_demand = [replace(node, labels={k: v for k, v in node.labels.items() if k not in SPOT_LABELS}) for node in nodes]
+    return all(map(is_spot, nodes)) and bool(allowed_nodes(template, on_demand))

@@ -13,6 +13,7 @@ from gxsim.analysis.gaps.assumed_cluster import has_assumed_nodes
 from gxsim.analysis.outage.effects import DrainOutage, Effect, OomKill, Pauses
 from gxsim.analysis.outage.impact import Impact, is_election, is_route
 from gxsim.analysis.runs.reschedule import NodeDisruption, rescheduling_blocker
+from gxsim.analysis.state.unready_pods import explain_unready, find_reported_pod
 from gxsim.analysis.targets.judge import Judge
 from gxsim.analysis.targets.root_causes import RootCause
 from gxsim.kube.controllers.disruption.pdb import pdbs_for_pod
@@ -176,6 +177,8 @@ class MechanismFinder:
         """Explain the outage of a Service or workload that lacks its own pods."""
         if impact.is_incident and (stranded := self._explain_stranded(impact)):
             return stranded
+        if impact.is_preexisting and (cause := self._explain_unready(impact)):
+            return [cause]
         pods = self._list_pods(impact.vertex)
         is_all_failed = bool(pods) and len(self._select_failed(pods, site)) == len(pods) and not impact.is_preexisting
         reasons = [self._add_operator(reason, impact, site) for reason in recorded]
@@ -199,6 +202,15 @@ class MechanismFinder:
                 blocker = rescheduling_blocker(state, pod, [node], NodeDisruption.FAILURE)
                 return [Reason(ReasonCode.ON_UNREADY_NODE, state.nodes[node].name), *filter(None, [blocker])]
         return []
+
+    def _explain_unready(self, impact: Impact) -> Reason | None:
+        """Return what keeps a pod of an object that is down now from becoming Ready, if the snapshot shows it."""
+        state, workloads = self._state, self._applications.workloads(impact.object)
+        for pod in (state.pod_active & ~state.pod_ready).nonzero()[0].tolist():
+            reported = find_reported_pod(state, pod) if self._points.workloads[pod] in workloads else None
+            if reported and (reason := explain_unready(state, reported)):
+                return reason
+        return None
 
     def _predict(self, impact: Impact, pods: Sequence[int], site: FailureSite) -> list[Reason]:
         """Say where *pods* run, all of which fail, and what keeps them from being replaced."""

@@ -233,6 +233,8 @@ def focus_on_victim(judge: Judge, cause: RootCause) -> RootCause:
     Nobody knows a pool or a storage daemon by its name. The same holds for any cause that shows only in others.
     """
     victims = [item for item in cause.dependants if _needs_storage(item)]
+    if victims:  # the clients of a database lack its storage too, but only the database can be fixed
+        victims = [item for item in cause.dependants if _mounts_storage(judge, item)] or victims
     if cause.own and not victims:
         return cause
     victims = victims or [item for item in cause.dependants if not is_route(item.impact)][:1] or [cause.lead]
@@ -252,6 +254,13 @@ def focus_on_victim(judge: Judge, cause: RootCause) -> RootCause:
 def _needs_storage(judgement: Judgement) -> bool:
     dependency = judgement.impact.dependency
     return dependency is not None and dependency.kind in PROVIDER_NAMES and not is_route(judgement.impact)
+
+
+def _mounts_storage(judge: Judge, judgement: Judgement) -> bool:
+    workloads = () if is_route(judgement.impact) else judge.applications.workloads(judgement.impact.object)
+    needed = (edge.target for workload in workloads for edge in judge.classifier.graph.direct_dependencies(workload))
+    has_other_cause = judgement.impact.dependency is not None and not _needs_storage(judgement)
+    return not has_other_cause and any(vertex.kind in PROVIDER_NAMES for vertex in needed)
 
 
 def root_causes_table(causes: Iterable[RootCause], find_remedy: Callable[[RootCause], str] | None = None) -> Table:

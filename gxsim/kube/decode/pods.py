@@ -129,7 +129,9 @@ def build_pod(obj: Object, decoded: kubernetes.Pod, shared_fields: dict[str, Any
         ran_s=_ran_s(status),
         exited_unix_s=containers.exited_s,
         oom_killed_unix_s=containers.oom_killed_s,
+        oom_killed_container=containers.oom_killed_name,
         restarts=restarted.restart_count or 0 if restarted else 0,
+        restarted_container=restarted.name or "" if restarted and restarted.restart_count else "",
         last_run_s=_last_run_s(restarted) if restarted else None,
         waiting=containers.waiting,
         unschedulable=read_message(unschedulable.message) or "Unschedulable" if unschedulable else "",
@@ -173,7 +175,7 @@ class _Conditions:
 class _ContainerStates:
     """The states of a pod's containers and waiting init containers, read in one pass. Times are Unix seconds."""
 
-    __slots__ = ("exited_s", "most_restarted", "oom_killed_s", "started_s", "waiting")
+    __slots__ = ("exited_s", "most_restarted", "oom_killed_name", "oom_killed_s", "started_s", "waiting")
 
     def __init__(self, status: kubernetes.PodStatus) -> None:
         containers = candidates = status.container_statuses or []
@@ -185,9 +187,12 @@ class _ContainerStates:
         for container in candidates:
             if not self.most_restarted or (container.restart_count or 0) > (self.most_restarted.restart_count or 0):
                 self.most_restarted = container
-        self.oom_killed_s = (
-            _oom_killed_s(candidates) if self.most_restarted and self.most_restarted.restart_count else None
-        )
+        self.oom_killed_s: float | None = None
+        self.oom_killed_name = ""
+        for container in candidates if self.most_restarted and self.most_restarted.restart_count else ():
+            killed_s = _oom_killed_s(container)
+            if killed_s is not None and (self.oom_killed_s is None or killed_s > self.oom_killed_s):
+                self.oom_killed_s, self.oom_killed_name = killed_s, container.name or ""
         started, exited, self.waiting = [], [], ""
         for container in containers:
             if state := container.state:
@@ -204,9 +209,9 @@ class _ContainerStates:
         self.started_s, self.exited_s = _latest(started), _latest(exited)
 
 
-def _oom_killed_s(containers: Sequence[kubernetes.ContainerStatus]) -> float | None:
-    """Return when one of *containers* was last OOMKilled, or None if none shows that."""
-    states = (state for container in containers for state in (container.state, container.last_state) if state)
+def _oom_killed_s(container: kubernetes.ContainerStatus) -> float | None:
+    """Return when *container* was last OOMKilled, or None if its status does not show that."""
+    states = filter(None, (container.state, container.last_state))
     runs = (state.terminated for state in states if state.terminated)
     return _latest([run.finished_at for run in runs if run.reason == "OOMKilled"])
 

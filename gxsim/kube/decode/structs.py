@@ -250,6 +250,7 @@ class ContainerState(Fields):
 
 
 class ContainerStatus(Fields):
+    name: str | None = None
     ready: bool | None = None
     state: ContainerState | None = None
     last_state: ContainerState | None = None

@@ -47,7 +47,7 @@ def cidr_addresses(cluster: Cluster) -> Mapping[str, int]:
     """
     limited = {}
     for node in cluster.nodes:
-        usable = min(map(_count_usable_addresses, node.pod_networks), default=UNLIMITED)
+        usable = min(map(count_usable_addresses, node.pod_networks), default=UNLIMITED)
         if usable < node.allocatable.get("pods", 0):
             limited[node.name] = usable
     if not limited:
@@ -59,7 +59,7 @@ def cidr_addresses(cluster: Cluster) -> Mapping[str, int]:
     return {}
 
 
-def _count_usable_addresses(network: str) -> int:
+def count_usable_addresses(network: str) -> int:
     """Count the pod IPs in a CIDR, excluding the network, gateway and IPv4 broadcast addresses.
 
     See Canonicalize in containernetworking/plugins plugins/ipam/host-local/backend/allocator/range.go.

@@ -4,7 +4,7 @@ from collections.abc import Mapping
 
 from gxsim.kube.state.cluster_state import ClusterState
 from gxsim.model.k8s.cluster import Volume
-from gxsim.model.k8s.node import HOSTNAME
+from gxsim.model.k8s.node import HOSTNAME, is_per_node_label
 from gxsim.model.k8s.pod import PodTemplate
 from gxsim.model.k8s.selectors import NodeSelectorTerm
 
@@ -29,6 +29,17 @@ def disk_nodes(state: ClusterState, volume: Volume) -> list[int]:
     if LOCAL_SOURCES & volume.spec.keys():
         return volume_nodes(state, volume)
     return list(state.node_lookup.selected(volume.node_affinity, _selects_by_hostname))
+
+
+def find_absent_host(state: ClusterState, volume: Volume) -> str:
+    """Return the name of the node whose disk has *volume* if that node is not in the cluster, and otherwise ""."""
+    if volume.node_affinity is None or volume_nodes(state, volume):
+        return ""
+    expressions = (expression for term in volume.node_affinity.terms for expression in term.expressions)
+    for expression in expressions:
+        if expression.operator == "In" and expression.values and is_per_node_label(expression.key):
+            return min(expression.values)
+    return ""
 
 
 def may_be_on_other_disks(volume_bytes: float, disk_bytes: float) -> bool:

@@ -68,6 +68,7 @@ BAD_CONDITIONS = (
     EVICTED,
     FAILING,
 )
+BY_TAINT = {bad.taint: bad for bad in BAD_CONDITIONS if bad.taint}
 _BY_VALUE = {(bad.kind, bad.type, bad.status): bad for bad in BAD_CONDITIONS}
 
 

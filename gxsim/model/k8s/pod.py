@@ -471,8 +471,8 @@ class Pod:
         The last transition of the Ready condition.
     started_unix_s, exited_unix_s
         When the containers last started and last exited.
-    oom_killed_unix_s
-        When a container was OOMKilled. The status shows only the last exit of each container.
+    oom_killed_unix_s, oom_killed_container
+        When a container was OOMKilled, and which. The status shows only the last exit of each container.
     start_up_s
         The time from container start to Ready. It is too long if the pod lost and regained readiness.
     init_s
@@ -481,8 +481,8 @@ class Pod:
         The remaining time between ``start_s`` and container start, which is mostly image pulls.
     ran_s
         How long the containers of a succeeded pod ran.
-    restarts, last_run_s
-        The highest restart count of any container, and the duration of that container's last run.
+    restarts, restarted_container, last_run_s
+        The highest restart count of any container, that container's name, and the duration of its last run.
     waiting
         The reason why a container is not running, such as CrashLoopBackOff, or "".
     ips
@@ -517,7 +517,9 @@ class Pod:
     ran_s: float | None = None
     exited_unix_s: float | None = None
     oom_killed_unix_s: float | None = None
+    oom_killed_container: str = ""
     restarts: int = 0
+    restarted_container: str = ""
     last_run_s: float | None = None
     waiting: str = ""
     unschedulable: str = ""

@@ -125,6 +125,19 @@ class ReasonCode(Enum):
     STARTUP_DEPENDENCY_DOWN = "waiting for {object} at startup", Cause.DEPENDENCY
     STARTUP_DEPENDENCY_DENIED = "waiting for {object} at startup; {policy}", Cause.DEPENDENCY
 
+    # What lies behind the status of a pod in a snapshot; the object is the pod, or else the driver
+    KEEPS_EXITING = "{container} of pod {object} keeps exiting (CrashLoopBackOff), after {restarts:count=restart}"
+    KILLED_AT_LIMIT = (
+        "{container} of pod {object} keeps being OOMKilled at its memory limit of {limit} "
+        "(CrashLoopBackOff), after {restarts:count=restart}"
+    )
+    KILLED_WITHOUT_LIMIT = (
+        "{container} of pod {object} has no memory limit, and keeps being OOMKilled as its node runs out of memory "
+        "(CrashLoopBackOff), after {restarts:count=restart}"
+    )
+    NO_CSI_DRIVER = "its volume needs the CSI driver {object}, which is not registered on {node}"
+    PLUGIN_NOT_READY = "{reason}, because the node plugin {object} is not Ready"
+
     # The Eviction API
     PDB_EXHAUSTED = "PDB {object} allows no disruptions", Cause.PDB
     MULTIPLE_PDBS = "matches several PDBs, so the Eviction API rejects it", Cause.PDB

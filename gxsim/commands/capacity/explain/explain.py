@@ -16,7 +16,9 @@ from gxsim.analysis.placement.place import Placed, place
 from gxsim.analysis.remediation.causes import Unschedulable
 from gxsim.analysis.remediation.proposal import Proposal
 from gxsim.analysis.remediation.unblock import Unblocker, WorkloadUnblocker
+from gxsim.analysis.remediation.unready_pods import propose_for_unready
 from gxsim.analysis.runs.reschedule import pending_reason
+from gxsim.analysis.state.unready_pods import explain_unready, find_reported_pod
 from gxsim.commands.capacity.explain.explain_failure import ExplainedFailure, explain_failure, is_podless_object
 from gxsim.kube.node_pools.scale_up import can_trigger_scale_up, plan_scale_up
 from gxsim.kube.scheduler import Framework
@@ -27,6 +29,7 @@ from gxsim.model.base.notes import Action
 from gxsim.model.base.table import Column, Table, TableSchema
 from gxsim.model.k8s.pod import BACK_OFF
 from gxsim.simulation.bootstrap.snapshot import has_no_status, is_crash_looping
+from gxsim.simulation.reasons import Reason
 from gxsim.simulation.results.node_pools import NEW_NODES, new_node_rows, refusal_table
 
 NOT_READY = "NotReady"  # the status gives no reason
@@ -66,6 +69,8 @@ class Explained(CommandResult):
     pool_refusals: Table | None = None
     fix: Proposal | None = None  # if no node fits
     unready_reason: str = ""
+    unready_cause: Reason | None = None  # what lies behind that status, if the snapshot shows it
+    repair: Proposal | None = None  # for the pod that is not Ready
 
     @property
     def harm(self) -> Verdict:
@@ -136,7 +141,7 @@ def explain(
     new_nodes, refusals = _ask_pools(placed, pod, named_pods) if decision.node == PENDING else (None, None)
     beginning = add_missing_kind_notes(placed.beginning, state, placed=[row]).with_notes(image_notes)
     beginning = beginning.touching(Action.COUNT).touching(Action.SCHEDULE, workload_refs(state, [row]))
-    fix = None
+    fix, reported = None, find_reported_pod(placed.state, pod) if pod in unready else None
     if decision.fit_error:
         unblocker = WorkloadUnblocker(Unblocker(state, placed.case.model, framework.profile))
         fix = unblocker.propose(Unschedulable.of_pod(state, row, decision.fit_error), state.pending_pods())
@@ -151,6 +156,8 @@ def explain(
         pool_refusals=refusals,
         fix=fix,
         unready_reason=unready.get(pod, ""),
+        unready_cause=explain_unready(placed.state, reported) if reported else None,
+        repair=propose_for_unready(placed.state, placed.case, pod) if reported else None,
     )
 
 

@@ -8,11 +8,11 @@ from gxsim.analysis.remediation.proposal import Proposal
 from gxsim.commands.capacity.explain.explain import EXPLAIN, NOT_READY, Explained
 from gxsim.commands.capacity.explain.explain_failure import CAUSES, ExplainedFailure
 from gxsim.model.base.notes import ABOUT_OUTAGES
-from gxsim.model.k8s.pod import BACK_OFF
 from gxsim.report.capacity.names import first_that_fits, join_names, join_nodes
 from gxsim.report.common.answer import Answer, FixLine
 from gxsim.report.common.document import tables_document
 from gxsim.report.common.proposals import proposal_fix
+from gxsim.report.failures.mechanisms import describe_reason
 from gxsim.report.sections.node_pools import describe_refusal, pool_facts, pool_fixes, pool_grids
 from gxsim.report.text.formatting import counted, time_of_day
 from gxsim.report.text.grid import Cell, Grid, Heading, headings, row
@@ -38,14 +38,15 @@ def _scheduling_answer(result: Explained) -> Answer:
     fixes = pool_fixes(result.pool_refusals)
     if result.fix and not (fixes or gets_node):
         fixes = [proposal_fix(result.fix)]
-    if result.unready_reason:
-        fixes = [*fixes, _diagnosis_fix(result)]
+    if result.repair:
+        fixes = [*fixes, proposal_fix(result.repair)]
+    cause = [describe_reason(result.unready_cause)] if result.unready_cause else []
     return Answer(
         verdict=result.verdict,
         status="" if result.runs_on else "PENDING",
         headline=_scheduling_headline(result, nodes),
         table=_decision_grid(nodes, plugins),
-        facts=[*_scheduling_facts(result, fitting, plugins), *_pool_facts(result)],
+        facts=[*cause, *_scheduling_facts(result, fitting, plugins), *_pool_facts(result)],
         fixes=fixes,
         details=lambda: [_scores_grid(nodes, plugins), *pool_grids(result.new_nodes, result.pool_refusals)],
         document=lambda: tables_document("ExplainResult", result.tables.values(), pod=result.pod, chosen=result.chosen),
@@ -53,12 +54,6 @@ def _scheduling_answer(result: Explained) -> Answer:
         reports_baseline=True,
         beginning=result.beginning,
     )
-
-
-def _diagnosis_fix(result: Explained) -> FixLine:
-    namespace, _, name = result.pod.partition("/")
-    command = "logs --previous" if result.unready_reason == BACK_OFF else "describe pod"
-    return FixLine(f"Find the cause: kubectl {command} {name} -n {namespace}")
 
 
 def _describe_unready(result: Explained) -> str:

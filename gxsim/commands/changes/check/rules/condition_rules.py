@@ -4,7 +4,13 @@ from collections import defaultdict
 from collections.abc import Iterator
 from typing import NamedTuple
 
-from gxsim.commands.changes.check.rules.eviction_causes import describe_evictions, is_limit_raised
+from gxsim.analysis.remediation.node_pressure import propose_for_condition
+from gxsim.analysis.remediation.proposal import Proposal
+from gxsim.commands.changes.check.rules.eviction_causes import (
+    describe_evictions,
+    find_evicting_condition,
+    is_limit_raised,
+)
 from gxsim.commands.changes.check.rules.hpa_rules import find_missing_requests
 from gxsim.commands.changes.review.base.inspection import Inspection
 from gxsim.commands.changes.review.findings import CONDITION, WARNING, Finding, Key, qualified_name
@@ -25,12 +31,16 @@ MAX_RUN_S = 24 * 3600.0  # of a Job that keeps its CronJob from starting the nex
 
 
 class _Report(NamedTuple):
-    """A *condition* of the *subject* of a finding. *source* is the object that has it, and *pods* counts several."""
+    """A *condition* of the *subject* of a finding. *source* is the object that has it, and *pods* counts several.
+
+    *relief* is the fix for the node whose condition is the cause.
+    """
 
     subject: Key
     condition: ReportedCondition
     source: Key
     pods: int = 0
+    relief: Proposal | None = None
 
 
 def condition_findings(inspection: Inspection) -> Iterator[Finding]:
@@ -55,7 +65,8 @@ def _build_finding(inspection: Inspection, report: _Report) -> Finding:
         problem=problem,
         explanation=_explain(report, age_s),
         why=message.strip().rstrip(".") or reason,
-        fix=bad.fix.replace("{name}", qualified_name(report.source)),
+        root_cause=(NODE, "", report.relief.name) if report.relief else None,
+        fix=report.relief or bad.fix.replace("{name}", qualified_name(report.source)),
         cause=report.source,
         workloads=() if bad.kind == NODE else (report.subject,),
         weight=report.pods,
@@ -79,10 +90,12 @@ def _explain(report: _Report, age_s: float) -> str:
 
 def _node_reports(inspection: Inspection) -> Iterator[_Report]:
     """Yield the conditions of the Ready nodes. The others have a rule of their own."""
+    state = inspection.state
     for node in inspection.cluster.nodes:
         key = NODE, "", node.name
-        if node.ready:
-            yield from (_Report(key, condition, key) for condition in node.bad_conditions)
+        for condition in node.bad_conditions if node.ready else ():
+            relief = propose_for_condition(state, state.node_index[node.name], condition.bad)
+            yield _Report(key, condition, key, relief=relief if condition.bad.taint else None)
 
 
 def _hpa_reports(inspection: Inspection) -> Iterator[_Report]:
@@ -108,7 +121,9 @@ def _eviction_reports(inspection: Inspection) -> Iterator[_Report]:
             evicted.sort(key=lambda pair: pair[0].since_unix_s or 0.0)
             latest, _ = evicted[-1]
             explained = describe_evictions(qualified_name(workload), [pod for _, pod in evicted])
-            yield _Report(workload, latest._replace(bad=explained), workload, len(evicted))
+            pressure = find_evicting_condition(inspection.state, [pod for _, pod in evicted])
+            relief = propose_for_condition(inspection.state, *pressure) if pressure else None
+            yield _Report(workload, latest._replace(bad=explained), workload, len(evicted), relief)
 
 
 def _find_top_owner(pod: Pod, workloads: dict[Key, Workload]) -> Key:

@@ -4,7 +4,9 @@ from collections import defaultdict
 from collections.abc import Sequence
 from typing import NamedTuple
 
+from gxsim.kube.kubelet.pressure import DISK_PRESSURE
 from gxsim.kube.kubelet.storage_limits import STORAGE, ephemeral_storage_limit
+from gxsim.kube.state import ClusterState
 from gxsim.model.k8s.conditions import EVICTED, BadCondition
 from gxsim.model.k8s.eviction_message import OWN_LIMITS, EvictionCause, KubeletEviction, parse_eviction_message
 from gxsim.model.k8s.pod import Pod, PodTemplate
@@ -55,6 +57,16 @@ def is_limit_raised(pod: Pod, template: PodTemplate) -> bool:
     if _parse(pod).cause not in OWN_LIMITS:
         return False
     return ephemeral_storage_limit(template).max_bytes > ephemeral_storage_limit(pod.template).max_bytes
+
+
+def find_evicting_condition(state: ClusterState, pods: Sequence[Pod]) -> tuple[int, BadCondition] | None:
+    """Return the row of the node whose full disk has evicted all *pods* and is still full, with its condition."""
+    nodes = {pod.node_name for pod in pods}
+    row = state.node_index.get(pods[0].node_name)
+    if row is None or len(nodes) > 1 or any(_parse(pod).cause is not EvictionCause.NODE_DISK for pod in pods):
+        return None
+    conditions = (condition.bad for condition in state.nodes[row].bad_conditions)
+    return next(((row, bad) for bad in conditions if bad.type == DISK_PRESSURE.condition), None)
 
 
 def describe_evictions(name: str, pods: Sequence[Pod]) -> BadCondition:

@@ -2,7 +2,7 @@
 
 from collections import defaultdict
 from collections.abc import Container, Hashable, Iterator, Sequence
-from dataclasses import dataclass, field, replace
+from dataclasses import astuple, dataclass, field, replace
 from functools import cached_property
 
 import numpy as np
@@ -18,8 +18,11 @@ from gxsim.analysis.placement.unschedulable import explain_denial
 from gxsim.analysis.remediation.causes import Unschedulable
 from gxsim.analysis.remediation.proposal import Proposal
 from gxsim.analysis.remediation.remedy import Remedy
+from gxsim.analysis.remediation.rollout_settings import propose_for_multi_attach
+from gxsim.analysis.remediation.unready_pods import propose_for_reason, propose_for_unready
 from gxsim.analysis.runs.reschedule import belongs_to_node, pending_reason
 from gxsim.analysis.state.service_status import ServiceStatus
+from gxsim.analysis.state.unready_pods import explain_unready
 from gxsim.commands.changes.check.rules.single_point_rules import describe_impact, name_hosts
 from gxsim.commands.changes.review.base.assumed_cluster import UNLESS_NODE_LOCAL, is_multi_attach_assumed
 from gxsim.commands.changes.review.base.inspection import Inspection
@@ -44,18 +47,19 @@ from gxsim.loader.source_locations import ObjectField
 from gxsim.model.base.object_ref import ObjectRef
 from gxsim.model.k8s.denial import POD_SECURITY, QUOTA_UNSPECIFIED
 from gxsim.model.k8s.node_pool import RefusalCause
-from gxsim.model.k8s.pod import BACK_OFF, Pod, PodTemplate
+from gxsim.model.k8s.pod import BACK_OFF, STARTING, Pod, PodTemplate
 from gxsim.simulation.bootstrap.snapshot import is_crash_looping
 from gxsim.simulation.dependencies.graph import Vertex
 from gxsim.simulation.dependencies.outages import Outage, OutageKind
 from gxsim.simulation.dependencies.root_cause import RootCauseFinder
 from gxsim.simulation.dependencies.workloads import BATCH_KINDS, is_scaled_to_zero
-from gxsim.simulation.reasons import Reason, brief_text
+from gxsim.simulation.reasons import Reason, ReasonCode, brief_text
 from gxsim.simulation.reasons.pools import NO_POOL_FITS, refusal_reason, refusal_remedy
+from gxsim.util.sentences import Sentence, kubectl_command
 from gxsim.util.units import counted, human_duration
 
 NODE_NOT_READY, NO_QUORUM = "node-not-ready", "no-quorum"
-STARTING = ("ContainerCreating", "PodInitializing")  # waiting reasons that are not failures
+OOM_CODES = (ReasonCode.KILLED_AT_LIMIT, ReasonCode.KILLED_WITHOUT_LIMIT)
 RELEASE_STUCK_POD = "Check the finalizers of the Terminating pod, and whether its kubelet can unmount its volumes"
 
 
@@ -63,8 +67,8 @@ RELEASE_STUCK_POD = "Check the finalizers of the Terminating pod, and whether it
 class _Problem:
     """The cause of unready pods in a workload. Without a *severity*, only a resulting outage is reported.
 
-    *new_node* says what the node pools do about Pending pods. *fix* replaces the default fix. *crashing* is one of
-    the pods, if they are in a crash loop.
+    *new_node* says what the node pools do about Pending pods. *fix* replaces the default fix. The *explanation*
+    gives the cause in a sentence, where *why* is only its symptom. It may name one of the pods.
     """
 
     status: str
@@ -73,23 +77,9 @@ class _Problem:
     is_transient: bool = False
     root_cause: Hashable = None
     new_node: str = ""
-    fix: Proposal | str = ""
+    fix: Proposal | str = field(default="", compare=False)
     doubt: str = ""  # a clause that qualifies the headline
-    crashing: Pod | None = field(default=None, compare=False)
-
-    @property
-    def explanation(self) -> str:
-        """The mechanism of a crash loop in a sentence; empty for any other problem."""
-        if self.crashing is None:
-            return ""
-        restarts = f", and has restarted {counted(self.crashing.restarts, 'time')}" if self.crashing.restarts else ""
-        return f"A container of pod {self.crashing.name} keeps exiting ({BACK_OFF}){restarts}."
-
-    @property
-    def remedy(self) -> Proposal | str:
-        if pod := self.crashing:
-            return f"Read why it exits: kubectl logs --previous -n {pod.template.namespace} {pod.name}"
-        return self.fix
+    explanation: str = field(default="", compare=False)
 
     @property
     def brief_why(self) -> str:
@@ -118,7 +108,7 @@ def health_findings(inspection: Inspection) -> Iterator[Finding]:
                     problem=f"{subject} {problem.status} ({problem.brief_why})",
                     why=problem.full_why,
                     explanation=problem.explanation,
-                    fix=problem.remedy,
+                    fix=problem.fix,
                     workloads=(workload,),
                     weight=pods,
                     effect=Verdict.DEGRADED,
@@ -190,7 +180,7 @@ def _explain_outage(
     if causes:
         workload, problem = min(causes, key=lambda cause: cause[1].is_transient)
         why, root_cause, is_error = problem.full_why, problem.root_cause or workload, not problem.is_transient
-        explanation, fix, doubt = problem.explanation, problem.remedy, problem.doubt
+        explanation, fix, doubt = problem.explanation, problem.fix, problem.doubt
     elif workloads and all(is_scaled_to_zero(state, health.graph, Vertex(*workload)) for workload in workloads):
         why, root_cause = f"{qualified_name(workloads[0])} is scaled to zero", workloads[0]
         is_error, fix = bool(dependents), f"Scale {qualified_name(workloads[0])} up"
@@ -368,7 +358,7 @@ class _PodDiagnoser:
         if node != PENDING:
             return self._diagnose_bound(pod, node)
         if not self._inspection.has_all_nodes:
-            return self._diagnose_by_status(reported) if reported else None
+            return self._diagnose_by_status(pod, reported) if reported else None
         if (row := int(state.pod_template[pod])) not in self._pending:
             self._pending[row] = self._diagnose_pending(pod, state.templates[row])
         return self._pending[row]
@@ -381,6 +371,7 @@ class _PodDiagnoser:
         why = f"pod {reported.name} has been Terminating for {human_duration(-deleted_s)}"
         if left_s >= 1:
             why += f", and its grace period has {human_duration(left_s)} left"
+        logs = kubectl_command("logs", reported.name, "--all-containers", namespace=reported.template.namespace)
         is_missing = False
         if top != NO_OWNER and (owner := state.owners[top]).kind not in BATCH_KINDS:
             active = np.count_nonzero(state.pod_active & (pod_top_owners(state) == top))
@@ -390,13 +381,29 @@ class _PodDiagnoser:
             why=why,
             severity=WARNING if is_missing else None,
             root_cause=("stuck", workload_key(state, pod)),
-            fix=f"Read why it does not stop: kubectl logs -n {reported.template.namespace} {reported.name}",
+            fix=Sentence("Read why it does not stop: ", logs),
         )
 
-    def _diagnose_by_status(self, pod: Pod) -> _Problem | None:
+    def _diagnose_symptom(self, row: int, pod: Pod) -> _Problem | None:
+        """Return the cause behind the status of *pod*, such as the OOM kill behind a crash loop, if there is one."""
+        state = self._state
+        reason = explain_unready(state, pod)
+        if reason is None:
+            return None
+        text, workload = str(reason), workload_key(state, row)
+        why = BACK_OFF if is_crash_looping(state, pod) else pod.waiting
+        if reason.code in OOM_CODES:
+            why += ", OOMKilled"
+        problem = _Problem(status="not Ready", why=why, explanation=f"{text[0].upper()}{text[1:]}.")
+        if (plugin := reason.details.get("plugin")) is None:
+            return replace(problem, fix=propose_for_reason(reason, pod, qualified_name(workload)))
+        fix = propose_for_unready(state, self._inspection.case, plugin)
+        return replace(problem, fix=fix or "", root_cause=workload_key(state, plugin))
+
+    def _diagnose_by_status(self, row: int, pod: Pod) -> _Problem | None:
         """Diagnose a pod from its status alone, for lack of nodes."""
-        if is_crash_looping(self._state, pod):
-            return _Problem(status="not Ready", why=BACK_OFF, crashing=pod)
+        if problem := self._diagnose_symptom(row, pod):
+            return problem
         if pod.waiting and pod.waiting not in STARTING:
             return _Problem(status="not Ready", why=pod.waiting)
         return _Problem(status="Pending", why=pod.unschedulable, severity=WARNING) if pod.unschedulable else None
@@ -421,28 +428,33 @@ class _PodDiagnoser:
             problem = replace(problem, fix=RELEASE_STUCK_POD)
         elif decision.fit_error and not is_undecided:
             cause = Unschedulable.of_pod(state, pod, decision.fit_error)
-            problem = replace(problem, fix=inspection.unblocker.propose(cause))
+            fix = inspection.unblocker.propose(cause)
+            problem = replace(problem, fix=fix, explanation=fix.cause)
+            if fix.cause:  # a new node would leave that cause in place
+                return replace(problem, root_cause=astuple(fix.subject) if fix.subject else None)
         return _with_new_node(problem, predictions) if predictions else problem
 
     def _diagnose_bound(self, pod: int, node: int) -> _Problem:
         """Explain why *pod*, which is bound to *node*, is not Ready. Both are row indices."""
         state = self._state
         template, reported = state.templates[state.pod_template[pod]], self._reported.get(state.pod_key(pod))
-        if reported and is_crash_looping(state, reported):
-            return _Problem(status="not Ready", why=BACK_OFF, crashing=reported)
+        if reported and (problem := self._diagnose_symptom(pod, reported)):
+            return problem
         if image := state.records.get_or_create(Images).unpullable(state, template, node):
             return _Problem(status="not Ready", why=image.why, severity=None)  # reported by image_rules
         if not state.pod_running[pod] and template.claims and self._volumes.take(pod) is not None:
             return self._diagnose_multi_attach(pod, template)
         if template.node_name and has_delayed_claim(state, template):
-            fix = Proposal(Remedy.NODE_SELECTOR, qualified_name(workload_key(state, pod)), {"node": template.node_name})
-            return _Problem(status="not Ready", why=NO_SELECTED_NODE, fix=fix)
+            name, details = qualified_name(workload_key(state, pod)), {"node": template.node_name}
+            return _Problem(status="not Ready", why=NO_SELECTED_NODE, fix=Proposal(Remedy.NODE_SELECTOR, name, details))
         if state.details.pod_stuck[pod]:
             symptom = "readiness check fails" if state.pod_running[pod] else "containers do not start"
             if reported and reported.is_status_stripped:
                 symptom = "the status of the workload counts its pods as not Ready"
             why = _why_template_fails(self._inspection, template) or (reported and reported.waiting) or symptom
-            return _Problem(status="not Ready", why=why)
+            is_unexplained = why in (symptom, reported and reported.waiting)
+            fix = propose_for_unready(state, self._inspection.case, pod) if is_unexplained else None
+            return _Problem(status="not Ready", why=why, fix=fix or "")
         return _Problem(status="starting", why="pods are starting", severity=None, is_transient=True)
 
     def _diagnose_multi_attach(self, pod: int, template: PodTemplate) -> _Problem:
@@ -450,15 +462,16 @@ class _PodDiagnoser:
         may_work = is_multi_attach_assumed(cluster, template)
         workload = workload_key(self._state, pod)
         owner = self._inspection.side.workloads.get(workload)
-        is_surge_pod = owner is not None and owner.kind == "Deployment" and owner.replicas == 1
-        is_own_volume = is_surge_pod and len(self._inspection.side.pods[workload]) > 1  # its old pod holds it
+        fix = Proposal(Remedy.OWN_PVC, qualified_name(workload))
+        if owner and len(self._inspection.side.pods[workload]) > 1:  # another of its pods holds the volume
+            fix = propose_for_multi_attach(owner.workload)
         return _Problem(
             status="not Ready",
             why="volume is attached to another node",
             doubt=UNLESS_NODE_LOCAL if may_work else "",
             severity=WARNING if has_assumed_nodes(cluster) else ERROR,
             is_transient=may_work,
-            fix=Proposal(Remedy.RECREATE if is_own_volume else Remedy.OWN_PVC, qualified_name(workload)),
+            fix=fix,
         )
 
     @cached_property

@@ -9,6 +9,8 @@ import numpy as np
 from gxsim.analysis.placement.replacement_fit import KUBELET
 from gxsim.analysis.placement.restart_tables import format_object_field
 from gxsim.analysis.placement.restarts import ADMISSION, CONTROLLER, SCHEDULER, VOLUME, RestartObstacle, workload_key
+from gxsim.analysis.remediation.causes import Unschedulable
+from gxsim.analysis.remediation.proposal import Proposal
 from gxsim.commands.changes.review.base.inspection import Inspection
 from gxsim.commands.changes.review.findings import ERROR, WARNING, Finding, Key, qualified_name
 from gxsim.kube.state import ORIGIN_PLACEMENT, pod_top_owners
@@ -65,7 +67,9 @@ def _finding(inspection: Inspection, workload: Key, pods: list[int], impacts: "_
     count, is_bare = counted(len(pods), "pod"), obstacle.stage == CONTROLLER
     name, field = qualified_name(workload), format_object_field(obstacle.place)
     problem = f"cannot restart ({_obstacle_summary(obstacle)})" if obstacle.stops else "may not restart"
-    fix = f"Correct {field}"
+    fix: Proposal | str = f"Correct {field}"
+    if obstacle.fit_error and obstacle.place.key[0] == "Node":  # its taint or cordon is there for a reason
+        fix = inspection.side.propose_fix(Unschedulable.of_pod(state, pods[0], obstacle.fit_error))
     if obstacle.denial and obstacle.denial.rule == WEBHOOK and obstacle.denial.advice:
         fix = obstacle.denial.advice[0].upper() + obstacle.denial.advice[1:]
     if is_bare:

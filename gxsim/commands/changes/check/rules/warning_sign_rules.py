@@ -5,8 +5,8 @@ from collections.abc import Iterator, Sequence
 
 from gxsim.analysis.edits.replica_growth import ReplicaCap, describe_raising_maximum
 from gxsim.analysis.placement.memory_pressure import describe_overrun, find_full_nodes
-from gxsim.analysis.remediation.proposal import Proposal
-from gxsim.analysis.remediation.remedy import Remedy
+from gxsim.analysis.remediation.node_pressure import propose_higher_request
+from gxsim.analysis.remediation.unready_pods import build_logs_command, propose_for_oom_kill
 from gxsim.commands.changes.review.base.capped_hpas import find_load_caps, load_cap_finding
 from gxsim.commands.changes.review.base.edits import at_path, pod_spec_path
 from gxsim.commands.changes.review.base.inspection import Inspection
@@ -26,6 +26,7 @@ from gxsim.model.k8s.hpa import HorizontalPodAutoscaler
 from gxsim.model.k8s.metrics import MeasuredUsage
 from gxsim.model.k8s.pod import Pod, PodTemplate
 from gxsim.simulation.bootstrap.snapshot import is_crash_looping, to_simulation_time_s
+from gxsim.util.sentences import Sentence
 from gxsim.util.units import counted, human_bytes, human_duration
 
 OOM_KILLED, FLAPPING, DISK_FULL, NODE_MEMORY = "oom-killed", "flapping", "disk-full", "node-memory"
@@ -63,14 +64,15 @@ def warning_sign_findings(inspection: Inspection) -> Iterator[Finding]:
 
 
 def _full_nodes(inspection: Inspection) -> Iterator[Finding]:
-    for full in find_full_nodes(inspection.state, inspection.side.placed.case.model):
+    state, case = inspection.state, inspection.side.placed.case
+    for full in find_full_nodes(state, case.model):
         yield Finding.on(
             ("Node", "", full.node),
             NODE_MEMORY,
             WARNING,
             f"uses {full.share:.0%} of its memory",
             why=describe_overrun(full.overrun),
-            fix=Proposal(Remedy.MEMORY_REQUEST, full.overrun.workload) if full.overrun else "",
+            fix=propose_higher_request(state, case.model, case.profile, full.overrun) if full.overrun else "",
             weight=full.share,
         )
 
@@ -121,7 +123,7 @@ def _oom_kills(state: ClusterState, workload: Key, pods: Sequence[Pod]) -> Findi
         return None
     age_s = min(_age_s(state, pod.oom_killed_unix_s) for pod in killed)
     when = f"{human_duration(age_s)} before the snapshot" if age_s >= 1 else "just before the snapshot"
-    has_limit = any("memory" in container.limits for container in killed[0].template.containers)
+    is_looping = any(is_crash_looping(state, pod) for pod in killed)  # then both findings are one problem
     return Finding.on(
         workload,
         OOM_KILLED,
@@ -129,7 +131,8 @@ def _oom_kills(state: ClusterState, workload: Key, pods: Sequence[Pod]) -> Findi
         f"{counted(len(killed), 'pod')} OOMKilled, last {when}",
         problem=f"{len(killed)} of {counted(len(pods), 'pod')} recently OOMKilled",
         explanation=f"The last kill was {when}. {OOM_MECHANISM}",
-        fix="" if has_limit else Proposal(Remedy.MEMORY_REQUEST, qualified_name(workload)),
+        fix=propose_for_oom_kill(killed[0], qualified_name(workload)),
+        root_cause=workload if is_looping else None,
         path=(*pod_spec_path(workload[0]), "containers"),
         workloads=(workload,),
         weight=len(killed),
@@ -166,7 +169,7 @@ def _frequent_restarts(state: ClusterState, workload: Key, pods: Sequence[Pod]) 
         WARNING,
         f"{counted(len(flapping), 'pod')} restarting often, up to {worst.restarts} times in {age}",
         problem=f"restarted {worst.restarts} times in {age}",
-        fix=f"Run kubectl logs --previous -n {workload[1]} {worst.name}",
+        fix=Sentence("Read why it exits: ", build_logs_command(worst)),
         workloads=(workload,),
         weight=worst.restarts,
     )

@@ -5,8 +5,7 @@ from collections.abc import Iterator
 from gxsim.analysis.placement.new_node import GetsNode, NewNodePredictor
 from gxsim.analysis.placement.unschedulable import explain_denial
 from gxsim.analysis.remediation.causes import Confined
-from gxsim.analysis.remediation.proposal import Proposal
-from gxsim.analysis.remediation.remedy import Remedy
+from gxsim.analysis.remediation.rollout_settings import propose_for_multi_attach
 from gxsim.commands.changes.review.base.assumed_cluster import UNLESS_NODE_LOCAL, is_multi_attach_assumed
 from gxsim.commands.changes.review.base.edits import pod_spec_path
 from gxsim.commands.changes.review.base.inspection import Inspection
@@ -130,6 +129,6 @@ def _volume_stalls(inspection: Inspection) -> Iterator[Finding]:
                 problem=effect,
                 explanation=f"{MULTI_ATTACH}{doubt}.",
                 path=("spec", "strategy"),
-                fix=Proposal(Remedy.RECREATE, owner.key),
+                fix=propose_for_multi_attach(owner.workload),
                 stalls_rollout=True,
             )

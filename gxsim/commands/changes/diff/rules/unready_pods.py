@@ -10,6 +10,7 @@ from gxsim.analysis.placement.admission_denials import describe_required_resourc
 from gxsim.analysis.remediation.causes import ExceedsMemory, Preempted, Unschedulable, is_quota_full
 from gxsim.analysis.remediation.proposal import Proposal
 from gxsim.analysis.remediation.remedy import Remedy
+from gxsim.analysis.remediation.rollout_settings import propose_for_multi_attach
 from gxsim.analysis.targets.severe_harm import SevereHarm
 from gxsim.commands.changes.diff.rules.rollout_scale import is_multi_attach
 from gxsim.commands.changes.diff.rules.workload import WorkloadChange
@@ -84,8 +85,8 @@ def _unready_fix(change: ReviewedChange, key: Key, why: Reason | str) -> Proposa
     The fix cannot point to events or logs, as the change is not applied yet.
     """
     name, owner = qualified_name(key), change.new.workloads.get(key)
-    if is_multi_attach(why):
-        return Proposal(Remedy.RECREATE, name)
+    if owner and is_multi_attach(why):
+        return propose_for_multi_attach(owner.workload)
     if isinstance(why, Reason) and why.code is ReasonCode.SEALED:
         return Proposal.from_text(UNSEAL, ObjectRef(*key))
     if owner and isinstance(why, Reason) and why.code is ReasonCode.EXCEEDS_MEMORY:
@@ -193,7 +194,7 @@ def _new_unready_finding(
     if _may_get_node(change, name):
         doubt = " unless a node is added"
     if is_multi_attach(why):
-        finding = replace(finding, fix=Proposal(Remedy.RECREATE if row["stuck"] else Remedy.OWN_PVC, name))
+        finding = replace(finding, fix=propose_for_multi_attach(change.new.workloads[key].workload))
         if is_multi_attach_assumed(change.sides.new.cluster, change.new.workloads[key].workload.template):
             summary, doubt = f"{name} gets a Multi-Attach error", UNLESS_NODE_LOCAL
     if doubt:
@@ -233,7 +234,7 @@ def _next_stall_finding(pair: WorkloadChange) -> Finding:
         text,
         detail="Multi-Attach error",
         path=pair.pod_field_path("volumes") if has_new_pvc else (),
-        fix=Proposal(Remedy.RECREATE, pair.name),
+        fix=propose_for_multi_attach(pair.new.workload),
     )
     effect = Verdict.UNKNOWN if is_assumed else Verdict.AT_RISK
     explanation = (

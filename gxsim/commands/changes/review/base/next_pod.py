@@ -10,7 +10,8 @@ from numpy.typing import NDArray
 from gxsim.analysis.placement.rollout_bounds import find_rollout_bounds
 from gxsim.analysis.remediation.causes import Unschedulable
 from gxsim.analysis.remediation.proposal import Proposal
-from gxsim.analysis.remediation.unblock import mark_first_step, with_surge_alternative
+from gxsim.analysis.remediation.rollout_settings import offer_strategy
+from gxsim.analysis.remediation.unblock import mark_first_step
 from gxsim.commands.changes.review.base.change import ClusterView
 from gxsim.commands.changes.review.findings import Key
 from gxsim.kube.controllers.admission.admission import Admission, AdmissionError
@@ -252,7 +253,7 @@ class SurgeCheck:
         first_step = side.propose_fix(Unschedulable.of_workload(side.state, workload, self._errors[key] or FitError(0)))
         if side.has_skipped_rollout(key):
             first_step = mark_first_step(first_step)
-        return with_surge_alternative(first_step, [workload])
+        return offer_strategy(first_step, side.state, side.placed.framework.profile, [workload])
 
 
 def stalls_on_volume(side: ClusterView, key: Key) -> bool:

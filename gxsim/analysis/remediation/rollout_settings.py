@@ -1,0 +1,54 @@
+"""Propose the update strategy with which a Deployment's rollout needs no surge pod."""
+
+from collections.abc import Sequence
+from dataclasses import replace
+
+from gxsim.analysis.placement.replacement_fit import ReplacementFit
+from gxsim.analysis.remediation.changes import set_field
+from gxsim.analysis.remediation.proposal import Proposal
+from gxsim.analysis.remediation.remedy import Remedy
+from gxsim.analysis.remediation.replica_trials import find_scaled_owner
+from gxsim.analysis.remediation.safety import check_edit
+from gxsim.kube.scheduler import SchedulerProfile
+from gxsim.kube.state import PENDING, ClusterState
+from gxsim.kube.state.ownership import pods_by_top_owner
+from gxsim.model.base.object_ref import ObjectRef
+from gxsim.model.k8s.cluster import Workload
+
+
+def propose_for_multi_attach(workload: Workload) -> Proposal:
+    """Return the fix for a pod of *workload* that waits for a volume which another of its pods holds."""
+    if workload.kind == "Deployment" and workload.replicas == 1:
+        return _stop_old_pod_first(workload)
+    return Proposal(Remedy.OWN_PVC, workload.key)
+
+
+def offer_strategy(
+    proposal: Proposal, state: ClusterState, profile: SchedulerProfile, workloads: Sequence[Workload]
+) -> Proposal:
+    """Put a strategy without a surge pod before *proposal*, which finds a node for the surge pods of *workloads*.
+
+    That is safe only if each new pod fits in the place of an old one. Otherwise, it turns the stall into an outage.
+    """
+    if not workloads or any(check_edit(item) or not _fits_in_place(state, profile, item) for item in workloads):
+        return proposal
+    first, *others = map(_stop_old_pod_first, workloads)
+    return replace(first, then=tuple(others), workloads=proposal.workloads).or_else(proposal)
+
+
+def _stop_old_pod_first(workload: Workload) -> Proposal:
+    ref = ObjectRef(*workload.full_key)
+    if workload.replicas > 1:
+        remedy, downside = Remedy.ALLOW_UNAVAILABLE, "one pod is then missing during a rollout"
+        edit = set_field(ref, "spec.strategy.rollingUpdate.maxUnavailable", 1)
+    else:
+        remedy, downside = Remedy.RECREATE, "it is then down briefly in each rollout"
+        edit = set_field(ref, "spec.strategy", {"type": "Recreate"})
+    return Proposal(remedy, workload.key, conditions=(downside,), edits=() if check_edit(workload) else (edit,))
+
+
+def _fits_in_place(state: ClusterState, profile: SchedulerProfile, workload: Workload) -> bool:
+    row = find_scaled_owner(state, workload.key)
+    pods = [] if row is None else pods_by_top_owner(state, [row])[row]
+    bound = [pod for pod in pods if state.pod_active[pod] and state.pod_node[pod] != PENDING]
+    return bool(bound) and ReplacementFit(state, profile).find_failure(bound[0], workload.template) is None

@@ -1,0 +1,360 @@
+"""Propose the first step for a pod that no node fits. Start with ``propose_for_unschedulable``.
+
+The step follows from the nodes that the pod may use, because the scheduler's message also counts all others.
+"""
+
+from collections.abc import Iterable, Sequence
+from dataclasses import replace
+
+from gxsim.analysis.buying.copy_market import choose_node_to_copy
+from gxsim.analysis.placement.blocker_labels import describe_blockers, resource_label
+from gxsim.analysis.placement.new_node import NewNodePredictor
+from gxsim.analysis.remediation.causes import (
+    Confined,
+    Unschedulable,
+)
+from gxsim.analysis.remediation.changes import (
+    ValueChange,
+)
+from gxsim.analysis.remediation.fixes import (
+    Shorthand,
+    Shorthands,
+    target_of,
+)
+from gxsim.analysis.remediation.neighbours import find_neighbour
+from gxsim.analysis.remediation.node_copies import find_allowed_by_pod_rules, find_large_enough
+from gxsim.analysis.remediation.node_pressure import find_pressure, propose_for_condition
+from gxsim.analysis.remediation.proposal import Proposal
+from gxsim.analysis.remediation.remedy import Remedy
+from gxsim.analysis.remediation.replica_trials import find_scaled_owner
+from gxsim.analysis.remediation.safety import (
+    check_edit,
+)
+from gxsim.analysis.remediation.unbound_claims import propose_for_unbound_claim
+from gxsim.analysis.remediation.usable_nodes import find_usable_nodes, lacks_on_demand_node, list_untolerated_keys
+from gxsim.kube.controllers.admission.node_name import allowed_nodes
+from gxsim.kube.state import (
+    ClusterState,
+    pod_workload_kind,
+)
+from gxsim.kube.state.volume_nodes import (
+    describe_volume_topology,
+    disk_nodes,
+    find_absent_host,
+    find_pinning_volumes,
+    volume_nodes,
+)
+from gxsim.loader.node_pools.membership import is_tainted_control_plane
+from gxsim.loader.nodes.cloned_nodes import new_node_like
+from gxsim.model.base.object_ref import ObjectRef
+from gxsim.model.k8s.cluster import Volume
+from gxsim.model.k8s.fit_error import INTER_POD_CONSTRAINTS, Constraint, FitError
+from gxsim.model.k8s.names import split_key
+from gxsim.model.k8s.node import Node
+from gxsim.model.k8s.node_pool import NODE_COUNT, PoolRefusal, RefusalCause
+from gxsim.model.k8s.pod import PodTemplate
+from gxsim.model.spec.model import Model
+from gxsim.simulation.raft.control_plane_roles import control_plane_roles
+from gxsim.simulation.reasons.pools import format_limit
+from gxsim.util.sentences import Sentence, kubectl_command
+from gxsim.util.units import listed
+
+ROLE_PREFIX = "node-role.kubernetes.io/"
+STAYS_ATTACHED = "The pod may still wait until its failed node is tainted out-of-service"
+VOLUME_PLACE_CONSTRAINTS = frozenset({Constraint.VOLUME_NODE_AFFINITY, Constraint.VOLUME_ZONE})
+MISSING_VOLUME_CONSTRAINTS = frozenset(
+    {
+        Constraint.NO_MATCHING_PV,
+        Constraint.STORAGE_CAPACITY,
+        Constraint.BOUND_PV_MISSING,
+        Constraint.PV_NOT_FOUND,
+        Constraint.PVC_NOT_FOUND,
+        Constraint.PVC_LOST,
+        Constraint.PVC_UNBOUND,
+    }
+)
+FULL_NODE_REMEDIES = {  # the first that applies
+    Constraint.VOLUME_COUNT: Remedy.ATTACH_LIMIT,
+    Constraint.POD_COUNT: Remedy.POD_LIMIT,
+    Constraint.RESOURCE: Remedy.ADD_NODE,
+}
+SEPARATING_RULES = {
+    Constraint.POD_ANTI_AFFINITY: "pod anti-affinity",
+    Constraint.EXISTING_POD_ANTI_AFFINITY: "anti-affinity of other pods against those",
+    Constraint.TOPOLOGY_SPREAD: "topology spread constraints",
+    Constraint.HOST_PORT: "hostPort",
+}
+WITHOUT_OWN_CAUSE = (  # their sentences do not say what blocks the pod
+    Remedy.ADD_NODE,
+    Remedy.SPARE_NODE,
+    Remedy.POOL_SIZE,
+    Remedy.FREE_NODE,
+    Remedy.ONLY_NODE,
+    Remedy.LARGER_NODE,
+    Remedy.CONTROL_PLANE_NODE,
+    Remedy.SCHEDULING_RULES,
+)
+
+
+def propose_for_unschedulable(cause: Unschedulable, state: ClusterState, model: Model) -> Proposal:
+    """Return the first step after which the pod of *cause* finds a node."""
+    return _with_blocker(_make_schedulable(cause, state, model), describe_blockers(cause.fit_error))
+
+
+def _with_blocker(proposal: Proposal, blocker: str) -> Proposal:
+    return replace(proposal, blocker=blocker) if proposal.remedy in WITHOUT_OWN_CAUSE else proposal
+
+
+def propose_for_confinement(cause: Confined, state: ClusterState, model: Model) -> Proposal:
+    """Return the fix that gives a confined workload a node for the time when its own nodes are down."""
+    workload, blocker = cause.workload, cause.rule and f"restricted by {cause.rule}"
+    if workload.kind == "DaemonSet":
+        return Proposal(Remedy.ANY_NODE, workload.key, blocker=blocker)
+    if cause.is_zonal:
+        return Proposal(Remedy.ONE_ZONE, workload.key, blocker=blocker)
+    volumes = find_pinning_volumes(state, workload.template)
+    stranded = Unschedulable(workload.key, workload.template, volumes, FitError(0), cause.nodes)
+    proposal = _with_blocker(_make_schedulable(stranded, state, model), blocker)
+    if proposal.remedy is Remedy.VOLUME_NODE:
+        return replace(proposal, remains=STAYS_ATTACHED)
+    if proposal.remedy is Remedy.LARGER_NODE and (resources := _list_excess_requests(state, workload.template)):
+        return replace(proposal, blocker=f"blocked by {listed(resources)}")
+    return proposal
+
+
+def _list_excess_requests(state: ClusterState, template: PodTemplate) -> list[str]:
+    """Name the resources of which a pod of *template* requests more than any of its nodes has."""
+    nodes = [state.nodes[row] for row in find_usable_nodes(state, template)]
+    requests = sorted(template.requests.items())
+    excess = (name for name, amount in requests if all(node.allocatable.get(name, 0) < amount for node in nodes))
+    return list(map(resource_label, excess))
+
+
+def _make_schedulable(cause: Unschedulable, state: ClusterState, model: Model) -> Proposal:
+    name, template, error = cause.name, cause.template, cause.fit_error
+    violations = (error.pod_violation, *(violation for violation, _ in error.blocking))
+    if missing := next((v for v in violations if v and v.constraint in MISSING_VOLUME_CONSTRAINTS), None):
+        is_unbound = missing.constraint is Constraint.PVC_UNBOUND
+        for_claim = propose_for_unbound_claim(state, template, name) if is_unbound else None
+        return for_claim or Proposal(Remedy.VOLUME, name, {"why": missing.text("nodes ")})
+    if error.pod_violation and error.pod_violation.constraint is Constraint.DEVICE_OBJECT_MISSING:
+        return Proposal(Remedy.DEVICE_OBJECT, name, {"why": error.pod_violation.text("nodes ")})
+    for volume in cause.volumes:
+        if host := find_absent_host(state, volume):
+            return _give_up_volume(cause, state, volume, host)
+    eligible = find_usable_nodes(state, template)
+    if not eligible:
+        return _admit_to_nodes(cause, state, model)
+    if places := _find_separate_places(state, cause.volumes):
+        return Proposal(Remedy.VOLUMES_APART, name, {"places": listed(places)})
+    is_bound = cause.is_daemon or template.names_its_nodes
+    for volume in cause.volumes:
+        eligible &= set(volume_nodes(state, volume))
+        is_bound |= bool(disk_nodes(state, volume))
+        if not eligible and (disks := disk_nodes(state, volume)):
+            return _admit_to_disk(cause, state, state.nodes[disks[0]])
+        if not eligible and (place := describe_volume_topology(volume)):
+            return Proposal(Remedy.VOLUME_PLACE, name, {"place": place})
+    if not eligible:
+        return Proposal(Remedy.REACH_VOLUME, name)
+    if relief := _relieve_pressure(cause, state, eligible):
+        return relief
+    if Constraint.DEVICES in error.constraints and not is_bound:
+        return Proposal(Remedy.DEVICES, name)
+    if is_bound:
+        return _free_own_node(cause, state, model, eligible)
+    return _propose_first_node(cause, state, eligible)
+
+
+def _find_separate_places(state: ClusterState, volumes: Sequence[Volume]) -> list[str]:
+    """Return the places of *volumes* if they differ and no node reaches them all. A new node would not either."""
+    places = sorted({describe_volume_topology(volume) for volume in volumes} - {""})
+    if len(places) < 2:
+        return []
+    shared_nodes = set.intersection(*(set(volume_nodes(state, volume)) for volume in volumes))
+    return [] if shared_nodes else places
+
+
+def _relieve_pressure(cause: Unschedulable, state: ClusterState, eligible: set[int]) -> Proposal | None:
+    """Return the fix for one of the *eligible* nodes that has capacity for the pod, but reports pressure."""
+    up = [row for row in eligible if row not in cause.failed and state.nodes[row].ready]
+    requests = state.request_vector(cause.template, cause.template.requests)
+    # The only node may still hold the pod that is to be replaced.
+    nodes = [
+        row for row in up if len(eligible) == 1 or (state.requested[row] + requests <= state.allocatable[row]).all()
+    ]
+    pressure = find_pressure(state, cause.template, nodes, cause.fit_error)
+    return replace(propose_for_condition(state, *pressure), name=cause.name) if pressure else None
+
+
+def _give_up_volume(cause: Unschedulable, state: ClusterState, volume: Volume, host: str) -> Proposal:
+    """Return the decision on a *volume* on the disk of *host*, which has left the cluster. No new node has it."""
+    namespace, pvc = split_key(volume.claim)
+    users = (pod for pod in state.pending_pods() if volume.claim in state.template_of(pod).claim_keys)
+    hint = Sentence("Run ", kubectl_command("delete", "pvc", pvc, "--wait=false", namespace=namespace))
+    if (pod := next(users, None)) is not None and pod_workload_kind(state, pod) == "StatefulSet":
+        hint += Sentence(" and then ", kubectl_command("delete", "pod", state.pod_names[pod], namespace=namespace))
+    else:
+        hint += " and then create the PVC again"
+    return Proposal(Remedy.GIVE_UP_VOLUME, cause.name, {"node": host, "pvc": volume.claim}, hint=hint)
+
+
+def _admit_to_disk(cause: Unschedulable, state: ClusterState, node: Node) -> Proposal:
+    """Return the fix for a pod that may not use the *node* whose disk has its volume. No new node would help."""
+    keys = list_untolerated_keys(cause.template, node)
+    if not (keys and allowed_nodes(cause.template, [node])):
+        return Proposal(Remedy.REACH_VOLUME, cause.name)
+    return _tolerate(Remedy.TAINTED_VOLUME_NODE, cause, state, node)
+
+
+def _tolerate(remedy: Remedy, cause: Unschedulable, state: ClusterState, node: Node) -> Proposal:
+    """Return the tolerations that let the pod of *cause* onto *node*, which it is meant to run on."""
+    keys, row = list_untolerated_keys(cause.template, node), find_scaled_owner(state, cause.name)
+    fixes: Shorthands = ()
+    if row is not None and not check_edit(workload := state.owners[row].workload):
+        fixes = tuple(Shorthand(Remedy.TOLERATE_TAINT, target_of(workload), key) for key in keys)
+    return Proposal(remedy, cause.name, {"node": node.name, "taint": listed(keys)}, fixes, taints=keys)
+
+
+def _free_own_node(cause: Unschedulable, state: ClusterState, model: Model, eligible: set[int]) -> Proposal:
+    """Return the fix for a pod that is tied to the *eligible* nodes, so that a new node is of no use."""
+    name, constraints = cause.name, cause.fit_error.constraints
+    requests = state.request_vector(cause.template, cause.template.requests)
+    large_enough = [row for row in eligible if (state.allocatable[row] >= requests).all()]
+    if not large_enough and Constraint.RESOURCE in constraints:
+        return Proposal(Remedy.LARGER_NODE, name)
+    node = min(large_enough or eligible)
+    details = {"node": state.nodes[node].name}
+    is_full = not constraints.isdisjoint(FULL_NODE_REMEDIES)
+    if cause.is_daemon and is_full:
+        return Proposal(Remedy.DAEMON_PRIORITY, name)
+    if _are_unavailable(cause, state, eligible):
+        if node in cause.failed or not state.nodes[node].ready:
+            return Proposal(Remedy.ONLY_NODE, name, details)
+        hint = Sentence("Run ", kubectl_command("uncordon", details["node"]))
+        fixes = (Shorthand.for_node(Remedy.UNCORDON, details["node"]),)
+        return Proposal(
+            Remedy.END_CORDON, name, details, fixes, hint=hint, subject=ObjectRef("Node", "", details["node"])
+        )
+    if not is_full:
+        return _relax_rules(cause)
+    neighbour = find_neighbour(state, model, node, name, cause.template)
+    return Proposal(Remedy.FREE_NODE, name, details, alternative=str(neighbour or ""))
+
+
+def _propose_first_node(cause: Unschedulable, state: ClusterState, eligible: set[int]) -> Proposal:
+    """Return a copy of one of the *eligible* nodes that takes the pod, or else why no copy would.
+
+    This is only the first step. ``Unblocker`` buys the nodes for all pods from the same market.
+    """
+    name = cause.name
+    models = eligible.difference(cause.failed) if cause.is_zonal else eligible
+    if not models:
+        zonal_volumes = filter(describe_volume_topology, cause.volumes)
+        is_stranded = any(set(volume_nodes(state, volume)).issubset(cause.failed) for volume in zonal_volumes)
+        return Proposal(Remedy.FAILED_VOLUME_ZONE if is_stranded else Remedy.FAILED_ZONE, name)
+    models = {row for row in models if not cause.failure.takes_down(state, new_node_like(state.nodes[row]))}
+    if not models:
+        return _propose_other_nodes(state, name, cause.template)
+    workers = {row for row in models if not is_tainted_control_plane(state.nodes[row], state.cluster)}
+    if not workers:
+        return Proposal(Remedy.CONTROL_PLANE_NODE, name)
+    models = find_large_enough(cause, state, workers)
+    if not models:
+        return Proposal(Remedy.LARGER_NODE, name)
+    models = find_allowed_by_pod_rules(cause, state, models)
+    if not models:
+        return Proposal(Remedy.POD_RULES, name)
+    nodes, refusal = [state.nodes[row] for row in sorted(models)], _find_refusal_at_limit(cause, state)
+    of_full_pool = [node for node in nodes if refusal and _is_in_pool(state, node, refusal)]
+    like = choose_node_to_copy(state, of_full_pool or nodes)
+    assert like is not None  # all are workers
+    return _describe_new_nodes(cause, state, like, refusal)
+
+
+def _propose_other_nodes(state: ClusterState, name: str, template: PodTemplate) -> Proposal:
+    """Return the fix for pods of *template* whose nodes all match the selector of a failure."""
+    return Proposal(Remedy.ON_DEMAND_NODE if lacks_on_demand_node(state, template) else Remedy.FAILED_SELECTION, name)
+
+
+def propose_new_nodes(cause: Unschedulable, state: ClusterState, like: Node) -> Proposal:
+    """Return the step that adds the ``new_nodes`` of *cause* as copies of the node *like*, with the reason for it."""
+    proposal = _describe_new_nodes(cause, state, like, _find_refusal_at_limit(cause, state))
+    return _with_blocker(proposal, describe_blockers(cause.fit_error))
+
+
+def _describe_new_nodes(cause: Unschedulable, state: ClusterState, like: Node, refusal: PoolRefusal | None) -> Proposal:
+    if refusal and _is_in_pool(state, like, refusal):
+        return _raise_pool_limit(cause, refusal, like)
+    name, constraints = cause.name, cause.fit_error.constraints
+    details, fixes = {"node": like.name}, (Shorthand.for_node(Remedy.ADD_NODE, like.name),)
+    new_node = Proposal(Remedy.SPARE_NODE, name, details, fixes, like=like.name, times=cause.new_nodes)
+    eligible = find_usable_nodes(state, cause.template)
+    eligible = eligible.intersection(*(volume_nodes(state, volume) for volume in cause.volumes))
+    if _are_unavailable(cause, state, eligible):
+        places = filter(None, map(describe_volume_topology, cause.volumes))
+        if place := next(places, ""):
+            return replace(new_node, remedy=Remedy.VOLUME_NODE, details={**details, "place": place})
+        return new_node
+    for constraint, remedy in FULL_NODE_REMEDIES.items():
+        if constraint in constraints:
+            return replace(new_node, remedy=remedy)
+    for constraint, rule in SEPARATING_RULES.items():
+        if constraint in constraints:
+            return replace(new_node, remedy=Remedy.SEPARATE_NODE, details={**details, "rule": rule})
+    return _relax_rules(cause)
+
+
+def _are_unavailable(cause: Unschedulable, state: ClusterState, nodes: Iterable[int]) -> bool:
+    return all(row in cause.failed or state.nodes[row].unschedulable or not state.nodes[row].ready for row in nodes)
+
+
+def _relax_rules(cause: Unschedulable) -> Proposal:
+    name, error = cause.name, cause.fit_error
+    if error.constraints & VOLUME_PLACE_CONSTRAINTS and not error.constraints & INTER_POD_CONSTRAINTS:
+        return Proposal(Remedy.REACH_VOLUME, name)
+    return Proposal(Remedy.SCHEDULING_RULES, name)
+
+
+def _find_refusal_at_limit(cause: Unschedulable, state: ClusterState) -> PoolRefusal | None:
+    """Return why no pool adds a node for the pod of *cause*, if only its limit prevents that."""
+    refusal = NewNodePredictor(state).predict_for_template(cause.template).refusal
+    return refusal if refusal and refusal.cause is RefusalCause.AT_LIMIT and refusal.limit else None
+
+
+def _is_in_pool(state: ClusterState, node: Node, refusal: PoolRefusal) -> bool:
+    """Return True if *node* belongs to the pool of *refusal*, or if that has no node to measure its limit by."""
+    groups = [group for group in state.cluster.node_pools if group.family == refusal.pool.partition("/")[0]]
+    return any(group.has(node) for group in groups) or not any(
+        group.has(other) for group in groups for other in state.nodes
+    )
+
+
+def _raise_pool_limit(cause: Unschedulable, refusal: PoolRefusal, like: Node) -> Proposal:
+    """Return the limit that allows the new nodes *like* this one."""
+    assert refusal.limit is not None
+    (resource, limit), pool = refusal.limit, refusal.pool.partition("/")[0]
+    step = 1 if resource == NODE_COUNT else like.capacity.get(resource) or like.allocatable.get(resource)
+    if not step:
+        return Proposal(Remedy.POOL_LIMIT, cause.name, {"limit": f" {pool}"})
+    current, new = format_limit(resource, limit), format_limit(resource, limit + step * cause.new_nodes)
+    change = ValueChange(ObjectRef("NodePool", "", pool), "limit", current, new)
+    return Proposal(Remedy.POOL_SIZE, cause.name, {"pool": pool}, changes=(change,), like=like.name)
+
+
+def _admit_to_nodes(cause: Unschedulable, state: ClusterState, model: Model) -> Proposal:
+    """Return the fix for a pod that selects no node, or tolerates none of those that it selects."""
+    name, template = cause.name, cause.template
+    selected = allowed_nodes(template, state.nodes)
+    if not selected:
+        return Proposal(Remedy.NODE_SELECTION, name)
+    workers = selected.difference(control_plane_roles(state, model).nodes)
+    node = state.nodes[min(workers or selected)]
+    # A pod that asks for these very nodes would not use any other that is added.
+    labels = {key: value for key, value in new_node_like(node).labels.items() if not key.startswith(ROLE_PREFIX)}
+    if len(selected) < len(state.nodes) or not allowed_nodes(template, [replace(node, labels=labels)]):
+        return _tolerate(Remedy.SELECTED_TAINT, cause, state, node)
+    if not workers:
+        return Proposal(Remedy.UNTAINTED_NODE, name)
+    keys = list_untolerated_keys(template, node)
+    return Proposal(Remedy.TOLERATE_TAINT, name, blocker=f"untolerated taint {listed(keys)}", taints=keys)
