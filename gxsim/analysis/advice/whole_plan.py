@@ -20,12 +20,16 @@ from gxsim.analysis.advice.trial_checks import ClusterBefore, ClusterChecks, Set
 from gxsim.analysis.advice.try_fix import join_changes
 from gxsim.analysis.base.change import Change
 from gxsim.analysis.base.fix_table import Effort, Fix, Label
+from gxsim.analysis.gaps.assumed_cluster import has_assumed_nodes, lacks_nodes
 from gxsim.analysis.placement.admission_denials import describe_quota_limits
 from gxsim.analysis.remediation.causes import Unavailability
 from gxsim.analysis.remediation.fixes import Objection, ObjectionCode, find_copied_node, list_new_nodes
 from gxsim.analysis.remediation.outcomes import Outcomes, list_harm
 from gxsim.analysis.remediation.proposal import count_nodes
+from gxsim.analysis.runs.runner import SimulationStart
+from gxsim.analysis.targets.suite import resolve_suite
 from gxsim.errors import ScenarioError
+from gxsim.loader.case import Case
 from gxsim.util.progress import SIMULATE, step
 from gxsim.util.units import listed
 
@@ -73,6 +77,13 @@ class WholePlan:
 def list_steps(fixes: Iterable[Fix]) -> list[Step]:
     """Return a step for each of *fixes* that was tried, and helps."""
     return [Step(str(fix.text), fix.changes, fix.effort, fix.assumes) for fix in fixes if fix.label is Label.FIX]
+
+
+def prepare_outcomes(case: Case) -> Outcomes | None:
+    """Return the failures of *case* that a plan must not make worse, or None if the input has no nodes to fail."""
+    if lacks_nodes(case) or has_assumed_nodes(case.cluster):
+        return None
+    return Outcomes(SimulationStart(case), resolve_suite(case))
 
 
 def build_whole_plan(steps: Sequence[Step], before: Outcomes | None) -> WholePlan:
@@ -150,6 +161,7 @@ def _check_steps(checker: _Checker, steps: Sequence[Step]) -> WholePlan | Object
     if not steps:
         return WholePlan()
     supplies = Attempt(Candidate(""), [])
+    removes_nodes = any(change.option == "remove_node" for item in steps for change in item.changes)
     for _ in range(1 + MAX_REPAIRS):
         plan = WholePlan(tuple(_add_supplies(steps, supplies)))
         result = checker.check(plan.changes)
@@ -157,7 +169,8 @@ def _check_steps(checker: _Checker, steps: Sequence[Step]) -> WholePlan | Object
             return replace(plan, outcomes=result)
         supplied = supplies.changes
         supplies.raise_quotas(result.quotas)
-        supplies.nodes += [] if result.quotas else result.find_nodes()
+        if not (result.quotas or removes_nodes):  # a new node would only undo a removal
+            supplies.nodes += result.find_nodes()
         if supplies.changes == supplied:
             break
     return result.objection

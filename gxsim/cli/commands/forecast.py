@@ -159,4 +159,4 @@ def forecast(
         from gxsim.report.common.gaps import explain_gaps
 
         write_chart(result, explain_gaps(answer).verdict_line, plot, first_day)
-    show_capacity(result, answer, case, out, view, first_day=first_day)
+    show_capacity(result, answer, case, out, view, first_day=first_day, holds_together=True)

@@ -115,4 +115,4 @@ def headroom(
         answer = replace(answer, next_command=words if is_size else ())
     if suite and answer.next_command and answer.next_command[0] != "ledger":  # all the others take the option
         view = view.with_changes({"--suite": suite})
-    show_capacity(result, answer, case, out, view)
+    show_capacity(result, answer, changed, out, view)

@@ -126,7 +126,7 @@ def size(
     sized_case = result.case
     assert sized_case is not None
 
-    def write_plan(folder: Path, written: list[Path]) -> list[str]:
+    def write_fixes(folder: Path, written: list[Path]) -> list[str]:
         from gxsim.report.page.files import write_texts
 
         if result.plan:
@@ -138,5 +138,5 @@ def size(
     snapshots: list[Path] = []
     if result.state is not None:  # Otherwise the answer says why there is no plan.
         answer, snapshots = AfterOptions(by, sort_by, out).apply(answer, result, view)
-    show_capacity(result, answer, sized_case, out, view, write_plan, beside=snapshots)
+    show_capacity(result, answer, sized_case, out, view, write_fixes, beside=snapshots, holds_together=True)
     raise typer.Exit(0 if result.passed else 1)

@@ -2,6 +2,7 @@
 
 import typer
 
+from gxsim.cli.common.advice import write_plan
 from gxsim.cli.common.after import AfterFolder, AfterOptions, By, SortBy
 from gxsim.cli.common.edits import Edits, with_edits
 from gxsim.cli.common.output import FailOn, Files, NoAutoscaling, Scheduler, Shapes, Strict, Variables, echo
@@ -60,7 +61,9 @@ def whatif(
         )
         answer = whatif_answer(result, view.namespace)
     answer, snapshots = AfterOptions(by, sort_by, out).apply(answer, result, view)
-    show_answer(answer, view, reserved_lines=len(snapshots))
-    for path in snapshots:
-        echo(f"Written: {path}", err=True)
+    written = [f"Written: {path}" for path in snapshots]
+    written += write_plan(result, result.final_state.case, out) if out else []
+    show_answer(answer, view, reserved_lines=len(written))
+    for line in written:
+        echo(line, err=True)
     raise typer.Exit(1 if result.fails_on(fail_on, view.namespace) else 0)

@@ -11,6 +11,8 @@ from gxsim.cli.common.output import echo
 from gxsim.util.atomic_write import check_folder
 
 if TYPE_CHECKING:
+    from gxsim.analysis.advice.whole_plan import WholePlan
+    from gxsim.analysis.base.result import CommandResult
     from gxsim.analysis.edits.at_source import SourceChange
     from gxsim.analysis.inputs.edit import Patch
     from gxsim.analysis.remediation.plan import Plan
@@ -56,7 +58,7 @@ PatchFolder = Annotated[
     typer.Option(
         "--out",
         metavar="FOLDER",
-        help="Write the fixes to FOLDER: as patches for kubectl, and as changes of their source.",
+        help="Write the fixes to FOLDER: all as plan.yaml for --apply, and the safe ones as patches and source changes.",
         callback=check_out_folder,
     ),
 ]
@@ -97,6 +99,31 @@ def write_patches(
     if written:
         return [f"Written: {folder / PATCHES}/ ({counted(len(patch_files), 'file')})", *instructions]
     return instructions
+
+
+def write_plan(result: "CommandResult", case: "Case", folder: Path, *, holds_together: bool = False) -> list[str]:
+    """Write the tried fixes of *result*, which is about *case*, to ``plan.yaml``. Return lines on how to use it.
+
+    They are checked against all failures first, unless the command has shown that its plan *holds_together*.
+    """
+    from gxsim.analysis.advice.whole_plan import build_whole_plan, list_steps, prepare_outcomes
+    from gxsim.analysis.base.fix_table import FIXES, list_fixes
+
+    fixes = result.tables.get(FIXES.name)
+    steps = [] if fixes is None else list_steps(list_fixes(fixes))
+    before = prepare_outcomes(case) if steps and not holds_together else None
+    return write_whole_plan(build_whole_plan(steps, before), case, folder)
+
+
+def write_whole_plan(plan: "WholePlan", case: "Case", folder: Path) -> list[str]:
+    """Write *plan* to ``plan.yaml``, unless it is empty. Return lines on how to use it, and on what it lacks."""
+    from gxsim.report.common.plan_file import describe_left_out, describe_plan_file, plan_file
+    from gxsim.report.page.files import write_texts
+
+    if not plan.steps:
+        return list(describe_left_out(plan))
+    write_texts(plan_file(plan), folder, case, replaces_run=False, replaces_patches=False)
+    return [f"Written: {describe_plan_file(plan, folder)}", *describe_left_out(plan)]
 
 
 def echo_source_instructions(change: "SourceChange", folder: Path) -> None:

@@ -26,7 +26,7 @@ AfterFolder = Annotated[
     typer.Option(
         "--out",
         metavar="FOLDER",
-        help="Save the changed cluster as after.json.",
+        help="Save the changed cluster as after.json, and the fixes as plan.yaml.",
         callback=check_out_folder,
     ),
 ]

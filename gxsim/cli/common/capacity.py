@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING, Annotated
 
 import typer
 
-from gxsim.cli.common.advice import check_out_folder
+from gxsim.cli.common.advice import check_out_folder, write_plan
 from gxsim.cli.common.output import echo
 from gxsim.cli.common.view import View
 
@@ -22,7 +22,12 @@ Growth = Annotated[
 ]
 PageFolder = Annotated[
     Path | None,
-    typer.Option("--out", metavar="FOLDER", help="Write an HTML report and the tables.", callback=check_out_folder),
+    typer.Option(
+        "--out",
+        metavar="FOLDER",
+        help="Write an HTML report, the tables, and the fixes as plan.yaml.",
+        callback=check_out_folder,
+    ),
 ]
 
 
@@ -35,11 +40,13 @@ def show_capacity(
     write_more: Callable[[Path, list[Path]], Sequence[str]] | None = None,
     first_day: date | None = None,
     beside: Sequence[Path] = (),
+    *,
+    holds_together: bool = False,
 ) -> None:
     """Print *answer*, and write the files of *result* into the folder *out* if one is given.
 
     *write_more* gets the folder and its files. If it adds any, it returns a line on all of them, then instructions.
-    The files *beside* them are already written.
+    The files *beside* them are already written. For *holds_together*, see ``write_plan``.
     """
     from gxsim.cli.common.answers import show_answer
 
@@ -53,6 +60,7 @@ def show_capacity(
     written = [*write_capacity_page(result, answer, case, out, first_day=first_day), *beside]
     lines = write_more(out, written) if write_more else ()
     location, *instructions = lines or [f"Written: {summary(written, out)}"]
+    instructions += write_plan(result, case, out, holds_together=holds_together)
     show_answer(answer, view, reserved_lines=1 + len(instructions))
     echo(location, err=not view.is_terminal)
     for line in instructions:

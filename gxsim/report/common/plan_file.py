@@ -1,6 +1,7 @@
 """Write a whole plan as ``plan.yaml``, and say what it lacks."""
 
 from collections.abc import Iterator
+from pathlib import Path
 from typing import Any
 
 from gxsim.analysis.advice.whole_plan import Step, WholePlan
@@ -9,6 +10,8 @@ from gxsim.loader.write_back.yaml_text import dump_yaml
 from gxsim.model.spec.plan import KIND
 from gxsim.report.common.document import API_VERSION
 from gxsim.report.common.patch_files import format_suggestion
+from gxsim.util.sentences import Option, Sentence
+from gxsim.util.units import counted
 
 USAGE = (
     "To simulate these steps, pass this file or its folder to any gxsim command with --apply.",
@@ -23,6 +26,12 @@ def plan_file(plan: WholePlan) -> dict[str, str]:
     spec = {"steps": [_step_fields(step) for step in plan.steps]}
     document = {"apiVersion": API_VERSION, "kind": KIND, "metadata": {"name": "plan"}, "spec": spec}
     return {PLAN: format_suggestion([*USAGE, *describe_left_out(plan)], dump_yaml(document))}
+
+
+def describe_plan_file(plan: WholePlan, folder: Path) -> Sentence:
+    """Name the file of *plan* in the output *folder*, and say how to use it."""
+    steps = counted(len(plan.steps), "step")
+    return Sentence(f"{folder / PLAN} ({steps}). To simulate it, add ", Option("--apply", str(folder)))
 
 
 def describe_left_out(plan: WholePlan) -> Iterator[str]:
