@@ -22,7 +22,7 @@ from gxsim.loader.render.options import MODEL_PREFIX, RenderOptions
 from gxsim.loader.render.path_patterns import Exclusions, exclusions_for
 from gxsim.notebook.commands import ClusterCommands, Names, flatten_names, growth_text
 from gxsim.notebook.names import attribute_error
-from gxsim.notebook.python_advice import with_python_advice
+from gxsim.notebook.python_advice import advising_in_python
 from gxsim.notebook.reply import Reply, frames_html, notes_frame
 from gxsim.notebook.source import ClusterRecipe, LiveCluster, Prometheus, RecipeStep
 from gxsim.util.atomic_write import check_not_input
@@ -584,7 +584,8 @@ class Cluster(ClusterCommands):
         summary = Answer(headline=repr(self), table=totals_grid(placed), document=dict, beginning=beginning)
         frames = ["nodes", "workloads", "pods", "resources", "services", "volumes"]
         footer = frames_html([*frames, "devices"] if build_device_table(placed.state) else frames)
-        return with_python_advice(answer_html(summary, figure=cluster_image(placed), footer=footer))
+        with advising_in_python():
+            return answer_html(summary, figure=cluster_image(placed), footer=footer)
 
 
 def _usage_input(usage: Any) -> Any:

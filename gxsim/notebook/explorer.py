@@ -20,7 +20,7 @@ from gxsim.model.k8s.node import zone_of
 from gxsim.model.k8s.node_names import shorten_node_names
 from gxsim.notebook.explorer_variants import MAX_CACHED, ClusterT, Question, Settings, Variants
 from gxsim.notebook.explorer_views import VIEWS, Screen, find_missing_inputs
-from gxsim.notebook.python_advice import with_python_advice
+from gxsim.notebook.python_advice import advising_in_python
 from gxsim.report.html import cell_html, code, collapsed, paragraph
 
 if TYPE_CHECKING:
@@ -244,7 +244,8 @@ class Explorer(Generic[ClusterT]):
     def _build_screen(self, view: str, settings: Settings) -> Screen:
         if missing := self._missing_inputs.get(view):  # selected from Python
             return Screen(missing, (), paragraph([missing]))
-        return VIEWS[view](self._variants, settings)
+        with advising_in_python():
+            return VIEWS[view](self._variants, settings)
 
     def _recompute(self) -> tuple[str, str]:
         """Compute the visible view. Return the HTML of its verdict and picture, and that of its code and details."""
@@ -256,8 +257,7 @@ class Explorer(Generic[ClusterT]):
         self.python, self.command = self._variants.format_python(screen.questions[0]), commands[0]
         lines = [f"Python: {code(self.python)}"]
         lines += (f"Command: {code(command) if command else NO_COMMAND}" for command in dict.fromkeys(commands))
-        above, below = with_python_advice(screen.above), with_python_advice(screen.below)
-        return cell_html(above), cell_html(f"<p>{'<br>'.join(lines)}</p>", below)
+        return cell_html(screen.above), cell_html(f"<p>{'<br>'.join(lines)}</p>", screen.below)
 
 
 def _list_node_choices(placed: Placed) -> tuple[list[Choice], list[Choice], list[Choice]]:

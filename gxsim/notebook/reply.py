@@ -12,7 +12,7 @@ from gxsim.commands.report.render import render
 from gxsim.errors import ScenarioError
 from gxsim.model.base.table import Table
 from gxsim.notebook.names import attribute_error
-from gxsim.notebook.python_advice import with_python_advice
+from gxsim.notebook.python_advice import advising_in_python
 from gxsim.notebook.table_attributes import TableAttributes
 
 if TYPE_CHECKING:
@@ -192,7 +192,8 @@ class Reply(TableAttributes, Generic[ResultT]):
 
         names = [name for name, table in self._displayed.tables.items() if table.is_deferred or len(table)]
         footer = frames_html(names) + (paragraph([AFTER_HINT], small=True) if self._build_after else "")
-        return with_python_advice(answer_html(self._report, footer=footer))
+        with advising_in_python():
+            return answer_html(self._report, footer=footer)
 
 
 def notes_frame(result: Result) -> pandas.DataFrame:

@@ -4,7 +4,9 @@ Styles are inline, because notebook front ends drop style sheets. Only the table
 the classes of ``templates/style.css``. All text is escaped.
 """
 
-from collections.abc import Iterable, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
+from contextlib import contextmanager
+from contextvars import ContextVar
 from html import escape
 
 from gxsim.report.charts.palette import LIGHT
@@ -18,7 +20,7 @@ from gxsim.report.common.risk_list import risks_grid
 from gxsim.report.common.spelling import without_screen_options
 from gxsim.report.text.grid import Cell, Grid, Heading, drop_constant_columns, with_inline_notes
 from gxsim.report.text.printable import printable
-from gxsim.util.sentences import NodeName, Sentence, list_parts
+from gxsim.util.sentences import NodeName, Part, Sentence, list_parts
 
 MAX_FIXES = 3
 MAX_ROWS = 30  # in a notebook, where the DataFrame has all
@@ -28,6 +30,7 @@ CELL_STYLE = "padding:0.2em 0.6em;line-height:1.4;vertical-align:top;border-bott
 TABLE_STYLE = "margin-left:0;border-collapse:collapse;table-layout:auto"
 SIGNS = {"bad": "✗", "warn": "!"}  # so that severity does not depend on colour alone
 NO_FORMULAS = "tex2jax_ignore mathjax_ignore"  # MathJax 2 and 3 leave dollar signs in these classes alone
+_SPELLING: ContextVar[Callable[[Part], Part]] = ContextVar("spelling", default=lambda part: part)
 
 
 def answer_html(answer: Answer, *, figure: str = "", footer: str = "", max_rows: int | None = MAX_ROWS) -> str:
@@ -223,11 +226,20 @@ def _class_attribute(*names: str) -> str:
     return f' class="{classes}"' if classes else ""
 
 
+@contextmanager
+def use_spelling(spell: Callable[[Part], Part]) -> Iterator[None]:
+    """Apply *spell* to the parts of all sentences that become HTML within the block."""
+    token = _SPELLING.set(spell)
+    try:
+        yield
+    finally:
+        _SPELLING.reset(token)
+
+
 def _text(text: str) -> str:
     """Escape *text*. Its commands and options become code."""
-    return "".join(
-        _escape(str(part)) if isinstance(part, str | NodeName) else code(str(part)) for part in list_parts(text)
-    )
+    parts = map(_SPELLING.get(), list_parts(text))
+    return "".join(_escape(str(part)) if isinstance(part, str | NodeName) else code(str(part)) for part in parts)
 
 
 def _escape(text: str) -> str:

@@ -5,10 +5,11 @@ A ``Sentence`` is a string, in the spelling of the shell. Tables and JSON theref
 """
 
 import shlex
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from itertools import takewhile
-from typing import Self
+from string import Formatter
+from typing import Self, cast
 
 
 @dataclass(frozen=True, slots=True)
@@ -54,9 +55,13 @@ class NodeName:
 
 @dataclass(frozen=True, slots=True)
 class Code:
-    """Other text to copy, such as an annotation or a line of YAML. No output breaks or changes it."""
+    """Other text to copy, such as an annotation or a line of YAML. No output changes it.
+
+    If it *is_shell*, such as a command with a redirection, a terminal may fold it with backslashes.
+    """
 
     text: str
+    is_shell: bool = False
 
     def __str__(self) -> str:
         return self.text
@@ -127,3 +132,26 @@ def join_sentences(texts: Iterable[Part], separator: str = " ") -> Sentence:
     for text in filter(None, texts):
         parts += [separator, text] if parts else [text]
     return Sentence(*parts)
+
+
+def format_sentence(template: str, fields: Mapping[str, object], formatter: Formatter | None = None) -> Sentence:
+    """Fill *template* as ``str.format`` does, but keep its parts and those of the *fields*."""
+    formatter = formatter or Formatter()
+    parts: list[Part] = []
+    for part in list_parts(template):
+        if not isinstance(part, str):
+            parts.append(part)
+            continue
+        for literal, name, format_spec, _ in formatter.parse(part):
+            parts.append(literal)
+            if name is not None:
+                value = formatter.get_field(name, (), fields)[0]
+                is_part = isinstance(value, Part) and not format_spec
+                parts.append(cast(Part, value) if is_part else formatter.format_field(value, format_spec or ""))
+    return Sentence(*parts)
+
+
+def without_full_stop(text: str) -> Sentence:
+    """Return *text* as a clause, for a table cell or a longer sentence."""
+    *others, last = list_parts(text) or ("",)
+    return Sentence(*others, last.removesuffix(".") if isinstance(last, str) else last)

@@ -56,7 +56,7 @@ class Block:
             if verbose or (len(fix.commands) <= MAX_BRIEF_COMMANDS and not (fix.is_destructive or fix.safeguard)):
                 entries += _list_commands(fix)
             if verbose and fix.changes:
-                entries.append(Entry("Try", Sentence(Code(format_options(fix.changes)))))
+                entries.append(Entry("Try", Sentence(Code(format_options(fix.changes), is_shell=True))))
         if not self.fixes:
             entries.append(Entry("Where", self.place))
         return [entry for entry in entries if entry.text]

@@ -32,7 +32,7 @@ from gxsim.report.common.loose_sentences import without_loose_sentences
 from gxsim.report.text.formatting import listed
 from gxsim.report.text.grid import Cell, Grid, Heading, row
 from gxsim.report.text.name_lists import current_name_lists
-from gxsim.util.sentences import Sentence
+from gxsim.util.sentences import Code, Option, Sentence, gxsim_command, join_sentences
 from gxsim.util.units import counted
 
 NOTES_GRID = "notes"  # JSON has them beside the tables
@@ -41,6 +41,8 @@ MAX_SOURCE_LENGTH = 30
 MAX_SUBJECTS = 5  # per row of the notes table
 # Notes with these codes have a rank of their own. The others are ranked by category.
 RANKED_CODES = (NoteCode.DUPLICATE, NoteCode.UNSAMPLED_TRACES, NoteCode.ASSUMED_RAFT_GROUP, NoteCode.GIVEN_PLACEMENT)
+# These repeat the user's own files, or the line Changed.
+STATED_BY_USER = (NoteCode.GIVEN_PLACEMENT, NoteCode.SHORTHAND)
 TITLES = {
     LEFT_OUT: "Skipped",
     NOT_MODELLED: "Not simulated",
@@ -192,12 +194,12 @@ def export_hint(beginning: InputSummary, kinds: Collection[str]) -> str:
         command = f"{LIST_PDBS} > {file}"
     elif "PodDisruptionBudget" in needed:
         command += f" && {LIST_PDBS} >> {file}"
-    command += f", then add -f {file}."
+    steps = Sentence(Code(command, is_shell=True), ", then add ", Option("-f", file), ".")
     if denial := next((why for kind, why in beginning.not_listed.items() if kind in kinds), ""):
-        return f"The snapshot says that {denial}. With permission, run {command}"
+        return f"The snapshot says that {denial}. With permission, run " + steps
     if beginning.is_limited:
-        return f"The snapshot covers one namespace. With cluster-wide access, run {command}"
-    return f"Use gxsim snapshot, or run {command}"
+        return "The snapshot covers one namespace. With cluster-wide access, run " + steps
+    return Sentence("Use ", gxsim_command("snapshot"), ", or run ", steps)
 
 
 def note_caveats(notes: Sequence[Note]) -> list[str]:
@@ -212,7 +214,7 @@ def describe_notes(notes: Sequence[Note]) -> Foot:
     foot = Foot(
         checked=list(describe_overridden_scaling(notes)), not_checked=[*_describe_essential_notes(notes), *unmatched]
     )
-    described = (NoteCode.REPLACED_MODEL, NoteCode.UNMATCHED_NAMES, NoteCode.GIVEN_PLACEMENT, NoteCode.SCALED_UNDER_HPA)
+    described = (NoteCode.REPLACED_MODEL, NoteCode.UNMATCHED_NAMES, NoteCode.SCALED_UNDER_HPA, *STATED_BY_USER)
     prominent = [note for note in notes if note.first and not note.missing and note.code not in described]
     operators = [note for note in prominent if note.reason == OPERATOR_REASON]
     for category in CATEGORIES:
@@ -226,7 +228,7 @@ def describe_notes(notes: Sequence[Note]) -> Foot:
             noun = "operator" if len(kinds) == 1 else "operators"
             foot += Foot(not_checked=[f"Not simulated: the {noun} of {listed(kinds, 3)}."])
     for note in notes:
-        if note.code is NoteCode.GIVEN_PLACEMENT:  # repeats what the user's own files say
+        if note.code is NoteCode.GIVEN_PLACEMENT:
             foot += _mark(_summarise_notes(note.category, [note]), Detail)
     return foot
 
@@ -300,7 +302,11 @@ def input_grid(beginning: InputSummary) -> Grid:
     """Tabulate everything that was skipped, assumed or already broken in the input."""
     rows = [row(*cells) for cells in (*_initial_state_rows(beginning), *_note_rows(beginning.notes))]
     kinds = list(dict.fromkeys(kind for note in beginning.notes for kind in note.missing))
-    hint = f"{missing_kinds_caveat(beginning, kinds, len(kinds))} {export_hint(beginning, kinds)}" if kinds else ""
+    hint = (
+        join_sentences([missing_kinds_caveat(beginning, kinds, len(kinds)), export_hint(beginning, kinds)])
+        if kinds
+        else ""
+    )
     return replace(_notes_grid(rows), note=hint)
 
 
@@ -359,7 +365,11 @@ def _initial_state_rows(beginning: InputSummary) -> Iterator[tuple[str, str, str
     yield from (("Denied", "connection", need.why) for need in beginning.refused_needs)
     yield from (("Split data", databases.service, databases.sentences) for databases in beginning.separate_databases)
     if beginning.one_run is not None:
-        yield "Random", f"seed {beginning.one_run.seed}", "timings vary between runs; use --runs 24 for ranges"
+        yield (
+            "Random",
+            f"seed {beginning.one_run.seed}",
+            Sentence("timings vary between runs; use ", Option("--runs", "24"), " for ranges"),
+        )
 
 
 def with_brief_assumptions(beginning: InputSummary, caveats: Sequence[str]) -> InputSummary:

@@ -24,12 +24,16 @@ def format_applied_changes(changes: Sequence[AppliedChange]) -> str:
 
 def describe_ineffective_changes(changes: Sequence[AppliedChange]) -> list[str]:
     """Return a sentence on each change that left the simulated cluster as it was."""
-    return [f"{_format_option(change)} {NO_EFFECT[change.outcome]}" for change in changes if not change.has_effect]
+    return [
+        Sentence(Code(_format_option(change), is_shell=True), " ", NO_EFFECT[change.outcome])
+        for change in changes
+        if not change.has_effect
+    ]
 
 
 def describe_changes(changes: Sequence[AppliedChange]) -> list[str]:
     """Return the lines under ``Changed``: the options that took effect, and a sentence on each other one."""
-    applied = [Sentence(Code(format_applied_changes(changes)))]
+    applied = [Sentence(Code(format_applied_changes(changes), is_shell=True))]
     plans = (_describe_plan(change.plan) for change in changes if change.plan and change.has_effect)
     return [*filter(None, applied), *plans, *describe_ineffective_changes(changes)]
 

@@ -1,102 +1,85 @@
-"""Show nodes without their DNS domain, such as ``ip-10-0-13-73``. Every command accepts these names."""
+"""Show nodes without their DNS domain, such as ``ip-10-0-13-73``. Every command accepts these names.
 
-import re
-from collections.abc import Callable, Mapping, Sequence
+Only a ``NodeName`` is shortened. The text of a fix keeps full names, which kubectl and manifests need.
+"""
+
+from collections.abc import Callable, Sequence
 from dataclasses import replace
-from functools import partial
 
 from gxsim.kube.state import ClusterState
 from gxsim.model.k8s.node_names import shorten_node_names
-from gxsim.report.common.answer import Answer, FixLine, Standalone
+from gxsim.report.common.answer import Answer
+from gxsim.report.common.block import Block
 from gxsim.report.common.risk import Risk
+from gxsim.report.common.spelling import map_foot
 from gxsim.report.text.grid import Grid
-from gxsim.util.sentences import NodeName, Part, map_parts
+from gxsim.util.sentences import NodeName, Part, Sentence, map_parts
 
-DOMAIN_NAME = re.compile(r"[\w-]+(?:\.[\w-]+)+")
+Shorten = Callable[[str], str]
+
+
+def name_node(state: ClusterState, name: str) -> str:
+    """Return the short name of a node of *state*, for a text that is measured or combined before it is shown."""
+    return find_short_names(state).get(name, name)
+
+
+def shorten_nodes(sentence: str, state: ClusterState) -> str:
+    """Shorten the nodes of *state* in *sentence*."""
+    return _build_shortener(state)(sentence)
 
 
 def with_short_node_names(answer: Answer, state: ClusterState) -> Answer:
-    """Shorten the nodes of *state* on the default screen of *answer*.
-
-    What is pasted into kubectl or a manifest keeps its full name. So do the detail tables and the JSON document.
-    """
-    short_names = _find_short_names(state)
-    if not short_names:
-        return answer
-    shorten = partial(_shorten_text, short_names)
+    """Shorten the nodes of *state* on the default screen of *answer*. Its detail tables keep full names."""
+    shorten = _build_shortener(state)
     return replace(
         answer,
         headline=shorten(answer.headline),
         bound=shorten(answer.bound),
-        risks=[_shorten_risk(risk, short_names) for risk in answer.risks],
-        blocks=[
-            replace(block, title=shorten(block.title), why=shorten(block.why), breaks=shorten(block.breaks))
-            for block in answer.blocks
-        ],
-        foot=replace(
-            answer.foot,
-            checked=[*map(shorten, answer.foot.checked)],
-            assumed=[*map(shorten, answer.foot.assumed)],
-            not_checked=[*map(shorten, answer.foot.not_checked)],
-        ),
+        risks=[_shorten_risk(risk, shorten) for risk in answer.risks],
+        blocks=[_shorten_block(block, shorten) for block in answer.blocks],
         table=answer.table and _shorten_grid(answer.table, shorten),
         second_table=answer.second_table and _shorten_grid(answer.second_table, shorten),
-        facts=[fact if isinstance(fact, Standalone) else shorten(fact) for fact in answer.facts],
-        fixes=[_shorten_fix(fix, short_names) for fix in answer.fixes],
-        next_command=[*map(shorten, answer.next_command)],
-        caveats=[*map(shorten, answer.caveats)],
+        foot=map_foot(answer.foot, shorten),
     )
 
 
 def with_short_risks(risks: Sequence[Risk], state: ClusterState) -> list[Risk]:
     """Shorten the nodes of *state* in *risks*."""
-    short_names = _find_short_names(state)
-    return [_shorten_risk(risk, short_names) for risk in risks]
+    shorten = _build_shortener(state)
+    return [_shorten_risk(risk, shorten) for risk in risks]
 
 
-def shorten_nodes(sentence: str, state: ClusterState) -> str:
-    """Shorten the nodes of *state* in *sentence*."""
-    return _shorten_text(_find_short_names(state), sentence)
-
-
-def _find_short_names(state: ClusterState) -> dict[str, str]:
+def find_short_names(state: ClusterState) -> dict[str, str]:
+    """Map each node of *state* to its short name."""
     workloads = {owner.workload.name for owner in state.owners}
-    short_names = shorten_node_names((node.name for node in state.nodes), reserved=workloads)
-    return {name: short for name, short in short_names.items() if short != name}
+    return shorten_node_names((node.name for node in state.nodes), reserved=workloads)
 
 
-def _shorten_text(short_names: Mapping[str, str], text: str) -> str:
-    """Replace the *short_names* in *text*, which stays Essential or Detail if it is."""
+def _build_shortener(state: ClusterState) -> Shorten:
+    short_names = find_short_names(state)
 
     def shorten(part: Part) -> Part:
-        if isinstance(part, NodeName):
-            return NodeName(short_names.get(part.name, part.name))
-        return DOMAIN_NAME.sub(lambda name: short_names.get(name[0], name[0]), part) if isinstance(part, str) else part
+        return NodeName(short_names.get(part.name, part.name)) if isinstance(part, NodeName) else part
 
-    return map_parts(text, shorten)
+    return lambda text: map_parts(text, shorten) if isinstance(text, Sentence) else text
 
 
-def _shorten_fix(fix: FixLine, short_names: Mapping[str, str]) -> FixLine:
-    examples = {name: short_names[name] for name in fix.nodes if name in short_names}
-    return replace(fix, text=_shorten_text(examples, fix.text))
+def _shorten_block(block: Block, shorten: Shorten) -> Block:
+    return replace(block, title=shorten(block.title), why=shorten(block.why), breaks=shorten(block.breaks))
 
 
-def _shorten_risk(risk: Risk, short_names: Mapping[str, str]) -> Risk:
-    shorten = partial(_shorten_text, short_names)
-    steps = risk.proposal.steps if risk.proposal else ()
-    examples = {step.like: short_names[step.like] for step in steps if step.like in short_names}
+def _shorten_risk(risk: Risk, shorten: Shorten) -> Risk:
     return replace(
         risk,
         name=shorten(risk.name),
         harm=shorten(risk.harm),
         trigger=shorten(risk.trigger),
         why=shorten(risk.why),
-        fix=_shorten_text(examples, risk.fix),
-        parts=tuple(_shorten_risk(part, short_names) for part in risk.parts),
+        parts=tuple(_shorten_risk(part, shorten) for part in risk.parts),
     )
 
 
-def _shorten_grid(grid: Grid, shorten: Callable[[str], str]) -> Grid:
+def _shorten_grid(grid: Grid, shorten: Shorten) -> Grid:
     rows = {cells: tuple(cell._replace(text=shorten(cell.text)) for cell in cells) for cells in grid.rows}
     notes = {}
     for cells, below in grid.notes.items():

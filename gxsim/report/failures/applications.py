@@ -50,7 +50,7 @@ from gxsim.report.failures.unseen import (
 from gxsim.report.text.formatting import UNTIL_REPAIR, approximate_duration, counted, duration, listed, plural
 from gxsim.report.text.grid import Cell, Grid, Heading, Tone, Wrapping, headings, row
 from gxsim.simulation.dependencies.graph import CONTROL_PLANE, DNS, PROVIDER_NAMES, Vertex
-from gxsim.util.sentences import Option, Sentence, gxsim_command, join_sentences
+from gxsim.util.sentences import Option, Sentence, gxsim_command, join_sentences, without_full_stop
 
 MAX_PINNED_ROWS = 12  # applications that stay down or miss a target are shown even if the screen is full
 FULL_TABLE_WIDTH = 120  # below this, failures without a target may be hidden
@@ -339,7 +339,7 @@ def _explain(judgement: Judgement, mechanism: Mechanism, *, for_chart: bool) -> 
         return describe_lack([impact])
     if for_chart:
         mechanism = replace(mechanism, reasons=mechanism.reasons[:1])
-    text = describe_mechanism(mechanism).removesuffix(".")
+    text = without_full_stop(describe_mechanism(mechanism))
     return text or ("not simulated" if judgement.downtime_s is None else impact.effect.kind.phrase)
 
 

@@ -13,6 +13,7 @@ from gxsim.analysis.targets.root_causes import Harm, RootCause
 from gxsim.analysis.targets.stakes import Urgency
 from gxsim.model.spec.suite import Disruption
 from gxsim.report.common.risk import Risk
+from gxsim.report.common.short_node_names import name_node
 from gxsim.report.failures.headlines import describe_problem, find_leading_outage, join_actions, list_user_harms
 from gxsim.report.failures.user_harms import describe_user_harms
 from gxsim.report.text.formatting import UNTIL_REPAIR, approximate_duration
@@ -62,8 +63,9 @@ def name_event(assessment: Assessment, risk: Risk) -> str:
     if cause.failure is Disruption.DRAIN:
         return "Draining the nodes"
     place = f"one {cause.failure}"
-    if cause.failed and not has_assumed_nodes(assessment.judge.classifier.state.cluster):
-        place = f"zone {cause.failed[0]}" if cause.failure is Disruption.ZONE else cause.failed[0]
+    state = assessment.judge.classifier.state
+    if cause.failed and not has_assumed_nodes(state.cluster):
+        place = f"zone {cause.failed[0]}" if cause.failure is Disruption.ZONE else name_node(state, cause.failed[0])
     return f"A disk failure on {place}" if cause.lead.impact.recovery else f"Losing {place}"
 
 

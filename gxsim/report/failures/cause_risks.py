@@ -24,10 +24,13 @@ from gxsim.report.failures.risks import build_risk, describe_victims
 from gxsim.report.failures.unknown_starts import describe_unknown_start
 from gxsim.report.text.formatting import UNTIL_REPAIR, approximate_duration, duration
 from gxsim.simulation.dependencies.graph import ENTRY
+from gxsim.util.sentences import NodeName, Sentence, gxsim_command
 
 # For a failure that was screened on the dependency graph, and not simulated.
 MAY_NEED_OTHERS = "It may need a workload that goes down in that failure."
-NOT_TRACED = "That failure takes down its pods or what it needs. gxsim lose simulates it, and tells which."
+NOT_TRACED = Sentence(
+    "That failure takes down its pods or what it needs. ", gxsim_command("lose"), " simulates it, and tells which."
+)
 
 
 class CauseRisks:
@@ -107,12 +110,16 @@ class CauseRisks:
         if cause.failure is Disruption.ZONE:
             return f"if zone {cause.failed[0]} fails" if is_named else "if one zone fails", "if one zone fails"
         if is_disk:
-            return f"if the disk of {cause.failed[0]} fails" if is_named else "if its disk fails", "if one disk fails"
+            return Sentence(
+                "if the disk of ", NodeName(cause.failed[0]), " fails"
+            ) if is_named else "if its disk fails", "if one disk fails"
         if cause.object.kind == ENTRY and len(cause.failed) == 1:
             return "if their node fails", "if their node fails"
         if cause.failed and self._list_nodes(cause.object) == {cause.failed[0]}:
             return "if its node fails", "if their node fails"
-        return f"if {cause.failed[0]} fails" if is_named else "if one node fails", "if one node fails"
+        return Sentence(
+            "if ", NodeName(cause.failed[0]), " fails"
+        ) if is_named else "if one node fails", "if one node fails"
 
     def _list_nodes(self, ref: ObjectRef) -> set[str]:
         """Return the names of the nodes that run the pods behind *ref*."""

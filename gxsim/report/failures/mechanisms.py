@@ -20,6 +20,9 @@ from gxsim.model.k8s.fit_error import Constraint, FitError
 from gxsim.report.failures.effects import describe_effect
 from gxsim.report.text.formatting import approximate_duration, listed
 from gxsim.simulation.reasons import Reason, ReasonCode, brief_text
+from gxsim.util.sentences import (
+    join_sentences,
+)
 
 SENTENCES = {
     # Where the pods and volumes are
@@ -163,6 +166,13 @@ ABOUT_NAMED_POD = {
     ReasonCode.ONLY_POD_EVICTED: "The drain evicts that pod",
     ReasonCode.POD_STAYS_WITH_VOLUME: "That pod's volume is {place}, so it waits until that node is back",
 }
+# These replace the above if the place goes on to say that no node is left in its zone.
+ABOUT_EMPTY_ZONE = {
+    ReasonCode.VOLUMES_AFFECTED: "<Its {count:only volume is|volumes are}|Each has its volume> {place}",
+    ReasonCode.VOLUMES_ASSUMED_AFFECTED: (
+        "<Its {count:only volume is|volumes are}|Their volumes are> assumed to be {place}"
+    ),
+}
 # What a new pod waits for, with the detail that holds the time.
 WAITS = {
     ReasonCode.WAITS_FOR_NEW_NODE: ("pending_s", "for a new node"),
@@ -198,13 +208,13 @@ def describe_mechanism(*mechanisms: Mechanism) -> str:
     if why := _describe_effect(first):
         return why
     if len(mechanisms) == 1:
-        return " ".join(_list_sentences(first.reasons))
+        return join_sentences(_list_sentences(first.reasons))
     is_one_place = len({_list_places(mechanism) for mechanism in mechanisms}) == 1
     texts = [
         _list_sentences(item.reasons if is_one_place else _generalise(item), are_several=True) for item in mechanisms
     ]
     shared = [sentence for sentence in texts[0] if all(sentence in text for text in texts)]
-    return " ".join(shared or _list_sentences(first.reasons))
+    return join_sentences(shared or _list_sentences(first.reasons))
 
 
 def mechanism_key(mechanism: Mechanism) -> Hashable:
@@ -217,7 +227,7 @@ def mechanism_key(mechanism: Mechanism) -> Hashable:
 
 def describe_reason(reason: Reason | str) -> str:
     """Word *reason* in full sentences, where no cluster is at hand to add to it."""
-    return " ".join(_list_sentences(split_reason(reason)))
+    return join_sentences(_list_sentences(split_reason(reason)))
 
 
 def describe_preemption(preemptor: Preemptor) -> str:
@@ -288,16 +298,17 @@ def _describe(reason: Reason, *, are_several: bool) -> str:
         reason = reason.with_details(message=reason.denial.summary)
     if reason.code is ReasonCode.NO_NODE_FITS:
         reason = reason.with_details(reasons=tuple(map(_with_resource_labels, details["reasons"])))
-    if "pod" in details:
-        template = ABOUT_NAMED_POD.get(reason.code, template)
-    if template and details.get("is_zonal"):  # its place goes on to say that no node is left
-        template = template.removesuffix(", so the pod cannot move")
+    if "pod" in details and reason.code in ABOUT_NAMED_POD:
+        template = ABOUT_NAMED_POD[reason.code]
+    elif details.get("is_zonal"):
+        template = ABOUT_EMPTY_ZONE.get(reason.code, template)
     if template is None:
         return as_sentence(brief_text(reason), [reason.object])
     template = re.sub(r"<((?:[^|{]|\{.*?\})*)\|(.*?)>", r"\2" if are_several else r"\1", template)
     owner = _name_controller(details.get("owner_kind", ""))
     everyone = "both" if details.get("count") == 2 else f"all {details.get('count')}"
-    return f"{reason.with_details(owner=owner, everyone=everyone).fill(template).rstrip('.')}."
+    clause = reason.with_details(owner=owner, everyone=everyone).fill(template)
+    return clause if clause.endswith(".") else clause + "."  # a message of the API server has its own full stop
 
 
 def _name_controller(kind: str) -> str:

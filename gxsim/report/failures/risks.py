@@ -17,6 +17,7 @@ from gxsim.report.failures.mechanisms import describe_mechanism, mechanism_key
 from gxsim.report.failures.user_harms import describe_request_share
 from gxsim.report.text.formatting import listed
 from gxsim.simulation.dependencies.graph import ENTRY, Vertex
+from gxsim.util.sentences import NodeName, Sentence
 
 APPLICATION_TITLES = {
     DNS_APPLICATION: "cluster DNS",
@@ -94,6 +95,8 @@ def name_subject(judge: Judge, ref: ObjectRef) -> str:
     application = judge.applications.of(ref)
     if ref.kind == HOST:
         return ref.name
+    if ref.kind == "Node":
+        return Sentence(NodeName(ref.name))
     if application in APPLICATION_TITLES:
         return APPLICATION_TITLES[application]
     if application.kind in KIND_TITLES:

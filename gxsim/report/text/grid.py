@@ -7,6 +7,7 @@ from typing import Literal, NamedTuple
 
 from gxsim.errors import InvariantError
 from gxsim.model.base.table import Column, TableSchema
+from gxsim.util.sentences import join_sentences
 
 Tone = Literal["", "good", "warn", "bad", "quiet"]
 EMPTY = ("", "–")  # the texts of a cell without a value
@@ -123,14 +124,14 @@ class Grid:
     def full_legend(self) -> str:
         """The meanings of the columns, followed by ``legend``."""
         meanings = (f"{column.title}: {column.meaning}." for column in self.columns if column.meaning)
-        return " ".join([*meanings, self.legend]).strip()
+        return join_sentences([*meanings, self.legend])
 
     @property
     def paragraphs(self) -> list[str]:
         """The text between the title and the table. It is a single paragraph unless input is missing."""
         if self.missing:
             return [text for text in (self.note, *self.missing, self.full_legend) if text]
-        text = f"{self.note} {self.full_legend}".strip()
+        text = join_sentences([self.note, self.full_legend])
         return [text] if text else []
 
 
@@ -186,7 +187,9 @@ def drop_constant_columns(grid: Grid) -> Grid:
     values = [f"{grid.columns[index].title}: {text}" for index, text in constant.items() if text not in EMPTY]
     return replace(
         grid,
-        legend=f"{grid.legend} In every row: {'; '.join(values).rstrip('.')}.".strip() if values else grid.legend,
+        legend=join_sentences([grid.legend, f"In every row: {'; '.join(values).rstrip('.')}."])
+        if values
+        else grid.legend,
         columns=tuple(grid.columns[index] for index in kept),
         rows=tuple(tuple(cells[index] for index in kept) for cells in grid.rows),
         notes={tuple(cells[index] for index in kept): notes for cells, notes in grid.notes.items()},

@@ -6,7 +6,7 @@ from gxsim.report.text.grid import Tone
 from gxsim.report.text.printable import printable_line
 from gxsim.report.text.terminal_table import Line, StyledText
 from gxsim.report.text.wrapping import display_width, wrap_text
-from gxsim.util.sentences import Code, Command, NodeName, Part, list_parts
+from gxsim.util.sentences import Code, Command, NodeName, Option, Part, list_parts
 
 SHELL_WORD = re.compile(r"""(?:'[^']*'|"[^"]*"|\S)+""")
 
@@ -43,7 +43,8 @@ def wrap_sentence(text: str, width: int) -> list[str]:
 
 
 def _can_fold(part: Part) -> bool:
-    return isinstance(part, Command) or (isinstance(part, Code) and part.text.startswith("--"))
+    """Return True for words of the shell, in which a backslash continues the line."""
+    return isinstance(part, Command | Option) or (isinstance(part, Code) and part.is_shell)
 
 
 def fold_command(command: str, width: int) -> list[str]:

@@ -14,7 +14,8 @@ from gxsim.report.text.column_widths import (
 )
 from gxsim.report.text.grid import Cell, Grid, RowNote, Tone
 from gxsim.report.text.printable import printable_line
-from gxsim.report.text.wrapping import is_command, wrap_text
+from gxsim.report.text.wrapping import wrap_text
+from gxsim.util.sentences import Code, Command, Sentence
 
 MIN_TABLE_WIDTH = 64  # in a narrower terminal each row becomes a record
 NOTE_INDENT = "  "
@@ -55,7 +56,7 @@ def lay_out(grid: Grid, width: int, *, wide: bool = False) -> TableLayout:
     Optional columns are dropped first, then cells wrap. With *wide*, every row is one line of any length.
     """
     width = sys.maxsize if wide else width
-    rows = [[Cell(printable_line(text), tone) for text, tone in cells] for cells in grid.rows]
+    rows = [[Cell(_make_printable(text), tone) for text, tone in cells] for cells in grid.rows]
     columns = {
         index: MeasuredColumn(
             _header(heading.title),
@@ -89,6 +90,14 @@ def lay_out(grid: Grid, width: int, *, wide: bool = False) -> TableLayout:
     return TableLayout([[StyledText(line_text(line), is_bold=True)] for line in header], laid_out, hidden)
 
 
+def _make_printable(text: str) -> str:
+    return text if text.isprintable() else printable_line(text)  # a Sentence keeps its parts
+
+
+def _is_command(text: str) -> bool:
+    return isinstance(text, Sentence) and len(text.parts) == 1 and isinstance(text.parts[0], Command | Code)
+
+
 def _note_lines(notes: Sequence[RowNote], width: int) -> Iterator[Line]:
     for note in notes:
         for text in wrap_text(printable_line(note.text), max(width - len(NOTE_INDENT), 1)):
@@ -104,7 +113,7 @@ def _header(title: str) -> str:
 def _row_lines(cells: Sequence[Cell], columns: Sequence[MeasuredColumn], widths: Sequence[int], gap: int) -> list[Line]:
     """Wrap and pad the *cells* of one table row into terminal lines, with *gap* spaces after each column."""
     wrapped_cells = [wrap_cell(cell.text, width) for cell, width in zip(cells, widths, strict=True)]
-    if len(wrapped_cells[-1]) > 1 and is_command(cells[-1].text):  # a wrapped command could not be pasted
+    if len(wrapped_cells[-1]) > 1 and _is_command(cells[-1].text):  # a wrapped command could not be pasted
         wrapped_cells[-1] = [cells[-1].text]
     lines = []
     for parts in zip_longest(*wrapped_cells, fillvalue=""):

@@ -1,27 +1,17 @@
-"""Wrap sentences between words, or after ``/`` or ``-`` in a long name. Commands are never wrapped."""
+"""Wrap sentences between words, or after ``/`` or ``-`` in a long name."""
 
 import re
 from collections.abc import Sequence
 from unicodedata import combining, east_asian_width
 
 DEFAULT_WIDTH = 100  # when the output is not a terminal
-_VERBS = (
-    "bench|diff|drain|explain|forecast|graph|headroom|ledger|lose|paths|place|quorum|run|scenarios|snapshot|survive|"
-    "validate|whatif"
-)
-_PROSE = "and|asks|brings|does|for|gives|has|is|lists|or|prints|saves|says|shows|takes|that|then|to|which|with|writes"
-_ARGUMENT = r"""(?:'[^']*'|"[^"]*"|\S)++"""
-# A command ends with the punctuation of the sentence around it, or before a word of that sentence.
-_COMMAND = rf"\(?(?:gxsim (?:{_VERBS})\b|kubectl [a-z-]+)\S*(?:(?<![,;:.)]) (?!(?:{_PROSE})\b(?![/=-])){_ARGUMENT})*"
-_ANNOTATION = r'gxsim/[a-z-]+: "[^"]*"'  # a line to paste
-_PIECE = re.compile(rf"(?:(?P<command>{_COMMAND})|{_ANNOTATION}|\S+) *| +")
+_PIECE = re.compile(r"\S+ *| +")
 _PART = re.compile(r".+?(?:[/-]+(?=\S)|$)")  # one segment of a long name
-_CONTINUED = re.compile(r" +--?[a-z].*|.* \\")  # a line of a multi-line command
 
 
 def wrap_text(text: str, width: int, kept: Sequence[tuple[int, int]] = ()) -> list[str]:
     """Wrap *text* into lines of *width*. Only the spans *kept* and an unbreakable part of a name can be longer."""
-    if display_width(text) <= width or _CONTINUED.fullmatch(text):
+    if display_width(text) <= width:
         return [text]
     lines = [""]
     for piece in _unbreakable_parts(text, width, kept):
@@ -29,11 +19,6 @@ def wrap_text(text: str, width: int, kept: Sequence[tuple[int, int]] = ()) -> li
             lines.append("")
         lines[-1] += piece
     return [line.rstrip() for line in lines]
-
-
-def is_command(text: str) -> bool:
-    """Return True if *text* consists of one gxsim or kubectl command."""
-    return re.fullmatch(_COMMAND, text) is not None
 
 
 def split_name(name: str) -> list[str]:
@@ -57,7 +42,7 @@ def _unbreakable_parts(text: str, width: int, kept: Sequence[tuple[int, int]]) -
         spans = [start for start, end in kept if start < piece.end() and piece.start() < end]
         if spans and spans[0] < piece.start():
             parts[-1] += piece[0]
-        elif spans or piece["command"] or display_width(piece[0].rstrip()) <= available:
+        elif spans or display_width(piece[0].rstrip()) <= available:
             parts.append(piece[0])
         else:
             parts += split_name(piece[0])

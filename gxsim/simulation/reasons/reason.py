@@ -19,6 +19,7 @@ from gxsim.simulation.reasons.causes import (
     UNSEAL,
     Cause,
 )
+from gxsim.util.sentences import format_sentence
 from gxsim.util.units import counted, human_duration, listed
 
 MAX_NODE_NAMES = 3
@@ -113,7 +114,8 @@ class Reason(TypedCell):
 
     def fill(self, template: str) -> str:
         """Render another *template* with the values of this reason, briefly and in the present tense."""
-        return _ReasonFormatter(brief=True, past=False).format(template, object=self.object, **self.details)
+        fields = {"object": self.object, **self.details}
+        return format_sentence(template, fields, _ReasonFormatter(brief=True, past=False))
 
     def __str__(self) -> str:
         return self.text()

@@ -33,7 +33,7 @@ from gxsim.report.common.answer import Answer, Detail, Essential
 from gxsim.report.common.block import Foot, NextStep
 from gxsim.report.common.document import tables_document
 from gxsim.report.common.risk import Risk
-from gxsim.report.common.short_node_names import with_short_node_names
+from gxsim.report.common.short_node_names import find_short_names, with_short_node_names
 from gxsim.report.failures.applications import with_assessment
 from gxsim.report.failures.headlines import (
     EventWords,
@@ -56,7 +56,7 @@ from gxsim.report.text.formatting import counted, duration, listed, time_range
 from gxsim.simulation.dependencies.graph import GROUP
 from gxsim.simulation.reasons import Cause
 from gxsim.simulation.upgrade import NO_API, NOT_BACK
-from gxsim.util.sentences import Command, Option, Sentence
+from gxsim.util.sentences import Command, NodeName, Option, Sentence
 
 RUN_FIELDS = ("duration_s", "fastest_duration_s", "slowest_duration_s", "seed", "runs", "done_runs")
 MAX_HARM_LENGTH = 60  # what the subject leaves of one line
@@ -78,8 +78,8 @@ def drain_answer(
     namespace = namespace or plan.namespace
     plan = replace(plan, namespace=namespace)
     impacts, verdict = plan.impacts, plan.verdict
-    names = plan.nodes.columns["node"]
-    subject = f"Draining {join_nodes(names, 48)}" if len(names) == 1 else f"Draining {len(names)} nodes"
+    names = _shorten(plan, plan.nodes.columns["node"])
+    subject = f"Draining {names[0]}" if len(names) == 1 else f"Draining {len(names)} nodes"
     if len(names) == 2:
         subject = first_that_fits(f"Draining {listed(names)}", subject, max_length=48)
     if plan.pool:
@@ -153,7 +153,13 @@ def _name_nodes(plan: Plan) -> str:
     names = plan.nodes.columns["node"]
     if plan.pool:
         return describe_node_set(NodeSetKind.POOL, plan.pool, len(names))
-    return join_nodes(names, 48) if len(names) == 1 else counted(len(names), "node")
+    return _shorten(plan, names)[0] if len(names) == 1 else counted(len(names), "node")
+
+
+def _shorten(plan: Plan, nodes: Sequence[str]) -> list[str]:
+    assert plan.observed.classifier is not None
+    short_names = find_short_names(plan.observed.classifier.state)
+    return [short_names.get(node, node) for node in nodes]
 
 
 def _find_risks(plan: Plan) -> DrainRisks:
@@ -334,9 +340,9 @@ def _total_time(plan: Plan) -> str:
 def _drain_facts(plan: DrainPlan) -> Iterator[str]:
     names = plan.nodes.columns["node"]
     if len(names) > 1:
-        yield Essential(f"Drain order, with all cordoned first: {join_nodes(names, 60)}.")
+        yield Essential(f"Drain order, with all cordoned first: {join_nodes(_shorten(plan, names), 60)}.")
         if blocked := [node["node"] for node in plan.nodes.rows() if node["ends_s"] is None]:
-            yield f"Blocked: {join_nodes(blocked, 88)}."
+            yield f"Blocked: {join_nodes(_shorten(plan, blocked), 88)}."
     if plan.helped_s is not None:
         yield f"Once unblocked, the drain takes {time_range([plan.fastest_helped_s, plan.slowest_helped_s])}."
     elif plan.fastest_duration_s is not None and not len(plan.pods):
@@ -344,7 +350,7 @@ def _drain_facts(plan: DrainPlan) -> Iterator[str]:
     elif plan.fastest_duration_s is not None:
         yield _with_dns(f"The drain evicts {counted(len(plan.pods), 'pod')} in {_total_time(plan)}.", plan)
     if plan.only_control_plane_node:
-        node = join_nodes([plan.only_control_plane_node], 32)
+        node = join_nodes(_shorten(plan, [plan.only_control_plane_node]), 32)
         yield f"{node} is the only control-plane node; rebooting it stops the API server."
 
 
@@ -356,7 +362,12 @@ def _choose_next_step(plan: Plan) -> NextStep | None:
     if not is_safe or len(plan.races) or plan.verdict.is_error or plan.fails_on():
         return None
     program, *arguments = shlex.split(plan.commands[0])
-    return NextStep("Drain the node", Command(program, tuple(arguments)))
+    return NextStep(
+        "Make the changes above, then drain the node"
+        if plan.beginning and plan.beginning.changes
+        else "Drain the node",
+        Command(program, tuple(arguments)),
+    )
 
 
 def _upgrade_course(plan: UpgradePlan) -> Iterator[str]:
@@ -367,12 +378,19 @@ def _upgrade_course(plan: UpgradePlan) -> Iterator[str]:
         first, reason = stops[0], STOP_REASONS.get(stops[0]["outcome"], "an eviction is blocked")
         if first["blocked"] and first["provider"]:
             reason = f"{first['provider']} gives up on a drain after {duration(first['timeout_s'])}"
-        yield f"The drain stops at {first['node']} (node {nodes.index(first) + 1} of {len(nodes)}): {reason}."
+        yield Sentence(
+            "The drain stops at ",
+            NodeName(first["node"]),
+            f" (node {nodes.index(first) + 1} of {len(nodes)}): {reason}.",
+        )
     if forced := [node for node in nodes if node["forced"]]:
-        names, wait = join_nodes([node["node"] for node in forced], 40), duration(forced[0]["timeout_s"])
+        names, wait = (
+            join_nodes(_shorten(plan, [node["node"] for node in forced]), 40),
+            duration(forced[0]["timeout_s"]),
+        )
         yield f"{forced[0]['provider']} waits {wait} for {names}, and then ignores PDBs."
     if stops[1:]:
-        yield f"It would stop again at {join_nodes([node['node'] for node in stops[1:]], 70)}."
+        yield f"It would stop again at {join_nodes(_shorten(plan, [node['node'] for node in stops[1:]]), 70)}."
     if not nodes or any(node["ends_s"] is None for node in nodes):
         return
     slowest_s = [node["slowest_ends_s"] for node in nodes]
@@ -404,7 +422,7 @@ def _with_dns(fact: str, plan: Plan) -> str:
 def _list_unchecked(plan: Plan) -> Iterator[str]:
     if isinstance(plan, UpgradePlan):
         if skipped := [node["node"] for node in plan.nodes.rows() if node["outcome"] == NOT_READY]:
-            yield f"Not Ready, so skipped: {join_nodes(skipped, 60)}."
+            yield f"Not Ready, so skipped: {join_nodes(_shorten(plan, skipped), 60)}."
         if plan.runs == 1 and not len(plan.races) and PREEMPTED in plan.obstacles.columns["cause"]:
             yield Sentence("Which pods are preempted may vary; use ", Option("--runs", "24"), ".")
     unprobed = [impact.name for impact in plan.unprobed_starts if not (impact.dependency or impact.is_background)]

@@ -23,6 +23,7 @@ from gxsim.commands.failures.lose.report.table import (
     until_the_end,
 )
 from gxsim.commands.failures.lose.result import AREA_KINDS, LossAnswer
+from gxsim.kube.state import ClusterState
 from gxsim.kube.state.selection import pods_on_unknown_nodes
 from gxsim.loader.node_pools.node_sets import NodeSetKind, describe_node_set
 from gxsim.loader.scenario.targets import KINDS, ObjectTarget
@@ -39,7 +40,7 @@ from gxsim.report.common.gaps import describe_gap
 from gxsim.report.common.proposals import proposal_fix
 from gxsim.report.common.risk import Risk
 from gxsim.report.common.risk_list import RiskList
-from gxsim.report.common.short_node_names import with_short_node_names
+from gxsim.report.common.short_node_names import name_node, with_short_node_names
 from gxsim.report.failures.applications import with_assessment
 from gxsim.report.failures.arrange_risks import ArrangedRisks, arrange_risks
 from gxsim.report.failures.connection_errors import error_clause, fails_all_connections
@@ -186,7 +187,9 @@ def immediate_impact_answer(impact: ImmediateImpact) -> Answer:
 
     risks = EventRisks(impact.impacts, impact.judged, describe)
     words = describe_event(judge, risks.all, lambda _: "") or EventWords("causes no immediate outage")
-    headline = words.complete(f"{describe_missing_nodes(impact.beginning)} Losing {_target_names(impact.targets)}")
+    headline = words.complete(
+        f"{describe_missing_nodes(impact.beginning)} Losing {_target_names(impact.targets, judge.classifier.state)}"
+    )
     answer = Answer(
         verdict=impact.verdict,
         headline=headline,
@@ -208,13 +211,15 @@ def _down_before(result: LossAnswer) -> list[str]:
     return [name for name in result.down_before if is_in_namespace(name, result.namespace)]
 
 
-def _target_names(targets: Sequence[ObjectTarget]) -> str:
+def _target_names(targets: Sequence[ObjectTarget], state: ClusterState) -> str:
     if len(targets) > 2 and all(target.kind == "Node" for target in targets):
         return counted(len(targets), "node")
-    return listed([_name_target(target) for target in targets], 3)
+    return listed([_name_target(target, state) for target in targets], 3)
 
 
-def _name_target(target: ObjectTarget) -> str:
+def _name_target(target: ObjectTarget, state: ClusterState) -> str:
+    if target.kind == "Node":
+        return name_node(state, target.name)
     if target.kind in (NodeSetKind.POOL, NodeSetKind.PATTERN):
         return describe_node_set(NodeSetKind(target.kind), target.name, len(target.nodes))
     return f"{KINDS[target.kind][0]} {target.name}" if target.kind in AREA_KINDS else target.key
@@ -225,7 +230,7 @@ def _headline(result: LossAnswer, shown: Sequence[Impact], risks: Sequence[Risk]
         reason = "admission rejects every pod" if len(result.beginning.refused) else "the input has no usable workload"
         return f"Nothing runs even before the failure: {reason}."
     is_reclaim = all(target.is_reclaimed for target in result.targets)
-    subject = f"{'A Spot reclaim of' if is_reclaim else 'Losing'} {_target_names(result.targets)}"
+    subject = f"{'A Spot reclaim of' if is_reclaim else 'Losing'} {_target_names(result.targets, result.state)}"
     if result.at:
         subject += f" at {result.at}"
     if result.duration_s is not None:
@@ -241,7 +246,7 @@ def _headline(result: LossAnswer, shown: Sequence[Impact], risks: Sequence[Risk]
     down = _down_now(result)
     effect = f"{listed(down, 2)} {plural(len(down), 'is', 'are')} down now" if down else "no Service is down"
     if _is_already_down(result):
-        return f"{_target_names(result.targets)} is already NotReady; {effect}."
+        return f"{_target_names(result.targets, result.state)} is already NotReady; {effect}."
     if down:
         return f"{effect}; {subject[0].lower()}{subject[1:]} {_lesser_clause(result, shown)}."
     return with_load(f"{subject} {_lesser_clause(result, shown)}.", result.case.cluster.load)
@@ -376,6 +381,7 @@ def _list_checked(result: LossAnswer) -> Iterator[str]:
         yield f"At least {counted(count, 'Service')} in other namespaces {plural(count, 'goes', 'go')} down."
     if nodes := result.terminated_nodes:
         subject = plural(len(nodes), "Its pool terminates", "Their pools terminate")
+        nodes = [name_node(result.state, node) for node in nodes]
         yield Essential(
             f"{subject} {listed(nodes, 2)} before the failure ends. To prevent that, add ",
             Option("--no-autoscaling"),
@@ -501,7 +507,7 @@ def _describe_baseline(result: LossAnswer) -> Iterator[str]:
     if result.at and (down := [name for name in _down_before(result) if name not in result.beginning.unready_services]):
         yield f"Already down at {result.at}: {listed(down, 2)}."
     if (nodes := _not_ready_nodes(result)) and not _is_already_down(result):
-        yield f"Already NotReady: {listed(nodes, 2)}."
+        yield f"Already NotReady: {listed([name_node(result.state, node) for node in nodes], 2)}."
 
 
 def _voter_fixes(result: LossAnswer) -> Iterator[FixLine]:

@@ -22,6 +22,7 @@ from gxsim.report.failures.fix_texts import describe_setting
 from gxsim.report.failures.mechanisms import as_sentence
 from gxsim.report.failures.risks import name_subject
 from gxsim.report.failures.unseen import describe_unseen_fix, explain_unseen
+from gxsim.util.sentences import NodeName, Sentence
 
 
 def list_risks(result: Survival) -> list[Risk]:
@@ -73,7 +74,7 @@ def _describe_only_node(result: Survival) -> Risk:
         stake=Stake(FOUNDATION, Urgency.OUTAGE, is_down=True),
         name="every workload",
         harm="down",
-        trigger=f"if {node.name} fails",
+        trigger=Sentence("if ", NodeName(node.name), " fails"),
         why="The cluster has only this node, so no pod has another one to move to.",
         fix="Add a second node. Then ask again, to see which workloads also need a second replica.",
     )

@@ -53,7 +53,7 @@ from gxsim.report.common.document import tables_document
 from gxsim.report.common.proposals import proposal_fix
 from gxsim.report.common.risk import Risk
 from gxsim.report.common.risk_list import MAX_BLOCKS, RiskList
-from gxsim.report.common.short_node_names import shorten_nodes, with_short_node_names
+from gxsim.report.common.short_node_names import name_node, with_short_node_names
 from gxsim.report.common.unknown import groups_note
 from gxsim.report.failures.applications import (
     list_shown,
@@ -85,7 +85,7 @@ from gxsim.report.text.formatting import UNTIL_REPAIR, approximate_duration, cou
 from gxsim.report.text.grid import Grid, Heading, row
 from gxsim.report.text.short_names import list_whole_names
 from gxsim.simulation.dependencies.graph import SERVICE
-from gxsim.util.sentences import Sentence, gxsim_command, parse_command
+from gxsim.util.sentences import NodeName, Sentence, gxsim_command, join_sentences, parse_command
 
 ABOUT_SURVIVAL = (*ABOUT_OUTAGES, ABOUT_CONTROL_PLANE_NODES)
 # Building the document would search for the gains of the score.
@@ -183,7 +183,7 @@ def survive_headline(result: Survival, risks: Sequence[Risk] | None = None) -> s
     headline = _main_finding(result, list_risks(result) if risks is None else risks)
     if result.lacks_nodes:
         headline = f"{describe_missing_nodes(result.beginning)} {headline}"
-    return shorten_nodes(with_accepted_risks(headline, result.assessment), result.judge.classifier.state)
+    return with_accepted_risks(headline, result.assessment)
 
 
 def _main_finding(result: Survival, risks: Sequence[Risk]) -> str:
@@ -409,7 +409,7 @@ def _describe_orders(result: Survival, risks: Sequence[Risk]) -> Iterator[str]:
         yield Essential(f"{ORDER_MATTERS} Each failure is shown in its worst order.")
     if risks and result.at_risk:
         node, services = next(iter(result.at_risk.items()))
-        yield f"In other orders, losing {node} can take down {join_names(services, 56)}."
+        yield Sentence("In other orders, losing ", NodeName(node), f" can take down {join_names(services, 56)}.")
 
 
 def _list_quorum_warnings(result: Survival, risks: Sequence[Risk]) -> list[Impact]:
@@ -502,8 +502,8 @@ def _unsafe_pairs(result: Survival) -> Iterator[str]:
         is_complete = result.count(TWO_NODES, EvaluationMethod.SIMULATED, EvaluationMethod.SCREENED) == possible
         share = f"{'' if is_complete else 'At least '}{len(pairs)} of {counted(possible, 'node pair')}"
         outages = "additional outages" if result.single_points() else "outages"
-        worst = f"{'; the worst is' if pairs[1:] else ':'} {' + '.join(pairs[0].nodes)}"
-        yield f"{share} {plural(len(pairs), 'causes', 'cause')} {outages}{worst}."
+        worst = ("; the worst is " if pairs[1:] else ": ") + join_sentences(map(NodeName, pairs[0].nodes), " + ")
+        yield f"{share} {plural(len(pairs), 'causes', 'cause')} {outages}" + worst + "."
 
 
 def _list_assumed(result: Survival) -> Iterator[str]:
@@ -566,7 +566,7 @@ def _name_worst_failure(result: Survival, risks: Sequence[Risk]) -> list[str]:
     """Return the subcommand and the arguments that repeat the worst failure, or an empty list if none does harm."""
     for cause in (risk.root_cause for risk in risks):
         if cause and cause.failed and not cause.lead.impact.recovery and not result.has_one_node:
-            return ["lose", name_lose_target(cause)]
+            return ["lose", name_node(result.judge.classifier.state, name_lose_target(cause))]
     for outcome in _missed_outcomes(result):
         if outcome.failure is Disruption.DRAIN:
             return ["drain", "--all"]
