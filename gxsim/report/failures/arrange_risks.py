@@ -50,6 +50,11 @@ def arrange_risks(
     return ArrangedRisks(arranged, describe_fixes(recommendations).notes, recommendations.has_patches)
 
 
+def merge_risks(risks: Iterable[Risk]) -> list[Risk]:
+    """Rank *risks*, which have their ``fixes``, and merge those with the same harm, cause and fixes."""
+    return [_merge(group) for group in _group_alike(rank_risks(risks))]
+
+
 def _list_troubles(risks: Iterable[Risk]) -> list[Trouble]:
     return [part.trouble for part in split_risks(risks) if part.trouble is not None]
 
@@ -98,6 +103,7 @@ def _identify(risk: Risk) -> Hashable:
 def _may_share_block(lead: Risk, other: Risk) -> bool:
     """Return True for the same fix, unless each takes down other workloads, which one Breaks would mix up."""
     is_same_fix = lead.proposal.is_like(other.proposal) if lead.proposal and other.proposal else lead.fix == other.fix
+    is_same_fix &= lead.fixes == other.fixes
     is_chain = bool(lead.keys & other.victims or other.keys & lead.victims)
     return is_same_fix and (is_chain or lead.name == other.name or not (lead.victims or other.victims))
 
