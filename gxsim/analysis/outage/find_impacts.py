@@ -134,12 +134,15 @@ def _outage_impact(outage: Outage, health: Health, causes: RootCauseFinder, wait
         chain = [external]  # it outlasts the restart of the pods
     may_not_end = external and health.external_states[outage.vertex].states[-1] == MAY_FAIL and outage.is_certain
     needed = [step.vertex for step in chain[1:] if step.vertex.kind in (SERVICE, GROUP, *PROVIDER_NAMES)]
-    has_dependency = needed and any(step.dependency for step in chain)
+    has_dependency = bool(needed) and any(step.dependency for step in chain)
     origin, own_outage = find_origin(chain, health), None
     if origin is None and (own := _find_own_outage(outage, longest, health)):
         waits_from_s = max(own.intervals[-1].to_s, longest.from_s)
-        origin = find_origin(causes.chain(outage.vertex, (waits_from_s + longest.to_s) / 2), health)
+        later = causes.chain(outage.vertex, (waits_from_s + longest.to_s) / 2)
+        origin = find_origin(later, health)
         own_outage = own if origin else None
+        if origin and (storage := _find_own_storage(later)):  # its volume failed with its pod
+            needed, has_dependency = [storage], True
     if outage.is_permanent and not outage.is_preexisting:
         if origin is None and outage.is_direct and (own := _find_outage_until_bound(outage, waits)):
             origin, own_outage = ObjectRef(*outage.vertex), own
@@ -159,6 +162,13 @@ def _outage_impact(outage: Outage, health: Health, causes: RootCauseFinder, wait
         root_cause=chain[-1] if chain else None,
         extensions=(_outage_impact(outage.risk, health, causes, waits),) if outage.risk else (),
     )
+
+
+def _find_own_storage(chain: Sequence[CausalStep]) -> Vertex | None:
+    """Return the storage in *chain* if its first object needs that itself, and not through another Service."""
+    needed = (step.vertex for step in chain[1:] if step.vertex.kind in (SERVICE, GROUP, *PROVIDER_NAMES))
+    first = next(needed, None)
+    return first if first and first.kind in PROVIDER_NAMES else None
 
 
 def find_origin(chain: Sequence[CausalStep], health: Health) -> ObjectRef | None:

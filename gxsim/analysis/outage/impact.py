@@ -150,6 +150,7 @@ class Impact:
         return replace(
             self,
             reason=_without_startup_wait(self.reason),
+            dependency=None,
             origin=None,
             own_outage=None,
             outage=self.own_outage,

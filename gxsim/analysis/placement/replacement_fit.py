@@ -102,10 +102,6 @@ class ReplacementFit:
             return None
         rejection = decision.diagnosis.blocking.rejection_for(int(state.pod_node[pod]))
         message = Reason.unschedulable(decision.diagnosis.fit_error).text(brief=True)
-        return (
-            SchedulingFailure(
-                message, rejection.plugin, rejection.violations[0].constraint, decision.diagnosis.fit_error
-            )
-            if rejection
-            else SchedulingFailure(message, "")
-        )
+        if rejection is None:
+            return SchedulingFailure(message, "")
+        return SchedulingFailure(message, rejection.plugin, rejection.violations[0].constraint, decision.fit_error)

@@ -1,7 +1,6 @@
 """Remedies for what holds up a drain: a PDB that blocks an eviction, or a spread that keeps a pod Pending."""
 
 import json
-import shlex
 from collections.abc import Collection, Mapping, Sequence
 from dataclasses import replace
 
@@ -12,14 +11,17 @@ from gxsim.analysis.inputs.edit import Patch
 from gxsim.analysis.outage.roles import role_candidates, role_keys
 from gxsim.analysis.placement.increments import ReplicaIncrement
 from gxsim.analysis.placement.resource_measures import REQUESTS, RequestRewriter
-from gxsim.analysis.remediation.changes import allow_one_eviction, format_changes, scale_to
+from gxsim.analysis.remediation.changes import PDB, allow_one_eviction, format_changes, list_edits, scale_to, set_field
 from gxsim.analysis.remediation.patches import ONE_AT_A_TIME, hpa_patches
 from gxsim.analysis.remediation.proposal import DrainRemedy
+from gxsim.analysis.remediation.propose import propose_for_pinned_pdb, propose_narrower_pdb
 from gxsim.analysis.remediation.remedy_finder import RemedyFinder
 from gxsim.analysis.remediation.replica_trials import WantedReplicas
-from gxsim.analysis.remediation.safety import check_edit, list_replica_objections
+from gxsim.analysis.remediation.safety import check_edit, list_replica_objections, list_start_conditions
 from gxsim.analysis.remediation.second_replica import is_assumed_stateless
 from gxsim.analysis.remediation.unblock import Unblocker
+from gxsim.analysis.remediation.unready_pods import propose_for_unready
+from gxsim.analysis.runs.reschedule import NodeDisruption
 from gxsim.kube.controllers.admission.admission import Admission, AdmissionError
 from gxsim.kube.controllers.disruption.pdb import compute_pdb_status, pdbs_for_labels, pdbs_for_pod
 from gxsim.kube.controllers.operators.copy_eviction import plan_copy_eviction
@@ -30,9 +32,11 @@ from gxsim.kube.state.operators import group_pods, is_operator_running, returns_
 from gxsim.kube.state.roles import current_leader
 from gxsim.loader.case import Case
 from gxsim.loader.scenario.targets import KINDS, top_controller
+from gxsim.model.base.object_ref import ObjectRef
 from gxsim.model.k8s.cluster import PodDisruptionBudget
 from gxsim.model.k8s.operator_profile import AFTER_DETACH, ManagedGroup
 from gxsim.model.k8s.remedy_entry import NO_FAILOVER, VOLUME_DOWN
+from gxsim.util.sentences import kubectl_command
 from gxsim.util.units import listed
 
 MAX_EXTRA_REPLICAS = 100  # a PDB with minAvailable 99% allows an eviction from 100 replicas on
@@ -55,7 +59,7 @@ def pdb_remedy(state: ClusterState, pod: int, drained_nodes: Sequence[int], case
     text = f"keep only PDB {kept.name} of those that cover it"
     if compute_pdb_status(state, kept).disruptions_allowed:
         return DrainRemedy(text)
-    return DrainRemedy(f"{text}, and {_unblock_pdb(state, pod, kept, drained_nodes, case)}")
+    return DrainRemedy(f"{text}, and " + str(_unblock_pdb(state, pod, kept, drained_nodes, case)))
 
 
 def choose_pdb_to_keep(state: ClusterState, pdbs: Sequence[PodDisruptionBudget]) -> PodDisruptionBudget:
@@ -76,7 +80,9 @@ def _unblock_pdb(
     operator = check_edit(pdb)
     edit = f"relax PDB {pdb.name} through {operator.object}" if operator else f"edit PDB {pdb.name}"
     if failure := compute_pdb_status(state, pdb).failure:
-        return DrainRemedy(f"{edit}: minAvailable must be an integer here, because {failure}")
+        if row != NO_OWNER and (narrower := propose_narrower_pdb(state, pdb, state.owners[row].workload)):
+            return DrainRemedy.from_proposal(narrower)
+        return DrainRemedy(f"{edit}: its only limit must be an integer minAvailable here, because {failure}")
     if not state.pod_ready[pod]:  # unhealthyPodEvictionPolicy in pkg/registry/core/pod/storage/eviction.go
         repair = "repair the pod, which is not Ready"
         if operator or pdb.unhealthy_pod_eviction_policy == "AlwaysAllow":
@@ -93,7 +99,8 @@ def _unblock_pdb(
         changes = format_changes(allow_one_eviction(pdb))
         text = f"change {changes} in {pdb.name}" if pdb.min_available is None else f"{changes} {pdb.name}"
         return _patch_pdb(pdb, ONE_AT_A_TIME, text)
-    if remedy := _repair_remedy(state, pod, pdb) or _switchover_remedy(state, pod, pdb, drained_nodes):
+    remedy = _repair_remedy(state, pod, pdb, drained_nodes, case) or _switchover_remedy(state, pod, pdb, drained_nodes)
+    if remedy:
         return remedy
     selects_role = pdb.selector and role_keys(state, pdb.selector, [pod])
     controller = top_controller(owner)
@@ -101,10 +108,13 @@ def _unblock_pdb(
         return DrainRemedy(f"follow the node maintenance guide of the operator that owns it ({controller.kind})")
     if not selects_role and (hazards := list_replica_objections(state, pod)):
         return DrainRemedy(f"{edit} during the drain: scaling is unsafe, because {'; '.join(map(str, hazards))}")
+    if owner.replicas < 2 and not selects_role and (pinned := propose_for_pinned_pdb(state, pdb, owner.workload)):
+        return DrainRemedy.from_proposal(pinned)
     extra, problem = _count_extra_replicas(state, pdb, row, drained_nodes, case.profile)
     if problem and owner.replicas > 1 and not (operator or selects_role):
         instead = "" if pdb.min_available is None else " instead of minAvailable"
-        return DrainRemedy(f"give PDB {pdb.name} maxUnavailable: 1{instead}: {problem}")
+        text = f"give PDB {pdb.name} maxUnavailable: 1{instead}: {problem}"
+        return DrainRemedy(text, edits=list_edits(allow_one_eviction(pdb)))
     if (
         problem
         and not selects_role
@@ -179,12 +189,16 @@ def _describe_settings(state: ClusterState, case: Case, pods: Sequence[int], ris
 
 def _patch_pdb(pdb: PodDisruptionBudget, spec: Mapping[str, object], text: str) -> DrainRemedy:
     """Return a remedy that patches *spec* into the PDB."""
-    return DrainRemedy(
-        text, patches=(Patch("PodDisruptionBudget", pdb.namespace, pdb.name, spec, notes=(f"Fix: {text}",)),)
+    patch, ref = (
+        Patch(PDB, pdb.namespace, pdb.name, spec, notes=(f"Fix: {text}",)),
+        ObjectRef(PDB, pdb.namespace, pdb.name),
     )
+    return DrainRemedy(text, patches=(patch,), edits=tuple(set_field(ref, f"spec.{key}", spec[key]) for key in spec))
 
 
-def _repair_remedy(state: ClusterState, blocked_pod: int, pdb: PodDisruptionBudget) -> DrainRemedy | None:
+def _repair_remedy(
+    state: ClusterState, blocked_pod: int, pdb: PodDisruptionBudget, drained_nodes: Sequence[int], case: Case
+) -> DrainRemedy | None:
     """Advise repairing the unready pods that the PDB selects. Return None if that would not allow an eviction."""
     covered = np.array(
         [pdb in pdbs_for_labels(state, template.namespace, template.labels) for template in state.templates], bool
@@ -193,10 +207,19 @@ def _repair_remedy(state: ClusterState, blocked_pod: int, pdb: PodDisruptionBudg
     status = compute_pdb_status(state, pdb)
     if status.current_healthy + len(unready) <= status.desired_healthy:
         return None
-    running = [state.pod_key(pod) for pod in unready if state.pod_node[pod] != PENDING]
-    if running:
-        return DrainRemedy(f"repair {' and '.join(running[:2])} first, because the PDB counts healthy pods")
+    if running := [pod for pod in unready if state.pod_node[pod] != PENDING]:
+        text = f"repair {' and '.join(map(state.pod_key, running[:2]))} first, because the PDB counts healthy pods"
+        repair = propose_for_unready(state, case, running[0])
+        return DrainRemedy(f"{text}. " + str(repair) if repair else text)
     cordoned = set(np.flatnonzero(state.unschedulable).tolist()) - {int(state.pod_node[blocked_pod])}
+
+    def is_covered(after: ClusterState, pod: int) -> bool:
+        return pdb in pdbs_for_pod(after, pod)
+
+    unblocker = Unblocker(state, case.model, case.profile, NodeDisruption.DRAIN, is_covered)
+    proposal = unblocker.propose_for_pending(unready, drained_nodes)
+    if proposal and not (cordoned and proposal.new_nodes):
+        return DrainRemedy.from_proposal(proposal)
     action = "uncordon or add a node" if cordoned else "add a node"
     return DrainRemedy(f"{action} first: its PDB waits for a Pending pod")
 
@@ -240,15 +263,21 @@ def _scale_up(state: ClusterState, owner: Owner, replicas: int) -> DrainRemedy:
     """Scale the object that decides the replica count: an HPA or the workload itself."""
     controller, patches = top_controller(owner), list(hpa_patches(state.cluster, owner.workload, replicas))
     how = _describe_scale_up(state, owner, replicas)
-    command = ""
+    command = None
     if not patches:
         name = f"{controller.kind.lower()}/{controller.name}"
-        command = shlex.join(["kubectl", "scale", "--namespace", owner.namespace, name, f"--replicas={replicas}"])
+        command = kubectl_command("scale", "--namespace", owner.namespace, name, f"--replicas={replicas}")
         patches = [Patch(controller.kind, owner.namespace, controller.name, {"replicas": replicas})]
     notes = ("Fix: more replicas, so that the PDB allows an eviction. Undo it after the drain.",)
     temporary = tuple(replace(patch, purpose="drain", notes=notes) for patch in patches)
     return DrainRemedy(
-        how, f"{owner.namespace}/{owner.kind}/{owner.name}", replicas, patches=temporary, command=command
+        how,
+        f"{owner.namespace}/{owner.kind}/{owner.name}",
+        replicas,
+        patches=temporary,
+        command=command,
+        edits=list_edits(scale_to(state.cluster, owner.workload, replicas)),
+        conditions=list_start_conditions(owner.workload),
     )
 
 
@@ -267,7 +296,10 @@ def _scale_up_despite(
     steps = Unblocker(state, case.model, case.profile).propose_for_replicas([wanted], failed=tuple(drained_nodes))
     if steps is None or any(step.is_decision for step in steps.steps):
         return None
-    return DrainRemedy(f"{_describe_scale_up(state, state.owners[wanted.owner], wanted.replicas)}. {steps}")
+    owner = state.owners[wanted.owner]
+    text, further = _describe_scale_up(state, owner, wanted.replicas), steps.list_options(state.cluster)
+    edits = (*list_edits(scale_to(state.cluster, owner.workload, wanted.replicas)), *further) if further else ()
+    return DrainRemedy(f"{text}. " + str(steps), edits=edits, conditions=list_start_conditions(owner.workload))
 
 
 def _add_standby_remedy(owner: Owner, extra: int) -> DrainRemedy:

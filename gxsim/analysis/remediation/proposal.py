@@ -22,7 +22,7 @@ from gxsim.analysis.remediation.remedy import Remedy
 from gxsim.model.base.object_ref import ObjectRef
 from gxsim.model.base.table import TypedCell
 from gxsim.model.k8s.cluster import Cluster
-from gxsim.util.sentences import NodeName, Part, Sentence, join_sentences, list_parts
+from gxsim.util.sentences import Command, NodeName, Part, Sentence, join_sentences, list_parts
 
 if TYPE_CHECKING:
     from gxsim.analysis.placement.required_quotas import RequiredQuotas
@@ -291,7 +291,8 @@ class DrainRemedy(TypedCell):
     """Advice for a blocked drain, and the *command* that carries it out, if there is one.
 
     If it scales a *workload* (``namespace/kind/name``), *replicas* is the new count. *switch* has the edits of two
-    Pods that exchange their roles.
+    Pods that exchange their roles, and *edits* the options that make any other remedy. If the cause lies outside the
+    drain, as with a Pending pod, this only words the *proposal* for that cause.
     """
 
     text: str
@@ -299,7 +300,25 @@ class DrainRemedy(TypedCell):
     replicas: int = 0
     switch: tuple[Change, ...] = ()
     patches: tuple[Patch, ...] = ()
-    command: str = ""
+    command: Command | None = None
+    edits: tuple[Change, ...] = ()
+    conditions: tuple[str, ...] = ()
+    proposal: Proposal | None = None
+
+    @classmethod
+    def from_proposal(cls, proposal: Proposal) -> "DrainRemedy":
+        return cls(_as_clause(str(proposal)), patches=proposal.patches, proposal=proposal)
+
+    def as_proposal(self, subject: ObjectRef) -> Proposal:
+        """Return the same advice for the blocked workload *subject*, in the form that a trial takes."""
+        if self.proposal:
+            return self.proposal
+        proposal = Proposal.from_text(self._action, subject)
+        return replace(proposal, patches=self.patches, edits=(*self.switch, *self.edits), conditions=self.conditions)
+
+    @property
+    def _action(self) -> str:
+        return Sentence(self.text, " (", self.command, ")") if self.command else self.text
 
     def __str__(self) -> str:
-        return f"{self.text} ({self.command})" if self.command else self.text
+        return join_sentences([self._action, *self.conditions], "; ")

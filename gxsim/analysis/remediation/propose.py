@@ -25,12 +25,14 @@ from gxsim.analysis.remediation.causes import (
 )
 from gxsim.analysis.remediation.changes import (
     HPA,
+    PDB,
     ValueChange,
     allow_one_eviction,
     find_toleration_s,
     list_changes,
     list_edits,
     scale_to,
+    set_field,
 )
 from gxsim.analysis.remediation.decisions import find_grounds
 from gxsim.analysis.remediation.fixes import (
@@ -63,6 +65,7 @@ from gxsim.analysis.remediation.safety import (
     list_conditions,
     list_replica_objections,
     list_single_pod_objections,
+    list_start_conditions,
     shared_volumes,
 )
 from gxsim.analysis.remediation.scheduling import STAYS_ATTACHED, propose_for_confinement, propose_for_unschedulable
@@ -70,6 +73,7 @@ from gxsim.analysis.remediation.second_replica import is_assumed_stateless, need
 from gxsim.analysis.remediation.usable_nodes import find_tolerated_nodes, find_usable_nodes, lacks_on_demand_node
 from gxsim.analysis.runs.reschedule import rescheduling_blocker
 from gxsim.analysis.state.unready_pods import find_reported_pod
+from gxsim.kube.controllers.disruption.pdb import WITHOUT_SCALE, uses_controller_scale
 from gxsim.kube.datastores.resolution import index_declared_stores
 from gxsim.kube.demand.containers import find_memory_peaks
 from gxsim.kube.state import (
@@ -87,7 +91,7 @@ from gxsim.kube.state.usage import PodUsage
 from gxsim.model.base.object_ref import ObjectRef
 from gxsim.model.catalogue.lookup import find_software, guess_datastore
 from gxsim.model.catalogue.software import Category
-from gxsim.model.k8s.cluster import Workload
+from gxsim.model.k8s.cluster import PodDisruptionBudget, Workload
 from gxsim.model.k8s.fit_error import FitError
 from gxsim.model.k8s.node import zone_of
 from gxsim.model.k8s.node_pool import is_spot
@@ -302,7 +306,9 @@ def _separate_owned_pods(cause: TooFewPods, workload: Workload, owner: Objection
 def _rebalance(cause: TooFewPods, name: str, objection: Objection, rule: str, state: ClusterState) -> Proposal:
     details, hint = {"domain": "zone" if cause.is_zonal else "node", "rule": rule}, ""
     if pod := find_reported_pod(state, cause.failed[-1]):
-        hint = Sentence("Run ", kubectl_command("delete", "pod", pod.name, namespace=pod.template.namespace))
+        hint = Sentence(
+            "Run ", kubectl_command("delete", "pod", pod.name, namespace=pod.template.namespace), " to do so"
+        )
     return Proposal(Remedy.REBALANCE, name, details, objections=(objection,), hint=hint)
 
 
@@ -522,6 +528,8 @@ def _shorten_rollout(workload: Workload, state: ClusterState) -> Proposal:
 
 def _allow_eviction(cause: BlockingPdb, state: ClusterState) -> Proposal:
     workload, pdb, has_room = cause
+    if narrower := propose_narrower_pdb(state, pdb, workload):
+        return narrower
     objections, relaxed = _list_objections(state, workload), allow_one_eviction(pdb)
     if objections and workload.replicas < 2:
         grounds = find_grounds(state, workload, objections)
@@ -530,14 +538,51 @@ def _allow_eviction(cause: BlockingPdb, state: ClusterState) -> Proposal:
     if owner := check_edit(pdb):
         return _decision(state, f"PDB {pdb.key}", None, owner)
     if workload.replicas < 2:
-        target = target_of(workload)
-        scaled = _change(state, workload, (Shorthand(Remedy.REPLICA, target),))
-        return scaled if pdb.min_available == 1 else replace(scaled, changes=scaled.changes + relaxed)
-    is_complete = _count_ready(state, _find_owner_rows(state, workload)) >= workload.replicas
+        if pinned := propose_for_pinned_pdb(state, pdb, workload):
+            return pinned
+        scaled = _change(state, workload, (Shorthand(Remedy.REPLICA, target_of(workload)),))
+        if pdb.min_available == 1:
+            return scaled
+        return replace(scaled, changes=scaled.changes + relaxed, edits=list_edits(relaxed))
+    relaxing = Proposal(Remedy.CHANGE, workload.key, changes=relaxed, edits=list_edits(relaxed)) if relaxed else None
     can_grow = has_room and not (objections or workload.template.pod_anti_affinity.required)
     if can_grow and isinstance(pdb.min_available, int) and pdb.min_available >= workload.replicas:
-        changes = scale_to(state.cluster, workload, pdb.min_available + 1)
-        return Proposal(Remedy.CHANGE, workload.key, changes=changes, replicas=pdb.min_available + 1)
-    if relaxed:
-        return Proposal(Remedy.CHANGE, workload.key, changes=relaxed)
-    return Proposal(Remedy.SHARED_PDB if is_complete else Remedy.REPAIR_PODS, workload.key, {"pdb": pdb.name})
+        replicas = pdb.min_available + 1
+        changes, conditions = scale_to(state.cluster, workload, replicas), list_start_conditions(workload)
+        scaled = Proposal(Remedy.CHANGE, workload.key, changes=changes, conditions=conditions, replicas=replicas)
+        return replace(scaled, edits=list_edits(changes)).or_else(relaxing)
+    is_complete = _count_ready(state, _find_owner_rows(state, workload)) >= workload.replicas
+    return relaxing or Proposal(
+        Remedy.SHARED_PDB if is_complete else Remedy.REPAIR_PODS, workload.key, {"pdb": pdb.name}
+    )
+
+
+def propose_narrower_pdb(state: ClusterState, pdb: PodDisruptionBudget, workload: Workload) -> Proposal | None:
+    """Return a selector for *workload* alone, if *pdb* needs a replica count and selects pods that have none."""
+    if not (pdb.selector and uses_controller_scale(pdb)) or workload.kind in WITHOUT_SCALE or check_edit(pdb):
+        return None
+    others = [
+        f"{owner.kind} {owner.name}"
+        for owner in state.owners
+        if owner.kind in (*WITHOUT_SCALE, "CronJob") and owner.parent == NO_OWNER and not owner.deleted
+        if owner.namespace == pdb.namespace and pdb.selector.matches(owner.template.labels)
+    ]
+    if not others:
+        return None
+    labels = dict(sorted(workload.template.labels.items()))
+    if workload.selector and workload.selector != pdb.selector:
+        labels = {rule.key: labels[rule.key] for rule in workload.selector.requirements if rule.key in labels}
+    edit = set_field(ObjectRef(PDB, pdb.namespace, pdb.name), "spec.selector", {"matchLabels": labels})
+    details = {"pdb": pdb.name, "others": listed(others, 2)}
+    return Proposal(
+        Remedy.NARROW_PDB, workload.key, details, edits=(edit,), subject=ObjectRef(PDB, pdb.namespace, pdb.name)
+    )
+
+
+def propose_for_pinned_pdb(state: ClusterState, pdb: PodDisruptionBudget, workload: Workload) -> Proposal | None:
+    """Return the relaxed *pdb* if *workload* selects only one node, where a second replica would block it too."""
+    nodes, relaxed = find_usable_nodes(state, workload.template), allow_one_eviction(pdb)
+    if len(nodes) != 1 or len(find_tolerated_nodes(state, workload.template)) < 2 or check_edit(pdb) or not relaxed:
+        return None
+    details = {"node": state.nodes[min(nodes)].name}
+    return Proposal(Remedy.RELAX_PINNED_PDB, workload.key, details, changes=relaxed, edits=list_edits(relaxed))

@@ -15,11 +15,20 @@ import numpy as np
 from gxsim.analysis.outage.comparison import DOWNTIME_NOISE_S
 from gxsim.analysis.outage.outages import OutageSubject, RunSubjects
 from gxsim.analysis.placement.unschedulable import why_no_node_fits
-from gxsim.analysis.remediation.safety import check_recovery, find_backup
+from gxsim.analysis.remediation.safety import check_ephemeral_data, check_recovery, find_backup, would_lose_data
 from gxsim.analysis.runs.runner import RunSpec, SimulationStart
 from gxsim.kube.controllers.admission.node_name import allowed_nodes
 from gxsim.kube.controllers.node.pod_gc import OUT_OF_SERVICE_KEY
-from gxsim.kube.state import NO_OWNER, PENDING, READY, UNKNOWN, ClusterState, pod_top_owner, pod_workload_kind
+from gxsim.kube.state import (
+    NO_OWNER,
+    PENDING,
+    READY,
+    UNKNOWN,
+    ClusterState,
+    pod_top_owner,
+    pod_workload_key,
+    pod_workload_kind,
+)
 from gxsim.kube.state.columns import ORIGIN_SCHEDULER
 from gxsim.kube.state.lost_disks import find_lost_volumes
 from gxsim.kube.state.volume_nodes import pinning_volumes, volume_nodes
@@ -132,6 +141,8 @@ def recovery_actions_table(
             _best_action(rows[subject]) or not any(_pvc_names(before.state, pod) for pod in stranded.pods)
         ):
             return False
+        if action == TAINT and _erases_other_data(before, stranded.pods, at_s):
+            return False
         return not check_recovery(before, stranded.pods, at_s, deletes_data=action == RESTORE)
 
     def simulate(action: str, targets: Mapping[OutageSubject, StrandedPods]) -> dict[OutageSubject, dict[str, Any]]:
@@ -144,6 +155,11 @@ def recovery_actions_table(
         for subject, stranded in targets.items():
             backup = _slowest_backup(before, stranded) if action == RESTORE else None
             risks = _risks(action, backup, is_lost=_is_data_destroyed(before.state, stranded))
+            deleted = _list_pods_beside(before, _merge_pods(targets), at_s) if action == TAINT else stranded.pods
+            if names := sorted(
+                {pod_workload_key(before.state, pod) for pod in deleted if check_ephemeral_data(before.state, pod)}
+            ):
+                risks += (f"it deletes the emptyDir data of {listed(names, 2)}",)
             warnings = (*risks, *_manual_steps(action, before.state, stranded), *worse)
             misfit = (
                 _find_misfit(start, after, subject, stranded) if after.downtime_after_s(subject, at_s) == inf else None
@@ -294,6 +310,20 @@ def _risks(action: str, backup: Backup | None, *, is_lost: bool) -> tuple[str, .
         return RISKS[action]
     risk, *others = ("writes since the last backup are lost with the disk",) if is_lost else RISKS[action]
     return f"{risk} (up to {human_duration(backup.every_s + max(backup.copy_s))})", *others
+
+
+def _list_pods_beside(run: RunSubjects, stranded: Mapping[int, int], at_s: float) -> list[int]:
+    """List all pods on the nodes of the *stranded* ones at *at_s*. The taint deletes them."""
+    is_there = np.isin(run.timeline.at("pod_node", at_s), list(stranded.values()))
+    pods: list[int] = np.flatnonzero(is_there & (run.timeline.at("pod_exists", at_s) > 0)).tolist()
+    return pods
+
+
+def _erases_other_data(run: RunSubjects, stranded: Mapping[int, int], at_s: float) -> bool:
+    """Return True if the taint takes data from another pod, which would keep it if its node came back."""
+    is_terminating = run.timeline.at("pod_terminating", at_s)
+    others = (pod for pod in _list_pods_beside(run, stranded, at_s) if pod not in stranded and not is_terminating[pod])
+    return would_lose_data(run.state, others)
 
 
 def _manual_steps(action: str, state: ClusterState, stranded: StrandedPods) -> Iterator[str]:

@@ -141,8 +141,8 @@ class Remedy(Enum):
     DECLARE_DEPENDENCY = "Declare what needs {name} in a Model"
     UNKNOWN = "Read the events and logs of the pods of {name} with kubectl describe and kubectl logs"
     # Pods that are not Ready
-    READ_EVENTS = "Read why {name} is not Ready: {command}"
-    READ_LOGS = "Read why {name} exits: {command}"
+    READ_EVENTS = "Run {command} to see why {name} is not Ready"
+    READ_LOGS = "Run {command} to read why {name} exits"
     OOM_LIMIT = "Raise the memory limit of container {container} in {name} above {limit}, or find the leak"
     OOM_REQUEST = "Give container {container} in {name} a memory request that covers its usage, or find the leak"
     NODE_PLUGIN = "Run the node plugin of the CSI driver {driver} on {node}"
@@ -270,6 +270,11 @@ class Remedy(Enum):
     FEWER_UNAVAILABLE = "Lower maxUnavailable of {name}", "it lets a rollout stop all pods at once"
     SLOWER_ROLLOUT = "Roll out {name} in smaller steps", "too many pods stop at once to carry the load"
     PLAN_DOWNTIME = "Plan downtime for each rollout of {name}", "{grounds}"
+    NARROW_PDB = "Limit the selector of PDB {pdb} to the pods of {name}, so that it leaves out those of {others}"
+    RELAX_PINNED_PDB = (
+        "Change {name}: {changes}. It is then down during each drain of {node}, its only node. "
+        "To avoid that, widen its nodeSelector or node affinity, and run 2 replicas"
+    )
     SHARED_PDB = "Limit the selector of PDB {pdb} to {name}", "its pods are Ready, but the PDB also counts other pods"
     EVICTION_WITH_DOWNTIME = "Plan downtime for {name}, and delete its pod when PDB {pdb} blocks the drain", "{grounds}"
 

@@ -95,7 +95,7 @@ class RemedyFinder:
         remedies = []
         for judgement in cause.judgements:
             # The cause may be a storage pod, and its clients the victims. They may have failed with it on one node.
-            if VOLUME_DOWN in _list_risks(judgement) or (not cause.own and judgement.impact.own_outage):
+            if VOLUME_DOWN in _list_risks(judgement) or (judgement.impact.own_outage and judgement.impact.dependency):
                 for workload in find_workloads(judgement.impact.object):
                     remedies += self.for_workload(workload, [VOLUME_DOWN])
         risks = {risk for judgement in cause.own for risk in _list_risks(judgement)}

@@ -8,7 +8,7 @@ from gxsim.analysis.remediation.changes import set_field
 from gxsim.analysis.remediation.proposal import Proposal
 from gxsim.analysis.remediation.remedy import Remedy
 from gxsim.analysis.remediation.replica_trials import find_scaled_owner
-from gxsim.analysis.remediation.safety import check_edit
+from gxsim.analysis.remediation.safety import check_edit, list_start_conditions
 from gxsim.kube.scheduler import SchedulerProfile
 from gxsim.kube.state import PENDING, ClusterState
 from gxsim.kube.state.ownership import pods_by_top_owner
@@ -44,7 +44,8 @@ def _stop_old_pod_first(workload: Workload) -> Proposal:
     else:
         remedy, downside = Remedy.RECREATE, "it is then down briefly in each rollout"
         edit = set_field(ref, "spec.strategy", {"type": "Recreate"})
-    return Proposal(remedy, workload.key, conditions=(downside,), edits=() if check_edit(workload) else (edit,))
+    conditions = downside, *list_start_conditions(workload)
+    return Proposal(remedy, workload.key, conditions=conditions, edits=() if check_edit(workload) else (edit,))
 
 
 def _fits_in_place(state: ClusterState, profile: SchedulerProfile, workload: Workload) -> bool:

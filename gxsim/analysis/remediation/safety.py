@@ -76,13 +76,17 @@ def check_fixes(state: ClusterState, model: Model, fixes: Iterable[Shorthand], p
 
 def list_conditions(cluster: Cluster, workload: Workload, fixes: Iterable[Shorthand]) -> tuple[str, ...]:
     """Return what must hold in the real cluster for *fixes* of *workload* to be safe, but the input does not show."""
-    kinds, conditions = {fix.kind for fix in fixes}, []
-    # The pods may run from their nodes' image caches. A StatefulSet stops its pod before it tries another node.
-    if not kinds.isdisjoint(STARTS_PODS) and has_withdrawn_image(workload.template):
-        conditions.append(IMAGE_CONDITION)
+    kinds = {fix.kind for fix in fixes}
+    conditions = [] if kinds.isdisjoint(STARTS_PODS) else list(list_start_conditions(workload))
     if Remedy.ZONE_SPREAD in kinds and has_assumed_nodes(cluster):
         conditions.append(ZONE_CONDITION)
     return tuple(conditions)
+
+
+def list_start_conditions(workload: Workload) -> tuple[str, ...]:
+    """Return what must hold for any advice that starts a pod of *workload* on another node."""
+    # The pods may run from their nodes' image caches. A StatefulSet stops its pod before it tries another node.
+    return (IMAGE_CONDITION,) if has_withdrawn_image(workload.template) else ()
 
 
 def check_edit(obj: Workload | PodDisruptionBudget | HorizontalPodAutoscaler) -> Objection | None:
@@ -198,6 +202,11 @@ def check_ephemeral_data(state: ClusterState, pod: int) -> Objection | None:
             ObjectionCode.EMPTY_DIR, "the container" if directory == IN_CONTAINER else f"emptyDir {directory}"
         )
     return None
+
+
+def would_lose_data(state: ClusterState, pods: Iterable[int]) -> bool:
+    """Return True if the out-of-service taint takes data from one of *pods* that would otherwise wait for its node."""
+    return any(pod_workload_kind(state, pod) == "StatefulSet" and check_ephemeral_data(state, pod) for pod in pods)
 
 
 def _check_early_replacement(state: ClusterState, workload: Workload, pod: int) -> Objection | None:

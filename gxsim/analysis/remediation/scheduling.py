@@ -193,7 +193,8 @@ def _give_up_volume(cause: Unschedulable, state: ClusterState, volume: Volume, h
     users = (pod for pod in state.pending_pods() if volume.claim in state.template_of(pod).claim_keys)
     hint = Sentence("Run ", kubectl_command("delete", "pvc", pvc, "--wait=false", namespace=namespace))
     if (pod := next(users, None)) is not None and pod_workload_kind(state, pod) == "StatefulSet":
-        hint += Sentence(" and then ", kubectl_command("delete", "pod", state.pod_names[pod], namespace=namespace))
+        command = kubectl_command("delete", "pod", state.pod_names[pod], namespace=namespace)
+        hint += Sentence(" and then ", command, " to get an empty volume")
     else:
         hint += " and then create the PVC again"
     return Proposal(Remedy.GIVE_UP_VOLUME, cause.name, {"node": host, "pvc": volume.claim}, hint=hint)
@@ -231,7 +232,7 @@ def _free_own_node(cause: Unschedulable, state: ClusterState, model: Model, elig
     if _are_unavailable(cause, state, eligible):
         if node in cause.failed or not state.nodes[node].ready:
             return Proposal(Remedy.ONLY_NODE, name, details)
-        hint = Sentence("Run ", kubectl_command("uncordon", details["node"]))
+        hint = Sentence("Run ", kubectl_command("uncordon", details["node"]), " to do so")
         fixes = (Shorthand.for_node(Remedy.UNCORDON, details["node"]),)
         return Proposal(
             Remedy.END_CORDON, name, details, fixes, hint=hint, subject=ObjectRef("Node", "", details["node"])

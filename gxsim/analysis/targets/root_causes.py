@@ -16,7 +16,16 @@ from gxsim.analysis.targets.judge import Judge, Judgement, Status
 from gxsim.model.base.object_ref import ObjectRef
 from gxsim.model.base.table import Column, Table, TableSchema
 from gxsim.model.spec.suite import Disruption
-from gxsim.simulation.dependencies.graph import CHANNEL, CONTROL_PLANE, ENTRY, GROUP, PATH, PROVIDER_NAMES, Vertex
+from gxsim.simulation.dependencies.graph import (
+    CHANNEL,
+    CONTROL_PLANE,
+    ENTRY,
+    GROUP,
+    PATH,
+    PROVIDER_NAMES,
+    SERVICE,
+    Vertex,
+)
 from gxsim.simulation.dependencies.propagation import FAILS, MAY_FAIL, propagate_failure
 from gxsim.simulation.reasons import Reason, ReasonCode, brief_text
 
@@ -233,8 +242,8 @@ def focus_on_victim(judge: Judge, cause: RootCause) -> RootCause:
     Nobody knows a pool or a storage daemon by its name. The same holds for any cause that shows only in others.
     """
     victims = [item for item in cause.dependants if _needs_storage(item)]
-    if victims:  # the clients of a database lack its storage too, but only the database can be fixed
-        victims = [item for item in cause.dependants if _mounts_storage(judge, item)] or victims
+    # The clients of a database lack its storage too, but the fix belongs to the database.
+    victims = [item for item in victims if not _needs_any(judge, item, victims)] or victims
     if cause.own and not victims:
         return cause
     victims = victims or [item for item in cause.dependants if not is_route(item.impact)][:1] or [cause.lead]
@@ -256,11 +265,11 @@ def _needs_storage(judgement: Judgement) -> bool:
     return dependency is not None and dependency.kind in PROVIDER_NAMES and not is_route(judgement.impact)
 
 
-def _mounts_storage(judge: Judge, judgement: Judgement) -> bool:
-    workloads = () if is_route(judgement.impact) else judge.applications.workloads(judgement.impact.object)
-    needed = (edge.target for workload in workloads for edge in judge.classifier.graph.direct_dependencies(workload))
-    has_other_cause = judgement.impact.dependency is not None and not _needs_storage(judgement)
-    return not has_other_cause and any(vertex.kind in PROVIDER_NAMES for vertex in needed)
+def _needs_any(judge: Judge, judgement: Judgement, others: Sequence[Judgement]) -> bool:
+    """Return True if the workload behind *judgement* depends on another workload, which one of *others* is about."""
+    subject = find_workload(judge, judgement.impact.object)
+    needed = set(judge.classifier.graph.serving_closure(judgement.impact.vertex))
+    return any(item.impact.vertex in needed and find_workload(judge, item.impact.object) != subject for item in others)
 
 
 def root_causes_table(causes: Iterable[RootCause], find_remedy: Callable[[RootCause], str] | None = None) -> Table:
@@ -385,6 +394,8 @@ def _attribute(outage: Judgement, root: Judgement) -> Judgement | None:
     if outage.target and downtime_s is not None and outage.target.allows(downtime_s):
         return None
     impact = replace(outage.impact, origin=root.impact.object, downtime_s=downtime_s, downtime_range_s=())
+    if _needs_storage(outage) and root.impact.object.kind == SERVICE:  # that storage belongs to the other cause
+        impact = replace(impact, dependency=root.impact.object)
     return replace(outage, impact=impact, downtime_s=downtime_s)
 
 

@@ -381,7 +381,7 @@ class _PodDiagnoser:
             why=why,
             severity=WARNING if is_missing else None,
             root_cause=("stuck", workload_key(state, pod)),
-            fix=Sentence("Read why it does not stop: ", logs),
+            fix=Sentence("Run ", logs, " to read why it does not stop"),
         )
 
     def _diagnose_symptom(self, row: int, pod: Pod) -> _Problem | None:

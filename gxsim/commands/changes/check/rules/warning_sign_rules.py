@@ -169,7 +169,7 @@ def _frequent_restarts(state: ClusterState, workload: Key, pods: Sequence[Pod]) 
         WARNING,
         f"{counted(len(flapping), 'pod')} restarting often, up to {worst.restarts} times in {age}",
         problem=f"restarted {worst.restarts} times in {age}",
-        fix=Sentence("Read why it exits: ", build_logs_command(worst)),
+        fix=Sentence("Run ", build_logs_command(worst), " to read why it exits"),
         workloads=(workload,),
         weight=worst.restarts,
     )
