@@ -3,7 +3,6 @@
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field
 from functools import cached_property
-from typing import NamedTuple
 
 from gxsim.analysis.advice.candidate import Finding, read_measure
 from gxsim.analysis.base.change import Change
@@ -42,9 +41,11 @@ class Reply:
         return self.measured[measure] if measure in self.measured else read_measure(measure, self.tables)
 
 
-class ChangedCluster(NamedTuple):
+@dataclass(frozen=True, eq=False)
+class ChangedCluster:
     """The *revision* with the user's changes and the *changes* of some candidates, which are for the *findings*."""
 
+    question: "Question" = field(repr=False)
     revision: Revision
     changes: tuple[Change, ...]
     findings: Sequence[Finding]
@@ -58,6 +59,11 @@ class ChangedCluster(NamedTuple):
     def start(self) -> SimulationStart:
         """The initial state of ``case``."""
         return self.revision.checked_start
+
+    @cached_property
+    def sweep(self) -> FailureSweep:
+        """The evaluator of its failures, which the question and the search for harm share."""
+        return self.question.sweep.with_start(self.start) if self.question.sweep else FailureSweep(self.start)
 
 
 @dataclass(frozen=True, eq=False)

@@ -194,7 +194,7 @@ class ClusterChecks:
 
     def check_failure(self, node: str) -> Setback | None:
         """Simulate the failure of *node* without and with the changes, and check that nothing gets worse."""
-        old, new = (sweep.evaluate(_fail(sweep, node)) for sweep in (self._before.sweep, self._sweep))
+        old, new = (sweep.evaluate(_fail(sweep, node)) for sweep in (self._before.sweep, self._changed.sweep))
         if old.lacks_room:  # which pods then lose is random, and ``_check_headroom`` has counted them
             return None
         if objection := self.compare_impacts(old.impacts, new.impacts):
@@ -217,10 +217,6 @@ class ClusterChecks:
             if self._moved.isdisjoint([str(impact.root_object), *(workload.key for workload in behind)]):
                 return Objection(ObjectionCode.WORSE, impact.name)
         return None
-
-    @cached_property
-    def _sweep(self) -> FailureSweep:
-        return self._before.sweep.with_start(self._new.start)
 
     @cached_property
     def _moved(self) -> frozenset[str]:

@@ -190,7 +190,7 @@ class _Search:
         question, changes = self._question, _join_changes(group)
         findings = [finding for attempt in group for finding in attempt.findings]
         try:
-            changed = ChangedCluster(question.apply_changes(changes), changes, findings)
+            changed = ChangedCluster(question, question.apply_changes(changes), changes, findings)
             if changed.revision.has_nodes and changed.revision.refused:
                 return Setback(Objection(ObjectionCode.INVALID))
             if not (question.checks_cluster and question.case.cluster.nodes and changed.revision.has_nodes):

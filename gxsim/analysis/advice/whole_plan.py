@@ -138,7 +138,7 @@ class _Checker:
         """Return the outcomes with *changes*, or what is wrong with them."""
         new_nodes = list(filter(None, map(find_copied_node, changes)))
         try:
-            changed = ChangedCluster(self._question.apply_changes(changes), changes, ())
+            changed = ChangedCluster(self._question, self._question.apply_changes(changes), changes, ())
             for update in changed.revision.refused.values():
                 return Setback(Objection(ObjectionCode.INVALID, f"{update.subject}: {update.why}"))
             old = self._cluster.trial

@@ -1,0 +1,133 @@
+"""The risks of a result as data: what is harmed, and what is at stake. Fixes are found for these, and reports word them.
+
+``list_cause_risks`` has those of a sweep of failures, and ``event_risks`` those of one event.
+"""
+
+from collections.abc import Collection, Hashable, Iterable, Sequence
+from dataclasses import dataclass, field, replace
+
+from gxsim.analysis.outage.impact import Impact, is_route
+from gxsim.analysis.targets.applications import ALL_USERS, CONTROL_PLANE_APPLICATION, DNS_APPLICATION
+from gxsim.analysis.targets.assessment import Assessment
+from gxsim.analysis.targets.judge import Judge, Judgement
+from gxsim.analysis.targets.root_causes import RootCause, find_workload, focus_on_victim
+from gxsim.analysis.targets.stakes import Stake, weigh_cause
+from gxsim.model.base.object_ref import ObjectRef
+from gxsim.model.spec.suite import Disruption
+
+WHOLE_APPLICATIONS = (DNS_APPLICATION, CONTROL_PLANE_APPLICATION, ALL_USERS)  # their parts are no victims of each other
+
+
+@dataclass(frozen=True, slots=True, kw_only=True, eq=False)
+class RiskRecord:
+    """The *impacts* on *subject* that have one cause, worst first.
+
+    Attributes
+    ----------
+    cause, origin
+        The root cause as the subject suffers it, and as it begins. These differ if it begins in a storage system.
+    trouble
+        What needs a fix, where that is neither the origin nor the first impact.
+    worst
+        The judgement that decides its status.
+    dependants
+        The judgements on what else it takes down.
+    keys, victims
+        The names of the subject and its impacts, and those of the other workloads that it takes down.
+    """
+
+    subject: ObjectRef
+    stake: Stake
+    impacts: tuple[Impact, ...] = field(repr=False)
+    cause: RootCause | None = field(default=None, repr=False)
+    origin: RootCause | None = field(default=None, repr=False)
+    trouble: RootCause | Impact | None = field(default=None, repr=False)
+    worst: Judgement | None = field(default=None, repr=False)
+    dependants: tuple[Judgement, ...] = field(default=(), repr=False)
+    keys: frozenset[str] = frozenset()
+    victims: frozenset[str] = frozenset()
+
+    @property
+    def key(self) -> str:
+        """The name by which ``Fix.subjects`` refers to it."""
+        impact = self.impacts[0]
+        origin = [self.origin.object.with_kind, self.origin.harm, self.origin.failure] if self.origin else []
+        parts: list[Hashable] = [impact.object.with_kind, impact.effect.value, impact.is_preexisting, *origin]
+        return ":".join(map(str, parts))
+
+
+def build_record(judge: Judge, impacts: Sequence[Impact], stake: Stake, cause: RootCause | None = None) -> RiskRecord:
+    """Return the risk to the workload behind the first of *impacts*. Pass *cause* through ``focus_on_victim`` first."""
+    subject = find_workload(judge, impacts[0].object)
+    keys = list_keys(judge, [subject, *(impact.object for impact in impacts)])
+    application = judge.applications.of(subject)
+    dependants = []
+    for judgement in cause.dependants if cause else ():
+        is_own_part = application in WHOLE_APPLICATIONS and judgement.application == application
+        if is_route(judgement.impact) or not (is_own_part or str(judgement.impact.object) in keys):
+            dependants.append(judgement)
+    clients = [judgement.impact.object for judgement in dependants if not is_route(judgement.impact)]
+    return RiskRecord(
+        subject=subject,
+        stake=stake,
+        impacts=tuple(impacts),
+        cause=cause,
+        origin=cause,
+        worst=cause.worst if cause else None,
+        dependants=tuple(dependants),
+        keys=keys,
+        victims=list_keys(judge, clients),
+    )
+
+
+def list_keys(judge: Judge, refs: Iterable[ObjectRef]) -> frozenset[str]:
+    """Return the names of *refs* and of the workloads behind them."""
+    keys = set()
+    for ref in refs:
+        keys.add(str(ref))
+        keys.update(workload.key for workload in judge.applications.workloads(ref))
+    return frozenset(keys)
+
+
+def rank_records(risks: Iterable[RiskRecord]) -> list[RiskRecord]:
+    """Sort *risks* by their stake. Ties keep their order."""
+    return sorted(risks, key=lambda risk: risk.stake.rank)
+
+
+def record_cause(assessment: Assessment, cause: RootCause) -> RiskRecord:
+    """Return the risk that *cause* is among the failures of *assessment*."""
+    judge = assessment.judge
+    suffered = focus_on_victim(judge, cause)
+    impacts = list(dict.fromkeys(judgement.impact for judgement in suffered.own))
+    stake = replace(weigh_cause(judge, suffered), needs_zone_failure=not assessment.counts(cause.worst))
+    return replace(build_record(judge, impacts, stake, suffered), origin=cause)
+
+
+def list_cause_risks(assessment: Assessment, zones: Collection[str] = ()) -> list[RiskRecord]:
+    """Return the open causes of *assessment*, and the outages that only the failure of one of *zones* causes."""
+    causes = [cause for cause in assessment.open_causes if not is_screened_client(assessment, cause)]
+    return [record_cause(assessment, cause) for cause in (*causes, *list_zone_causes(assessment, zones))]
+
+
+def is_screened_client(assessment: Assessment, cause: RootCause) -> bool:
+    """Return True if *cause* is only a client of other open causes. Without a simulation, it looks like a root."""
+    if cause.lead.impact.reason or not cause.own or assessment.mechanisms.of_cause(cause).reasons:
+        return False
+    for judgement in cause.own:
+        roots = assessment.open_causes_by_dependant.get(judgement.impact.object, [])
+        if all(root is cause for root in roots):
+            return False
+    return True
+
+
+def list_zone_causes(assessment: Assessment, zones: Collection[str]) -> list[RootCause]:
+    """Return the outages and overloads that only the failure of one of *zones* causes, without a target."""
+    known, causes = {cause.key for cause in assessment.open_causes}, []
+    for cause in assessment.root_causes:
+        if cause.failure is not Disruption.ZONE or cause.key in known or cause.failed[0] not in zones:
+            continue
+        impact = cause.lead.impact
+        is_open = not (assessment.counts(cause.worst) or cause.worst.is_settled)
+        if is_open and (impact.is_felt or impact.is_overload) and cause.own:
+            causes += [cause] if assessment.mechanisms.of_cause(cause).reasons else []
+    return causes
