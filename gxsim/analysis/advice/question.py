@@ -1,15 +1,18 @@
 """The question that a user has asked, in a form that ``try_fix`` can ask again about a changed cluster."""
 
 from collections.abc import Callable, Mapping, Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from functools import cached_property
 
 from gxsim.analysis.advice.candidate import Finding, read_measure
-from gxsim.analysis.base.change import Change
+from gxsim.analysis.base.change import WITH, Change
 from gxsim.analysis.base.fix_table import Measure
 from gxsim.analysis.base.verdict import Verdict
-from gxsim.analysis.edits.edits import parse_edits
+from gxsim.analysis.edits.edits import CHANGE_ORDER, parse_edits
+from gxsim.analysis.edits.plans import expand_plans
 from gxsim.analysis.edits.revisions import Revision
+from gxsim.analysis.gaps.assumed_cluster import lacks_nodes
+from gxsim.analysis.inputs.case import without_autoscaling
 from gxsim.analysis.outage.failure_sweep import FailureSweep
 from gxsim.analysis.outage.impact import Impact
 from gxsim.analysis.remediation.fixes import Objection
@@ -101,9 +104,30 @@ class Question:
         """Apply *changes* as the command line would after the user's own options. Raises ScenarioError."""
         if self.apply:
             return self.apply(changes)
-        return self.first.apply_edits(parse_edits(changes))
+        given = self.case.given_changes
+        if given is None or given.objects is not self.case.objects or lacks_nodes(given.case):
+            return self.first.apply_edits(parse_edits(changes))
+        earlier = [Change(*change) for change in given.changes]
+        if _come_last(changes, expand_plans(earlier)):
+            return self.first.apply_edits(parse_edits(changes))
+        return self._unchanged.apply_edits(
+            parse_edits([*earlier, *changes], given.variables, namespace=given.namespace)
+        )
 
     @cached_property
     def first(self) -> Revision:
         """The revision of *case*, whose placement all trials share."""
         return Revision.first(self.case, known_state=self.start.state if self.start else None, finds_outages=False)
+
+    @cached_property
+    def _unchanged(self) -> Revision:
+        """The revision before the user's changes, with what the command has set since."""
+        assert self.case.given_changes is not None
+        case = replace(self.case.given_changes.case, scenario=self.case.scenario, pod_order=self.case.pod_order)
+        return Revision.first(case if self.case.model.autoscaling else without_autoscaling(case), finds_outages=False)
+
+
+def _come_last(changes: Sequence[Change], earlier: Sequence[Change]) -> bool:
+    """Return True if ``CHANGE_ORDER`` puts *changes* after all *earlier* ones, in a rollout of their own."""
+    last = max((CHANGE_ORDER.index(change.option) for change in earlier), default=-1)
+    return last < CHANGE_ORDER.index(WITH) and all(CHANGE_ORDER.index(change.option) > last for change in changes)

@@ -1,4 +1,4 @@
-"""The risks of a result as data: what is harmed, and what is at stake. Fixes are found for these, and reports word them.
+"""The risks of a result as data: what is harmed, and what is at stake. These get fixes, and reports word them.
 
 ``list_cause_risks`` has those of a sweep of failures, and ``event_risks`` those of one event.
 """

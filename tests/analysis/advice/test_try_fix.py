@@ -99,6 +99,13 @@ def test_findings_that_one_candidate_ends_share_its_fix():
     assert (fix.subjects, len(fix.findings)) == (("web", "cart"), 2)
 
 
+def test_a_candidate_is_merged_with_the_changes_of_the_user_in_their_order():
+    case, asked = apply_changes(gxsim.load(ROOMY), {"remove_node": "b"}), []
+    try_for_loss(case, outage("web", replica("web")), asked=asked)
+    revision = asked[0].revision
+    assert [step.option for step in revision.since(revision.origin)] == ["changes", "remove_node"]
+
+
 def test_a_time_must_fall_by_more_than_noise_and_headroom_must_rise():
     downtime, pods = Measure("root_causes", "downtime_s"), Measure("headroom", "pods")
     assert [is_gain(downtime, 340, after) for after in (330, 75)] == [False, True]
