@@ -408,5 +408,4 @@ def _propose_waiting(impact: Impact) -> Proposal | None:
 def _convert_recorded_remedy(remedy: TypedCell | str, subject: ObjectRef) -> Proposal:
     if isinstance(remedy, Proposal):
         return remedy
-    patches = remedy.patches if isinstance(remedy, DrainRemedy) else ()
-    return replace(Proposal.from_text(str(remedy), subject), patches=patches)
+    return remedy.as_proposal(subject) if isinstance(remedy, DrainRemedy) else Proposal.from_text(str(remedy), subject)

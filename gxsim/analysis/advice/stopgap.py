@@ -9,14 +9,14 @@ from gxsim.analysis.remediation.causes import Unavailability, find_worst_failure
 from gxsim.analysis.remediation.plan import Gain
 from gxsim.analysis.remediation.recommendation import Stopgap
 from gxsim.analysis.remediation.recovery_actions import build_taint_fault
-from gxsim.analysis.remediation.safety import check_ephemeral_data
+from gxsim.analysis.remediation.safety import would_lose_data
 from gxsim.analysis.remediation.unblock import can_use_new_node
 from gxsim.analysis.runs.failures import BEGIN_S
 from gxsim.analysis.runs.reschedule import pods_on_nodes
 from gxsim.analysis.runs.runner import RunSpec, SimulationStart, node_stop_fault
 from gxsim.analysis.targets.judge import Judge
 from gxsim.analysis.targets.root_causes import Harm, RootCause
-from gxsim.kube.state import ClusterState, pod_workload_key, pod_workload_kind
+from gxsim.kube.state import pod_workload_key
 from gxsim.model.spec.suite import Disruption
 
 TAINT_DELAY_S = 60.0  # assumed: someone acts as soon as the node is NotReady
@@ -39,7 +39,7 @@ def find_stopgap(
         workloads = {vertex.key for vertex in judge.applications.workloads(cause.object)}
         pods = [pod for pod in pods_on_nodes(state, failure.nodes) if pod_workload_key(state, pod) in workloads]
         if len(failure.nodes) == 1 and pods and all(can_use_new_node(state, pod) for pod in pods):
-            if _erases_data(state, failure):
+            if would_lose_data(state, pods_on_nodes(state, failure.nodes)):
                 continue
             node = state.nodes[failure.nodes[0]].name
             after_s = _measure_taint(start, cause, node)
@@ -47,12 +47,6 @@ def find_stopgap(
                 return Stopgap(node, Gain(victim=cause.object, before_s=before_s, after_s=after_s))
             return None
     return None
-
-
-def _erases_data(state: ClusterState, failure: Unavailability) -> bool:
-    """Return True if the taint, which deletes all pods of the node, takes data from one that would wait for it."""
-    waiting = (pod for pod in pods_on_nodes(state, failure.nodes) if pod_workload_kind(state, pod) == "StatefulSet")
-    return any(check_ephemeral_data(state, pod) for pod in waiting)
 
 
 def _measure_taint(start: SimulationStart, cause: RootCause, node: str) -> float:

@@ -79,6 +79,6 @@ def describe_row(impact: Impact, end: str, mechanism: Mechanism, beginning: Inpu
     assumption = None if is_route(impact) else find_overload_assumption([impact], beginning)
     remark = f"({assumption.basis})" if assumption else ""
     row = ImpactRow(impact=impact, effect=effect, downtimes_s=downtimes_s, remark=remark, mechanism=mechanism)
-    if impact.own_outage and not is_route(impact):
+    if impact.own_outage and not (is_route(impact) or impact.dependency):
         return row.with_reasons(f"it then waits for {dependency_name(impact.root_object)}")
     return row

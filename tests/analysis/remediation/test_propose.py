@@ -14,6 +14,7 @@ from tests.support.cases.remediation import printed, prose
 
 NODES = [k8s.node(name) for name in "abc"]
 ZONES = [k8s.node("a", zone="x"), k8s.node("b", zone="y", labels={"pool": "new"})]
+LABELS = re.compile("Fix:|To do:")
 SCALES = re.compile(
     r"(?i)replicas \d+ → \d|\d replicas (on|in) separate|no HPA adds more|--replicas|"
     r"(add a|add|more) replica|add a standby|remove the dependency"
@@ -87,14 +88,14 @@ def advice_of(command, options):
 def test_no_command_scales_past_a_hazard(hazard, command):
     output = advice_of(command, HAZARDS[hazard])
     assert "web" in output
-    assert not SCALES.search("".join(output.split("Fix:")[1:])), output
+    assert not SCALES.search("".join(LABELS.split(output)[1:])), output
 
 
 @pytest.mark.slow
 @pytest.mark.parametrize("command", [command for command in COMMANDS if command != "headroom"])
 def test_every_command_scales_an_ordinary_application(command):
     output = advice_of(command, {})
-    assert SCALES.search("".join(output.split("Fix:")[1:])), output
+    assert SCALES.search("".join(LABELS.split(output)[1:])), output
 
 
 def proposal_of(result, *rules):

@@ -77,11 +77,12 @@ def test_the_pods_behind_a_pending_ordinal_are_counted():
     assert len(propose(k8s.stateful_set("shop/web", 7, cpu="3")).new_nodes) == 4
 
 
-@pytest.mark.parametrize(("replicas", "alternative"), [(1, ""), (3, "set maxUnavailable: 1")])
-def test_a_surge_pod_gets_a_node_or_a_setting(replicas, alternative):
+@pytest.mark.parametrize(("replicas", "setting"), [(1, Remedy.RECREATE), (3, Remedy.ALLOW_UNAVAILABLE)])
+def test_a_surge_pod_gets_a_setting_before_a_node(replicas, setting):
     unblocker = build_unblocker(web(replicas, cpu="3"), nodes=NODES[:replicas])
     proposal = unblocker.propose_for_replicas([want(unblocker)])
-    assert (len(proposal.new_nodes), proposal.alternative) == (1, alternative)
+    assert [len(candidate.new_nodes) for candidate in proposal.candidates] == [0, 1]
+    assert proposal.remedy is setting
 
 
 def test_nodes_for_replicas_include_the_surge_pod_only_if_it_is_needed():
