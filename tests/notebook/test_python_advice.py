@@ -4,58 +4,61 @@ import pytest
 from IPython.core.interactiveshell import InteractiveShell
 
 import gxsim
-from gxsim.notebook.python_advice import spell_as_python, with_python_advice
+from gxsim.notebook.python_advice import advising_in_python, spell_as_python
 from gxsim.report.html import code, paragraph
+from gxsim.util.sentences import Code, Command, Option, Sentence, parse_command
 from tests.support.builders import deployment, node, write_yaml
 
 PRICE = "node/*:metadata.annotations[gxsim/price]=0.20USD"
 
 
 @pytest.mark.parametrize(
-    ("text", "python"),
+    ("part", "python"),
     [
-        ("Use --runs 24 for ranges.", "Use runs=24 for ranges."),
-        ("Who takes the rest: --by namespace", 'Who takes the rest: by="namespace"'),
-        ("Use --load instead of --growth.", "Use load=… instead of growth=…."),
-        ("Try --growth 3%/month.", 'Try growth="3%/month".'),
-        ("Add --no-autoscaling or --max-replicas to it.", "Add autoscaling=False or max_replicas=True to it."),
-        ("--add-node like=worker-1,count=1", 'cluster.add_nodes("like=worker-1,count=1")'),
-        ("--remove-node w-1@2027-06", 'remove_node="w-1@2027-06"'),
-        (f"Set a price: --set '{PRICE}'", f'Set a price: cluster.set("{PRICE}")'),
-        ("Add --prometheus URL, or wait.", "Add gxsim.cluster(…, prometheus=URL), or wait."),
-        ("Raise them with size --usage, or wait.", "Raise them with cluster.size(usage=True), or wait."),
-        ("It fails (see gxsim survive).", "It fails (see cluster.survive())."),
-        ("Run gxsim drain worker-2, and wait.", 'Run cluster.drain("worker-2"), and wait.'),
-        ("Try gxsim drain pool/jobs --all --surge 1. Or", 'Try cluster.drain("pool/jobs", all=True, surge=1). Or'),
+        (Option("--runs", "24"), "runs=24"),
+        (Option("--by", "namespace"), 'by="namespace"'),
+        (Option("--growth"), "growth=…"),
+        (Option("--no-autoscaling"), "autoscaling=False"),
+        (Option("--max-replicas"), "max_replicas=True"),
+        (Option("--add-node", "like=worker-1,count=1"), 'cluster.add_nodes("like=worker-1,count=1")'),
+        (Option("--remove-node", "w-1@2027-06"), 'remove_node="w-1@2027-06"'),
+        (Option("--set", PRICE), f'cluster.set("{PRICE}")'),
+        (Option("--prometheus", "URL"), "gxsim.cluster(…, prometheus=URL)"),
+        (Option("--table", "pod_security"), ".pod_security"),
+        (parse_command(["check", "-f", "x"]), "cluster.check()"),
         (
-            "gxsim lose w-1 -f c.yaml --add-node m6i.xlarge --with pdb=a --with pdb=b",
+            parse_command(["drain", "pool/jobs", "--all", "--surge", "1"]),
+            'cluster.drain("pool/jobs", all=True, surge=1)',
+        ),
+        (
+            parse_command(["lose", "w-1", "--add-node", "m6i.xlarge", "--with", "pdb=a", "--with", "pdb=b"]),
             'cluster.add_nodes("m6i.xlarge").lose("w-1", changes=["pdb=a", "pdb=b"])',
         ),
-        ("-o csv --table pod_security lists them.", ".pod_security lists them."),
     ],
+    ids=str,
 )
-def test_commands_and_options_become_python(text, python):
-    assert spell_as_python(text) == python
+def test_commands_and_options_become_python(part, python):
+    assert spell_as_python(part) == Code(python)
 
 
 @pytest.mark.parametrize(
-    "text",
+    "part",
     [
-        "kubectl drain w-1 --timeout 5m -n shop",
-        "helm upgrade web --set replicas=2",
-        "gxsim snapshot --prometheus URL",
-        "Name each other in --cluster.peer, because gxsim has no model.",
-        "Raise --quota-backend-bytes to 8Gi.",
-        "shop/web--runs and db-v are down",
+        Command("kubectl", ("drain", "w-1"), (Option("--timeout", "5m"),)),
+        parse_command(["snapshot", "--prometheus", "URL"]),
+        "Run gxsim survive --runs 2",
     ],
+    ids=str,
 )
-def test_other_programs_and_names_stay(text):
-    assert spell_as_python(text) == text
+def test_other_programs_and_plain_text_stay(part):
+    assert spell_as_python(part) == part
 
 
-def test_markup_stays_and_text_stays_text():
-    html = paragraph(["<b> needs --runs 2"]) + code("gxsim size --survive node")
-    assert with_python_advice(html) == paragraph(["<b> needs runs=2"]) + code('cluster.size(survive="node")')
+def test_only_a_notebook_advises_in_python_and_text_stays_text():
+    sentence = Sentence("<b> needs ", Option("--runs", "2"))
+    with advising_in_python():
+        assert paragraph([sentence]) == f"<p>&lt;b&gt; needs {code('runs=2')}</p>"
+    assert paragraph([sentence]) == f"<p>&lt;b&gt; needs {code('--runs 2')}</p>"
 
 
 @pytest.fixture

@@ -5,7 +5,8 @@ import math
 import pytest
 
 from gxsim.analysis.base.verdict import Verdict
-from gxsim.report.common.answer import Answer, FixLine
+from gxsim.report.common.answer import Answer
+from gxsim.report.common.block import Foot
 from gxsim.report.markdown import MAX_BYTES, answer_markdown
 from gxsim.report.terminal import SCREEN_LINES, Screen, terminal_lines
 from gxsim.report.text.formatting import approximate_duration, approximate_range
@@ -18,9 +19,9 @@ def answer(rows=0, padding="", **fields):
     return Answer(verdict=Verdict.OUTAGE, headline="Down.", table=table, document=dict, **fields)
 
 
-@pytest.mark.parametrize("rows", [1, 17, 18, 19, 500])
+@pytest.mark.parametrize("rows", [1, 18, 19, 20, 500])
 def test_table_is_cut_from_the_end_to_fit_the_screen(rows):
-    report = answer(rows, facts=["A fact."], fixes=[FixLine("Scale it.")])
+    report = answer(rows, foot=Foot(checked=["A fact."]))
     lines = terminal_lines(report)
     shown = [line for line in lines if line.startswith("pod-")]
     assert len(lines) <= SCREEN_LINES
@@ -29,32 +30,8 @@ def test_table_is_cut_from_the_end_to_fit_the_screen(rows):
     assert sum(line.startswith("pod-") for line in terminal_lines(report, Screen(wide=True))) == rows
 
 
-def test_caveats_take_two_lines_and_count_the_rest():
-    caveats = [f"{letter * 60}." for letter in "abcd"]
-    assert terminal_lines(answer(caveats=caveats))[2:] == [caveats[0], f"{caveats[1]} 2 other caveats: -v"]
-    assert terminal_lines(answer(caveats=caveats), Screen(verbose=True))[2:] == caveats
-
-
-def test_the_pointer_to_details_takes_a_line_only_for_hidden_commands():
-    assert terminal_lines(answer(details=list)) == ["OUTAGE  Down."]
-    assert terminal_lines(answer(details=list, caveats=["A guess."]))[-1] == "A guess. Details: -v"
-    assert terminal_lines(answer(fixes=[FixLine("Scale it.", ["kubectl scale"])]))[-1] == "Details: -v"
-
-
-def test_safeguard_precedes_a_destructive_command():
-    report = answer(fixes=[FixLine("Restore.", ["kubectl delete pvc a"], ["kubectl patch pv a"], is_destructive=True)])
-    assert "kubectl" not in "\n".join(terminal_lines(report))
-    for text in ("\n".join(terminal_lines(report, Screen(verbose=True))), answer_markdown(report)):
-        assert text.index("kubectl patch") < text.index("Destructive") < text.index("kubectl delete")
-
-
-def test_next_command_repeats_the_input_and_quotes_it():
-    lines = terminal_lines(answer(next_command=["lose", "a"]), Screen(input_options=["-f", "my cluster.json"]))
-    assert lines[-1] == "Next: gxsim lose a -f 'my cluster.json'"
-
-
 def test_markdown_stays_below_the_size_at_which_github_drops_it():
-    text = answer_markdown(answer(8000, padding="ü" * 100, facts=["Last."]))
+    text = answer_markdown(answer(8000, padding="ü" * 100, foot=Foot(checked=["Last."])))
     assert 0.9 * MAX_BYTES < len(text.encode()) < MAX_BYTES
     assert text.endswith("Last.")
 

@@ -1,22 +1,42 @@
+"""Sentences keep their commands, options and node names."""
+
 import pickle
 
-from gxsim.util.sentences import NodeName, Option, Sentence, gxsim_command, join_sentences, list_parts
+from gxsim.report.common.answer import Detail
+from gxsim.util.sentences import (
+    NodeName,
+    Option,
+    Sentence,
+    format_sentence,
+    gxsim_command,
+    join_sentences,
+    map_parts,
+    parse_command,
+    without_full_stop,
+)
 
-LOSE = gxsim_command("lose", "n 1", Option("--runs", "24"))
-
-
-def test_a_sentence_reads_as_in_the_shell():
-    assert Sentence("Run ", LOSE, " with ", Option("-v"), ".") == "Run gxsim lose 'n 1' --runs 24 with -v."
-
-
-def test_adding_and_joining_keep_the_parts():
-    sentence = "If " + Sentence(NodeName("n1"), " fails") + ","
-    assert join_sentences([sentence, "", LOSE]).parts == ("If ", NodeName("n1"), " fails", ",", " ", LOSE)
-
-
-def test_plain_text_is_never_taken_for_a_command():
-    assert list_parts("gxsim survive simulates outages") == ("gxsim survive simulates outages",)
+RUNS = Option("--runs", "24")
 
 
-def test_a_pickled_sentence_keeps_its_parts():
-    assert pickle.loads(pickle.dumps(Sentence("Run ", LOSE))).parts == ("Run ", LOSE)
+def test_parts_survive_joining_and_pickling():
+    sentence = join_sentences(["", "Times vary.", "Use " + Sentence(RUNS) + "."])
+    assert sentence == "Times vary. Use --runs 24."
+    assert RUNS in pickle.loads(pickle.dumps(sentence)).parts
+
+
+def test_a_template_keeps_its_parts_and_those_of_its_fields():
+    template = Sentence("It runs {place} at {load:.1f}x; use ", RUNS, " {{N}}.")
+    sentence = format_sentence(template, {"place": Sentence("on ", NodeName("a.b")), "load": 2})
+    assert sentence == "It runs on a.b at 2.0x; use --runs 24 {N}."
+    assert [part for part in without_full_stop(sentence).parts if not isinstance(part, str)] == [NodeName("a.b"), RUNS]
+    assert without_full_stop(Sentence("See ", NodeName("a."))) == "See a."
+
+
+def test_a_detail_stays_one_when_its_parts_change():
+    changed = map_parts(Detail("Use ", RUNS), lambda part: "more runs" if part == RUNS else part)
+    assert (changed, type(changed)) == ("Use more runs", Detail)
+
+
+def test_words_become_arguments_switches_and_options():
+    command = parse_command(["drain", "a", "--all", "--runs", "24", "-v"])
+    assert command == gxsim_command("drain", "a", Option("--all"), RUNS, Option("-v"))

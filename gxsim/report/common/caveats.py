@@ -226,7 +226,7 @@ def describe_notes(notes: Sequence[Note]) -> Foot:
         if category == NOT_MODELLED and operators:
             kinds = list(dict.fromkeys(note.subject.partition(" ")[0] for note in operators))
             noun = "operator" if len(kinds) == 1 else "operators"
-            foot += Foot(not_checked=[f"Not simulated: the {noun} of {listed(kinds, 3)}."])
+            foot += Foot(not_checked=[f"Not simulated: the {noun} of {listed(kinds, 3)}, which may replace pods."])
     for note in notes:
         if note.code is NoteCode.GIVEN_PLACEMENT:
             foot += _mark(_summarise_notes(note.category, [note]), Detail)

@@ -7,6 +7,7 @@ import math
 from collections.abc import Sequence
 from dataclasses import dataclass, replace
 
+from gxsim.analysis.base.verdict import Verdict
 from gxsim.report.common.answer import Answer, Detail, Essential
 from gxsim.report.common.block import Block, Foot
 from gxsim.report.common.caveats import describe_input
@@ -16,7 +17,7 @@ from gxsim.report.common.risk_list import MAX_BLOCKS, RiskList
 from gxsim.report.text.grid import Cell, Grid, Heading, row
 from gxsim.util.sentences import Option, Sentence, list_parts
 
-MIN_OWN_BLOCKS = 2  # of ``Answer.blocks``, which risks do not displace
+MIN_RISK_BLOCKS = 3
 MAX_LABEL_LINES = 4
 FOOT_LINE_LENGTH = 87  # beside a label, at the default width
 VERBOSE, WIDE = Option("-v"), Option("-o", "wide")
@@ -46,13 +47,13 @@ def build_outline(
 ) -> Outline:
     """Choose what to show of *answer*. None lifts a limit. What is said about the input is limited to *namespace*."""
     answer = without_loose_sentences(answer)
-    own_count = len(answer.blocks)
     if max_blocks is None:
-        risks = RiskList.of(answer.risks, None)
+        risks, own_count = RiskList.of(answer.risks, None), len(answer.blocks)
     else:
-        risks = RiskList.of(answer.risks, max(max_blocks - min(own_count, MIN_OWN_BLOCKS), 1))
-        if max_label_lines is not None:  # only risks are too many to print with -v
-            own_count = max(max_blocks - len(risks.blocks), 1)
+        risks = RiskList.of(answer.risks, max_blocks - _count_reserved_blocks(answer, max_blocks))
+        own_count = max(max_blocks - len(risks.blocks), int(answer.verdict is Verdict.UNKNOWN))
+    if max_label_lines is None:  # only risks are too many to print with -v
+        own_count = len(answer.blocks)
     others = [risks.summarise_rest(), _tabulate_titles(answer.blocks[own_count:])]
     foot = describe_input(answer, namespace) + Foot(assumed=list_plan_assumptions(answer.changes))
     shown = foot if max_label_lines is None else _shorten_foot(foot, max_label_lines)
@@ -68,6 +69,13 @@ def build_outline(
         foot=replace(shown, more=more),
         omitted=omitted,
     )
+
+
+def _count_reserved_blocks(answer: Answer, max_blocks: int) -> int:
+    """Count those of ``Answer.blocks`` that risks do not displace. An UNKNOWN answer must say what it needs."""
+    if answer.verdict is Verdict.UNKNOWN:
+        return min(len(answer.blocks), max_blocks // 2)
+    return min(len(answer.blocks), int(max_blocks > MIN_RISK_BLOCKS))
 
 
 def _tabulate_titles(blocks: Sequence[Block]) -> Grid:

@@ -8,6 +8,7 @@ from collections.abc import Hashable, Iterable, Iterator, Sequence
 from typing import NamedTuple
 
 from gxsim.analysis.base.fix_table import Label
+from gxsim.analysis.targets.importance import ImportanceClass
 from gxsim.analysis.targets.tiers import Tier
 from gxsim.report.common.risk import ERROR_LEVEL, MAX_TITLE_NAMES, Risk, split_risks
 from gxsim.report.text.formatting import time_range
@@ -20,7 +21,7 @@ MAX_BLOCKS = 5
 MAX_URGENT_BLOCKS = 3  # so that what is broken now never displaces all other risks
 MAX_NAMES = 7  # in one list below the blocks
 MAX_NAMESPACES = 4
-MAX_URGENT_ROWS = 7
+MAX_GRAVE_ROWS = 7  # that a full screen still shows
 DURATION_CLASSES_S = (120, 1800)  # outages in one class share a row
 RISKS_GRID = "risks"
 NAMED_TIERS = (Tier.NOW, Tier.MISSED, Tier.ERROR, Tier.FAILURE, Tier.WARNING)
@@ -47,7 +48,7 @@ class RiskList(NamedTuple):
         """Tabulate what else can happen in production, and to whom. Risks with the same outcome share a row."""
         named = [risk for risk in self.rest if self._is_named(risk)]
         groups: dict[Hashable, list[Risk]] = {}
-        for risk in named:
+        for risk in sorted(named, key=lambda risk: (not risk.tier.is_urgent, not _is_grave(risk))):
             magnitude = bisect(DURATION_CLASSES_S, max(risk.downtimes_s, default=0))
             groups.setdefault((risk.tier is Tier.MISSED, risk.harm, _get_trigger(risk), magnitude), []).append(risk)
         triggers = {_get_trigger(risk) for risk in named}
@@ -56,8 +57,7 @@ class RiskList(NamedTuple):
         if security := self._select(Tier.SECURITY):
             rows.append(_summarise_security(security))
         columns = (Heading(f"Other risks {common_trigger}".strip()), Heading("Affected", wrapping=Wrapping.WORDS))
-        urgent_rows = sum(group[0].tier.is_urgent for group in groups.values())
-        min_rows = min(urgent_rows, MAX_URGENT_ROWS)
+        min_rows = min(sum(_is_grave(group[0]) for group in groups.values()), MAX_GRAVE_ROWS)
         return Grid(name="", title="Other risks", columns=columns, rows=tuple(rows), min_rows=min_rows)
 
     def point_to_rest(self) -> list[Sentence]:
@@ -70,8 +70,8 @@ class RiskList(NamedTuple):
     def _is_named(self, risk: Risk) -> bool:
         if risk.tier is Tier.TOOL:
             return risk.stake.loses_data
-        if risk.stake.needs_zone_failure and risk.tier is Tier.WARNING:  # it would play down what a block says
-            return not any(risk.name in block.subjects for block in self.blocks)
+        if risk.tier is Tier.WARNING:  # it adds little to a block on the same subject
+            return risk.stake.loses_data or not any(risk.name in block.subjects for block in self.blocks)
         return risk.tier in NAMED_TIERS
 
     def tabulate_rest(self) -> Grid:
@@ -125,6 +125,18 @@ def _list_names(risks: Iterable[Risk]) -> list[str]:
     return names
 
 
+def _is_grave(risk: Risk) -> bool:
+    """Return True if *risk* is urgent, or if a mere node failure makes it miss a target or do lasting harm."""
+    stake = risk.stake
+    is_lasting = (stake.is_permanent or stake.loses_data) and not stake.needs_zone_failure
+    return risk.tier.is_urgent or risk.tier is Tier.MISSED or is_lasting or _is_zonal_foundation(risk)
+
+
+def _is_zonal_foundation(risk: Risk) -> bool:
+    """Return True if one zone takes down what every workload needs, such as the control plane."""
+    return risk.stake.needs_zone_failure and risk.stake.rating.importance_class is ImportanceClass.FOUNDATION
+
+
 def _get_trigger(risk: Risk) -> str:
     return risk.shared_trigger or risk.trigger
 
@@ -145,7 +157,7 @@ def _summarise_security(risks: Sequence[Risk]) -> tuple[Cell, ...]:
     errors = sum(risk.stake.is_error for risk in risks)
     counts = [counted(count, noun) for count, noun in ((errors, "error"), (len(risks) - errors, "warning")) if count]
     link = ", such as" if risks[1:] else ","
-    return row(f"security: {listed(counts)}{link} {risks[0].harm}", listed(_list_names(risks), MAX_NAMESPACES))
+    return row(f'security: {listed(counts)}{link} "{risks[0].harm}"', listed(_list_names(risks), MAX_NAMESPACES))
 
 
 def _count_minor(tools: Sequence[Risk], not_production: Sequence[Risk]) -> str:

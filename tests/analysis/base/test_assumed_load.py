@@ -11,7 +11,7 @@ from gxsim.model.base.object_ref import ObjectRef
 from gxsim.model.k8s.metrics import Usage
 from gxsim.model.spec.model import Model
 from gxsim.model.spec.users import Population
-from gxsim.report.common.closing import brief_closing, full_closing
+from gxsim.report.common.outline import build_outline
 from gxsim.simulation.results.overloads import Basis, Resource, Shortage
 from tests.support.builders import document, live, pdb
 from tests.support.cases.load import load_cluster, web
@@ -63,8 +63,8 @@ def assert_marked(result, is_marked):
     answer = render(result)
     assert ("assumed" in answer.headline) == is_marked, answer.headline
     assert any(caveat.startswith("Assumed: ") for caveat in answer.caveats[:1]) == is_marked, answer.caveats
-    assert any("a guess" in caveat for caveat in full_closing(answer).caveats) == is_marked
-    assert not any("a guess" in caveat for caveat in brief_closing(answer).caveats)
+    assert any("a guess" in caveat for caveat in build_outline(answer, max_label_lines=None).foot.assumed) == is_marked
+    assert not any("a guess" in caveat for caveat in build_outline(answer).foot.assumed)
 
 
 @SOURCES

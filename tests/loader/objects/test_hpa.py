@@ -8,7 +8,7 @@ import pytest
 import gxsim
 from gxsim.analysis.placement.place import place
 from gxsim.commands.report.render import render
-from gxsim.report.common.closing import brief_closing
+from gxsim.report.common.outline import build_outline
 from tests.support.answers import screen
 from tests.support.builders import Object
 from tests.support.cases.web_app import autoscaler, deployment, live, node, pod, requesting, saved
@@ -138,7 +138,7 @@ def test_the_default_screen_offers_the_edit_that_keeps_the_requested_replicas(tm
     file = saved(tmp_path, "a.json", node("a"), deployment(), autoscaler(4))
     edit = "shop/hpa/web:spec.maxReplicas=12"
     overridden = gxsim.whatif(file, scale="web=12")
-    assert brief_closing(render(overridden)).facts[0].endswith(f"--set {edit}")
+    assert build_outline(render(overridden)).foot.checked[0].endswith(f"--set {edit}")
     assert "as requested" not in screen(gxsim.whatif(file, scale="web=12", set=edit))
     assert "as requested" not in screen(gxsim.whatif(file, scale="web=5"))
 

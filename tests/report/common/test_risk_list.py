@@ -2,15 +2,18 @@
 
 import pytest
 
+from gxsim.analysis.base.change import Change
+from gxsim.analysis.base.fix_table import Fix, Label
 from gxsim.analysis.base.verdict import Verdict
 from gxsim.analysis.targets.importance import FOUNDATION
 from gxsim.analysis.targets.stakes import Urgency
-from gxsim.report.common.answer import Answer, Essential, FixLine
+from gxsim.report.common.answer import Answer
 from gxsim.report.common.risk import rank_risks
 from gxsim.report.common.risk_list import MAX_BLOCKS, RiskList
 from gxsim.report.html import answer_html
 from gxsim.report.markdown import answer_markdown
-from gxsim.report.terminal import MAX_RISK_SCREEN_LINES, Screen, terminal_lines
+from gxsim.report.terminal import SCREEN_LINES, Screen, terminal_lines
+from gxsim.util.units import listed
 from tests.support.answers import screen, unwrapped
 from tests.support.risks import KEY, STAGING, TOOL, risk
 
@@ -25,6 +28,10 @@ def outages(count, **fields):
     return [risk(f"shop/app{number}", KEY, **fields) for number in range(count)]
 
 
+def rest_rows(risk_list):
+    return [tuple(cell.text for cell in cells) for cells in risk_list.summarise_rest().rows]
+
+
 def names(risks):
     return [item.short_name for item in risks]
 
@@ -34,8 +41,7 @@ def test_what_is_broken_now_leads_but_leaves_a_block_for_the_outages(max_blocks,
     broken = [risk(f"ops/broken{number}", urgency=Urgency.BROKEN_NOW, harm="crashes") for number in range(6)]
     shown = RiskList.of(rank_risks([*outages(3), *broken]), max_blocks)
     assert names(shown.blocks) == names([*broken[:urgent], *outages(max_blocks - urgent)])
-    assert shown.describe_rest()[0].startswith("Also urgent: ")
-    assert all(name in shown.describe_rest()[0] for name in names(broken[urgent:]))
+    assert rest_rows(shown)[0] == ("crashes", listed(names(broken[urgent:]), 7))
 
 
 def test_what_is_broken_now_takes_every_block_if_nothing_else_matters():
@@ -52,37 +58,47 @@ def test_tools_get_a_block_only_if_production_has_no_risk_or_they_have_an_error(
 
 def test_the_rest_is_named_in_production_and_counted_elsewhere():
     rest = [
-        risk("shop/blog", stake=PERMANENT),
-        risk("shop/blog"),
-        risk("shop/mail"),
-        risk("shop/queue", KEY, stake={"needs_zone_failure": True, **PERMANENT}),
-        risk("ops/logs", TOOL, Urgency.EPHEMERAL_DATA_LOSS),
+        risk("shop/mail", downtimes_s=(360,)),
+        risk("shop/web", downtimes_s=(480,)),
+        risk("shop/cache", downtimes_s=(20,)),
+        risk("shop/blog", stake=PERMANENT, harm="down until repair"),
+        risk("shop/queue", KEY, stake={"needs_zone_failure": True, **PERMANENT}, trigger="if one zone fails"),
+        risk("ops/logs", TOOL, Urgency.EPHEMERAL_DATA_LOSS, harm="loses its data"),
         risk("ops/dashboard", TOOL),
         risk("qa/db", STAGING, Urgency.BROKEN_NOW),
         risk("ops/backup", TOOL, Urgency.ERROR, SECURITY, harm="is cluster-admin"),
         risk("ops/agent", TOOL, Urgency.WARNING, SECURITY),
     ]
-    assert RiskList([], rest).describe_rest() == [
-        "Also down, with no automatic recovery: blog. Also affected: mail. Only if a zone fails: queue.",
-        "At risk of data loss: logs.",
-        "Security: 1 error and 1 warning, such as backup (is cluster-admin).",
-        "Not shown: 2 risks in platform tools (ops); 1 risk outside production (qa), with errors in db.",
+    shown = RiskList([], rest)
+    assert rest_rows(shown) == [
+        ("down until repair", "blog"),
+        ("loses its data", "logs"),
+        ("down for 6-8m", "mail and web"),
+        ("down for ~20s", "cache"),
+        ("down if one zone fails", "queue"),
+        ('security: 1 error and 1 warning, such as "is cluster-admin"', "backup and agent"),
     ]
+    assert shown.summarise_rest().min_rows == 2
+    assert shown.point_to_rest()[0].endswith(
+        "2 in platform tools (ops) and 1 outside production (qa), with errors in db."
+    )
 
 
-def test_a_control_plane_in_one_zone_gets_a_line_of_its_own():
+def test_a_control_plane_in_one_zone_is_always_shown_and_a_shared_trigger_heads_the_table():
     zonal = {"stake": {"needs_zone_failure": True}, "trigger": "if zone a fails"}
-    rest = [risk("/api", FOUNDATION, name="the control plane", **zonal), risk("shop/queue", KEY, **zonal)]
-    assert RiskList([], rest).describe_rest() == [
-        "Also at risk: the control plane, down if zone a fails.",
-        "Only if a zone fails: queue.",
+    rest = [
+        risk("shop/queue", KEY, harm="stalls", **zonal),
+        risk("/api", FOUNDATION, name="the control plane", **zonal),
     ]
+    grid = RiskList([], rest).summarise_rest()
+    assert (grid.columns[0].title, grid.min_rows) == ("Other risks if zone a fails", 1)
+    assert rest_rows(RiskList([], rest)) == [("down", "the control plane"), ("stalls", "queue")]
 
 
 def test_the_subject_of_a_block_is_named_again_for_an_outage_but_not_for_a_warning():
     warnings = [risk(key, urgency=Urgency.WARNING) for key in ("shop/db", "shop/web")]
-    assert RiskList([risk("shop/db")], warnings).describe_rest() == ["Warnings: web."]
-    assert RiskList([risk("shop/db")], [risk("shop/db")]).describe_rest() == ["Also affected: db."]
+    assert RiskList([risk("shop/db")], warnings).summarise_rest().rows[0][1].text == "web"
+    assert RiskList([risk("shop/db")], [risk("shop/db")]).summarise_rest().rows[0][1].text == "db"
 
 
 @pytest.mark.parametrize(
@@ -97,7 +113,7 @@ def test_a_title_names_both_of_two_subjects_however_long(namespaces, expected):
 
 def test_only_namesakes_keep_their_namespace():
     rest = [risk("blue/db"), risk("red/db"), risk("red/web")]
-    assert RiskList([], rest).describe_rest() == ["Also affected: blue/db, red/db and web."]
+    assert rest_rows(RiskList([], rest)) == [("down", "blue/db, red/db and web")]
 
 
 @pytest.mark.parametrize(("sentences", "blocks"), [(1, 5), (25, 4), (50, 2)])
@@ -105,7 +121,7 @@ def test_long_sentences_cost_blocks_and_are_never_cut(sentences, blocks):
     why = " ".join(["Its only pod is here."] * sentences)
     text = screen(answer(*outages(7, why=why)))
     assert unwrapped(text).count(why) == blocks
-    assert len(text.splitlines()) <= MAX_RISK_SCREEN_LINES
+    assert len(text.splitlines()) <= SCREEN_LINES
     assert all(f"app{number}" in text for number in range(7))
 
 
@@ -121,26 +137,14 @@ def test_a_wide_screen_has_a_row_with_the_same_texts_for_every_risk():
     assert (len(rows), rows[-1].split()[-1]) == (8, "qa.yaml")
 
 
-def test_a_further_fix_for_a_risk_is_left_to_verbose_unless_it_is_essential():
-    fixes = [FixLine("Scale it.", subjects=["shop/app0"]), FixLine(Essential("Back it up."), subjects=["shop/app0"])]
-    report = answer(*outages(1), fixes=[*fixes, FixLine("Add Spot nodes.", subjects=["shop/other"])])
-    assert [text in screen(report) for text in ("Scale it.", "Back it up.", "Add Spot nodes.")] == [False, True, True]
-    assert "Scale it." in screen(report, verbose=True)
-
-
 def test_only_verbose_gives_the_options_that_repeat_a_trial():
-    report = answer(risk("shop/web", trial_options="--with replica=shop/web"))
+    report = answer(
+        risk("shop/web", fixes=(Fix(Label.TO_DO, "Add a pod.", changes=(Change("--with", "replica=shop/web"),)),))
+    )
     assert ["Try:    --with replica=shop/web" in screen(report, verbose=flag) for flag in (False, True)] == [
         False,
         True,
     ]
-
-
-def test_a_command_that_ends_a_fix_can_be_pasted():
-    command = f"kubectl logs --previous -n shop {'long-' * 9}pod"
-    text = screen(answer(risk("shop/web", fix=f"Read its log: {command}.")), width=80)
-    assert unwrapped(text.replace("\\", "")).endswith(command)
-    assert max(map(len, text.splitlines())) <= 80
 
 
 def test_pages_and_markdown_have_the_blocks_and_escape_them():
@@ -148,17 +152,4 @@ def test_pages_and_markdown_have_the_blocks_and_escape_them():
     html, markdown = answer_html(report), answer_markdown(report)
     assert (html.count("<li>"), "<b>One" in html, "All risks (7)" in html) == (MAX_BLOCKS, False, True)
     assert "1. **shop/app0: down**\n   - **Why:** It has one pod.\n   - **Fix:** Add a pod." in markdown
-    assert (" <b>One" in markdown, "Also affected: app5 and web." in markdown) == (False, True)
-
-
-def test_harm_that_needs_a_later_failure_is_listed_apart():
-    later = {"needs_later_failure": True}
-    rest = [
-        risk("shop/blog", stake=PERMANENT),
-        risk("shop/db", stake=PERMANENT | later),
-        risk("shop/mail", stake=later),
-    ]
-    assert RiskList([], rest).describe_rest() == [
-        "Also down, with no automatic recovery: blog. Down until repair after a later failure: db. "
-        "Affected by a later failure: mail."
-    ]
+    assert (" <b>One" in markdown, "| shop/app5 |" in markdown) == (False, True)

@@ -8,10 +8,10 @@ import gxsim
 from gxsim.analysis.base.verdict import Verdict
 from gxsim.model.base.notes import FILE, Gap, GapReason
 from gxsim.model.base.object_ref import ObjectRef
-from gxsim.report.common.answer import Answer, FixLine
-from gxsim.report.common.closing import brief_closing
+from gxsim.report.common.answer import Answer
+from gxsim.report.common.block import Foot
 from gxsim.report.common.gaps import describe_uncounted, explain_gaps
-from gxsim.report.text.grid import Grid, Heading, row
+from gxsim.report.common.outline import build_outline
 from tests.support import builders as b
 
 
@@ -56,8 +56,8 @@ def test_unknown_leads_with_a_bound_where_there_is_one(gaps, bound, headline):
 
 def test_a_full_screen_keeps_the_count():
     sentences = [f"Sentence {number} takes a whole line{', and goes on' * 5}." for number in range(6)]
-    table = Grid(name="causes", title="Causes", columns=(Heading("Cause"),), rows=(row("single replica"),))
-    crowd = {"facts": sentences[:2], "fixes": [FixLine(text) for text in sentences[2:4]], "caveats": sentences[4:]}
-    closing = brief_closing(answer_with([SKIPPED], Verdict.AT_RISK, table=table, **crowd), "gxsim lose a")
-    assert closing.pointer
-    assert "Not counted: 1 Deployment." in closing.caveats
+    outline = build_outline(
+        answer_with([SKIPPED], Verdict.AT_RISK, foot=Foot(not_checked=sentences)), max_label_lines=1
+    )
+    assert outline.omitted.not_checked
+    assert "Not counted: 1 Deployment." in outline.foot.not_checked

@@ -18,7 +18,7 @@ from gxsim.commands.failures.survive.report.risks import list_planned_risks
 from gxsim.commands.failures.survive.report.user_outages import list_harm_bars
 from gxsim.commands.report.render import render
 from gxsim.model.base.object_ref import ObjectRef
-from gxsim.report.common.closing import MAX_CLOSING_LINES, brief_closing
+from gxsim.report.common.outline import build_outline
 from gxsim.report.common.risk import split_risks
 from gxsim.report.failures.applications import targets_sentence
 from tests.support import builders as b
@@ -151,7 +151,7 @@ def test_a_skipped_workload_stays_on_a_crowded_screen():
     invalid, _ = single("mail")
     invalid["spec"]["replicas"] = "many"
     answer = render(survive([invalid, *single("web")], advise=False))
-    assert "Skipped: " in brief_closing(answer, reserved_lines=MAX_CLOSING_LINES).caveats[0]
+    assert "Skipped: " in build_outline(answer, max_label_lines=1).foot.not_checked[0]
 
 
 @pytest.mark.slow

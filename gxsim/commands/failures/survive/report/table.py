@@ -126,7 +126,7 @@ def _damage_grid(result: Survival, title: str, damages: Sequence[Damage], legend
     columns = [
         Heading("Node" if is_single else "Failure", wrapping=Wrapping.WORDS),
         Heading("Outages", keep_if_constant=not is_only_overload),
-        Heading("Stay down", keep_if_constant=not is_only_overload),
+        Heading("Down until repair", keep_if_constant=not is_only_overload),
         Heading("Impact", keep_if_constant=True),
     ]
     if result.owner_label:

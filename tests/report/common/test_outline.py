@@ -1,0 +1,144 @@
+"""Which blocks and sentences a report shows, and how each output lays them out."""
+
+from dataclasses import replace
+
+import pytest
+
+from gxsim.analysis.base.fix_table import Fix, Label
+from gxsim.analysis.base.verdict import Verdict
+from gxsim.report.common.answer import Answer, Detail, Essential
+from gxsim.report.common.block import Block, Foot, NextStep
+from gxsim.report.common.outline import build_outline
+from gxsim.report.html import answer_html, foot_html
+from gxsim.report.markdown import answer_markdown
+from gxsim.report.terminal import Screen, terminal_lines
+from gxsim.util.sentences import Code, Command, Option, Sentence, gxsim_command
+from tests.support.answers import foot_of, screen, unwrapped
+from tests.support.risks import KEY, risk
+
+FOOT = Foot(
+    checked=["All pods fit."],
+    assumed=["Prices are list prices."],
+    not_checked=["Jobs are not counted."],
+    more=[Sentence("Add ", Option("--by", "zone"), " for each zone.")],
+    next_step=NextStep("See the worst failure", gxsim_command("lose", "a")),
+)
+
+
+def answer(verdict=Verdict.AT_RISK, **fields):
+    return Answer(verdict=verdict, headline="It is bad.", document=dict, **fields)
+
+
+def block(number=0, text="Add a node.", **fields):
+    return Block(title=f"Pool p{number}: too small", why="It is full.", fixes=[Fix(Label.TO_DO, text, **fields)])
+
+
+def lines_of(count):
+    return [f"Line{number}{' word' * 15}." for number in range(count)]
+
+
+def test_a_screen_is_a_headline_blocks_and_a_foot():
+    assert terminal_lines(answer(blocks=[block()], foot=FOOT), Screen(input_options=["-f", "my cluster.json"])) == [
+        "AT RISK  It is bad.",
+        "",
+        "1. Pool p0: too small",
+        "   Why:    It is full.",
+        "   To do:  Add a node.",
+        "",
+        "Checked:     All pods fit.",
+        "Assumed:     Prices are list prices.",
+        "Not checked: Jobs are not counted.",
+        "More:        Add --by zone for each zone.",
+        "Next:        See the worst failure:",
+        "             gxsim lose a -f 'my cluster.json'",
+    ]
+
+
+def test_markdown_and_html_have_the_same_labels_and_show_commands_as_code():
+    report = answer(blocks=[block()], foot=FOOT)
+    markdown, html = answer_markdown(report, input_options=["-f", "a`b"]), answer_html(report)
+    for label in ("Why", "To do", "Checked", "Assumed", "Not checked", "More", "Next"):
+        assert (f"**{label}:**" in markdown, f">{label}</dt>" in html) == (True, True)
+    assert "Add `--by zone` for" in markdown
+    assert markdown.endswith("`` gxsim lose a -f 'a`b' ``")
+    assert ">gxsim lose a</code>" in html
+
+
+def test_a_label_keeps_its_first_lines_and_counts_the_caveats_that_it_omits():
+    report = answer(foot=Foot(checked=lines_of(6), not_checked=[f"No {text}" for text in lines_of(6)]))
+    foot = foot_of(screen(report))
+    assert foot["Checked"] == " ".join(lines_of(4))
+    assert foot["More"] == "Add -v for details and 2 more caveats."
+    assert foot_of(screen(report, verbose=True))["Checked"] == " ".join(lines_of(6))
+    visible, _, collapsed = foot_html(report).partition("<details>")
+    assert ("Line3" in visible, "Line4" in visible, "Line4" in collapsed, "-v" in visible) == (True, False, True, False)
+
+
+def test_an_essential_sentence_is_always_shown_and_a_detail_never():
+    foot = Foot(checked=[Detail("Minor."), *lines_of(5), Essential("Data is lost.")])
+    assert build_outline(answer(foot=foot)).foot.checked == [*lines_of(4), "Data is lost."]
+
+
+def test_a_sentence_is_shown_once_and_an_empty_label_not_at_all():
+    assert screen(answer(foot=Foot(checked=["Twice.", "", "Twice."], assumed=[""]))).endswith(
+        "\n\nChecked:     Twice.\n"
+    )
+
+
+@pytest.mark.parametrize(("verdict", "own_blocks"), [(Verdict.AT_RISK, 1), (Verdict.UNKNOWN, 2)])
+def test_risks_leave_space_for_other_blocks_and_the_rest_is_named(verdict, own_blocks):
+    risks = [risk(f"shop/app{number}", KEY) for number in range(7)]
+    report = answer(verdict, risks=risks, blocks=[block(number) for number in range(3)])
+    assert [item.title.startswith("Pool") for item in build_outline(report).blocks].count(True) == own_blocks
+    text = screen(report)
+    assert all(name in text for name in ("app6", "Pool p2"))
+    assert screen(report, verbose=True).count("It is full.") == 3
+
+
+@pytest.mark.parametrize(("width", "max_lines"), [(100, 48), (80, 60)])
+def test_a_long_screen_loses_whole_blocks(width, max_lines):
+    advice = " ".join(["Add a node of this kind."] * 30)
+    text = screen(answer(blocks=[block(number, advice) for number in range(5)], foot=FOOT), width=width)
+    assert max_lines - 14 < len(text.splitlines()) <= max_lines
+    assert 1 < unwrapped(text).count(advice) == text.count("Why:") < 5
+
+
+def test_a_safeguard_precedes_a_destructive_command_which_needs_verbose():
+    delete, patch = Command("kubectl", ("delete", "pvc", "a")), Command("kubectl", ("patch", "pv", "a"))
+    report = answer(blocks=[block(commands=(delete,), safeguard=(patch,), is_destructive=True)])
+    assert "kubectl" not in screen(report)
+    for text in (screen(report, verbose=True), answer_markdown(report), answer_html(report)):
+        assert text.index("kubectl patch") < text.index("cannot be undone") < text.index("kubectl delete")
+
+
+def test_the_input_completes_commands_to_run_but_not_the_text_of_a_fix():
+    size = gxsim_command("size", Option("--survive", "node"))
+    foot = Foot(checked=[Sentence(gxsim_command("survive"), " ranks them.")], more=[Sentence("Try ", size)])
+    report = answer(blocks=[block(text=Sentence("Ask ", size), commands=(size,))], foot=foot)
+    lines = [unwrapped(line) for line in terminal_lines(report, Screen(input_options=["-f", "c"]))]
+    assert lines[4:] == [
+        "To do: Ask gxsim size --survive node",
+        "Run: gxsim size --survive node -f c",
+        "",
+        "Checked: gxsim survive ranks them.",
+        "More: Try gxsim size --survive node -f c",
+    ]
+
+
+@pytest.mark.parametrize(
+    "part", [gxsim_command("size", Option("--by", "zone")), Option("--by", "a"), Code('a/b: "c d"')]
+)
+def test_text_to_copy_is_never_broken(part):
+    for words in range(8, 14):
+        text = screen(answer(foot=Foot(more=[Sentence("word " * words, part, ", and wait.")])), width=80)
+        assert f"{part}," in text
+        assert max(map(len, text.splitlines())) <= 80
+
+
+def test_a_command_that_is_longer_than_a_line_is_folded_for_the_shell():
+    command = Command("kubectl", ("logs", "--previous", "-n", "shop", f"{'long-' * 9}pod"))
+    text = screen(answer(blocks=[block(text=Sentence("Read its log: ", command))]), width=80)
+    assert unwrapped(text.replace("\\\n", "")).endswith(str(command))
+    assert max(map(len, text.splitlines())) <= 80
+    plain = replace(block(), fixes=[Fix(Label.TO_DO, f"Read its log: {command}")])
+    assert "\\" not in screen(answer(blocks=[plain]), width=80)
