@@ -50,13 +50,15 @@ if TYPE_CHECKING:
     from gxsim.commands.changes.check.check import CheckResult, check
     from gxsim.commands.changes.diff.diff import DiffResult, diff
     from gxsim.commands.changes.whatif.whatif import WhatIf, whatif
-    from gxsim.commands.failures.alerts.alerts import Alerting, alerts
+    from gxsim.commands.failures.alerts.alerts import alerts
+    from gxsim.commands.failures.alerts.result import Alerting
     from gxsim.commands.failures.alerts.rule_tests import RuleTests, rule_tests
     from gxsim.commands.failures.availability.availability import Availability, availability
     from gxsim.commands.failures.lose.immediate_impact import ImmediateImpact
     from gxsim.commands.failures.lose.lose import lose
     from gxsim.commands.failures.lose.result import LossAnswer
-    from gxsim.commands.failures.quorum.quorum import QuorumAnswer, quorum
+    from gxsim.commands.failures.quorum.quorum import quorum
+    from gxsim.commands.failures.quorum.result import QuorumAnswer
     from gxsim.commands.failures.run.report.page.openmetrics import Export, write_openmetrics
     from gxsim.commands.failures.run.report.page.plots import figure
     from gxsim.commands.failures.run.run import run
@@ -182,7 +184,7 @@ __all__ = [
 
 _MODULES = {
     "Agreement": "commands.studies.validate.conformance",
-    "Alerting": "commands.failures.alerts.alerts",
+    "Alerting": "commands.failures.alerts.result",
     "Audit": "commands.studies.audit.audit",
     "Availability": "commands.failures.availability.availability",
     "BenchResult": "commands.studies.bench.bench",
@@ -215,7 +217,7 @@ _MODULES = {
     "Placed": "analysis.placement.place",
     "PodInfo": "model.k8s.scheduler_policy",
     "Policy": "model.k8s.scheduler_policy",
-    "QuorumAnswer": "commands.failures.quorum.quorum",
+    "QuorumAnswer": "commands.failures.quorum.result",
     "ReachResult": "commands.traffic.reach.reach",
     "Replay": "analysis.scenario.replay",
     "Reply": "notebook.reply",

@@ -29,18 +29,23 @@ class Option:
 
 @dataclass(frozen=True, slots=True)
 class Command:
-    """A command to run. For gxsim, the first of *arguments* is the subcommand, and the input options are left out."""
+    """A command to run. For gxsim, the first of *arguments* is the subcommand, and the input options are left out.
+
+    *stdin* is one line of text that the command reads.
+    """
 
     program: str
     arguments: tuple[str, ...] = ()
     options: tuple[Option, ...] = ()
+    stdin: str = ""
 
     @property
     def words(self) -> tuple[str, ...]:
         return (self.program, *self.arguments, *(word for option in self.options for word in option.words))
 
     def __str__(self) -> str:
-        return shlex.join(self.words)
+        command = shlex.join(self.words)
+        return f"echo {shlex.quote(self.stdin)} | {command}" if self.stdin else command
 
 
 @dataclass(frozen=True, slots=True)

@@ -89,4 +89,4 @@ def test_several_runs_give_ranges_of_a_channel(quiet: Path, monkeypatch: pytest.
 def test_a_change_that_stops_the_channel_is_named_as_the_cause(quiet):
     result = CliRunner().invoke(app, ["ledger", str(quiet), "--scale", "fabric/chaincode=0"])
     assert result.stdout.startswith("OUTAGE")
-    assert "Fix: Restore fabric/chaincode" in result.stdout
+    assert "To do:  Restore fabric/chaincode" in result.stdout

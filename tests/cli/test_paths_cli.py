@@ -43,7 +43,7 @@ def test_json_has_every_table_and_the_same_bytes_each_time(tmp_path: Path) -> No
     tables = json.loads(one)["tables"]
     of_requests = {"paths", "waterfall", "stations", "traffic_nodes", "saturation", "traffic_over_time", "caches"}
     of_advice = ("advice", "recovery_actions")
-    assert set(tables) == {*of_requests, "failing", "health", "request_failures", "remedies", *of_advice}
+    assert set(tables) == {*of_requests, "failing", "health", "request_failures", "remedies", "fixes", *of_advice}
 
 
 @pytest.mark.slow

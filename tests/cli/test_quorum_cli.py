@@ -34,8 +34,8 @@ def few_elections(monkeypatch: pytest.MonkeyPatch) -> None:
 def test_members_lists_every_combination_of_failed_members():
     printed = CliRunner().invoke(app, ["quorum", "gx/testnet-devnet", "--members", "-v"], env={"COLUMNS": "160"})
     assert printed.exit_code == 0, printed.output
-    assert "FAILED MEMBERS" in printed.stdout.splitlines()[2]
-    assert " 0/3 " in printed.stdout, "a quota rejects the PVCs of the orderers of the testnet"
+    assert "FAILED MEMBERS" in printed.stdout.partition("Not checked:")[0]
+    assert " 0 of 3 " in printed.stdout, "a quota rejects the PVCs of the orderers of the testnet"
 
 
 @pytest.mark.slow
@@ -55,6 +55,7 @@ def test_json_has_every_table_and_the_same_bytes_each_time() -> None:
         "round_trips",
         "failover",
         "refused_connections",
+        "fixes",
     }
     assert tables["round_trips"]["columns"]["network"][:4] == ["as modelled", "1ms", "5ms", "by links"]
 
@@ -69,7 +70,7 @@ def test_a_model_without_groups_is_refused(tmp_path: Path) -> None:
 @pytest.mark.slow
 def test_the_tables_of_a_run_show_groups_leaders_and_write_gaps(torn):
     groups, leaders, gaps = map(grid_rows, consensus_grids(torn))
-    assert {group["Group"]: group["Up"] for group in groups} == {"orderers": "5/5", "etcd": "3/3"}
+    assert {group["Group"]: group["Up"] for group in groups} == {"orderers": "5 of 5", "etcd": "3 of 3"}
     assert [term["Leader"] for term in leaders if term["Group"] == "etcd"] == ["srv1092158", "srv1089618"]
     assert [gap["Group"] for gap in gaps] == list(torn.tables["write_gaps"].columns["group"])
 

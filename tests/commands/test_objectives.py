@@ -75,7 +75,7 @@ def test_the_commands_agree(tmp_path, seed):
 def test_paths_shows_the_judged_requests_in_its_table():
     result = gxsim.paths(shop(), suite=suite("p99(all) < 1s"))
     assert result.tables["objectives"].columns["value"] == [result.totals[0]["observed_p99_s"]]
-    assert paths_answer(result).facts[0].startswith("Met: p99(all) < 1s (")
+    assert paths_answer(result).foot.checked[0].startswith("Met: p99(all) < 1s (")
 
 
 def test_paths_judges_the_objectives_of_a_scenario_as_run_does():

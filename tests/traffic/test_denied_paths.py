@@ -216,7 +216,7 @@ def test_a_denied_call_has_its_policy_and_a_fix(tmp_path, name, cause, caller, i
     assert (call["caller"], call["lookup"]) == (caller, is_lookup)
     assert "shop/cut" in call["why"]
     assert "policies.yaml:1" in call["source"]
-    assert caller in render(result).fixes[0].text
+    assert caller in result.fixes.columns["text"][0]
 
 
 @pytest.mark.slow
@@ -295,7 +295,7 @@ def test_what_depends_on_an_unknown_address_is_played_as_allowed_and_named(tmp_p
     answer = paths(shop(tmp_path, cut, web={"externalTrafficPolicy": "Local"}))
     assert failed(answer) == {"browse": 0, "purchase": 0}
     assert not any(answer.tables["denied_calls"].columns["played"])
-    assert "users to shop/web" in render(answer).caveats[0]
+    assert "users to shop/web" in render(answer).foot.assumed[0]
 
 
 @pytest.mark.parametrize(("rules", "share", "doubts"), [([], 1, 0), ([{"from": [pods(app="proxy")]}], 0, 1)])

@@ -15,7 +15,7 @@ from gxsim.util.progress import SIMULATE, step
 if TYPE_CHECKING:
     from collections.abc import Iterable, Sequence
 
-    from gxsim.commands.failures.alerts.alerts import Alerting
+    from gxsim.commands.failures.alerts.result import Alerting
     from gxsim.report.text.junit import JUnitCase
 
 

@@ -8,7 +8,7 @@ import typer
 from gxsim.cli.common.edits import Edits, with_edits
 from gxsim.cli.common.output import MoreFiles, Shapes, Strict, Variables, echo, variables_of
 from gxsim.cli.common.view import View, with_view
-from gxsim.util.shell_command import command_words
+from gxsim.util.sentences import Option
 
 
 @with_view(has_namespaces=False)
@@ -68,7 +68,9 @@ def audit(
         strict=strict,
         **edits.given,
     )
-    arguments = command_words([path], {"--claims": [claims], "--record": record})[1:]
+    arguments: list[str | Option] = [str(path)] if path else []
+    arguments += [Option("--claims", str(claims))] if claims else []
+    arguments += [Option("--record", str(file)) for file in record or ()]
     show_answer(render(result, arguments=arguments), view, reserved_lines=1 if out else 0)
     if out is not None:
         from gxsim.commands.studies.audit.report.page import write_audit  # start-up time

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
 from pathlib import Path
 from typing import Annotated
 
@@ -11,9 +10,8 @@ import typer
 from gxsim.cli.common.edits import Edits, with_edits
 from gxsim.cli.common.output import MoreFiles, NoAutoscaling, Runs, ScenarioName, Shapes, Strict, Variables
 from gxsim.cli.common.targets import Objectives
-from gxsim.cli.common.view import Format, View, with_view
+from gxsim.cli.common.view import View, with_view
 from gxsim.util.progress import SIMULATE, step
-from gxsim.util.shell_command import command_words
 
 ADVISE_HELP = "Also try local routing and check the fixes against every other failure and drain, or skip the fixes."
 
@@ -60,7 +58,6 @@ def paths(
     from gxsim.commands.report.render import render
     from gxsim.commands.traffic.paths.paths import paths as simulate_paths
     from gxsim.report.charts.picture_file import check_picture, write_picture
-    from gxsim.report.common.advice import in_documents
     from gxsim.report.common.model_file import model_file_lines
 
     if plot is not None:
@@ -87,17 +84,6 @@ def paths(
         )
     if plot is not None:
         write_picture(answer.for_default_screen().plot, plot)
-    options: dict[str, Sequence[object] | None] = {
-        "-f": [scenario, *(filename or ())],
-        "--rate": rate,
-        "--delays": [delays],
-        "--seed": [seed],
-        "--suite": suite,
-        "-n": [view.namespace],
-    }
-    options |= {"--node-shape": node_shape, "--set-var": set_var, **edits.options}
-    words = command_words(["paths"], options)
-    command = in_documents(words, case) if view.output == Format.markdown else words
     if view.is_default_screen:
         answer = answer.for_default_screen()
-    show_answer(render(answer, command=command), view)
+    show_answer(render(answer), view)

@@ -112,6 +112,7 @@ def _run_point(plan: StudyPlan, point: int, out: Path | None, view: View) -> Non
     from gxsim.commands.report.render import render
     from gxsim.commands.studies.sweep.report.measure_values import format_amount
     from gxsim.commands.studies.sweep.store import FILE
+    from gxsim.report.common.answer import Essential
     from gxsim.report.page import files
 
     if out and (out / FILE).exists():
@@ -124,15 +125,18 @@ def _run_point(plan: StudyPlan, point: int, out: Path | None, view: View) -> Non
         for measure, observation in zip(plan.measures, measured.observations, strict=True)
         if measure.expectation not in case.scenario.expect
     ]
-    heading = f"Point {point} ({plan.label(point)}), seed {case.scenario.seed}"
-    echo(f"{'; '.join([heading, *values])}.", err=not view.is_terminal)
     if long_run and all(measure.is_yearly for measure in plan.measures):
         answer, write = render(long_run), partial(write_availability, long_run)
     else:
         result = run(case, advise=False)
         answer, write = render(result), partial(writing.write, result)
     written = write(out) if out else []
+    heading = f"Point {point} ({plan.label(point)}), seed {case.scenario.seed}"
+    measurement = Essential(f"{'; '.join([heading, *values])}.")
+    if view.is_data or view.quiet:  # these have no foot
+        echo(measurement, err=not view.is_terminal)
     # Another command would lack the values of this point.
-    show_answer(replace(answer, next_command=()), view, reserved_lines=1 if out else 0)
+    foot = replace(answer.foot, checked=[measurement, *answer.foot.checked], next_step=None)
+    show_answer(replace(answer, foot=foot), view, reserved_lines=1 if out else 0)
     if out:
         echo(f"Written: {files.summary(written, out)}", err=not view.is_terminal)

@@ -53,13 +53,19 @@ class Block:
             entries.append(Entry(str(fix.label), fix.text))
             place = "; ".join(dict.fromkeys(map(describe_location, fix.places))) or ("" if position else self.place)
             entries.append(Entry("Where", place))
-            if verbose or (len(fix.commands) <= MAX_BRIEF_COMMANDS and not (fix.is_destructive or fix.safeguard)):
+            if verbose or _has_brief_commands(fix):
                 entries += _list_commands(fix)
             if verbose and fix.changes:
                 entries.append(Entry("Try", Sentence(Code(format_options(fix.changes), is_shell=True))))
         if not self.fixes:
             entries.append(Entry("Where", self.place))
         return [entry for entry in entries if entry.text]
+
+
+def _has_brief_commands(fix: Fix) -> bool:
+    """Return True if the commands of *fix* are few and harmless, and none carries a manifest."""
+    is_long = len(fix.commands) > MAX_BRIEF_COMMANDS or any(command.stdin for command in fix.commands)
+    return not (is_long or fix.is_destructive or fix.safeguard)
 
 
 def _list_commands(fix: Fix) -> list[Entry]:

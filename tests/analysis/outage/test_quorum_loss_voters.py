@@ -13,8 +13,7 @@ from gxsim.analysis.inputs.case import resolve_case
 from gxsim.analysis.placement.place import place
 from gxsim.commands.capacity.explain.explain_failure import explain_failure
 from gxsim.commands.failures.survive.survive import survive
-from gxsim.commands.report.render import render
-from tests.support.answers import risks
+from tests.support.answers import advice, risks
 from tests.support.cases.dependencies import (
     application,
     intervals,
@@ -63,7 +62,7 @@ def test_ready_pods_without_their_logs_are_no_majority(tmp_path: Path, group: st
 def test_a_member_that_cannot_vote_again_is_named(tmp_path: Path, group: str) -> None:
     answer = gxsim.lose(etcd(tmp_path, group), "x", duration_s="20m")
     assert (list(answer.lost_voters.columns["group"]), answer.is_outage) == ([group], False)
-    assert any("kv-0" in fix.text for fix in render(answer).fixes)
+    assert any("kv-0" in text for text in advice(answer, "To do"))
 
 
 @pytest.mark.slow

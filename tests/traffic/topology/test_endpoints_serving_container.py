@@ -8,11 +8,11 @@ import pytest
 import gxsim
 from gxsim.analysis.scenario.traffic_problems import ProblemKind, find_problems
 from gxsim.commands.inputs.snapshot.values import pause
-from gxsim.commands.report.render import render
 from gxsim.commands.traffic.paths.report.serving_containers import serving_caveats, serving_fixes
 from gxsim.commands.traffic.paths.simulate import PathsAnswer
 from gxsim.kube.decode.pods import parse_pre_stop
 from gxsim.model.k8s.pod import PreStop
+from tests.support.answers import advice
 from tests.support.builders import Object
 from tests.support.cases.traffic import findings, ingress, own, played, service, written
 
@@ -160,4 +160,4 @@ def test_a_longer_grace_period_is_advised_where_it_cuts_requests_off(
     model = own("Model", podTimings=[{"stop": stop}], stations=[station])
     answer = played(tmp_path, ROLLOUT, web(container("app", 80, "sleep 5"), grace_s=9), model)
     assert failed(answer)
-    assert any("terminationGracePeriodSeconds" in fix.text for fix in render(answer).fixes) == is_advised
+    assert any("terminationGracePeriodSeconds" in text for text in advice(answer)) == is_advised

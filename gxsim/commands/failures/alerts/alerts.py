@@ -1,15 +1,14 @@
 """Find which alerts fire after which failure and who is notified. This is the function behind ``gxsim alerts``."""
 
 from collections.abc import Mapping, Sequence
-from dataclasses import dataclass, field
-from enum import Enum, auto
+from dataclasses import replace
 from functools import partial
 from typing import Any
 
 import numpy as np
 
-from gxsim.analysis.base.result import CommandResult, tables_by_name
-from gxsim.analysis.base.verdict import Verdict, derive_verdict
+from gxsim.analysis.base.fix_table import tabulate_fixes
+from gxsim.analysis.base.result import tables_by_name
 from gxsim.analysis.gaps.gaps import touches_of_run
 from gxsim.analysis.inputs.case import Input, resolve_case
 from gxsim.analysis.inputs.input_summary import InputSummary
@@ -19,15 +18,15 @@ from gxsim.analysis.outage.standard_failures import standard_failures, standard_
 from gxsim.analysis.runs.failures import Failure
 from gxsim.analysis.runs.parallel import map_failures
 from gxsim.analysis.runs.runner import SimulationStart
-from gxsim.analysis.scenario.alert_runs import AbsentPrometheus, AlertRuns
-from gxsim.analysis.scenario.expectations import ExpectationResult, evaluate_expectations
+from gxsim.analysis.scenario.alert_runs import AlertRuns
+from gxsim.analysis.scenario.expectations import evaluate_expectations
 from gxsim.analysis.scenario.monitored import summarise_monitored_input
+from gxsim.commands.failures.alerts.fixes import find_fixes
+from gxsim.commands.failures.alerts.result import Alerting
 from gxsim.errors import Argument, ScenarioError
-from gxsim.loader.case import Case
 from gxsim.loader.nodes.node_shape import EXAMPLE
 from gxsim.model.base.input_limits import LIMIT_FACTOR, format_limit
 from gxsim.model.base.table import Table
-from gxsim.model.prometheus.alert_verdicts import WITHOUT_NEED
 from gxsim.model.spec.expectation import ALERT_METRICS
 from gxsim.monitoring.base.run import MonitoredRun
 from gxsim.monitoring.diagnosis.alert_tables import alert_tables, attribution_notes
@@ -37,89 +36,6 @@ from gxsim.simulation.results.scope import resolve_scope
 from gxsim.util.progress import SIMULATE, step
 
 MAX_MATRIX_SIZE = 1_000_000 * LIMIT_FACTOR  # Failures times pods in the cluster.
-
-
-class AlertConcern(Enum):
-    """A subject on which ``alerts`` passes a verdict."""
-
-    EXPECTATIONS = auto()
-    ABSENT_PROMETHEUS = auto()
-    COVERAGE = auto()  # whether each failure notifies someone
-    STALE_DATA = auto()
-    DENIED_CONNECTIONS = auto()
-    FALSE_ALARMS = auto()
-    BROKEN_RULES = auto()
-
-
-def judge_failure(failure: Mapping[str, Any]) -> Verdict:
-    """Rate how well a failure is reported. A missed outage is worse than a missed failure that users do not see."""
-    if failure["notified_after_s"] is not None:
-        is_too_late = failure["to_s"] is not None and failure["from_s"] + failure["notified_after_s"] >= failure["to_s"]
-        return Verdict.WARNING if is_too_late else Verdict.OK
-    if failure["is_unknown"] or failure["possible_alerts"]:
-        return Verdict.UNKNOWN
-    return Verdict.AT_RISK if failure["services"] else Verdict.WARNING
-
-
-@dataclass(frozen=True, slots=True, kw_only=True)
-class Alerting(CommandResult):
-    """The result of ``alerts``, for a Scenario or for the standard failures.
-
-    ``verdicts`` covers the Scenario's ``fires`` and ``notified`` expectations. ``kinds`` maps the name of each standard
-    failure to its kind. ``refused_connections`` lists the scrapes and notifications that NetworkPolicies deny, and is
-    None without policies. ``lags`` covers the probes that allow a maximum age, and is None without any. ``absent``
-    lists the Prometheus servers that are down even without a fault.
-    """
-
-    alerts: Table
-    alert_failures: Table
-    silent_rules: Table
-    alert_rules: Table
-    receivers: Table
-    beginning: InputSummary
-    case: Case = field(repr=False)
-    horizon_s: float
-    refused_connections: Table | None = None
-    lags: Table | None = None
-    verdicts: tuple[ExpectationResult, ...] = ()
-    kinds: Mapping[str, str] = field(default_factory=dict, repr=False)
-    absent: tuple[AbsentPrometheus, ...] = ()
-
-    @property
-    def passed(self) -> bool:
-        """True if every expectation holds."""
-        return all(verdict.holds for verdict in self.verdicts)
-
-    @property
-    def harm(self) -> Verdict:
-        """The worst verdict of ``concerns``."""
-        return max(self.concerns.values())
-
-    @property
-    def concerns(self) -> dict[AlertConcern, Verdict]:
-        """The verdict on each subject."""
-        denials, rules = self.refused_connections, self.alert_rules.columns
-        is_denied = denials is not None and any(denials.columns["is_certain"])
-        return {
-            AlertConcern.EXPECTATIONS: derive_verdict(is_blocked=not self.passed),
-            AlertConcern.ABSENT_PROMETHEUS: Verdict.OUTAGE if self.absent else Verdict.OK,
-            AlertConcern.COVERAGE: max(map(judge_failure, self.alert_failures.rows()), default=Verdict.OK),
-            AlertConcern.STALE_DATA: self._judge_stale_data(),
-            AlertConcern.DENIED_CONNECTIONS: derive_verdict(has_warnings=is_denied),
-            AlertConcern.FALSE_ALARMS: derive_verdict(has_warnings=WITHOUT_NEED in rules["verdict"]),
-            AlertConcern.BROKEN_RULES: derive_verdict(has_warnings=any(rules["problem"])),
-        }
-
-    @property
-    def relevant_alerts(self) -> list[dict[str, Any]]:
-        """The rows of ``alerts`` that belong to a failure, or all of them if nothing fails."""
-        return [alert for alert in self.alerts.rows() if alert["failure"] or not len(self.alert_failures)]
-
-    def _judge_stale_data(self) -> Verdict:
-        alerts = self.relevant_alerts
-        if self.lags is None or any(alert["notified_after_s"] is not None for alert in alerts):
-            return Verdict.OK
-        return Verdict.UNKNOWN if any(alert["notifications"] is None for alert in alerts) else Verdict.AT_RISK
 
 
 def alerts(
@@ -199,7 +115,7 @@ def alerts(
             if len(lags := lag_table(run.health)):
                 tables |= tables_by_name(lags)
         verdicts = evaluate_expectations(case.scenario.expect, tables, measures=ALERT_METRICS)
-    return Alerting(
+    result = Alerting(
         **tables,
         beginning=_beginning(runs, tables).with_touches(touches_of_run(run.health, namespace)),
         case=case,
@@ -207,6 +123,7 @@ def alerts(
         verdicts=verdicts,
         absent=runs.find_absent_prometheus(run),
     )
+    return replace(result, fixes=tabulate_fixes(find_fixes(result)))
 
 
 def _simulate_matrix(runs: AlertRuns, namespace: str) -> Alerting:
@@ -223,7 +140,7 @@ def _simulate_matrix(runs: AlertRuns, namespace: str) -> Alerting:
     tables: dict[str, Any] = tables_by_name(
         *alert_tables(runs.baseline, outcomes, is_matrix=True), *_denied_tables(runs, runs.baseline.watch.run)
     )
-    return Alerting(
+    result = Alerting(
         **tables,
         beginning=_beginning(runs, tables).with_node_failures(start.state, namespace),
         case=start.case,
@@ -231,6 +148,7 @@ def _simulate_matrix(runs: AlertRuns, namespace: str) -> Alerting:
         kinds={failure.title: failure.kind.value for failure in failures},
         absent=runs.find_absent_prometheus(runs.baseline.watch.run),
     )
+    return replace(result, fixes=tabulate_fixes(find_fixes(result)))
 
 
 def _denied_tables(runs: AlertRuns, run: MonitoredRun) -> list[Table]:

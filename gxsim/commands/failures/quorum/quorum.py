@@ -1,18 +1,18 @@
 """``gxsim quorum``: the failure tolerance and latency of each consensus group."""
 
 import math
-from collections.abc import Iterator, Mapping, Sequence
-from dataclasses import dataclass, field, replace
+from collections.abc import Iterator, Sequence
+from dataclasses import replace
 
-from gxsim.analysis.base.result import CommandResult, tables_by_name
-from gxsim.analysis.base.verdict import Verdict
+from gxsim.analysis.base.fix_table import tabulate_fixes
+from gxsim.analysis.base.result import tables_by_name
 from gxsim.analysis.gaps.assumed_cluster import has_assumed_nodes, with_nodes_assumed
 from gxsim.analysis.gaps.gaps import touches_of_node_failures
 from gxsim.analysis.inputs.case import Input, resolve_case
 from gxsim.analysis.inputs.input_summary import InputSummary, summarise_input
 from gxsim.analysis.outage.effects import Effect
 from gxsim.analysis.outage.find_impacts import denial_impact, filter_impacts, outage_impacts
-from gxsim.analysis.outage.impact import Impact, sort_impacts, worst_verdict
+from gxsim.analysis.outage.impact import Impact, sort_impacts
 from gxsim.analysis.outage.quorum_domains import Voters, find_quorum_risks, follow_voters, list_initial_voters
 from gxsim.analysis.outage.slow_etcd import find_slow_etcd
 from gxsim.analysis.runs.failures import Failure, list_failure_domains, node_failures
@@ -26,13 +26,14 @@ from gxsim.analysis.scenario.quorum_tables import (
     worst_moment_table,
 )
 from gxsim.analysis.state.initial_state import build_initial_state, tie_breaker
+from gxsim.commands.failures.quorum.fixes import find_fixes
+from gxsim.commands.failures.quorum.result import QuorumAnswer
 from gxsim.errors import ScenarioError
 from gxsim.kube.datastores.resolution import find_stores
 from gxsim.kube.state import ClusterState
 from gxsim.kube.state.timeline import Timeline
 from gxsim.loader.case import Case
 from gxsim.model.base.notes import Action, GapReason
-from gxsim.model.base.table import Table
 from gxsim.model.spec.fault import FaultEffect
 from gxsim.model.spec.model import Model
 from gxsim.simulation.dependencies.delays import delays_by_region
@@ -47,26 +48,6 @@ from gxsim.simulation.results.scope import resolve_scope
 from gxsim.util.rng import Streams
 
 TRIALS = 20_000  # 200 of these lie beyond the 99th percentile
-
-
-@dataclass(frozen=True, slots=True, kw_only=True)
-class QuorumAnswer(CommandResult):
-    """The result of ``quorum``. Its ``tables`` describe time 0, except for ``quorum_worst_moment``.
-
-    ``impacts`` describe each consensus group at its worst moment, worst first.
-    """
-
-    case: Case
-    tables: Mapping[str, Table] = field()
-    beginning: InputSummary
-    impacts: tuple[Impact, ...] = ()
-    assumed_groups: tuple[str, ...] = ()  # the input does not show that their members belong together
-    initial_voters: Sequence[Voters] = field(default=(), compare=False, repr=False)
-
-    @property
-    def harm(self) -> Verdict:
-        """The worst of ``impacts``."""
-        return worst_verdict(self.impacts)
 
 
 def quorum(case: Input, *, seed: int | None = None, namespace: str = "", autoscaling: bool = True) -> QuorumAnswer:
@@ -154,7 +135,7 @@ def quorum(case: Input, *, seed: int | None = None, namespace: str = "", autosca
         summary = summary.with_notes(note for group, links in voter_links.items() for note in links.notes(group.key))
         denials = scope.filter_table(tables["refused_connections"])
         impacts += (denial_impact(link, namespace) for link in denials.typed_rows() if link["is_certain"])
-    return QuorumAnswer(
+    result = QuorumAnswer(
         case=case,
         tables=scope.filter_tables(tables),
         beginning=summary,
@@ -162,6 +143,7 @@ def quorum(case: Input, *, seed: int | None = None, namespace: str = "", autosca
         initial_voters=initial,
         impacts=sort_impacts(filter_impacts(impacts, namespace, case.model)),
     )
+    return replace(result, tables={**result.tables, **tables_by_name(tabulate_fixes(find_fixes(result)))})
 
 
 def _list_domains(state: ClusterState, model: Model) -> list[Failure]:

@@ -2,8 +2,10 @@
 
 from gxsim.commands.inputs.scenarios.bundled import BundledScenarios
 from gxsim.report.common.answer import Answer
+from gxsim.report.common.block import Foot, NextStep
 from gxsim.report.common.document import tables_document
 from gxsim.report.text.grid import Grid, Heading, row
+from gxsim.util.sentences import Option, Sentence, gxsim_command
 
 
 def scenarios_answer(result: BundledScenarios) -> Answer:
@@ -16,10 +18,12 @@ def scenarios_answer(result: BundledScenarios) -> Answer:
         columns=(Heading("Scenario"), Heading("Question")),
         rows=tuple(row(scenario["scenario"], scenario["question"]) for scenario in scenarios),
     )
+    clusters = Sentence(
+        Option("-f", "gx"), " is the GX cluster as documented, gx/operated as it ran, and gx/improved a redesign."
+    )
     return Answer(
         headline=f"{len(scenarios)} scenarios are bundled. The {incidents} with a date replay recorded incidents.",
         table=table,
-        facts=["-f gx is the GX cluster as documented, gx/operated as it ran, and gx/improved a redesign."],
-        next_command=("run", "gx/node-loss"),
+        foot=Foot(more=[clusters], next_step=NextStep("Simulate one", gxsim_command("run", "gx/node-loss"))),
         document=lambda: tables_document("ScenariosResult", result.tables.values()),
     )

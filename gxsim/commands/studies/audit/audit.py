@@ -6,6 +6,7 @@ from fnmatch import fnmatchcase
 from pathlib import Path
 from typing import Any, Unpack, cast
 
+from gxsim.analysis.base.fix_table import tabulate_fixes
 from gxsim.analysis.base.result import CommandResult
 from gxsim.analysis.base.verdict import Verdict, derive_verdict
 from gxsim.analysis.edits.edits import Changes, list_changes
@@ -22,6 +23,7 @@ from gxsim.commands.studies.audit.claims_file import (
     read_claims,
 )
 from gxsim.commands.studies.audit.contradictions import find_contradictions
+from gxsim.commands.studies.audit.fixes import find_fixes
 from gxsim.commands.studies.audit.judging import JudgedClaim, judge_claim
 from gxsim.commands.studies.audit.measures.long_run import has_used_failure_rates
 from gxsim.commands.studies.audit.measures.runs import simulate_once
@@ -89,6 +91,7 @@ class Audit(CommandResult):
     claims: Table
     assertions: Table
     contradictions: Table
+    fixes: Table
     name: str
     fail_on: str
     case: Case
@@ -203,8 +206,10 @@ def audit(
     beginning = beginning.with_notes(notes).with_touches(touches)
     if any(map(has_used_failure_rates, subjects)):
         beginning = replace(beginning, notes=tuple(note for note in beginning.notes if note.reason != FOR_AVAILABILITY))
+    judged_claims = claims_table(judged, records, audit_command)
     return Audit(
-        claims=claims_table(judged, records, audit_command),
+        claims=judged_claims,
+        fixes=tabulate_fixes(find_fixes(judged_claims)),
         assertions=assertions_table(judged, records, audit_command),
         contradictions=contradictions_table(find_contradictions(judged)),
         name=claims_file.name,

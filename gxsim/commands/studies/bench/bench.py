@@ -10,6 +10,7 @@ from dataclasses import asdict, dataclass, field, replace
 from pathlib import Path
 from typing import Literal, Unpack, cast
 
+from gxsim.analysis.base.fix_table import Fix, Label, tabulate_fixes
 from gxsim.analysis.base.result import CommandResult, tables_by_name
 from gxsim.analysis.base.verdict import Verdict
 from gxsim.analysis.edits.edits import Change, Changes, list_changes
@@ -37,6 +38,7 @@ from gxsim.model.base.notes import Gap, Note
 from gxsim.model.base.table import Column, Table, TableSchema
 from gxsim.model.spec.placement_metrics import HIGHER, LOWER, NEITHER, SIMULATED_METRICS
 from gxsim.model.spec.suite import ALL_FIGURES, SCORE, Accepted, BenchSuite, Disruption, with_current_names
+from gxsim.util.sentences import Option, Sentence
 from gxsim.util.units import listed
 
 # With ``failOn: outcomes``, only these metrics and the quorums can fail. The last ones are measured on request.
@@ -105,6 +107,7 @@ WORST_FIRST: tuple[MetricVerdict, ...] = (
     "holds",
     "same",
 )
+UNMET_EXPECTATIONS, REGRESSIONS = "expectations", "regressions"  # the subjects of the fixes
 
 
 def direction_and_title(metric: str) -> tuple[str, str]:
@@ -131,6 +134,11 @@ class MetricComparison:
     allowed: float = 0.0
     verdict: MetricVerdict
     detail: str = ""
+
+    @property
+    def is_against_baseline(self) -> bool:
+        """False for an expectation that is broken or undecided."""
+        return self.verdict not in ("broken", "undecided")
 
     @property
     def quorum_at_risk(self) -> str:
@@ -164,6 +172,11 @@ class BenchResult(CommandResult):
         return [finding for finding in self.findings or () if has_failure([finding])]
 
     @property
+    def fixes(self) -> Table:
+        """The advice."""
+        return tabulate_fixes(_find_fixes(self.failures))
+
+    @property
     def undecided(self) -> list[MetricComparison]:
         """The objectives that neither hold nor are broken."""
         return [finding for finding in self.findings or () if finding.verdict in ("undecided", "close")]
@@ -189,14 +202,23 @@ class BenchResult(CommandResult):
 
     @property
     def tables(self) -> Mapping[str, Table]:
-        """The table ``figures``, plus ``gate`` if there are comparisons and ``exceptions`` if the suite has any."""
+        """The tables ``figures`` and ``fixes``, plus ``gate`` and ``exceptions`` if there are any."""
         metrics = BENCH_FIGURES.table(
             {"case": case.name, **{name: case.figures.get(name) for name in ALL_FIGURES}, "speed": case.speed}
             for case in self.measured
         )
         gate = [] if self.findings is None else [GATE.table(map(asdict, self.findings))]
         exceptions = [self.exceptions] if len(self.exceptions) else []
-        return tables_by_name(*gate, metrics, *exceptions)
+        return tables_by_name(*gate, metrics, *exceptions, self.fixes)
+
+
+def _find_fixes(failures: Sequence[MetricComparison]) -> Iterator[Fix]:
+    """Yield a fix for the broken expectations among *failures*, and one for the regressions."""
+    if any(finding.verdict == "broken" for finding in failures):
+        yield Fix(Label.TO_DO, "Meet the broken expectations, or add an exception to the suite.", (UNMET_EXPECTATIONS,))
+    if any(finding.is_against_baseline for finding in failures):
+        text = Sentence("Revert the regression, or accept it as the new baseline with ", Option("--update"), ".")
+        yield Fix(Label.TO_DO, text, (REGRESSIONS,))
 
 
 @accepts_in_memory("suite", "baseline")

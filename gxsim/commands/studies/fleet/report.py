@@ -1,6 +1,6 @@
 """The report of ``gxsim survive`` for several clusters."""
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Mapping
 from pathlib import Path
 from typing import Any
 
@@ -11,38 +11,53 @@ from gxsim.commands.failures.survive.report.screen import ABOUT_SURVIVAL, surviv
 from gxsim.commands.failures.survive.report.table import area_noun, describe_impact, short_names
 from gxsim.commands.failures.survive.score import format_score
 from gxsim.commands.studies.fleet.fleet import CLUSTERS, Fleet, FleetMember
-from gxsim.report.common.answer import Answer, Essential, with_prefix
-from gxsim.report.common.caveats import input_gaps, note_caveats
+from gxsim.report.common.answer import Answer, with_prefix
+from gxsim.report.common.block import Block, Foot, NextStep
+from gxsim.report.common.caveats import describe_notes, input_gaps
 from gxsim.report.common.document import tables_document
 from gxsim.report.common.gaps import describe_gap
 from gxsim.report.common.unknown import AT_LEAST, UNKNOWN_CELL
 from gxsim.report.text.formatting import DAY_S, counted, duration, listed, plural
 from gxsim.report.text.grid import Cell, Grid, Heading, row
 from gxsim.report.text.short_names import list_whole_names
+from gxsim.util.sentences import gxsim_command
 
 NAME_AND_IMPACT_WIDTH = 52  # what the other columns and the gaps leave of 100
 MIN_IMPACT_WIDTH = 24
+COLUMN_TITLES = (
+    "Cluster",
+    "Unsafe nodes",
+    "Worst impact",
+    "More pods that fit with 1 node down",
+    "Drains",
+    "Age of snapshot",
+)
 
 
 def fleet_answer(fleet: Fleet) -> Answer:
     """Report one row per cluster, worst first."""
-    names, notes = _short_names(fleet), list(_notes(fleet))
+    names, inputs = _short_names(fleet), sum(map(_describe_input, fleet.members), Foot())
+    warnings = [str(sentence) for sentence in (*inputs.not_checked, *inputs.assumed)]
     worst = next((member for member in fleet.members if member.survival.verdict.is_error), None)
-    facts = [f"{names[worst.row['cluster']]}: {survive_headline(worst.survival)}"] if worst else []
+    blocks, next_step = [], None
+    if worst:
+        title = f"{names[worst.row['cluster']]}: the cluster that is most at risk"
+        blocks.append(Block(title=title, why=survive_headline(worst.survival), tone="bad"))
+        next_step = NextStep("See its risks and their fixes", gxsim_command("survive", worst.row["cluster"]))
     if fleet.errors:
-        facts.append(Essential(f"Could not analyse {listed([names[name] for name in fleet.errors], 3)}."))
+        title = f"Could not analyse {listed([names[name] for name in fleet.errors], 3)}"
+        blocks.append(Block(title=title, why=next(iter(fleet.errors.values())), tone="bad"))
     namespace = fleet.members[0].survival.namespace if fleet.members else ""
     scope = [f"Showing {namespace} only; the control plane, headroom and drains are cluster-wide."] if namespace else []
     return Answer(
         verdict=fleet.verdict,
         headline=_headline(fleet),
         table=_main_grid(fleet, names),
-        facts=facts,
-        next_command=["survive", worst.row["cluster"]] if worst else (),
-        caveats=[*scope, *notes],
+        blocks=blocks,
+        foot=Foot(checked=scope, next_step=next_step) + inputs,
         inputs=[member.survival.beginning for member in fleet.members if member.survival.beginning],
         details=lambda: [_details_grid(fleet, names)],
-        document=lambda: tables_document("SurviveClustersResult", fleet.tables.values(), warnings=[*map(str, notes)]),
+        document=lambda: tables_document("SurviveClustersResult", fleet.tables.values(), warnings=warnings),
     )
 
 
@@ -61,15 +76,18 @@ def _headline(fleet: Fleet) -> str:
     return f"{len(unsafe)} of {clusters} {plural(len(unsafe), 'has', 'have')} {problem}."
 
 
-def _notes(fleet: Fleet) -> Iterator[str]:
-    """Yield the caveats on each cluster's input and score, prefixed with the name of the cluster."""
-    for member in fleet.members:
-        notes = [member.owner_label_error] if member.owner_label_error else []
-        if (beginning := member.survival.beginning) is not None:
-            notes += [describe_gap(gap, beginning).problem for gap in beginning.gaps]
-            notes += [*input_gaps(beginning, ABOUT_SURVIVAL), *note_caveats(beginning.notes)]
-        notes += score_notes(member.score)
-        yield from (with_prefix(f"{member.row['cluster']}: ", note) for note in dict.fromkeys(notes))
+def _describe_input(member: FleetMember) -> Foot:
+    """Return the caveats on the input and the score of one cluster, each after its name."""
+    foot = Foot(not_checked=[member.owner_label_error])
+    if (beginning := member.survival.beginning) is not None:
+        problems = [describe_gap(gap, beginning).problem for gap in beginning.gaps]
+        foot += Foot(not_checked=[*problems, *input_gaps(beginning, ABOUT_SURVIVAL)]) + describe_notes(beginning.notes)
+    foot += Foot(not_checked=list(score_notes(member.score)))
+    name = member.row["cluster"]
+    return Foot(
+        assumed=[with_prefix(f"{name}: ", sentence) for sentence in foot.assumed],
+        not_checked=[with_prefix(f"{name}: ", sentence) for sentence in (*foot.checked, *foot.not_checked)],
+    )
 
 
 def _short_names(fleet: Fleet) -> dict[str, str]:
@@ -95,7 +113,7 @@ def _main_grid(fleet: Fleet, names: Mapping[str, str]) -> Grid:
         for member in fleet.members
     ]
     rows += [row(names[name], "–", Cell("not analysed", "bad"), "–", "–", "–") for name in fleet.errors]
-    columns = tuple(map(Heading, ("Cluster", "Unsafe nodes", "Worst impact", "N-1 pods", "Drains", "Age")))
+    columns = tuple(map(Heading, COLUMN_TITLES))
     return Grid(name=CLUSTERS.name, title="Clusters", columns=columns, rows=tuple(rows))
 
 
@@ -174,7 +192,7 @@ def _details(member: FleetMember) -> dict[str, str]:
         "Would go down": ", ".join([*cluster["failing_services"], *cluster["failing_workloads"]]),
         "Owners": ", ".join(cluster["owners"]),
         "Score": "" if member.score.percent is None else format_score(member.score.percent),
-        "N-1 headroom": headroom,
+        "Headroom with 1 node down": headroom,
         "Blocked drains": ", ".join(cluster["blocked_nodes"]),
         "Blocked by": ", ".join(cluster["drain_blockers"] or cluster["drain_causes"]),
         "Drains not simulated": str(cluster["drains_not_played"] or ""),

@@ -2,13 +2,14 @@
 
 import math
 from collections.abc import Iterable, Iterator, Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from statistics import fmean
 from typing import Any
 
 import numpy as np
 
 from gxsim.analysis.base.assumed_load import Assumption
+from gxsim.analysis.base.fix_table import tabulate_fixes
 from gxsim.analysis.base.result import CommandResult
 from gxsim.analysis.base.verdict import Verdict, derive_verdict
 from gxsim.analysis.inputs.input_summary import InputSummary
@@ -44,6 +45,7 @@ class Sweep(CommandResult):
     runs: Table
     failed_runs: Table
     point_notes: Table
+    fixes: Table = field(default_factory=lambda: tabulate_fixes(()))
     beginning: InputSummary
     bases: Mapping[int, DowntimeBasis]
     played: int
@@ -62,6 +64,28 @@ class Sweep(CommandResult):
     def influences(self, index: int = 0) -> list[Row]:
         """Return the rows of ``sensitivity`` for the metric *index*."""
         return [row for row in self.sensitivity.rows() if row["measure"] == self.plan.measures[index].text]
+
+    @property
+    def significant_influences(self) -> list[Row]:
+        """The axes whose effect on the first metric exceeds the random variation between runs, largest first."""
+        return [influence for influence in self.influences() if influence["effect"] and not is_noise(influence)]
+
+    @property
+    def expectations(self) -> dict[int, list[bool]]:
+        """Whether all runs meet each expectation, by its index in ``plan.measures`` and then by point number.
+
+        The first measure is left out, even if it is an expectation.
+        """
+        indexes = (index for index, measure in enumerate(self.plan.measures) if index and measure.unit == HOLDS)
+        return {index: [point["least"] == 1 for point in self.of_measure(index)] for index in indexes}
+
+    def list_unmet(self, points: Sequence[int]) -> list[str]:
+        """List the ``expectations`` that fail in some run at any of the point numbers *points*."""
+        return [
+            self.plan.measures[index].text
+            for index, is_met in self.expectations.items()
+            if not all(is_met[point] for point in points)
+        ]
 
     @property
     def has_study(self) -> bool:
@@ -92,6 +116,11 @@ class Sweep(CommandResult):
         judged = {ranking[0]["point"]} if self.has_study else {0, *(point["point"] for point in ranking)}
         points = (point for index in expectations for point in self.of_measure(index) if point["point"] in judged)
         return derive_verdict(is_at_risk=any(point["least"] != 1 for point in points))
+
+
+def is_noise(influence: Row) -> bool:
+    """Return True if an axis has an effect that is no larger than the random variation between runs."""
+    return 0 < (influence["effect"] or 0) <= (influence["by_chance"] or 0)
 
 
 def build_result(plan: StudyPlan, outcomes: Outcomes, resumed: int) -> Sweep:

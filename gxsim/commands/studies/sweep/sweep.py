@@ -2,10 +2,13 @@
 
 from collections.abc import Mapping, Sequence
 from contextlib import closing
+from dataclasses import replace
 from pathlib import Path
 
+from gxsim.analysis.base.fix_table import tabulate_fixes
 from gxsim.analysis.runs.engines import RunEngine, connect_dask
 from gxsim.analysis.runs.parallel import cpu_count
+from gxsim.commands.studies.sweep.fixes import find_fixes
 from gxsim.commands.studies.sweep.plan import StudyPlan, build_plan
 from gxsim.commands.studies.sweep.processes import LocalEngine
 from gxsim.commands.studies.sweep.results import Sweep, build_result
@@ -116,7 +119,8 @@ def run_plan(plan: StudyPlan, *, out: Path | None, resume: bool, jobs: int, dask
         rounds = RunScheduler(plan, tasks, store, resume=resume)
         outcomes = rounds.run_study(engine)
         store.finish()
-    return build_result(plan, outcomes, rounds.resumed)
+    result = build_result(plan, outcomes, rounds.resumed)
+    return replace(result, fixes=tabulate_fixes(find_fixes(result)))
 
 
 def _create_engine(payload: bytes, jobs: int, dask: str) -> RunEngine:

@@ -19,11 +19,13 @@ from gxsim.commands.studies.validate.backtest.predicted_pods import GONE, TERMIN
 from gxsim.commands.studies.validate.conformance import AGREEMENT, DISAGREEMENTS, SCENARIO_AGREEMENT, Agreement
 from gxsim.loader.files.file_names import portable_names
 from gxsim.model.base.notes import ABOUT_NODE_FAILURE, ABOUT_OUTAGES
-from gxsim.report.common.answer import Answer, FixLine
+from gxsim.report.common.answer import Answer
+from gxsim.report.common.block import Foot
 from gxsim.report.common.document import tables_document
 from gxsim.report.text.formatting import counted, duration, listed, plural
 from gxsim.report.text.grid import Cell, Grid, Heading, Tone, drop_constant_columns, headings, row
 from gxsim.report.text.short_names import list_whole_names
+from gxsim.util.sentences import Option, Sentence
 
 Row = Mapping[str, Any]
 MISMATCH = "MISMATCH"
@@ -59,15 +61,18 @@ def comparison_answer(result: Comparison) -> Answer:
     else:
         undecided = f"; {counts[NOT_DECIDED]} cannot be checked" if counts[NOT_DECIDED] else ""
         headline = f"gxsim predicted {counts[AS_PREDICTED]} of {counted(len(pods), 'pod')} correctly{undecided}."
-    fix = FixLine("Use -v to see why each pod differs, and which assumptions gxsim made.")
+    more = Sentence("Add ", Option("-v"), " to see why each pod differs, and which assumptions gxsim made.")
     return Answer(
         verdict=result.verdict,
         status=MISMATCH if counts[DIFFERS] else "",
         headline=headline,
         table=_differences_table(differing),
-        facts=[_describe_changes(result), _describe_moves(pods)],
-        fixes=[fix] if counts[DIFFERS] else [],
-        caveats=list(_comparison_caveats(result)),
+        foot=Foot(
+            checked=[_describe_changes(result), _describe_moves(pods)],
+            assumed=list(_list_assumptions(result)),
+            not_checked=list(_list_omissions(result)),
+            more=[more] if counts[DIFFERS] else [],
+        ),
         details=lambda: [
             _pods_grid("Differences by pod", differing),
             _nodes_grid(result),
@@ -102,13 +107,16 @@ def _describe_moves(pods: Sequence[Row]) -> str:
     return f"As predicted: {listed(parts)}." if parts else "No pod was evicted, as predicted."
 
 
-def _comparison_caveats(result: Comparison) -> Iterator[str]:
+def _list_omissions(result: Comparison) -> Iterator[str]:
     for file, namespaces in result.left_out.items():
-        yield f"Not compared: {list_whole_names(sorted(namespaces), 45)} (not in {PurePath(file).name})."
+        yield f"{PurePath(file).name} lacks {list_whole_names(sorted(namespaces), 45)}, so those pods are not compared."
+    if count := result.pods.columns["verdict"].count(OTHER_CAUSE):
+        yield f"Something else changed {counted(count, 'pod')}, which {plural(count, 'is', 'are')} not counted."
+
+
+def _list_assumptions(result: Comparison) -> Iterator[str]:
     if result.swapped:
         yield f"{PurePath(result.before).name} is older, so it was used as the first snapshot."
-    if count := result.pods.columns["verdict"].count(OTHER_CAUSE):
-        yield f"Not counted: {counted(count, 'pod')} changed by something else."
     uncordoned = (node_changes.UNCORDONED, node_changes.SCHEDULABLE)
     if nodes := [node["node"] for node in result.nodes.rows() if node["change"] in uncordoned]:
         yield f"New pods are accepted on {list_whole_names(nodes, 35)}, as the uncordon time is unknown."
@@ -193,15 +201,17 @@ def agreement_answer(result: Agreement) -> Answer:
         )
         for family in families
     )
-    columns = (Heading("Family"), *_numeric("Recordings", "Checks", "Agree", "Required"))
+    columns = (Heading("Family"), *_numeric("Recordings", "Checks", "Agreement", "Required"))
     unrecognised = [PurePath(file).name for file in result.unrecognised]
     return Answer(
         verdict=result.verdict,
         status=MISMATCH if below else "",
         headline=headline,
         table=Grid(name=AGREEMENT.name, title="Agreement with recordings", columns=columns, rows=rows),
-        fixes=[FixLine("Inspect the failed checks with -v.")] if below else [],
-        caveats=[f"Skipped, as not recognised: {list_whole_names(unrecognised, 65)}."] if unrecognised else [],
+        foot=Foot(
+            not_checked=[f"Skipped, as not recognised: {list_whole_names(unrecognised, 65)}."] if unrecognised else [],
+            more=[Sentence("Add ", Option("-v"), " for the failed checks.")] if below else [],
+        ),
         details=lambda: _agreement_details(result),
         document=lambda: tables_document("ValidateResult", result.tables.values(), **result.as_dict()),
     )
@@ -237,7 +247,7 @@ def _agreement_details(result: Agreement) -> list[Grid]:
         Grid(
             name=SCENARIO_AGREEMENT.name,
             title="Agreement by scenario",
-            columns=(Heading("Family"), Heading("Scenario"), *_numeric("Checks", "Agree")),
+            columns=(Heading("Family"), Heading("Scenario"), *_numeric("Checks", "Agreement")),
             rows=scenarios,
         ),
     ]

@@ -7,6 +7,7 @@ from collections import defaultdict
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 
+from gxsim.analysis.base.fix_table import Fix, Label, tabulate_fixes
 from gxsim.analysis.base.result import CommandResult
 from gxsim.analysis.base.verdict import Verdict, derive_verdict
 from gxsim.analysis.inputs.case import Input, resolve_case
@@ -34,6 +35,7 @@ from gxsim.model.k8s.rbac import (
     RbacSubject,
     parse_user_name,
 )
+from gxsim.util.sentences import Sentence, gxsim_command
 
 _COLUMNS = (
     Column("subject_kind", str, "ServiceAccount, User or Group"),
@@ -61,6 +63,9 @@ NEAREST = TableSchema(
     ),
     given_by=("gxsim can-i",),
 )
+TAKE_SNAPSHOT = Fix(
+    Label.NEEDS, Sentence("Run ", gxsim_command("snapshot"), " with permission to list all RBAC objects.")
+)
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -76,6 +81,7 @@ class CanIResult(CommandResult):
 
     grants: Table
     nearest: Table
+    fixes: Table = field(default_factory=lambda: tabulate_fixes(()))
     allowed: bool | None = None
     missing: tuple[str, ...] = ()
     request: AccessRequest | None = None
@@ -187,6 +193,7 @@ def can_i(
         answer,
         grants=GRANTS.table(map(rows.row, grants)),
         nearest=NEAREST.table({"differs": difference, **rows.row(grant)} for difference, grant in near),
+        fixes=tabulate_fixes([TAKE_SNAPSHOT] if answer.missing else []),
         counts=(len(user_defined[0]), len(user_defined[1])),
         input_notes=(*notes, *permissions.notes_on([*grants, *(grant for _, grant in near)])),
     )

@@ -4,16 +4,19 @@ from collections.abc import Iterator, Sequence
 from dataclasses import replace
 from typing import Any
 
+from gxsim.analysis.base.fix_table import list_fixes
 from gxsim.commands.traffic.can_i.can_i import CanIResult
 from gxsim.loader.files.file_names import portable_note, portable_source
 from gxsim.model.base.notes import Note
-from gxsim.model.k8s.rbac import ACCOUNT, ANY, BUILT_IN, MASTERS
-from gxsim.report.common.answer import Answer, FixLine
-from gxsim.report.common.caveats import note_caveats, notes_grid
+from gxsim.model.k8s.rbac import ANY, BUILT_IN, MASTERS
+from gxsim.report.common.answer import Answer
+from gxsim.report.common.block import Block, Foot
+from gxsim.report.common.caveats import describe_notes, note_caveats, notes_grid
 from gxsim.report.common.document import tables_document
 from gxsim.report.common.input_summary import note_document
 from gxsim.report.text.formatting import listed
 from gxsim.report.text.grid import Grid, Heading, row
+from gxsim.util.sentences import Option, Sentence
 from gxsim.util.units import counted
 
 Grant = dict[str, Any]  # a row of the tables grants and nearest
@@ -29,8 +32,8 @@ def can_i_answer(access: CanIResult, *, is_terse: bool = False) -> Answer:
     notes = _notes(access)
     answer = Answer(
         verdict=access.verdict,
-        fixes=[FixLine("Take a snapshot with permission to list all RBAC objects.")] if access.missing else [],
-        caveats=[*input_caveats(access), *_dangling_bindings(access)],
+        blocks=list(_missing_kind_blocks(access)),
+        foot=describe_notes(notes) + Foot(not_checked=list(_dangling_bindings(access))),
         details=lambda: [
             _all_rules_grid("Granting rules", "grants", list(access.grants.typed_rows())),
             _all_rules_grid("Near misses", "nearest", list(access.nearest.typed_rows())),
@@ -70,11 +73,25 @@ def _missing_kinds(access: CanIResult) -> str:
     return f"The input lacks {listed([f'{kind}s' for kind in access.missing])}." if access.missing else ""
 
 
+def _missing_kind_blocks(access: CanIResult) -> Iterator[Block]:
+    if access.missing:
+        why = f"{_missing_kinds(access)} They may grant more than is shown here."
+        yield Block(title="Permissions: only partly known", why=why, fixes=list_fixes(access.fixes))
+
+
+def _with_checked(answer: Answer, sentence: str) -> Answer:
+    return replace(answer, foot=replace(answer.foot, checked=[sentence]))
+
+
+def _with_more(answer: Answer, option: Option, content: str) -> Answer:
+    return replace(answer, foot=replace(answer.foot, more=[Sentence("Add ", option, f" for {content}.")]))
+
+
 def _dangling_bindings(access: CanIResult) -> Iterator[str]:
     """Yield a caveat for each binding whose Role or ClusterRole is not in the input, unless the request is allowed."""
     for binding in () if access.allowed else access.without_role:
         source = portable_source(binding.source, access.case.file_names)
-        yield f"{binding} ({source}) refers to {binding.role}, which is not in the input."
+        yield f"{binding} ({source}) refers to {binding.role}, which is not in the input and so grants nothing here."
 
 
 def _decide(access: CanIResult, answer: Answer) -> Answer:
@@ -83,17 +100,20 @@ def _decide(access: CanIResult, answer: Answer) -> Answer:
     answer = replace(answer, status=DECISIONS[access.allowed].upper())
     if access.allowed:
         grants = list(access.grants.typed_rows())
-        facts = [] if grants else [f"The API server allows {MASTERS} everything without a binding."]
-        return replace(answer, headline=f"{access.subject} can {request}.", table=_rules_grid(grants), facts=facts)
+        if not grants:
+            answer = _with_checked(answer, f"The API server allows {MASTERS} everything without a binding.")
+        return replace(answer, headline=f"{access.subject} can {request}.", table=_rules_grid(grants))
     misses = list(access.nearest.typed_rows())
     answer = replace(answer, table=_rules_grid(misses))
     if access.allowed is None:
         return replace(answer, headline=f"Nothing in the input allows {access.subject} to {request}.")
-    return replace(
-        answer,
-        headline=f"{access.subject} cannot {request}.",
-        facts=["The table shows the closest rules." if misses else "No rule comes close. Use --list to see all."],
-    )
+    if misses:
+        answer = _with_checked(answer, "No rule allows this request. The table shows the closest rules.")
+    else:
+        answer = _with_checked(answer, "No rule allows this request or comes close to it.")
+        more = Sentence("Use ", Option("--list"), " in place of the request for all rules of this subject.")
+        answer = replace(answer, foot=replace(answer.foot, more=[more]))
+    return replace(answer, headline=f"{access.subject} cannot {request}.")
 
 
 def _list_subjects(access: CanIResult, answer: Answer) -> Answer:
@@ -110,13 +130,12 @@ def _list_subjects(access: CanIResult, answer: Answer) -> Answer:
         for grant in (*(custom or grants), *limited)
     )
     columns = (Heading("Subject"), Heading("Scope"), Heading("Used by"), Heading("Binding"))
+    if custom and built_in:
+        answer = _with_more(answer, Option("-v"), f"{counted(len(built_in), 'subject')} with built-in bindings")
     return replace(
         answer,
         headline=f"At least {count} can {request}." if access.missing else f"{count} can {request}.",
         table=Grid(name="grants", title="Subjects", columns=columns, rows=tuple(dict.fromkeys(rows))),
-        facts=[f"Not shown: {counted(len(built_in), 'subject')} with built-in bindings."]
-        if custom and built_in
-        else [],
     )
 
 
@@ -127,12 +146,12 @@ def _list_permissions(access: CanIResult, answer: Answer) -> Answer:
     custom = [grant for grant in access.grants.typed_rows() if not grant["built_in"]]
     scope = f" in {access.namespace}" if access.namespace else ""
     at_least = "at least " if access.missing else ""
-    built_in = len(access.grants) - len(custom)
+    if built_in := len(access.grants) - len(custom):
+        answer = _with_more(answer, Option("-v"), counted(built_in, "built-in rule"))
     return replace(
         answer,
         headline=f"{access.subject} has {at_least}{counted(len(custom), 'rule')}{scope}.",
         table=_rules_grid(custom),
-        facts=[f"Not shown: {counted(built_in, 'built-in rule')}."] if built_in else [],
     )
 
 
@@ -156,7 +175,7 @@ def _rules_grid(grants: Sequence[Grant]) -> Grid:
 
     For rules that almost allow the request, the first column says in what they differ from it.
     """
-    titles = ["Scope", "Verbs", "Resources", "Binding", "Rule"]
+    titles = ["Scope", "Verbs", "Resources", "Binding", "Rule defined at"]
     rows = [
         [
             _scope(grant),
@@ -185,8 +204,7 @@ def _all_rules_grid(title: str, name: str, grants: Sequence[Grant]) -> Grid:
 
 
 def _subject(grant: Grant) -> str:
-    kind = "SA" if grant["subject_kind"] == ACCOUNT else grant["subject_kind"]
-    return f"{kind} {grant['subject']}"
+    return f"{grant['subject_kind']} {grant['subject']}"
 
 
 def _scope(grant: Grant) -> str:

@@ -1,8 +1,9 @@
 """Present the dependency graph of a cluster as tables."""
 
-from collections.abc import Mapping, Sequence
-from dataclasses import dataclass, field
+from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import dataclass, field, replace
 
+from gxsim.analysis.base.fix_table import Fix, Label, tabulate_fixes
 from gxsim.analysis.base.result import CommandResult
 from gxsim.analysis.base.verdict import Verdict
 from gxsim.analysis.inputs.case import Input, Scheduler, resolve_case
@@ -15,8 +16,9 @@ from gxsim.model.base.table import Column, Table, TableSchema
 from gxsim.model.k8s.names import namespace_in
 from gxsim.model.spec.dependencies import OBSERVED, Need
 from gxsim.simulation.dependencies.build import get_graph
-from gxsim.simulation.dependencies.graph import FROM_OBJECTS, UNKNOWN, Dependency, Graph, Vertex
+from gxsim.simulation.dependencies.graph import FROM_OBJECTS, INFERRED, UNKNOWN, Dependency, Graph, Vertex
 from gxsim.simulation.dependencies.propagation import DEGRADED, FAILS, MAY_FAIL
+from gxsim.util.sentences import Option, Sentence, gxsim_command
 
 DEPENDENCIES = TableSchema(
     "dependencies",
@@ -45,6 +47,7 @@ DEPENDENCIES = TableSchema(
 )
 DENIAL_LABELS = {FAILS: "yes", DEGRADED: "in part", MAY_FAIL: "perhaps"}
 REMOVED = "removed"
+DENIED, UNCONFIRMED = "denied", "unconfirmed"  # the subjects of the fixes
 DEPENDENCY_COVERAGE = TableSchema(
     "workloads",
     "How much is known about the dependencies of each workload",
@@ -68,6 +71,7 @@ class GraphAnswer(CommandResult):
 
     dependencies: Table
     workloads: Table
+    fixes: Table = field(default_factory=lambda: tabulate_fixes(()))
     beginning: InputSummary
     graph: Graph = field(repr=False)
     edges: tuple[Dependency, ...] = field(repr=False)
@@ -83,9 +87,14 @@ class GraphAnswer(CommandResult):
         ]
 
     @property
+    def unknown_workloads(self) -> list[Vertex]:
+        """The workloads whose dependencies are neither configured nor visible in their manifests."""
+        return [workload for workload, state in self.known.items() if state == UNKNOWN]
+
+    @property
     def harm(self) -> Verdict | None:
         """The verdict on the ``denied`` dependencies. UNKNOWN if no dependency was found, and otherwise None."""
-        if UNKNOWN in self.known.values() and all(edge.origin == FROM_OBJECTS for edge in self.edges):
+        if self.unknown_workloads and all(edge.origin == FROM_OBJECTS for edge in self.edges):
             return Verdict.UNKNOWN
         sources = {edge.source.namespace for edge in self.denied}
         if any(namespace_in(service) in sources for service in self.beginning.refused_services):
@@ -163,7 +172,7 @@ def graph(
         }
         for workload, needs in known.items()
     )
-    return GraphAnswer(
+    result = GraphAnswer(
         dependencies=DEPENDENCIES.table(_dependency_row(edge, full_graph) for edge in edges),
         workloads=DEPENDENCY_COVERAGE.table(workloads),
         beginning=placed.beginning.with_graph(full_graph).touching(Action.READ_RULES),
@@ -172,6 +181,19 @@ def graph(
         known=known,
         needs=case.model.needs,
     )
+    return replace(result, fixes=tabulate_fixes(_find_fixes(result)))
+
+
+def _find_fixes(result: GraphAnswer) -> Iterator[Fix]:
+    """Yield what to do about denied dependencies, and how to complete the graph."""
+    if result.denied:
+        action = "Allow the connections that are intended in the NetworkPolicies. "
+        yield Fix(Label.TO_DO, Sentence(action, gxsim_command("reach"), " shows what is open."), (DENIED,))
+    if result.unknown_workloads or any(edge.origin == INFERRED for edge in result.edges):
+        save = Sentence("Save the graph with ", Option("-o", "yaml"))
+        yield Fix(
+            Label.NEEDS, Sentence(save, ", correct it, and pass it back with ", Option("-f"), "."), (UNCONFIRMED,)
+        )
 
 
 def format_vertex(vertex: Vertex) -> str:

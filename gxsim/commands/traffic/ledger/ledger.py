@@ -3,10 +3,11 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Mapping, Sequence
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 from functools import partial
 from pathlib import Path
 
+from gxsim.analysis.base.fix_table import tabulate_fixes
 from gxsim.analysis.base.result import CommandResult, tables_by_name
 from gxsim.analysis.base.verdict import Verdict, derive_verdict
 from gxsim.analysis.inputs.case import Input, load
@@ -21,6 +22,7 @@ from gxsim.analysis.scenario.channels import build_channels
 from gxsim.analysis.scenario.data_plane import simulate_consensus
 from gxsim.analysis.scenario.result import Result
 from gxsim.analysis.scenario.simulate import simulate
+from gxsim.commands.traffic.ledger.fixes import find_fixes
 from gxsim.errors import Argument, ScenarioError
 from gxsim.fabric.caliper import CaliperReport, read_report
 from gxsim.fabric.caliper_fit import CaliperFit, fit_report
@@ -56,6 +58,7 @@ class LedgerAnswer(CommandResult):
     runs: int = 1
     fit: CaliperFit | None = None
     rates: tuple[float, ...] = ()
+    fixes: Table = field(default_factory=lambda: tabulate_fixes(()))
 
     @property
     def beginning(self) -> InputSummary | None:
@@ -70,7 +73,14 @@ class LedgerAnswer(CommandResult):
         by_graph = {name: self.result.tables[name] for name in ("failing", "health")}
         ranges = {} if self.ranges is None else tables_by_name(self.ranges)
         fitted = {} if self.fit is None else tables_by_name(*self.fit.tables)
-        return ledger_tables | {self.saturation.name: self.saturation} | by_graph | ranges | fitted
+        return (
+            ledger_tables
+            | {self.saturation.name: self.saturation}
+            | by_graph
+            | ranges
+            | fitted
+            | tables_by_name(self.fixes)
+        )
 
     @property
     def impacts(self) -> tuple[Impact, ...]:
@@ -200,9 +210,10 @@ def ledger(
     saturation = result.tables["ledger_saturation"]
     if rates:
         saturation = Table.stacked([saturation_sweep(series.channel, as_list(rates)) for series in result.ledgers])
-    return LedgerAnswer(
+    answer = LedgerAnswer(
         result=result, saturation=saturation, ranges=ranges, runs=runs, fit=fitted, rates=tuple(as_list(rates))
     )
+    return replace(answer, fixes=tabulate_fixes(find_fixes(result, answer.impacts, fitted)))
 
 
 def _find_harm(result: Result, channel: ObjectRef) -> Iterator[Impact]:

@@ -4,6 +4,7 @@ from collections import ChainMap
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import replace
 
+from gxsim.analysis.base.fix_table import defer_fixes
 from gxsim.analysis.edits.revisions import apply_changes
 from gxsim.analysis.gaps.gaps import workload_refs
 from gxsim.analysis.gaps.unknown_processes import notes_on_processes
@@ -22,6 +23,7 @@ from gxsim.analysis.targets.exceptions import ExceptionTracker
 from gxsim.analysis.targets.suite import Suite, SuiteInput, resolve_suite, with_suite
 from gxsim.commands.failures.run.run import scenario_advice
 from gxsim.commands.traffic.paths.bottleneck import CAPACITY_RANGE, capacity_range_table
+from gxsim.commands.traffic.paths.fixes import find_fixes
 from gxsim.commands.traffic.paths.local_routing import LocalRoutingTrial, find_local_candidates, try_local_routing
 from gxsim.commands.traffic.paths.simulate import PathsAnswer, simulate_paths
 from gxsim.loader.case import Case
@@ -171,7 +173,8 @@ def paths(
     if is_asked and result.beginning:  # the rate is part of the question
         assumed = replace(result.beginning.assumed, requests=None)
         result = replace(result, beginning=replace(result.beginning, assumed=assumed))
-    return replace(_add_process_gap(_add_cpu_gap(result)), tables=tables, local_overload=routing.overload)
+    result = replace(_add_process_gap(_add_cpu_gap(result)), tables=tables, local_overload=routing.overload)
+    return replace(result, tables=ChainMap({"fixes": defer_fixes(lambda: find_fixes(result))}, tables))
 
 
 def _add_cpu_gap(result: PathsAnswer) -> PathsAnswer:

@@ -156,6 +156,11 @@ class PathsAnswer(CommandResult):
     harmless: frozenset[str] = field(default=frozenset(), repr=False)
 
     @property
+    def fixes(self) -> Table:
+        """The advice."""
+        return self.tables["fixes"]
+
+    @property
     def is_contradicted(self) -> bool:
         """True if the traces contradict the simulation, and neither a failure nor an overload holds regardless."""
         if not (self.traced and self.traced.mismatch):
@@ -287,6 +292,11 @@ class PathsAnswer(CommandResult):
     def assumed_steps(self) -> list[str]:
         """The names of the steps whose service time is assumed rather than configured."""
         return [stop.name for stop in self.traffic.plan.visited_stops if stop.station.assumed]
+
+    @property
+    def has_any_service_time(self) -> bool:
+        """True if a Service or edge proxy that requests visit has a configured service time."""
+        return any(not stop.station.assumed and not stop.is_pool for stop in self.traffic.plan.visited_stops)
 
     @property
     def compares_regions(self) -> bool:

@@ -11,6 +11,7 @@ from typing import Any
 import numpy as np
 from numpy.typing import NDArray
 
+from gxsim.analysis.base.fix_table import tabulate_fixes
 from gxsim.analysis.base.result import CommandResult, tables_by_name
 from gxsim.analysis.base.verdict import Verdict, derive_verdict
 from gxsim.analysis.connectivity.connection import (
@@ -39,6 +40,7 @@ from gxsim.analysis.connectivity.peers import OUTSIDE, ConnectionPeer, Connectio
 from gxsim.analysis.inputs.case import Input, Scheduler, resolve_case
 from gxsim.analysis.inputs.input_summary import PENDING_PODS, REJECTED_PODS, InputSummary
 from gxsim.analysis.placement.place import place_case
+from gxsim.commands.traffic.reach.fixes import find_fixes
 from gxsim.errors import Argument, ScenarioError
 from gxsim.kube.netpol.connections import OpenPorts, PortSet
 from gxsim.kube.netpol.ranges import ALL_PORTS
@@ -127,6 +129,7 @@ class ReachResult(CommandResult):
     expected: Table | None = None
     pairs: ReachMatrix | None = field(default=None, repr=False)
     isolation: Table | None = None
+    fixes: Table = field(default_factory=lambda: tabulate_fixes(()))
 
     @property
     def allowed(self) -> bool | None:
@@ -150,6 +153,14 @@ class ReachResult(CommandResult):
         return not self.fails and (self.pairs is None or bool(self.pairs.are_open.any()))
 
     @property
+    def sources_without_dns(self) -> list[str]:
+        """The source of the single connection, or else all workloads, whose DNS lookups a policy denies."""
+        if self.connection:
+            return [self.connection.source.key] if self.connection.without_dns else []
+        workloads = () if self.isolation is None else self.isolation.rows()
+        return [workload["workload"] for workload in workloads if workload["without_dns"]]
+
+    @property
     def has_too_many(self) -> bool:
         """Whether more than MAX_CONNECTIONS pairs may connect."""
         return self.pairs is not None and int(np.count_nonzero(self.pairs.are_open)) > MAX_CONNECTIONS
@@ -171,9 +182,9 @@ class ReachResult(CommandResult):
     def tables(self) -> Mapping[str, Table]:
         """The tables by name. ``connections`` is omitted if it would be too large."""
         if self.expected is not None:
-            return tables_by_name(self.expected)
+            return tables_by_name(self.expected, self.fixes)
         rulings = RULINGS.table(map(_ruling_row, self.connection.rulings)) if self.connection else None
-        tables = (None if self.has_too_many else self.connections, rulings, self.isolation)
+        tables = (None if self.has_too_many else self.connections, rulings, self.isolation, self.fixes)
         return tables_by_name(*(table for table in tables if table is not None))
 
     @property
@@ -252,9 +263,8 @@ def reach(
     beginning = placed.beginning.touching(Action.READ_RULES)
     answer = ReachResult(beginning=beginning, policies=len(parties.policies.in_force), namespace=namespace)
     if expect is not None:
-        return _with_notes(
-            replace(answer, expected=check_expected_connections(connections, locations, Path(expect))), connections
-        )
+        answer = replace(answer, expected=check_expected_connections(connections, locations, Path(expect)))
+        return _with_fixes(_with_notes(answer, connections))
     source_party = parties.resolve(source, Argument("source", source), namespace) if source else None
     target_party = parties.resolve(target, Argument("target", target), namespace) if target else None
     if target_party:
@@ -278,7 +288,12 @@ def reach(
         )
     elif is_known:
         answer = _with_pairs(answer, connections)
-    return _with_notes(answer, connections)
+    return _with_fixes(_with_notes(answer, connections))
+
+
+def _with_fixes(answer: ReachResult) -> ReachResult:
+    fixes = find_fixes(answer.connection, answer.expected, answer.sources_without_dns, is_known=answer.is_known)
+    return replace(answer, fixes=tabulate_fixes(fixes))
 
 
 def _parse_port_argument(port: int | str | None) -> PortSet | None:
@@ -349,8 +364,7 @@ def _with_notes(answer: ReachResult, connections: ConnectionEvaluator) -> ReachR
                 "NetworkPolicy", "NetworkPolicies", "which connections are allowed is unknown", gap=NoGap.JUDGED
             )
         )
-    isolation = answer.isolation.columns["without_dns"] if answer.isolation else ()
-    if connections.is_dns_assumed and (any(isolation) or (answer.connection and answer.connection.without_dns)):
+    if connections.is_dns_assumed and answer.sources_without_dns:
         reason = f"not in the input; assumed to have the label k8s-app=kube-dns in kube-system, and UDP {DNS_PORT.port}"
         notes.append(Note(category=ASSUMED, subject="DNS pods", reason=reason))
     if not cluster.nodes:

@@ -1,7 +1,5 @@
 """The report of ``gxsim reach``: one connection, a file of expectations, or many pairs."""
 
-import json
-import shlex
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace
 from itertools import groupby, islice
@@ -9,10 +7,18 @@ from typing import Any
 
 import numpy as np
 
-from gxsim.analysis.connectivity.connection import ALLOWED, DENIED, NOT_IN_SNAPSHOT, ConnectionResult, Ruling
+from gxsim.analysis.base.fix_table import list_fixes, select_fixes
+from gxsim.analysis.connectivity.connection import ALLOWED, NOT_IN_SNAPSHOT, ConnectionResult, Ruling
 from gxsim.analysis.connectivity.expected_connections import FAILS, HOLDS
 from gxsim.analysis.connectivity.open_ports import is_proxied, uniform_blocks
 from gxsim.analysis.connectivity.peers import ConnectionPeer, PeerAbbreviator
+from gxsim.commands.traffic.reach.fixes import (
+    CONNECTION,
+    DNS_LOOKUPS,
+    MISSING_OBJECTS,
+    MISSING_POLICIES,
+    list_missing_objects,
+)
 from gxsim.commands.traffic.reach.reach import CONNECTIONS, ISOLATION, ReachMatrix, ReachResult
 from gxsim.kube.netpol.connections import OpenPorts, PortSet
 from gxsim.kube.netpol.ranges import ALL_PORTS
@@ -20,16 +26,20 @@ from gxsim.model.base.notes import UNKNOWN
 from gxsim.model.base.table import Table
 from gxsim.model.k8s.names import namespace_in
 from gxsim.model.k8s.network_policy import ACCEPT, DENY, EGRESS, INGRESS
-from gxsim.report.common.answer import Answer, FixLine
+from gxsim.report.common.advice import as_sentence
+from gxsim.report.common.answer import Answer
+from gxsim.report.common.block import Block, Foot
 from gxsim.report.common.document import tables_document
 from gxsim.report.text.formatting import listed, plural
 from gxsim.report.text.grid import Cell, Grid, Heading, Tone, row
+from gxsim.util.sentences import Option, Sentence
 from gxsim.util.units import counted
 
 MAX_MATRIX_WORKLOADS = 16  # their columns fit 100 characters
 MAX_ROWS = 2_000
 MAX_NAMED, MAX_NAMED_IN_DETAILS = 3, 200
 EXPECTATION_TONES: dict[str, Tone] = {FAILS: "bad", UNKNOWN: "warn", HOLDS: "good"}  # worst first
+SHOW_POLICY = Sentence("Add ", Option("-v"), " for the command that applies the new policy.")
 ACTIONS = {ACCEPT: Cell("allows", "good"), DENY: Cell("denies", "bad")}
 
 
@@ -46,18 +56,30 @@ def reach_answer(reach: ReachResult, *, table: str = "") -> Answer:
         is_namespace_filtered=True,
     )
     if reach.expected is not None:
-        return _report_expectations(answer, reach.expected)
+        return _report_expectations(answer, reach, reach.expected)
     if reach.connection is not None:
-        return _report_connection(answer, reach.connection)
+        return _report_connection(answer, reach, reach.connection)
     if reach.pairs is None:
-        return replace(
-            answer,
-            headline=f"Connectivity is unknown: {NOT_IN_SNAPSHOT}.",
-            fixes=[FixLine("Take a snapshot that includes NetworkPolicies.")],
-        )
+        return replace(answer, headline=f"Connectivity is unknown: {NOT_IN_SNAPSHOT}.", blocks=[_policies_block(reach)])
     if reach.isolation is None:
         return _report_peers(answer, reach, reach.pairs)
     return _report_overview(answer, reach, reach.pairs, reach.isolation)
+
+
+def _build_block(reach: ReachResult, subject: str, title: str, why: str) -> Block:
+    return Block(title=title, why=why, fixes=select_fixes(list_fixes(reach.fixes), [subject]))
+
+
+def _policies_block(reach: ReachResult) -> Block:
+    why = "Any connection could be denied by a policy that gxsim has not seen."
+    return _build_block(reach, MISSING_POLICIES, "NetworkPolicies: not in the snapshot", why)
+
+
+def _dns_blocks(reach: ReachResult) -> Iterator[Block]:
+    if sources := reach.sources_without_dns:
+        denial = reach.connection.without_dns if reach.connection else "their NetworkPolicies allow no egress to it"
+        title = f"{listed(sources, MAX_NAMED)}: cannot resolve host names"
+        yield _build_block(reach, DNS_LOOKUPS, title, f"Cluster DNS is denied: {denial}.")
 
 
 def _document(reach: ReachResult, table: str) -> dict[str, Any]:
@@ -88,7 +110,7 @@ def _format_ports(ports: OpenPorts) -> str:
     return ", ".join(parts)
 
 
-def _report_connection(answer: Answer, connection: ConnectionResult) -> Answer:
+def _report_connection(answer: Answer, reach: ReachResult, connection: ConnectionResult) -> Answer:
     """Return *answer* with the verdict on one *connection* and the policies that decide it."""
     ports = str(connection.asked or "any port")
     if not connection.asked and connection.ports.certain:
@@ -99,15 +121,15 @@ def _report_connection(answer: Answer, connection: ConnectionResult) -> Answer:
     headline = f"{connection.source.key} → {connection.target.key} on {ports}"
     if connection.verdict == ALLOWED and connection.without_dns:
         headline += ", but only by IP address"
-    columns = tuple(map(Heading, ("Side", "Action", "Ports", "Policy", "Where")))
+    columns = tuple(map(Heading, ("Side", "Action", "Ports", "Policy and rule", "Where")))
     rows = tuple(map(_ruling_row, sorted(connection.rulings, key=lambda ruling: ruling.side != EGRESS)))
     return replace(
         answer,
         status=connection.verdict.upper(),
         headline=f"{headline}.",
         table=Grid(name="rulings", title="Policies", columns=columns, rows=rows),
-        facts=list(_connection_facts(connection)),
-        fixes=[_allow(connection.patch)] if connection.patch else [],
+        blocks=[*_connection_blocks(reach, connection), *_dns_blocks(reach)],
+        foot=Foot(checked=list(_describe_allowed_ways(connection)), more=[SHOW_POLICY] if connection.patch else []),
     )
 
 
@@ -116,35 +138,34 @@ def _ruling_row(ruling: Ruling) -> tuple[Cell, ...]:
     action = ACTIONS.get(ruling.action, Cell("passes"))
     if ruling.policy is None:
         return row(ruling.side, action, _format_port_set(ruling.ports), "none applies", "")
-    rule = ruling.rule.path if ruling.rule else "no match"
+    rule = ruling.rule.path if ruling.rule else "no rule matches"
     policy = ruling.policy.title.removeprefix("NetworkPolicy ")
     return row(ruling.side, action, _format_port_set(ruling.ports), f"{policy} ({rule})", ruling.place)
 
 
-def _connection_facts(connection: ConnectionResult) -> Iterator[str]:
-    is_explained = connection.verdict in (ALLOWED, DENIED) and connection.rulings and not connection.entrances
-    if connection.why and not is_explained:
-        yield f"Reason: {connection.why}."
-    if connection.without_dns:
-        yield f"DNS is denied: {connection.without_dns}."
+def _connection_blocks(reach: ReachResult, connection: ConnectionResult) -> Iterator[Block]:
+    """Yield a block on *connection*, unless it is allowed."""
+    if not reach.is_known:
+        yield _policies_block(reach)
+    elif connection.verdict != ALLOWED:
+        why = as_sentence(connection.why)
+        if connection.asked and connection.rulings and connection.ports.certain:
+            why += f" Open ports: {_format_ports(connection.ports)}."
+        title = f"Connection from {connection.source.key} to {connection.target.key}: {connection.verdict}"
+        yield _build_block(reach, CONNECTION, title, why)
+
+
+def _describe_allowed_ways(connection: ConnectionResult) -> Iterator[str]:
+    """Yield why *connection* is allowed, if the table does not show that, and where it can enter the cluster."""
+    if connection.verdict == ALLOWED and connection.why and (connection.entrances or not connection.rulings):
+        yield as_sentence(connection.why)
     for (service, port, nodes), node_port in connection.entrances:
         number = f"nodePort {node_port}" if node_port else f"port {port.port}"
         names = listed([node.vertex.name for node in nodes], MAX_NAMED)
-        yield f"Entry point: {service.type} Service {service.key}, {number} on {names}."
-    if connection.asked and connection.verdict != ALLOWED and connection.rulings and connection.ports.certain:
-        yield f"Open ports: {_format_ports(connection.ports)}."
+        yield f"The entry point is {service.type} Service {service.key}, {number} on {names}."
 
 
-def _allow(policies: Sequence[Mapping[str, Any]]) -> FixLine:
-    """Build the fix that applies the NetworkPolicy manifests *policies* to allow a denied connection."""
-    names = listed([policy["metadata"]["name"] for policy in policies])
-    return FixLine(
-        f"To allow it, apply {plural(len(policies), 'NetworkPolicy', 'NetworkPolicies')} {names} (see -v).",
-        commands=[f"echo {shlex.quote(json.dumps(policy))} | kubectl apply -f -" for policy in policies],
-    )
-
-
-def _report_expectations(answer: Answer, expected: Table) -> Answer:
+def _report_expectations(answer: Answer, reach: ReachResult, expected: Table) -> Answer:
     """Return *answer* with the verdict on the *expected* connections, and a table of the unmet ones."""
     results = sorted(expected.typed_rows(), key=lambda result: list(EXPECTATION_TONES).index(result["verdict"]))
     failing, unknown = (sum(result["verdict"] == verdict for result in results) for verdict in (FAILS, UNKNOWN))
@@ -154,7 +175,6 @@ def _report_expectations(answer: Answer, expected: Table) -> Answer:
         headline = f"{failing} of {total} {plural(failing, 'fails', 'fail')}."
     elif unknown:
         headline = f"{unknown} of {total} cannot be checked."
-    lacking = list(dict.fromkeys(name for result in results if result["lacking"] for name in result["lacking"].items))
     unmet = [result for result in results if result["verdict"] != HOLDS]
     rows = tuple(
         row(
@@ -165,17 +185,25 @@ def _report_expectations(answer: Answer, expected: Table) -> Answer:
         )
         for result in unmet
     )
-    columns = (Heading("Result"), Heading("Line", True), Heading("Expectation"), Heading("Pairs", True))
-    is_explained = bool(unmet) and unmet[0]["failing"]
+    columns = (Heading("Result"), Heading("Line", True), Heading("Expectation"), Heading("Pairs that fail", True))
     return replace(
         answer,
         status="FAILED" if failing else "",
         headline=headline,
         table=Grid(name=expected.name, title="Unmet expectations", columns=columns, rows=rows),
-        facts=[f"Line {unmet[0]['line']}: {unmet[0]['why']}."] if is_explained else [],
-        fixes=[FixLine(f"Add the manifests of {listed(lacking)} with -f.")] if lacking else [],
+        blocks=list(_expectation_blocks(reach, expected, unmet)),
         details=lambda: [_expectations_grid(expected)],
     )
+
+
+def _expectation_blocks(reach: ReachResult, expected: Table, unmet: Sequence[Mapping[str, Any]]) -> Iterator[Block]:
+    """Yield a block on the first expectation that fails, and one on the objects that the input lacks."""
+    if unmet and (first := unmet[0])["failing"]:
+        outcome = "fails" if first["verdict"] == FAILS else "cannot be checked"
+        yield Block(title=f"Line {first['line']} ({first['expectation']}): {outcome}", why=f"{first['why']}.")
+    if names := list_missing_objects(expected):
+        why = "An expectation cannot be checked without the objects that it names."
+        yield _build_block(reach, MISSING_OBJECTS, f"{listed(names)}: not in the input", why)
 
 
 def _expectations_grid(expected: Table) -> Grid:
@@ -213,7 +241,7 @@ def _report_peers(answer: Answer, reach: ReachResult, pairs: ReachMatrix) -> Ans
         answer,
         headline=headline,
         table=replace(grid, columns=(grid.columns[peer_column], grid.columns[-1]), rows=rows),
-        facts=[] if party.is_outside else [outside],
+        foot=Foot(checked=() if party.is_outside else [outside]),
         details=lambda: [_ports_grid(pairs, MAX_NAMED_IN_DETAILS)],
     )
 
@@ -243,18 +271,16 @@ def _report_overview(answer: Answer, reach: ReachResult, pairs: ReachMatrix, iso
         answer,
         headline=f"{connected:,} of {possible:,} workload pairs{scope} can connect{port} under {policies}.",
         table=_ports_grid(pairs, MAX_NAMED) if is_small else _namespaces_grid(pairs, isolation),
-        facts=list(_isolation_facts(isolation)),
+        blocks=list(_dns_blocks(reach)),
+        foot=Foot(checked=list(_describe_unrestricted(isolation))),
         details=details,
     )
 
 
-def _isolation_facts(isolation: Table) -> Iterator[str]:
-    """Yield sentences on the workloads that cannot reach DNS, and on those with unrestricted ingress or egress."""
-    if names := [workload["workload"] for workload in isolation.rows() if workload["without_dns"]]:
-        yield f"Cannot reach DNS: {listed(names, MAX_NAMED)}."
-    for side in (INGRESS, EGRESS):
+def _describe_unrestricted(isolation: Table) -> Iterator[str]:
+    for side, direction in ((INGRESS, "to"), (EGRESS, "from")):
         if names := [workload["workload"] for workload in isolation.rows() if not workload[f"{side}_isolated"]]:
-            yield f"Unrestricted {side}: {listed(names, MAX_NAMED)}."
+            yield f"No policy restricts connections {direction} {listed(names, MAX_NAMED)}."
 
 
 def _isolation_grid(isolation: Table) -> Grid:
@@ -345,12 +371,12 @@ def _namespaces_grid(pairs: ReachMatrix, isolation: Table) -> Grid:
     for namespace, group in groupby(isolation.rows(), lambda workload: namespace_in(workload["workload"])):
         workloads, index = list(group), names.index(namespace)
         isolated = (sum(workload[f"{side}_isolated"] for workload in workloads) for side in (INGRESS, EGRESS))
-        shares = (f"{count}/{len(workloads)}" for count in isolated)
+        shares = (f"{count} of {len(workloads)}" for count in isolated)
         rows.append(row(namespace, *shares, name_peers(index, are_open[:, index]), name_peers(index, are_open[index])))
     columns = (
         Heading("Namespace"),
-        Heading("Ingress isolated", numeric=True),
-        Heading("Egress isolated", numeric=True),
+        Heading("Ingress restricted", numeric=True),
+        Heading("Egress restricted", numeric=True),
         Heading("Reachable from"),
         Heading("Can reach"),
     )

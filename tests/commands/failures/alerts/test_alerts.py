@@ -153,7 +153,7 @@ def test_a_cause_that_no_replay_shows_is_a_guess_in_table_and_report(scenario):
     assert alert["other_causes_from_s"] == pytest.approx((600,))
     assert [*answer.alert_failures.columns["possible_alerts"]] == [("Own",), ()]
     assert render(answer).verdict is Verdict.UNKNOWN
-    assert "Own" in render(answer).caveats[0]
+    assert "Own" in render(answer).foot.assumed[0]
     assert "cause of Own" in [note.subject for note in answer.beginning.notes]
 
 
@@ -217,7 +217,7 @@ def test_the_verdict_is_unknown_without_the_routes_of_alertmanager(scenario):
     manifests.write_text(json.dumps([one for one in objects if "alertmanager.yml" not in one.get("data", ())]))
     answer = render(gxsim.alerts(file))
     assert answer.verdict is Verdict.UNKNOWN
-    assert [failure["Notified"] for failure in grid_rows(answer.table)] == ["unknown", "unknown"]
+    assert [failure["Notifies after"] for failure in grid_rows(answer.table)] == ["unknown", "unknown"]
 
 
 def test_an_alert_is_of_its_object_and_not_of_the_pod_of_kube_state_metrics(scenario):

@@ -98,9 +98,9 @@ def test_the_first_lines_count_both():
     claims = [{"value": cpu, "measure": "node_cpu", "record": SOURCE} for cpu in (16, 16, 8, 4)]
     answer = render(gxsim.audit(listed(*claims, SHAPE)))
     assert re.findall(r"\d+", answer.headline) == ["4", "5"]
-    assert re.findall(r"\d+", answer.facts[0]) == ["2", "3", "1"]  # by the model, the record, and both
+    assert re.findall(r"\d+", answer.foot.checked[0]) == ["2", "3", "1"]  # by the model, the record, and both
     assert [row[0].text for row in answer.table.rows] == ["s0", "s1", "s3", "s2"]
-    assert "Of May." in answer.caveats[0]
+    assert "Of May." in answer.foot.assumed[0]
 
 
 @pytest.mark.parametrize(

@@ -101,7 +101,7 @@ def test_an_axis_that_only_draws_anew_moves_nothing_beyond_chance():
     answer = gxsim.sweep(study({"field": "scenario:faults[0].name", "values": ["a", "b"]}, runs=4))
     (influence,) = answer.influences()
     assert 0 < influence["effect"] <= influence["by_chance"]
-    assert influence["axis"] not in render(answer).facts[0].split()
+    assert influence["axis"] not in render(answer).foot.checked[0].split()
 
 
 @pytest.mark.slow
@@ -165,7 +165,7 @@ def test_a_point_that_is_best_by_where_its_pods_run_says_so():
     answer = gxsim.sweep(study(nodes))
     notes = [row["note"] for row in answer.point_notes.rows() if row["point"] == answer.ranking[0]["point"]]
     assert "shop/cart" in notes[0]
-    assert any(notes[0] in caveat for caveat in render(answer).caveats)
+    assert any(notes[0] in caveat for caveat in render(answer).foot.not_checked)
 
 
 @pytest.mark.slow
@@ -476,7 +476,7 @@ def test_the_yearly_downtime_of_a_point_is_that_of_availability_and_needs_no_sce
 @pytest.mark.slow
 def test_a_study_of_single_runs_over_failure_rates_names_the_measure_that_they_decide():
     answer = render(gxsim.sweep(study(MTBF, set={"model:failureRates": [RATE]})))
-    assert "yearly_downtime(product)" in answer.caveats[0]
+    assert "yearly_downtime(product)" in answer.foot.assumed[0]
 
 
 @pytest.mark.slow
@@ -487,7 +487,8 @@ def test_what_is_down_as_the_input_is_counts_at_no_point_against_the_product():
     whole_s, rest_s = (60 * one.availability.columns["down_minutes"][0] for one in (whole, rest))
     answer = gxsim.sweep(file)
     assert means(answer)[1] == pytest.approx(rest_s) != whole_s
-    excluded, rates, *_ = render(answer).caveats
+    foot = render(answer).foot
+    excluded, rates = foot.not_checked[0], foot.assumed[0]
     assert "Service shop/cart" in excluded
     assert "failureRates" in rates
 
@@ -499,7 +500,7 @@ def test_a_yearly_study_names_other_default_rates_and_other_nodes_of_a_point():
     rates, places = answer.point_notes.columns["note"]
     assert rates.endswith("(disk, zone, link, pod, control plane)")
     assert "shop/" in places
-    assert any(answer.bases[1].rates in caveat for caveat in render(answer).caveats)
+    assert any(answer.bases[1].rates in caveat for caveat in render(answer).foot.assumed)
 
 
 @pytest.mark.slow
@@ -511,7 +512,7 @@ def test_a_point_is_not_the_best_for_having_nothing_to_restore():
     assert [point["point"] for point in answer.ranking] == [2]
     unranked = answer.of_measure()[1]
     assert "shop/postgres" in unranked["remark"]
-    assert any(unranked["remark"] in caveat for caveat in render(answer).caveats)
+    assert any(unranked["remark"] in caveat for caveat in render(answer).foot.not_checked)
 
 
 @pytest.mark.slow

@@ -46,7 +46,7 @@ def test_transcript_of_recordings(request):
 
 def test_a_family_below_its_bound_comes_first_and_is_not_rounded_to_full_agreement():
     rows = grid_rows(render(Agreement(families=(AGREEING, ALMOST))).table)
-    assert [(row["Family"], row["Agree"]) for row in rows] == [("scheduler", "99.9%"), ("quota", "100%")]
+    assert [(row["Family"], row["Agreement"]) for row in rows] == [("scheduler", "99.9%"), ("quota", "100%")]
 
 
 @pytest.mark.parametrize(

@@ -13,6 +13,7 @@ from gxsim.analysis.scenario.traffic_problems import ProblemKind
 from gxsim.cli import app
 from gxsim.commands.report.render import render
 from tests.support import builders
+from tests.support.answers import advice
 from tests.support.cases import call_trees
 from tests.support.cases.traffic import own, service, written
 from tests.support.paths_text import first_lines
@@ -60,7 +61,7 @@ def test_a_scenario_keeps_its_horizon(tmp_path):
 def test_the_run_ends_after_a_day_and_says_why_it_has_no_p99(tmp_path):
     result = run(tmp_path, service("web"), model(0.01))
     assert result.traffic.horizon_s == 86_400
-    assert any("p99" in caveat for caveat in render(result).caveats)
+    assert any("p99" in caveat for caveat in render(result).foot.not_checked)
 
 
 @pytest.mark.slow
@@ -132,7 +133,7 @@ def test_a_lasting_overload_is_one_problem_without_an_end(tmp_path):
         call_trees.write_shop(tmp_path, call_trees.app("web", 2), PAGE, [WEB], **options), advise=False
     )
     assert [problem.kind for problem in result.problems] == [ProblemKind.OVERLOAD]
-    assert "do not recover" in render(result).facts[0]
+    assert "do not recover" in render(result).foot.checked[0]
 
 
 # ---- assumed service times
@@ -238,7 +239,7 @@ def test_only_outages_that_fail_requests_get_a_fix_and_it_is_that_of_run():
     fault = {"kind": "NodeChaos", "action": "node-stop", "selector": {"nodes": ["a"]}, "at": "1m"}
     scenario = builders.document("Scenario", "stop", horizon="10m", faults=[fault])
     traffic = builders.document("Model", "users", populations=[{"name": "users", "rate": 2}], paths=[PAGE])
-    fixes = [fix.text for fix in render(gxsim.paths([*cluster, scenario, traffic])).fixes]
+    fixes = advice(gxsim.paths([*cluster, scenario, traffic]))
     [of_run] = render(gxsim.run([*(obj for obj in cluster if "wiki" not in obj["metadata"]["name"]), scenario])).risks
-    assert fixes[0].startswith(of_run.fix)
+    assert fixes[0] == of_run.block.fixes[0].text
     assert not any("wiki" in text for text in fixes)

@@ -14,6 +14,7 @@ from gxsim.model.base.notes import GapReason
 from gxsim.report.common.model_file import model_file_lines
 from gxsim.report.terminal import terminal_lines
 from tests.support import spans
+from tests.support.answers import assert_fits_screen, foot_of, screen
 from tests.support.traced_shop import Span, application, load_shop, poisson_times_s, query
 
 STEADY = [(time_s, Span("web", 0, 20, [query(5, 10)])) for time_s in poisson_times_s(40, 300)]
@@ -60,13 +61,12 @@ def test_more_load_degrades_known_workers(tmp_path):
     result = gxsim.paths(gxsim.cluster(case).load(4.5), advise=False)
     assert (result.verdict, result.traced.mismatch) == (Verdict.DEGRADED, None)
     assert result.tables["saturation"].columns["saturation_rate"][0] == pytest.approx(200, rel=0.01)
-    headline, table, closing = "\n".join(terminal_lines(paths_answer(result))).split("\n\n")
-    assert "At 4.5x the traced load, p99 rises" in headline
-    assert "AFTER THE CHANGE" in table
-    assert "unsampled" in closing
-    lines = closing.splitlines()
-    lines.remove("Changed: --load 4.5x")
-    assert len(lines) <= 5
+    text = screen(result)
+    assert "At 4.5x the traced load, p99 rises" in text.splitlines()[0]
+    assert "AFTER THE CHANGE" in text
+    assert "unsampled" in foot_of(text)["Assumed"]
+    assert foot_of(text)["Changed"] == "--load 4.5x"
+    assert_fits_screen(text)
 
 
 def test_a_simulation_that_contradicts_the_traces_is_unknown(tmp_path):

@@ -4,10 +4,12 @@ from collections import Counter
 from collections.abc import Iterator, Mapping, Sequence
 from typing import Any
 
+from gxsim.analysis.base.fix_table import list_fixes
 from gxsim.commands.failures.alerts.rule_tests import CHECKS, RuleTests
 from gxsim.monitoring.promql.syntax import format_promql_duration
-from gxsim.report.common.answer import Answer, FixLine
-from gxsim.report.common.caveats import note_caveats, notes_grid
+from gxsim.report.common.answer import Answer
+from gxsim.report.common.block import Block
+from gxsim.report.common.caveats import describe_notes, notes_grid
 from gxsim.report.common.document import tables_document
 from gxsim.report.common.input_summary import note_document
 from gxsim.report.text.formatting import counted, listed, plural
@@ -27,9 +29,8 @@ def rule_tests_answer(result: RuleTests) -> Answer:
         status="FAILED" if failed else "",
         headline=_headline(checks, len(failed)),
         table=_failures_grid(failed),
-        facts=[f"{_location(check)}: {check['remark']}" for check in failed if check["remark"]][:MAX_REMARKS],
-        fixes=list(_version_fixes(failed)),
-        caveats=list(note_caveats(result.notes)),
+        blocks=list(_list_blocks(result, failed)),
+        foot=describe_notes(result.notes),
         details=lambda: [_checks_grid(checks), notes_grid(result.notes)],
         document=lambda: tables_document(
             "RuleTestsResult", result.tables.values(), passed=result.passed, notes=[*map(note_document, result.notes)]
@@ -62,11 +63,13 @@ def _headline(checks: Sequence[Row], failed: int) -> str:
     return f"{total} {plural(len(checks), 'passes', 'pass')} under Prometheus {versions}."
 
 
-def _version_fixes(failed: Sequence[Row]) -> Iterator[FixLine]:
-    """Yield a fix for each other Prometheus version under which some of the *failed* checks pass."""
-    for version, count in sorted(Counter(check["holds_under"] for check in failed if check["holds_under"]).items()):
-        passes = f"{counted(count, 'failed check')} then {plural(count, 'passes', 'pass')}"
-        yield FixLine(f"Add --prometheus-version {version} if you run that version; {passes}.")
+def _list_blocks(result: RuleTests, failed: Sequence[Row]) -> Iterator[Block]:
+    """Yield a block on each of the first *failed* checks that have a known cause, and one on the version."""
+    for check in [check for check in failed if check["remark"]][:MAX_REMARKS]:
+        yield Block(title=f"{_location(check)}: {_title(check)} fails", why=check["remark"], tone="bad")
+    if fixes := list_fixes(result.fixes):
+        why = "Prometheus 2 and 3 evaluate some expressions differently."
+        yield Block(title="Prometheus version: decides the result", why=why, fixes=fixes)
 
 
 def _location(check: Row) -> str:

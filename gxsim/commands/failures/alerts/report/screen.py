@@ -2,10 +2,11 @@
 
 from collections import Counter
 from collections.abc import Iterator, Sequence
+from typing import NamedTuple
 
+from gxsim.analysis.base.fix_table import list_fixes, select_fixes
 from gxsim.analysis.base.verdict import Verdict
 from gxsim.analysis.outage import standard_failures as standard
-from gxsim.commands.failures.alerts.alerts import AlertConcern, Alerting, judge_failure
 from gxsim.commands.failures.alerts.report.tables import (
     Row,
     alert_detail_grids,
@@ -14,21 +15,33 @@ from gxsim.commands.failures.alerts.report.tables import (
     firing_grid,
     rules_grid,
 )
+from gxsim.commands.failures.alerts.result import AlertConcern, Alerting, judge_failure
 from gxsim.model.base.notes import ABOUT_CONTROL_PLANE, ABOUT_NODE_FAILURE, ABOUT_OUTAGES
 from gxsim.model.prometheus.alert_verdicts import NEVER, UNKNOWN, WITHOUT_NEED
 from gxsim.model.spec.expectation import ALERT_METRICS
 from gxsim.monitoring.diagnosis.alert_tables import ALERTS, FAILURES
 from gxsim.monitoring.diagnosis.outcomes import MAX_EXPLAINED_FAILURES
-from gxsim.report.common.answer import Answer, FixLine
-from gxsim.report.common.caveats import MAX_CAVEAT_LENGTH
+from gxsim.report.common.advice import as_sentence
+from gxsim.report.common.answer import Answer, Detail, verdict_tone
+from gxsim.report.common.block import Block, Foot, NextStep
 from gxsim.report.common.document import tables_document
 from gxsim.report.sections.refused_connections import refusals_grid
 from gxsim.report.text.formatting import approximate_duration, counted, duration, listed, plural
 from gxsim.report.text.grid import Cell, Grid, Heading, row
 from gxsim.report.text.junit import JUnitCase
+from gxsim.util.sentences import Option, Sentence, gxsim_command
 
-MAX_FACTS = 3
-Statement = tuple[Verdict, str]
+MAX_REMARKS = 3  # on late or undelivered alerts
+TRY_STANDARD_FAILURES = NextStep("Try the standard failures", gxsim_command("alerts", Option("--matrix")))
+
+
+class Statement(NamedTuple):
+    """A sentence on one *concern*. With a *title*, it needs an action, and becomes a block that says *why*."""
+
+    concern: AlertConcern | None
+    text: str
+    title: str = ""
+    why: str = ""
 
 
 def alerts_answer(result: Alerting) -> Answer:
@@ -37,8 +50,8 @@ def alerts_answer(result: Alerting) -> Answer:
     statements = [*_expectations(result), *_missing_prometheus(result), *_coverage(result, failures), *_lags(result)]
     statements = statements or [_no_failures(result)]
     statements += _side_findings(result)
-    statements.sort(key=lambda statement: -statement[0])
-    headline, *facts = dict.fromkeys(text for _, text in statements)
+    verdicts = {None: Verdict.OK, **result.concerns}
+    statements = sorted(dict.fromkeys(statements), key=lambda statement: -verdicts[statement.concern])
     grids = [coverage_grid(result), firing_grid(result), rules_grid(result)]
     if len(failures) <= 1 and any(result.alerts.columns["failure"]):
         grids.insert(0, grids.pop(1))
@@ -46,12 +59,16 @@ def alerts_answer(result: Alerting) -> Answer:
     return Answer(
         verdict=result.verdict,
         status="" if result.passed else "FAILED",
-        headline=headline,
+        headline=statements[0].text,
+        blocks=list(_list_blocks(result, statements)),
         table=main,
-        facts=facts[:MAX_FACTS],
-        fixes=list(_fixes(result, failures)),
-        next_command=() if failures or result.absent else ("alerts", "--matrix"),
-        caveats=list(_caveats(result, failures)),
+        foot=Foot(
+            checked=[statement.text for statement in statements[1:] if not statement.title],
+            assumed=list(_list_assumptions(result, failures)),
+            not_checked=list(_list_omissions(result, failures)),
+            more=list(_point_to_reasons(result)),
+            next_step=None if failures or result.absent else TRY_STANDARD_FAILURES,
+        ),
         details=lambda: [
             _expectations_grid(result),
             *others,
@@ -79,15 +96,20 @@ def alerts_checks(result: Alerting) -> list[JUnitCase]:
     return checks
 
 
+def _list_blocks(result: Alerting, statements: Sequence[Statement]) -> Iterator[Block]:
+    fixes = list_fixes(result.fixes)
+    for concern, text, title, why in statements:
+        if concern and title:
+            tone = verdict_tone(result.concerns[concern])
+            yield Block(title=title, why=why or text, fixes=select_fixes(fixes, [concern.name]), tone=tone)
+
+
 def _expectations(result: Alerting) -> Iterator[Statement]:
-    """Yield a verdict and a sentence on the failed expectations, if there are any."""
+    """Yield a statement on the failed expectations, if there are any."""
     if failed := [outcome for outcome in result.verdicts if not outcome.holds]:
         first = f"{failed[0].expectation.text} (observed: {failed[0].observed_text})"
         total = f"{len(failed)} of {counted(len(result.verdicts), 'expectation')}"
-        yield (
-            result.concerns[AlertConcern.EXPECTATIONS],
-            f"{total} {plural(len(failed), 'fails:', 'fail, such as')} {first}.",
-        )
+        yield Statement(AlertConcern.EXPECTATIONS, f"{total} {plural(len(failed), 'fails:', 'fail, such as')} {first}.")
 
 
 def _expectations_grid(result: Alerting) -> Grid:
@@ -104,39 +126,47 @@ def _expectations_grid(result: Alerting) -> Grid:
 
 
 def _missing_prometheus(result: Alerting) -> Iterator[Statement]:
-    """Yield a verdict and a sentence for each Prometheus that is not running, and on why it is Pending if known."""
+    """Yield a statement on each Prometheus that is not running, with why it is Pending if that is known."""
     diagnoses = {pod["pod"]: pod["diagnosis"].rstrip(".") for pod in result.beginning.pending.rows()}
-    verdict = result.concerns[AlertConcern.ABSENT_PROMETHEUS]
     for prometheus in result.absent:
         state = "is Pending" if prometheus.pending else "is not running"
         effect = "no alert can fire" if prometheus.is_last else "its alerts cannot fire"
-        yield verdict, f"Prometheus {prometheus.name} {state}, so {effect}."
-        yield from ((verdict, f"{pod}: {diagnoses[pod]}.") for pod in prometheus.pending[:1] if pod in diagnoses)
+        reasons = (f"{pod}: {diagnoses[pod]}." for pod in prometheus.pending if pod in diagnoses)
+        yield Statement(
+            AlertConcern.ABSENT_PROMETHEUS,
+            f"Prometheus {prometheus.name} {state}, so {effect}.",
+            f"Prometheus {prometheus.name}: {state}",
+            next(reasons, "It has no ready pod, even without a failure."),
+        )
 
 
 def _coverage(result: Alerting, failures: Sequence[Row]) -> Iterator[Statement]:
-    """Yield sentences with verdicts on how many *failures* notify someone, and why the worst one does not."""
+    """Yield a statement on how many *failures* notify someone, and why the worst one does not."""
     if not failures:
         return
     worst = max(failures, key=lambda failure: (judge_failure(failure), len(failure["services"])))
-    verdict, counts = result.concerns[AlertConcern.COVERAGE], Counter(map(judge_failure, failures))
+    text = _describe_failure(worst) if len(failures) == 1 else _count_notifications(failures)
+    if worst["notified_after_s"] is not None or result.absent:
+        yield Statement(AlertConcern.COVERAGE, text)
+        return
+    outcome = "may notify no one" if judge_failure(worst) is Verdict.UNKNOWN else "notifies no one"
+    why = as_sentence(worst["why_not"]) if worst["why_not"] else _describe_failure(worst)
+    yield Statement(AlertConcern.COVERAGE, text, f"The {worst['failure']}: {outcome}", why)
+
+
+def _count_notifications(failures: Sequence[Row]) -> str:
+    counts = Counter(map(judge_failure, failures))
     missed = sum(
         failure["notified_after_s"] is None and judge_failure(failure) != Verdict.UNKNOWN for failure in failures
     )
-    if len(failures) == 1:
-        yield verdict, _describe_failure(worst)
-    elif missed:
+    if missed:
         outages = counts[Verdict.AT_RISK]
         damage = f"; {outages} of them {plural(outages, 'takes', 'take')} down a Service" if outages else ""
-        yield verdict, f"{missed} of {len(failures)} failures {plural(missed, 'notifies', 'notify')} no one{damage}."
-    elif unknown := counts[Verdict.UNKNOWN]:
-        yield verdict, f"Whether anyone is notified is unknown for {unknown} of {len(failures)} failures."
-    else:
-        slowest = approximate_duration(max(failure["notified_after_s"] for failure in failures))
-        yield verdict, f"All {len(failures)} failures notify a receiver, the slowest after {slowest}."
-    if worst["notified_after_s"] is None and worst["why_not"] and not result.absent:
-        label = "Reason" if len(failures) == 1 else f"For {worst['failure']}"
-        yield verdict, f"{label}: {worst['why_not']}."
+        return f"{missed} of {len(failures)} failures {plural(missed, 'notifies', 'notify')} no one{damage}."
+    if unknown := counts[Verdict.UNKNOWN]:
+        return f"Whether anyone is notified is unknown for {unknown} of {len(failures)} failures."
+    slowest = approximate_duration(max(failure["notified_after_s"] for failure in failures))
+    return f"All {len(failures)} failures notify a receiver, the slowest after {slowest}."
 
 
 def _describe_failure(failure: Row) -> str:
@@ -154,7 +184,7 @@ def _describe_failure(failure: Row) -> str:
 
 
 def _lags(result: Alerting) -> Iterator[Statement]:
-    """Yield a verdict and a sentence on whether anyone is notified when workloads get stale data.
+    """Yield a statement on whether anyone is notified when workloads get stale data.
 
     Stale data needs its own statement because it is not listed as a failure.
     """
@@ -162,46 +192,43 @@ def _lags(result: Alerting) -> Iterator[Statement]:
         return
     workloads = list(dict.fromkeys(result.lags.columns["workload"]))
     stale = f"{listed(workloads, 2)} {plural(len(workloads), 'gets', 'get')} stale data"
-    alerts, verdict = result.relevant_alerts, result.concerns[AlertConcern.STALE_DATA]
-    if sent := next((alert for alert in alerts if alert["notified_after_s"] is not None), None):
-        yield verdict, f"{stale}; {sent['receiver']} is notified of {sent['alert']}."
-    elif verdict is Verdict.UNKNOWN:
-        yield verdict, f"{stale}; who is notified is unknown."
+    concern, title = AlertConcern.STALE_DATA, f"{listed(workloads, 2)}: stale data"
+    if sent := next((alert for alert in result.relevant_alerts if alert["notified_after_s"] is not None), None):
+        yield Statement(concern, f"{stale}; {sent['receiver']} is notified of {sent['alert']}.")
+    elif result.concerns[concern] is Verdict.UNKNOWN:
+        why = "An alert fires, but its receiver is unknown."
+        yield Statement(concern, f"{stale}; who is notified is unknown.", f"{title} may go unnoticed", why)
     else:
-        yield verdict, f"{stale}, and no one is notified."
+        why = "No alert reaches a receiver while the data is stale."
+        yield Statement(concern, f"{stale}, and no one is notified.", f"{title} goes unnoticed", why)
 
 
 def _no_failures(result: Alerting) -> Statement:
-    """Return the OK verdict and the headline for a scenario in which nothing fails."""
+    """Return the headline for a scenario in which nothing fails."""
     quiet = "" if _rules_with(result, WITHOUT_NEED) else ", and there is no false alarm"
-    return Verdict.OK, f"Nothing fails in the {duration(result.horizon_s)} of this scenario{quiet}."
+    return Statement(None, f"Nothing fails in the {duration(result.horizon_s)} of this scenario{quiet}.")
 
 
 def _side_findings(result: Alerting) -> Iterator[Statement]:
-    """Yield sentences with verdicts on denied connections, faulty alerts and rules, and passed expectations."""
+    """Yield statements on denied connections, faulty alerts and rules, and passed expectations."""
     if result.refused_connections is not None and (denied := sum(result.refused_connections.columns["is_certain"])):
-        yield (
-            result.concerns[AlertConcern.DENIED_CONNECTIONS],
-            f"NetworkPolicies deny {counted(denied, 'monitoring connection')}.",
-        )
+        text = f"NetworkPolicies deny {counted(denied, 'monitoring connection')}."
+        yield Statement(AlertConcern.DENIED_CONNECTIONS, text, "Monitoring: cannot scrape or notify everywhere")
     if noisy := _rules_with(result, WITHOUT_NEED):
-        yield (
-            result.concerns[AlertConcern.FALSE_ALARMS],
-            f"{listed(noisy, 3)} {plural(len(noisy), 'fires', 'fire')} while nothing is wrong.",
-        )
-    for name, problem, why in () if result.kinds else alert_remarks(result):
-        explained = f"{name} {problem}: {why}."
-        yield Verdict.OK, explained if len(explained) <= MAX_CAVEAT_LENGTH else f"{name} {problem} (-v says why)."
-    if broken := _broken_rules(result):
-        rules = counted(len(result.alert_rules), "rule")
-        yield (
-            result.concerns[AlertConcern.BROKEN_RULES],
-            f"{len(broken)} of {rules} {plural(len(broken), 'has', 'have')} a mistake.",
-        )
+        text = f"{listed(noisy, 3)} {plural(len(noisy), 'fires', 'fire')} while nothing is wrong."
+        why = f"{plural(len(noisy), 'It fires', 'They fire')} in a run without any failure."
+        yield Statement(AlertConcern.FALSE_ALARMS, text, f"{listed(noisy, 3)}: false alarm", why)
+    for position, (name, problem, why) in enumerate(() if result.kinds else alert_remarks(result)):
+        text = f"{name} {problem}: {why}."
+        yield Statement(None, text if position < MAX_REMARKS else Detail(text))
+    if broken := result.broken_rules:
+        count = f"{len(broken)} of {counted(len(result.alert_rules), 'rule')} {plural(len(broken), 'has', 'have')}"
+        why = f"{broken[0]['alert']}: {broken[0]['problem'].rstrip('.')}."
+        yield Statement(AlertConcern.BROKEN_RULES, f"{count} a mistake.", f"{count} a mistake", why)
     if silent := _rules_with(result, NEVER):
-        yield Verdict.OK, f"{listed(silent, 2)} never {plural(len(silent), 'fires', 'fire')} here (-v says why)."
+        yield Statement(None, f"{listed(silent, 2)} never {plural(len(silent), 'fires', 'fire')} here.")
     if result.verdicts and result.passed:
-        yield Verdict.OK, f"{counted(len(result.verdicts), 'expectation')} passed."
+        yield Statement(None, f"{counted(len(result.verdicts), 'expectation')} passed.")
 
 
 def _rules_with(result: Alerting, verdict: str) -> list[str]:
@@ -209,44 +236,34 @@ def _rules_with(result: Alerting, verdict: str) -> list[str]:
     return list(dict.fromkeys(rule["alert"] for rule in result.alert_rules.rows() if rule["verdict"] == verdict))
 
 
-def _broken_rules(result: Alerting) -> list[Row]:
-    """Return the alert rules that have a mistake, starting with those that catch the most extra failures once fixed."""
-    broken = (rule for rule in result.alert_rules.rows() if rule["problem"])
-    return sorted(broken, key=lambda rule: rule["failures"] - rule["corrected_failures"])
-
-
-def _fixes(result: Alerting, failures: Sequence[Row]) -> Iterator[FixLine]:
-    if result.absent:
-        yield FixLine("Get Prometheus running before you rely on any alert.")
-        return
-    if broken := list(dict.fromkeys(rule["alert"] for rule in _broken_rules(result))):
-        yield FixLine(f"Correct {listed(broken, 3)} (-v shows how).")
-    missed = [failure for failure in failures if judge_failure(failure) is Verdict.AT_RISK]
-    if any(not failure["alerts"] for failure in missed):
-        yield FixLine("Alert on Services without ready endpoints, and monitor Prometheus from outside the cluster.")
-    undelivered: dict[str, list[str]] = {}
-    for failure in missed:
-        if failure["alerts"] and failure["why_not"]:
-            undelivered.setdefault(failure["why_not"], []).extend(failure["alerts"])
-    for why_not, alerts in undelivered.items():
-        yield FixLine(f"Repair the delivery of {listed(list(dict.fromkeys(alerts)), 2)}: {why_not}.")
-
-
-def _caveats(result: Alerting, failures: Sequence[Row]) -> Iterator[str]:
+def _list_assumptions(result: Alerting, failures: Sequence[Row]) -> Iterator[str]:
     alerting = (failure for failure in failures if failure["alerts"])
     doubts = (failure[name] for failure in alerting for name in ("prometheus_doubt", "alertmanager_doubt"))
     if doubt := next(filter(None, doubts), ""):
         yield f"{doubt}."
     if guessed := list(dict.fromkeys(alert["alert"] for alert in result.alerts.rows() if alert["other_causes"])):
         yield f"{listed(guessed, 2)} may be caused by another failure than the one shown."
-    if unknown := _rules_with(result, UNKNOWN):
-        yield f"{counted(len(unknown), 'rule')} {plural(len(unknown), 'reads', 'read')} metrics that are not simulated."
-    expectations = result.case.scenario.expect
     if result.kinds:
         yield f"Each failure lasts {duration(standard.DURATION_S)}; none fills memory or disks, or adds load."
+
+
+def _list_omissions(result: Alerting, failures: Sequence[Row]) -> Iterator[str]:
+    if unknown := len(_rules_with(result, UNKNOWN)):
+        rules = f"{counted(unknown, 'rule')} {plural(unknown, 'reads', 'read')}"
+        yield f"{rules} metrics that are not simulated, so more alerts may fire."
+    expectations = result.case.scenario.expect
+    if result.kinds:
         if skipped := sum(expectation.measure in ALERT_METRICS for expectation in expectations):
-            yield f"--matrix skips the Scenario's faults and {counted(skipped, 'expectation')}."
+            yield Sentence(Option("--matrix"), f" skips the Scenario's faults and {counted(skipped, 'expectation')}.")
     elif len(failures) > MAX_EXPLAINED_FAILURES and not result.verdicts:
         yield f"Silent rules are explained for the first {MAX_EXPLAINED_FAILURES} failures only."
     elif skipped := len(expectations) - len(result.verdicts):
-        yield f"Use gxsim run to check {counted(skipped, 'other expectation')}."
+        yield Sentence("Use ", gxsim_command("run"), f" to check {counted(skipped, 'other expectation')}.")
+
+
+def _point_to_reasons(result: Alerting) -> Iterator[str]:
+    contents = ["the corrected rules"] if result.broken_rules else []
+    if _rules_with(result, NEVER):
+        contents.append("why rules stay silent")
+    if contents:
+        yield Sentence("Add ", Option("-v"), f" to see {listed(contents)}.")

@@ -6,7 +6,7 @@ from operator import itemgetter
 from pathlib import PurePath
 from typing import Any
 
-from gxsim.commands.failures.alerts.alerts import Alerting, judge_failure
+from gxsim.commands.failures.alerts.result import Alerting, judge_failure
 from gxsim.model.prometheus.alert_verdicts import FIRES, NEVER, VERDICTS, WITHOUT_NEED
 from gxsim.monitoring.diagnosis.alert_tables import ALERTS, FAILURES, RULES, SILENT
 from gxsim.report.text.formatting import approximate_range, duration, listed
@@ -41,10 +41,10 @@ def coverage_grid(result: Alerting) -> Grid:
         )
     columns = (
         Heading("Failure"),
-        Heading("Outages", numeric=True, min_terminal_width=104, meaning="Services that go down"),
+        Heading("Services down", numeric=True, min_terminal_width=104),
         Heading("First alert"),
-        Heading("Fires", numeric=True),
-        Heading("Notified", numeric=True),
+        Heading("Fires after", numeric=True),
+        Heading("Notifies after", numeric=True),
     )
     return Grid(name=FAILURES.name, title="Coverage", columns=columns, rows=tuple(rows))
 
@@ -59,12 +59,12 @@ def firing_grid(result: Alerting) -> Grid:
             row(
                 first["alert"],
                 _describe_subjects(subjects),
-                _delays(group, "fires_after_s") if first["failure"] else Cell("baseline", "warn"),
+                _delays(group, "fires_after_s") if first["failure"] else Cell("no failure", "warn"),
                 first["receiver"] or "–",
                 _notified(group, is_unknown=first["notifications"] is None),
             )
         )
-    timing = headings(ALERTS, "fires_after_s", "receiver", "notified_after_s")
+    timing = (Heading("Fires after", numeric=True), Heading("Receiver"), Heading("Notifies after", numeric=True))
     columns = (Heading("Alert"), Heading("Subject", min_terminal_width=110), *timing)
     return Grid(name=ALERTS.name, title="Alerts", columns=columns, rows=tuple(rows))
 
@@ -116,7 +116,12 @@ def alert_detail_grids(result: Alerting) -> list[Grid]:
         _grid("corrections", "Corrected rules", ("Rule", "Problem", "Effect", "Change to"), corrections),
         _grid("missed", "Failures without a notification", ("Failure", "Services down", "Reason"), missed),
         _grid("alert_remarks", "Late and undelivered alerts", ("Alert", "Problem", "Reason"), alert_remarks(result)),
-        _grid("all_alerts", "All alerts", ("Failure", "Alert", "Receiver", "Fires", "Notified", "Ends"), alerts),
+        _grid(
+            "all_alerts",
+            "All alerts",
+            ("Failure", "Alert", "Receiver", "Fires after", "Notifies after", "Ends after"),
+            alerts,
+        ),
         _grid(SILENT.name, "Rules that stay silent", ("Failure", "Alert", "Reason"), silent),
     ]
 

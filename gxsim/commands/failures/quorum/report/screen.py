@@ -1,23 +1,22 @@
 """The report of ``gxsim quorum``: which failures each consensus group survives."""
 
-import math
 from collections import defaultdict
-from collections.abc import Iterator, Mapping, Sequence
-from typing import Any
+from collections.abc import Mapping, Sequence
 
-from gxsim.analysis.advice.adviser import propose_for_impact
 from gxsim.analysis.outage.effects import CriticalDomain, Effect
 from gxsim.analysis.outage.impact import Impact
 from gxsim.analysis.outage.quorum_domains import Voters
 from gxsim.analysis.runs.failures import FailureKind
 from gxsim.analysis.scenario.quorum_tables import QUORUM_DOMAINS, WORST_MOMENT
-from gxsim.commands.failures.quorum.quorum import QuorumAnswer
 from gxsim.commands.failures.quorum.report import tables as quorum
+from gxsim.commands.failures.quorum.report.blocks import Group, list_blocks
+from gxsim.commands.failures.quorum.result import QuorumAnswer
 from gxsim.model.base.notes import ABOUT_DELAYS
 from gxsim.model.base.table import Table
 from gxsim.model.k8s.node import REGION_LABELS, Node
 from gxsim.report.capacity.names import join_names
-from gxsim.report.common.answer import Answer, FixLine
+from gxsim.report.common.answer import Answer, Detail
+from gxsim.report.common.block import Foot, NextStep
 from gxsim.report.common.document import tables_document
 from gxsim.report.failures.effects import UNTIL_THE_END, describe_effect
 from gxsim.report.failures.quorum_risks import describe_quorum_risks, name_domains
@@ -25,10 +24,8 @@ from gxsim.report.sections.refused_connections import refusals_grid
 from gxsim.report.text.formatting import approximate_duration, counted, listed, plural
 from gxsim.report.text.grid import Cell, Grid, Heading, RowNote, row
 from gxsim.simulation.dependencies.graph import GROUP
+from gxsim.util.sentences import gxsim_command
 from gxsim.util.units import time_of_day
-
-Group = Mapping[str, Any]
-MIN_REDUNDANT_MEMBERS = 3
 
 
 def quorum_answer(result: QuorumAnswer, *, members: bool = False) -> Answer:
@@ -40,17 +37,14 @@ def quorum_answer(result: QuorumAnswer, *, members: bool = False) -> Answer:
     initial = _sort_weakest_first(tables["consensus_groups"])
     groups = _sort_weakest_first(tables[WORST_MOMENT.name]) if WORST_MOMENT.name in tables else initial
     by_member = quorum.subsets_grid(tables, "members")
-    headline, *facts = _describe_findings(result, groups)
     located = result.initial_voters if result.beginning.changes or result.beginning.given else ()
     places = {voters.group: _describe_places(voters, nodes) for voters in located}
     return Answer(
         verdict=result.verdict,
-        headline=headline,
+        headline=_describe_worst(result, groups),
+        blocks=list(list_blocks(result, groups)),
         table=by_member if members and by_member.rows else _summary_grid(result, groups, places),
-        facts=[*facts, *_describe_down_members(groups)],
-        fixes=list(_fixes(result, initial)),
-        next_command=_next_command(result),
-        caveats=list(_caveats(result, initial)),
+        foot=_build_foot(result, groups, initial),
         about=(ABOUT_DELAYS,),
         details=lambda: [
             quorum.groups_grid(tables),
@@ -73,27 +67,23 @@ def _sort_weakest_first(table: Table) -> list[Group]:
     return sorted(table.rows(), key=lambda group: (group["tolerates_nodes"], group["tolerates_members"]))
 
 
-def _select(result: QuorumAnswer, effect: Effect) -> list[Impact]:
-    return [impact for impact in result.impacts if impact.effect is effect]
-
-
-def _describe_findings(result: QuorumAnswer, groups: Sequence[Group]) -> list[str]:
-    """Return a sentence on each kind of impact, worst first."""
+def _describe_worst(result: QuorumAnswer, groups: Sequence[Group]) -> str:
+    """Return a sentence on the worst kind of impact."""
     if not groups:
-        return ["No other consensus group was found."]
-    sentences = []
-    if outages := _select(result, Effect.DOWN):
-        sentences.append(_describe_outages(outages, len(groups)))
-    elif result.verdict.is_error or not result.impacts:
+        return "No other consensus group was found."
+    if outages := result.select_impacts(Effect.DOWN):
+        return _describe_outages(outages, len(groups))
+    if result.verdict.is_error or not result.impacts:
         if WORST_MOMENT.name in result.tables and groups[0]["tolerates_nodes"] >= 0:
-            sentences.append(_describe_kept_quorum(groups))
-        sentences.append(_describe_tolerance(groups))
-    if denied := _select(result, Effect.DENIED):
-        sentences.append(f"NetworkPolicies deny {counted(len(denied), 'connection')} between members.")
-    if areas := [risk for risk in _select(result, Effect.QUORUM_AT_RISK) if not risk.verdict.is_error]:
-        sentences.append(describe_quorum_risks(areas))
-    sentences += [f"{describe_effect(slow).clause}." for slow in _select(result, Effect.SLOW_WRITES)[:1]]
-    return sentences
+            return f"{_describe_kept_quorum(groups)} {_describe_tolerance(groups)}"
+        return _describe_tolerance(groups)
+    if denied := result.select_impacts(Effect.DENIED):
+        return f"NetworkPolicies deny {counted(len(denied), 'connection')} between members."
+    if risks := result.select_impacts(Effect.QUORUM_AT_RISK):
+        return describe_quorum_risks(risks)
+    if slow := result.select_impacts(Effect.SLOW_WRITES):
+        return f"{describe_effect(slow[0]).clause}."
+    return _describe_tolerance(groups)
 
 
 def _describe_kept_quorum(groups: Sequence[Group]) -> str:
@@ -132,13 +122,6 @@ def _describe_tolerance(groups: Sequence[Group]) -> str:
     return f"{keeps} if {failure}{already}."
 
 
-def _describe_down_members(groups: Sequence[Group]) -> Iterator[str]:
-    """Name the members that a Scenario's faults stop. The fixes name those that are down from the start."""
-    names = [name for group in groups if group.get("time_s") for name in group["down"]]
-    if names:
-        yield f"Down at the worst moment: {join_names(names, 70)}."
-
-
 def _describe_places(voters: Voters, nodes: Sequence[Node]) -> str:
     """Say where *voters* run, as in "on a (db-0, db-1), b (db-2)"."""
     by_node = defaultdict(list)
@@ -161,14 +144,14 @@ def _summary_grid(result: QuorumAnswer, groups: Sequence[Group], places: Mapping
             timings = initial[group["group"]]
             cells += quorum.commit_range(timings), quorum.failover_cell(timings["mean_gap_s"])
         rows.append(row(group["group"], *cells, _weakness_cell(result, group)))
-    columns = [Heading("Group"), Heading("Up", numeric=True), Heading("Spare members", numeric=True)]
+    columns = [Heading("Group"), Heading("Members up", numeric=True), Heading("Spare members", numeric=True)]
     if is_weakened:
-        columns.append(Heading("Worst at", numeric=True, keep_if_constant=True))
+        columns.append(Heading("Worst moment", numeric=True, keep_if_constant=True))
     else:
-        columns.append(Heading("Commit", numeric=True, min_terminal_width=110))
-        columns.append(Heading("Failover", numeric=True, min_terminal_width=104))
+        columns.append(Heading("Commit latency", numeric=True, min_terminal_width=110))
+        columns.append(Heading("Failover time", numeric=True, min_terminal_width=104))
     name = WORST_MOMENT.name if is_weakened else "consensus_groups"
-    columns.append(Heading("Loses quorum with"))
+    columns.append(Heading("Loses quorum if this fails"))
     notes = {cells: (RowNote(places[cells[0].text]),) for cells in rows if cells[0].text in places}
     return Grid(name=name, title="Quorum", columns=tuple(columns), rows=tuple(rows), notes=notes)
 
@@ -176,14 +159,19 @@ def _summary_grid(result: QuorumAnswer, groups: Sequence[Group], places: Mapping
 def _weakness_cell(result: QuorumAnswer, group: Group) -> Cell:
     """Name the smallest failure that breaks the quorum of *group*."""
     if group["tolerates_nodes"] < 0:
-        return Cell("already lost", "bad")
-    if risks := [risk for risk in _select(result, Effect.QUORUM_AT_RISK) if risk.name == group["group"]]:
+        return Cell("has no quorum", "bad")
+    if risks := [risk for risk in result.select_impacts(Effect.QUORUM_AT_RISK) if risk.name == group["group"]]:
         return Cell(name_domains(risks), "bad" if risks[0].verdict.is_error else "warn")
-    return Cell(counted(group["tolerates_nodes"] + 1, "failed node"))
+    return Cell(f"{counted(group['tolerates_nodes'] + 1, 'node')} at once")
 
 
 def _domain_grid(domains: Table) -> Grid:
-    columns = (Heading("Group"), Heading("Failure"), Heading("Left", numeric=True), Heading("Needed", numeric=True))
+    columns = (
+        Heading("Group"),
+        Heading("Failure"),
+        Heading("Members left", numeric=True),
+        Heading("Members needed", numeric=True),
+    )
     rows = tuple(
         row(domain["group"], f"{domain['domain_kind']} {domain['domain']}", str(domain["up"]), str(domain["needed"]))
         for domain in domains.rows()
@@ -191,65 +179,33 @@ def _domain_grid(domains: Table) -> Grid:
     return Grid(name=domains.name, title="Single failures that break a quorum", columns=columns, rows=rows)
 
 
-def _next_command(result: QuorumAnswer) -> list[str]:
+def _find_next_step(result: QuorumAnswer) -> NextStep | None:
     """Suggest running the Scenario, looking for why members are down, or failing the first critical domain."""
     if WORST_MOMENT.name in result.tables:
-        return ["run"] if result.verdict.is_error else []
-    if _select(result, Effect.DOWN) or _select(result, Effect.LACKS_MEMBERS):
-        return ["check"]
-    risks = _select(result, Effect.QUORUM_AT_RISK)
+        return NextStep("See what else the Scenario stops", gxsim_command("run")) if result.verdict.is_error else None
+    if result.select_impacts(Effect.DOWN) or result.select_impacts(Effect.LACKS_MEMBERS):
+        return NextStep("See why members are down", gxsim_command("check"))
+    risks = result.select_impacts(Effect.QUORUM_AT_RISK)
     if not risks:
-        return []
+        return None
     failure, network = risks[0].payload_as(CriticalDomain).failure, result.case.model.network
     has_own_regions = network is not None and network.region_label not in REGION_LABELS
     if failure.kind is FailureKind.REGION and has_own_regions:  # lose knows only the standard labels
-        return ["survive"]
-    return ["lose", failure.name if failure.kind is FailureKind.NODE else failure.key.target]
+        return NextStep("See what the failure of each region stops", gxsim_command("survive"))
+    target = failure.name if failure.kind is FailureKind.NODE else failure.key.target
+    return NextStep("See what that failure stops", gxsim_command("lose", target))
 
 
-def _fixes(result: QuorumAnswer, initial: Sequence[Group]) -> Iterator[FixLine]:
-    """Yield fixes for denied connections, members that are down, groups that depend on one domain, and slow disks."""
-    if _select(result, Effect.DENIED):
-        yield FixLine("Allow traffic between the members in the NetworkPolicies.")
-    else:  # a member that is cut off counts as down, but needs no repair
-        yield from _member_fixes(result, initial)
-    smallest_kinds = dict[str, str]()
-    for domain in result.tables[QUORUM_DOMAINS.name].rows():
-        smallest_kinds.setdefault(domain["group"], domain["domain_kind"])
-    names = defaultdict(list)
-    for group in initial:
-        kind = smallest_kinds.get(group["group"])
-        if group["up"] < group["members"]:
-            continue
-        if group["members"] < MIN_REDUNDANT_MEMBERS:
-            names[f"Grow {{}} to {MIN_REDUNDANT_MEMBERS} members on separate nodes."].append(group["group"])
-        elif not group["tolerates_members"]:
-            names["Add a member to {}, which needs all that it has."].append(group["group"])
-        elif kind:
-            spare = group["tolerates_members"]
-            domains = counted(math.ceil(group["members"] / spare), kind)
-            names[f"Spread the members of {{}} over {domains}, with at most {spare} in each."].append(group["group"])
-    yield from (FixLine(template.format(listed(affected, 2))) for template, affected in names.items())
-    yield from (FixLine(f"{propose_for_impact(slow)}.") for slow in _select(result, Effect.SLOW_WRITES))
-
-
-def _member_fixes(result: QuorumAnswer, initial: Sequence[Group]) -> Iterator[FixLine]:
-    """Yield a fix for each of the *initial* groups that has members down, and name them."""
-    voters_by_group = {voters.group: voters for voters in result.initial_voters}
-    for group in initial:
-        voters = voters_by_group.get(group["group"])
-        if voters and not voters.up.all():
-            down = [name for name, is_up in zip(voters.names, voters.up, strict=True) if not is_up]
-            yield FixLine(
-                f"Bring back {plural(len(down), 'member', 'members')} {join_names(down, 44)} of {voters.group}."
-            )
-
-
-def _caveats(result: QuorumAnswer, groups: Sequence[Group]) -> Iterator[str]:
+def _build_foot(result: QuorumAnswer, groups: Sequence[Group], initial: Sequence[Group]) -> Foot:
+    checked, assumed = [], []
+    if down := [name for group in groups if group.get("time_s") for name in group["down"]]:
+        checked.append(f"Down at the worst moment of the Scenario: {join_names(down, 70)}.")
     if result.assumed_groups:
-        yield f"Assumed: one Raft group per namespace with default timers, for {listed(result.assumed_groups, 2)}."
-    yield "Other groups are checked only if the Model lists them under consensusGroups."
-    if assumptions := quorum.timing_assumptions(result.tables):
-        yield assumptions
-    if any(group["least_commit_s"] is None and group["members"] > 1 and group["heartbeat_s"] for group in groups):
-        yield "Commit latency is unknown because the Model has no network."
+        names = listed(result.assumed_groups, 2)
+        assumed.append(f"The members of {names} form one Raft group per namespace, with default timers.")
+    if timing := quorum.timing_assumptions(result.tables):
+        assumed.append(timing)
+    not_checked = ["Other groups are checked only if the Model lists them under consensusGroups."]
+    if any(group["least_commit_s"] is None and group["members"] > 1 and group["heartbeat_s"] for group in initial):
+        not_checked.append(Detail("Commit latency is unknown because the Model has no network."))
+    return Foot(checked=checked, assumed=assumed, not_checked=not_checked, next_step=_find_next_step(result))

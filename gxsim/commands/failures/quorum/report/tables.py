@@ -105,8 +105,8 @@ def timing_assumptions(tables: Tables) -> str:
 
 
 def members_cell(group: Mapping[str, Any]) -> Cell:
-    """Show how many members of *group* are up, as ``2/3``."""
-    return Cell(f"{group['up']}/{group['members']}", "" if group["up"] == group["members"] else "warn")
+    """Show how many members of *group* are up, as ``2 of 3``."""
+    return Cell(f"{group['up']} of {group['members']}", "" if group["up"] == group["members"] else "warn")
 
 
 def tolerance_cell(count: int) -> Cell:

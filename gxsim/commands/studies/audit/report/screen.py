@@ -1,20 +1,23 @@
 """Report of ``gxsim audit``: documented statements checked against the model and the recorded cluster."""
 
-import os
 from collections import Counter, defaultdict
 from collections.abc import Iterator, Sequence
 from textwrap import shorten
 
+from gxsim.analysis.base.fix_table import list_fixes, select_fixes
 from gxsim.commands.failures.run.report.screen import about_run
 from gxsim.commands.studies.audit.audit import Audit
+from gxsim.commands.studies.audit.fixes import find_worst_verdict, sort_claims
 from gxsim.commands.studies.audit.record import NOT_RECORDED
 from gxsim.commands.studies.audit.tables import ASSERTIONS, CLAIMS, CONTRADICTIONS, Row, summarize_values
-from gxsim.commands.studies.audit.verdicts import CONTRADICTED, DEPENDS, HOLDS, VERDICTS
+from gxsim.commands.studies.audit.verdicts import CONTRADICTED, DEPENDS, HOLDS
 from gxsim.model.base.notes import ABOUT_SIMULATION
-from gxsim.report.common.answer import Answer, FixLine
+from gxsim.report.common.answer import Answer
+from gxsim.report.common.block import Block, Foot, NextStep
 from gxsim.report.common.document import tables_document
 from gxsim.report.text.formatting import plural
 from gxsim.report.text.grid import Cell, Grid, Heading, Tone, headings, row
+from gxsim.util.sentences import Option, Sentence, gxsim_command
 from gxsim.util.units import counted
 
 TONES: dict[str, Tone] = {CONTRADICTED: "bad", DEPENDS: "warn", HOLDS: "good"}
@@ -23,44 +26,38 @@ MAX_DETAILED = 5  # statements for which -v lists every value
 RECORDS_BELOW = 140  # in a narrower terminal, evidence and commands do not fit as columns
 
 
-def audit_answer(result: Audit, arguments: Sequence[str] | None = None) -> Answer:
+def audit_answer(result: Audit, arguments: Sequence[str | Option] | None = None) -> Answer:
     """Report the documented statements that are contradicted or cannot be verified.
 
     *arguments* are the CLI arguments that repeat this audit, without ``-f``. They go into the suggested next command;
     None suggests no command.
     """
-    claims = sorted(result.claims.rows(), key=_rank)
-    counts = Counter(map(_worst_verdict, claims))
-    problems = [claim for claim in claims if _worst_verdict(claim) != HOLDS]
-    can_narrow = arguments is not None and problems and len(claims) > 1
+    claims = sort_claims(result.claims)
+    counts = Counter(map(find_worst_verdict, claims))
+    problems = [claim for claim in claims if find_worst_verdict(claim) != HOLDS]
+    next_step = None
+    if arguments is not None and problems and len(claims) > 1:
+        command = gxsim_command("audit", *arguments, Option("--only", problems[0]["id"]), Option("-v"))
+        next_step = NextStep("See all evidence on the first statement", command)
+    pairs = [Sentence("Add ", Option("-v"), " for the inconsistent statements.")] if len(result.contradictions) else []
     return Answer(
         verdict=result.verdict,
         status="MISMATCH" if counts[CONTRADICTED] else "",
         headline=_headline(counts),
         table=_claims_table(result, problems or claims),
-        facts=list(_facts(result, claims)),
-        fixes=[_fix(claim) for claim in problems[:1]],
-        next_command=["audit", *(arguments or ()), "--only", problems[0]["id"], "-v"] if can_narrow else [],
-        caveats=list(_caveats(result)),
+        blocks=[_claim_block(result, claim) for claim in problems[:1]],
+        foot=Foot(
+            checked=list(_describe_checks(result, claims)),
+            assumed=list(_list_assumptions(result)),
+            more=pairs,
+            next_step=next_step,
+        ),
         details=lambda: [_contradictions_grid(result), _evidence_grid(result, claims), _record_grid(result, claims)],
         document=lambda: tables_document("AuditResult", result.tables.values(), passed=not result.fails),
         main_table=CLAIMS.name,
         beginning=result.beginning,
         about={topic for run in result.runs for topic in about_run(run)},
     )
-
-
-def _worst_verdict(claim: Row) -> str:
-    """Return the model's verdict on the statement *claim*, unless the recorded cluster contradicts it.
-
-    The exit code follows the same rule.
-    """
-    return CONTRADICTED if claim["record_verdict"] == CONTRADICTED else claim["verdict"]
-
-
-def _rank(claim: Row) -> tuple[int, bool]:
-    """Return a sort key that puts the worst verdicts first, led by statements that the recorded cluster contradicts."""
-    return VERDICTS.index(_worst_verdict(claim)), claim["record_verdict"] != CONTRADICTED
 
 
 def _headline(counts: Counter[str]) -> str:
@@ -83,7 +80,7 @@ def _claims_table(result: Audit, claims: Sequence[Row]) -> Grid:
     assertions = _assertions_by_id(result)
     rows = []
     for claim in claims:
-        verdict, prefix = _worst_verdict(claim), _source_prefix(claim)
+        verdict, prefix = find_worst_verdict(claim), _source_prefix(claim)
         deciding = [
             {**assertion, "value": assertion[f"{prefix}value"]}
             for assertion in assertions[claim["id"]]
@@ -111,10 +108,20 @@ def _cut(text: str) -> str:
     return words if len(words) > VALUE_WIDTH // 2 else text
 
 
-def _facts(result: Audit, claims: Sequence[Row]) -> Iterator[str]:
-    if len(claims) == 1:
-        yield claims[0][f"{_source_prefix(claims[0])}evidence"]
-    elif result.record:
+def _claim_block(result: Audit, claim: Row) -> Block:
+    verdict = find_worst_verdict(claim)
+    return Block(
+        title=f"Statement {claim['id']}: {'is contradicted' if verdict == CONTRADICTED else 'cannot be verified'}",
+        why=claim[f"{_source_prefix(claim)}evidence"],
+        fixes=select_fixes(list_fixes(result.fixes), [claim["id"]]),
+        tone=TONES[verdict],
+    )
+
+
+def _describe_checks(result: Audit, claims: Sequence[Row]) -> Iterator[str]:
+    if len(claims) == 1 and find_worst_verdict(claims[0]) == HOLDS:
+        yield claims[0]["evidence"]
+    elif len(claims) > 1 and result.record:
         by_model = [claim["verdict"] == CONTRADICTED for claim in claims]
         by_record = [claim["record_verdict"] == CONTRADICTED for claim in claims]
         both = sum(map(min, by_model, by_record))
@@ -122,17 +129,10 @@ def _facts(result: Audit, claims: Sequence[Row]) -> Iterator[str]:
             record = f"{sum(by_record)} by the record ({result.record})"
             yield f"Contradicted: {sum(by_model)} by the model, {record}, {both} by both."
     if pairs := len(result.contradictions):
-        yield f"{counted(pairs, 'pair')} of statements {plural(pairs, 'is', 'are')} inconsistent (-v)."
+        yield f"{counted(pairs, 'pair')} of statements {plural(pairs, 'is', 'are')} inconsistent."
 
 
-def _fix(claim: Row) -> FixLine:
-    if _worst_verdict(claim) == CONTRADICTED:
-        place = f"{os.path.basename(claim['file'])}:{claim['line']}"
-        return FixLine(f"Correct {claim['id']} ({place}), or change the cluster to match.")
-    return FixLine(f"To verify {claim['id']}, determine {claim['depends_on']}.")
-
-
-def _caveats(result: Audit) -> Iterator[str]:
+def _list_assumptions(result: Audit) -> Iterator[str]:
     if count := sum(note.about == ABOUT_SIMULATION for note in result.notes):
         yield f"The simulated scenarios make {counted(count, 'assumption')}."
     if result.record_note:

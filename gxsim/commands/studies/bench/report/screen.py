@@ -1,21 +1,30 @@
 """The report of ``gxsim bench``: regressions against the baseline, and the metrics of each case."""
 
 from collections import Counter, defaultdict
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace
 from typing import Any
 
+from gxsim.analysis.base.fix_table import list_fixes, select_fixes
 from gxsim.analysis.base.verdict import Verdict
 from gxsim.commands.changes.review.report.findings import MAX_HEADLINE_LENGTH, idle_exceptions, table_grid
-from gxsim.commands.studies.bench.bench import WORST_FIRST, BenchResult, MetricComparison
+from gxsim.commands.studies.bench.bench import (
+    REGRESSIONS,
+    UNMET_EXPECTATIONS,
+    WORST_FIRST,
+    BenchResult,
+    MetricComparison,
+)
 from gxsim.commands.studies.bench.bench_measurement import CaseMeasurement
 from gxsim.commands.studies.bench.report.bench import describe_failure, format_number, metric_title
 from gxsim.model.spec.suite import SCORE
 from gxsim.report.capacity.reserves import describe_hidden_pool
-from gxsim.report.common.answer import Answer, Detail, Essential, FixLine, with_prefix
-from gxsim.report.common.caveats import input_gaps, input_grid, note_caveats
+from gxsim.report.common.advice import as_sentence
+from gxsim.report.common.answer import Answer, Detail, Essential, with_prefix
+from gxsim.report.common.block import Block, Foot
+from gxsim.report.common.caveats import describe_notes, input_gaps, input_grid
 from gxsim.report.common.document import tables_document, to_json_types
-from gxsim.report.common.gaps import GapText, describe_gap
+from gxsim.report.common.gaps import GapText, build_gap_blocks, describe_gap, with_needs
 from gxsim.report.common.input_summary import input_summary_document
 from gxsim.report.text.formatting import listed, plural
 from gxsim.report.text.grid import Cell, Grid, Heading, Tone, row
@@ -27,14 +36,15 @@ TONES: dict[str, Tone] = {
     **dict.fromkeys(("better", "holds"), "good"),
     "new": "quiet",
 }
+MAX_DESCRIBED = 2  # regressions; the table has all
 METRIC_HEADINGS = {
     "pods": Heading("Pods", True),
-    "pending": Heading("Pending", True),
-    "headroom": Heading("Headroom", True),
-    "headroom_n1": Heading("Headroom N-1", True),
-    "pending_n1": Heading("Pending N-1", True, 120),
-    "pending_n2": Heading("Pending N-2", True, 120),
-    "imbalance_percent": Heading("Imbalance", True, 120),
+    "pending": Heading("Pending pods", True),
+    "headroom": Heading("More pods that fit", True),
+    "headroom_n1": Heading("Fit with 1 node down", True),
+    "pending_n1": Heading("Pending with 1 node down", True, 120),
+    "pending_n2": Heading("Pending with 2 down", True, 120),
+    "imbalance_percent": Heading("Imbalance (%)", True, 120),
 }
 
 
@@ -45,25 +55,23 @@ def bench_answer(result: BenchResult) -> Answer:
     changes = [finding for finding in findings if finding.verdict != "same"]
     counts = Counter(finding.verdict for finding in findings)
     summary = ", ".join(f"{counts[verdict]} {verdict}" for verdict in WORST_FIRST if counts[verdict])
-    headline = _headline(result, failures)
-    return Answer(
+    checked = [*_describe_hidden_pools(result.measured), *idle_exceptions(result.exceptions)]
+    if summary:
+        checked.append(Detail(f"The comparisons gave {summary}."))
+    answer = Answer(
         verdict=result.verdict,
         status="FAILED" if result.harm is Verdict.BLOCKED else "",
-        headline=headline,
+        headline=_headline(result, failures),
         table=_changes_grid(changes, result.measured) if changes else _metrics_grid(result.measured),
-        facts=[
-            *_describe_broken([*failures, *result.undecided], headline),
-            *_describe_newly_pending(findings, headline),
-            *_describe_hidden_pools(result.measured),
-            *([Detail(f"Checks: {summary}.")] if summary else []),
-            *idle_exceptions(result.exceptions),
-        ],
-        fixes=[*_fixes(failures), *dict.fromkeys(FixLine(Essential(text.remedy)) for text in _gap_texts(result))],
-        caveats=list(_caveats(result)),
+        blocks=[*_expectation_blocks(result), *_regression_blocks(result)],
+        foot=Foot(checked=checked) + _describe_inputs(result),
         details=lambda: _detail_grids(result, changes),
         document=lambda: _document(result),
         inputs=[case.beginning for case in result.measured if case.beginning],
     )
+    summaries = (case.beginning for case in result.measured if case.beginning)
+    blocks = {block.title: block for summary in summaries for block in build_gap_blocks(summary.gaps, summary)}
+    return with_needs(answer, list(blocks.values()))
 
 
 def _headline(result: BenchResult, failures: Sequence[MetricComparison]) -> str:
@@ -76,26 +84,60 @@ def _headline(result: BenchResult, failures: Sequence[MetricComparison]) -> str:
         return _gap_texts(result)[0].problem
     if not failures:
         return f"No regression in {cases}."
-    worst = failures[0]
-    headline = f"Case {worst.case} fails: {describe_failure(worst)}."
-    if len(headline) <= MAX_HEADLINE_LENGTH or worst.quorum_at_risk:
-        return headline
-    return f"{counted(len(failures), 'check')} failed, the worst in case {worst.case}."
+    if worst := _find_headline_failure(result):
+        return _describe_failed_case(worst)
+    return f"{counted(len(failures), 'check')} failed, the worst in case {failures[0].case}."
 
 
-def _describe_broken(failures: Sequence[MetricComparison], headline: str) -> Iterator[str]:
-    """Yield a sentence on the first unmet expectation and its objects, unless *headline* says it all."""
-    unmet = [finding for finding in failures if finding.verdict in ("broken", "undecided", "close")]
-    details = list(dict.fromkeys(finding.detail for finding in unmet if finding.figure == unmet[0].figure))
-    if not all(detail in headline for detail in details):
-        yield f"Expected {unmet[0].figure}; found {listed(details, 2)}."
+def _find_headline_failure(result: BenchResult) -> MetricComparison | None:
+    """Return the worst failure, if it is brief enough for the headline or concerns a quorum."""
+    worst = result.failures[0]
+    return worst if len(_describe_failed_case(worst)) <= MAX_HEADLINE_LENGTH or worst.quorum_at_risk else None
 
 
-def _describe_newly_pending(findings: Sequence[MetricComparison], headline: str) -> Iterator[str]:
-    """Yield a sentence on the pods of each case that became Pending, unless *headline* names them."""
-    for finding in findings:
-        if finding.figure == "pending" and finding.detail not in headline:
-            yield Essential(f"Now Pending in case {finding.case}: {finding.detail}.")
+def _describe_failed_case(failure: MetricComparison) -> str:
+    return f"Case {failure.case} fails: {describe_failure(failure)}."
+
+
+def _expectation_blocks(result: BenchResult) -> Iterator[Block]:
+    """Yield a block for each expectation that is broken or undecided, with the objects that break it."""
+    unmet = defaultdict[str, list[MetricComparison]](list)
+    for finding in dict.fromkeys([*result.failures, *result.undecided]):
+        if finding.verdict in ("broken", "undecided", "close"):
+            unmet[finding.figure].append(finding)
+    for expectation, findings in unmet.items():
+        is_broken = findings[0].verdict == "broken"
+        cases = list(dict.fromkeys(finding.case for finding in findings))
+        details = list(dict.fromkeys(finding.detail for finding in findings))
+        yield Block(
+            title=f"{_name_cases(cases)}: {expectation} is {'not met' if is_broken else 'undecided'}",
+            why=f"Expected {expectation}; found {listed(details, 2)}.",
+            fixes=select_fixes(list_fixes(result.fixes), [UNMET_EXPECTATIONS]) if is_broken else (),
+            tone="bad" if is_broken else "warn",
+        )
+
+
+def _regression_blocks(result: BenchResult) -> Iterator[Block]:
+    """Yield one block on all that is worse than the baseline. It names the pods that became Pending."""
+    regressions = [finding for finding in result.failures if finding.is_against_baseline]
+    if not regressions:
+        return
+    pending = [finding for finding in regressions if finding.figure == "pending" and finding.detail]
+    is_in_headline = len(regressions) > 1 and regressions[0] is _find_headline_failure(result)
+    first = regressions[1:] if is_in_headline else regressions
+    shown = dict.fromkeys([*first[:MAX_DESCRIBED], *(finding for finding in pending if finding in first)])
+    cases = list(dict.fromkeys(finding.case for finding in regressions))
+    clauses = [(f"in case {finding.case}, " if cases[1:] else "") + describe_failure(finding) for finding in shown]
+    yield Block(
+        title=f"{_name_cases(cases)}: {counted(len(regressions), 'regression')} from the baseline",
+        why=f"Also, {'; '.join(clauses)}." if is_in_headline else as_sentence("; ".join(clauses)),
+        fixes=select_fixes(list_fixes(result.fixes), [REGRESSIONS]),
+        tone="bad",
+    )
+
+
+def _name_cases(names: Sequence[str]) -> str:
+    return f"{plural(len(names), 'Case', 'Cases')} {listed(names, 3)}"
 
 
 def _describe_hidden_pools(measured: Sequence[CaseMeasurement]) -> Iterator[str]:
@@ -110,23 +152,22 @@ def _gap_texts(result: BenchResult) -> list[GapText]:
     return [describe_gap(gap, summary) for summary in summaries for gap in summary.gaps]
 
 
-def _fixes(failures: Sequence[MetricComparison]) -> Iterator[FixLine]:
-    if any(finding.verdict == "broken" for finding in failures):
-        yield FixLine("Meet the broken expectations, or add an exception to the suite.")
-    if any(finding.verdict not in ("broken", "undecided") for finding in failures):
-        yield FixLine("Revert the regression, or accept it as the new baseline with --update.")
-
-
-def _caveats(result: BenchResult) -> Iterator[str]:
-    for name, file in result.left_out.items():
-        yield f"Skipped case {name}: {file} is missing."
-    cases_by_caveat = defaultdict(list)
+def _describe_inputs(result: BenchResult) -> Foot:
+    """Say which cases were skipped, and what the input of the others lacks or assumes."""
+    assumed, not_checked = defaultdict[str, list[str]](list), defaultdict[str, list[str]](list)
     for case in result.measured:
         if case.beginning is not None:
-            for caveat in dict.fromkeys((*input_gaps(case.beginning), *note_caveats(case.beginning.notes))):
-                cases_by_caveat[caveat].append(case.name)
-    for caveat, names in cases_by_caveat.items():
-        yield with_prefix(f"{plural(len(names), 'Case', 'Cases')} {listed(names, 3)}: ", caveat)
+            foot = Foot(not_checked=list(input_gaps(case.beginning))) + describe_notes(case.beginning.notes)
+            for sentence in foot.assumed:
+                assumed[sentence].append(case.name)
+            for sentence in (*foot.checked, *foot.not_checked):
+                not_checked[sentence].append(case.name)
+
+    def with_cases(cases_by_sentence: Mapping[str, Sequence[str]]) -> list[str]:
+        return [with_prefix(f"{_name_cases(names)}: ", sentence) for sentence, names in cases_by_sentence.items()]
+
+    skipped = [Essential(f"Skipped case {name}: {file} is missing.") for name, file in result.left_out.items()]
+    return Foot(assumed=with_cases(assumed), not_checked=[*skipped, *with_cases(not_checked)])
 
 
 def _document(result: BenchResult) -> dict[str, Any]:
@@ -163,7 +204,7 @@ def _changes_grid(changes: Sequence[MetricComparison], measured: Sequence[CaseMe
 def _metrics_grid(measured: Sequence[CaseMeasurement]) -> Grid:
     headings = dict(METRIC_HEADINGS)
     if any(SCORE in case.figures for case in measured):
-        headings[SCORE] = Heading("Score", True)
+        headings[SCORE] = Heading("Score (%)", True)
     if any(case.speed is not None for case in measured):
         headings["speed"] = Heading("Time (loops)", True)
     rows = (row(case.name, *(format_number(case.all_figures.get(name)) for name in headings)) for case in measured)

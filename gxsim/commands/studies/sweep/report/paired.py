@@ -19,16 +19,19 @@ from gxsim.commands.studies.sweep.paired import (
 from gxsim.commands.studies.sweep.report.measure_values import format_amount, format_difference, format_seeds
 from gxsim.commands.studies.sweep.tables import DIFFERENCES
 from gxsim.model.base.notes import ABOUT_NODE_FAILURE, ABOUT_OUTAGES
-from gxsim.report.common.answer import Answer, FixLine
+from gxsim.report.common.answer import Answer
+from gxsim.report.common.block import Foot
 from gxsim.report.common.document import tables_document
 from gxsim.report.text.grid import Cell, Grid, Heading, Tone, headings, row
 from gxsim.report.text.short_names import list_whole_names
 from gxsim.simulation.results.ranges import EXPECTATION, MAY_FAIL_FOR, NO_ENDPOINT, UNAVAILABLE, WITHOUT
+from gxsim.util.sentences import Sentence, gxsim_command
 from gxsim.util.units import human_duration
 
 Row = Mapping[str, Any]
 METRIC_WIDTH = 50
 TONES: Mapping[str, Tone] = {WORSE: "bad", BETTER: "good", UNKNOWN: "warn"}
+FIND_CAUSE = Sentence("To find the cause, run the new scenario with ", gxsim_command("run"), ".")
 METRIC_NAMES = {UNAVAILABLE: "downtime", WITHOUT: "pod downtime", MAY_FAIL_FOR: "possible downtime"}
 
 
@@ -41,9 +44,11 @@ def paired_answer(result: Paired) -> Answer:
         status=status,
         headline=headline,
         table=_metrics_grid("Differences", _main_metrics(metrics)),
-        facts=[f"Compared {result.runs} pairs of runs ({format_seeds(result.seed, result.runs)})."],
-        fixes=[FixLine("Inspect the new scenario with gxsim run -v to find the cause.")] if result.is_worse else [],
-        caveats=list(_caveats(result, metrics)),
+        foot=Foot(
+            checked=[f"Compared {result.runs} pairs of runs ({format_seeds(result.seed, result.runs)})."],
+            not_checked=list(_caveats(result, metrics)),
+            more=[FIND_CAUSE] if result.is_worse else [],
+        ),
         details=lambda: [_metrics_grid("All metrics", metrics), _totals_grid(metrics)],
         document=lambda: tables_document("PairedResult", [result.differences], seed=result.seed, runs=result.runs),
         beginning=result.beginning,
@@ -147,7 +152,7 @@ def _metrics_grid(title: str, metrics: Iterable[Row]) -> Grid:
     columns = (
         Heading("Metric"),
         *headings(DIFFERENCES, "old", "new"),
-        Heading("Change (95%)", numeric=True),
+        Heading("Change (95% interval)", numeric=True),
         *headings(DIFFERENCES, "verdict"),
     )
     legend = "At 95% confidence, about one in twenty unchanged metrics appears to differ."

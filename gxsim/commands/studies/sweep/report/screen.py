@@ -4,6 +4,7 @@ import math
 from collections import defaultdict
 from collections.abc import Iterator, Sequence
 
+from gxsim.analysis.base.fix_table import list_fixes
 from gxsim.commands.failures.availability.report.screen import rates_caveats
 from gxsim.commands.studies.sweep.axes import ResolvedAxis, format_axis_value
 from gxsim.commands.studies.sweep.intervals import MIN_RUNS
@@ -17,17 +18,19 @@ from gxsim.commands.studies.sweep.report.measure_values import (
     format_seeds,
     is_optimistic,
 )
-from gxsim.commands.studies.sweep.results import Row, Sweep
+from gxsim.commands.studies.sweep.results import Row, Sweep, is_noise
 from gxsim.commands.studies.sweep.tables import FAILED_RUNS, POINT_NOTES, POINTS, SENSITIVITY
 from gxsim.model.base.notes import ABOUT_NODE_FAILURE, ABOUT_OUTAGES, ASSUMED
 from gxsim.model.spec.fault import has_random_faults
 from gxsim.model.spec.study import GRID, MORRIS, SOBOL
-from gxsim.report.common.answer import Answer, FixLine
+from gxsim.report.common.answer import Answer
 from gxsim.report.common.assumed import mark_assumed
+from gxsim.report.common.block import Block, Foot, NextStep
 from gxsim.report.common.document import tables_document
 from gxsim.report.text.formatting import listed, plural
 from gxsim.report.text.grid import Cell, Grid, Heading, drop_constant_columns, heading, headings, row
 from gxsim.report.text.short_names import list_whole_names
+from gxsim.util.sentences import Option, Sentence, parse_command
 from gxsim.util.units import counted
 
 MAX_ROWS = 1000  # of a table; CSV and JSON have all
@@ -48,10 +51,13 @@ def sweep_answer(result: Sweep) -> Answer:
         status="INCOMPLETE" if len(result.failed_runs) else "",
         headline=mark_assumed(_headline(result), result.assumption),
         table=_points_grid(result) if result.has_study else _effects_grid(result, 0),
-        facts=list(_facts(result)),
-        fixes=list(_fixes(result)),
-        next_command=_next_command(result),
-        caveats=list(_caveats(result)),
+        blocks=list(_list_blocks(result)),
+        foot=Foot(
+            checked=list(_describe_effects(result)),
+            assumed=list(_list_assumptions(result)),
+            not_checked=list(_list_omissions(result)),
+            next_step=_find_next_step(result),
+        ),
         details=lambda: list(_details(result)),
         document=lambda: tables_document(
             "StudyResult", result.tables.values(), study=plan.document.value["spec"], seed=plan.seed(0)
@@ -65,24 +71,6 @@ def sweep_answer(result: Sweep) -> Answer:
 def _metrics(result: Sweep) -> list[int]:
     """Return the indexes in ``plan.measures`` of the first entry and of all others that are not pass/fail."""
     return [index for index, measure in enumerate(result.plan.measures) if not index or measure.unit != HOLDS]
-
-
-def _expectations(result: Sweep) -> dict[int, list[bool]]:
-    """Map each expectation's index in ``plan.measures`` to whether all runs meet it, as a list by point number.
-
-    The first measure is left out, even if it is pass/fail.
-    """
-    indexes = sorted(set(range(len(result.plan.measures))).difference(_metrics(result)))
-    return {index: [point["least"] == 1 for point in result.of_measure(index)] for index in indexes}
-
-
-def _unmet(result: Sweep, points: Sequence[int]) -> list[str]:
-    """List the expectations that fail in some run at any of the point numbers *points*, ignoring the first measure."""
-    return [
-        result.plan.measures[index].text
-        for index, is_met in _expectations(result).items()
-        if not all(is_met[point] for point in points)
-    ]
 
 
 def _headline(result: Sweep) -> str:
@@ -108,18 +96,35 @@ def _value(point: Row) -> str:
     return f"is met in {mean} of runs" if point["unit"] == HOLDS else f"is {mean}"
 
 
-def _facts(result: Sweep) -> Iterator[str]:
+def _list_blocks(result: Sweep) -> Iterator[Block]:
+    """Yield blocks on failed runs, on unmet expectations, and on the assumed value that matters most."""
     if points := list(dict.fromkeys(result.failed_runs.columns["point"])):
-        yield f"{len(result.failed_runs)} of {counted(result.played, 'run')} failed, at {_point_numbers(points)}."
+        title = f"{len(result.failed_runs)} of {counted(result.played, 'run')} failed, at {_point_numbers(points)}"
+        yield Block(title=title, why=result.failed_runs.columns["error"][0], tone="bad")
+    ranking, fixes = result.ranking, list_fixes(result.fixes)
+    if not ranking:
+        return
+    if result.has_study:
+        if unmet := result.list_unmet([ranking[0]["point"]]):
+            why = f"Not met at the best point: {list_whole_names(unmet, 70)}."
+            yield Block(title=f"Point {ranking[0]['point']}: misses an expectation", why=why, fixes=fixes)
+        return
+    unmet = result.list_unmet([0, *(point["point"] for point in ranking)])
+    why = f"Not met under every assumption: {list_whole_names(unmet, 65)}." if unmet else ""
+    if influences := result.significant_influences:
+        effect = f"It changes {result.plan.measures[0].text} by {format_column(influences[0], 'effect')}."
+        title = f"{influences[0]['axis']}: the assumed value with the largest effect"
+        yield Block(title=title, why=f"{effect} {why}".strip(), fixes=fixes)
+    elif unmet:
+        yield Block(title="Expectations: not always met", why=why)
+
+
+def _describe_effects(result: Sweep) -> Iterator[str]:
     if not (ranking := result.ranking):
         return
-    yield _largest_effect(result)
-    if not result.has_study:
-        if unmet := _unmet(result, [0, *(point["point"] for point in ranking)]):
-            yield f"Not met under every assumption: {list_whole_names(unmet, 65)}."
-    elif unmet := _unmet(result, [ranking[0]["point"]]):
-        yield f"Not met at the best point: {list_whole_names(unmet, 70)}."
-    elif tied := sum(point["like_best"] for point in ranking[1:]):
+    if result.has_study or not result.significant_influences:  # otherwise a block names the axis
+        yield _largest_effect(result)
+    if result.has_study and (tied := sum(point["like_best"] for point in ranking[1:])):
         yield f"{tied} other {plural(tied, 'point is', 'points are')} statistically tied with the best."
 
 
@@ -127,52 +132,34 @@ def _point_numbers(points: Sequence[int]) -> str:
     return f"{plural(len(points), 'point', 'points')} {listed([str(point) for point in points])}"
 
 
-def _is_noise(influence: Row) -> bool:
-    """Return True if an axis has an effect that is no larger than the random variation between runs."""
-    return 0 < (influence["effect"] or 0) <= (influence["by_chance"] or 0)
-
-
 def _largest_effect(result: Sweep) -> str:
     """Return a sentence that names the axis with the largest significant effect, or says why there is none."""
     influences = result.influences()
-    effective = [influence for influence in influences if influence["effect"]]
-    if significant := [influence for influence in effective if not _is_noise(influence)]:
+    if significant := result.significant_influences:
         return f"Largest effect: {significant[0]['axis']} ({format_column(significant[0], 'effect')})."
-    if effective:
+    if any(influence["effect"] for influence in influences):
         return "No axis has a significant effect. More runs may reveal one."
     if influences and all(influence["effect"] == 0 for influence in influences):
         return "No axis has any effect."
     return "Too few points have a finite value to rank the axes."
 
 
-def _fixes(result: Sweep) -> Iterator[FixLine]:
-    ranking = result.ranking
-    if not ranking:
-        return
-    if not result.has_study:
-        if axes := [axis["axis"] for axis in result.influences() if axis["effect"] and not _is_noise(axis)]:
-            yield FixLine(f"Measure {axes[0]} and set it in the Model.")
-    elif _unmet(result, [ranking[0]["point"]]):
-        expectations = _expectations(result).values()
-        point = next((point for point in ranking if all(is_met[point["point"]] for is_met in expectations)), None)
-        if point is None:
-            yield FixLine("Widen the axes; no point meets every expectation.")
-        else:
-            yield FixLine(f"Use {result.plan.label(point['point'])}, the best point that meets every expectation.")
-
-
-def _next_command(result: Sweep) -> Sequence[str]:
-    """Return the gxsim arguments that rerun the best point of a Study, or the worst set of assumed values.
-
-    The list is empty if no point is ranked or the best mean is not finite.
-    """
+def _find_next_step(result: Sweep) -> NextStep | None:
+    """Suggest rerunning the best point of a Study, or the worst set of assumed values, if the best mean is finite."""
     ranking = result.ranking
     if not ranking or not math.isfinite(ranking[0]["mean"]):
-        return []
-    return result.plan.replay_arguments(ranking[0 if result.has_study else -1]["point"])
+        return None
+    point, purpose = (ranking[0], "best point") if result.has_study else (ranking[-1], "worst assumptions")
+    return NextStep(f"Simulate the {purpose} alone", parse_command(result.plan.replay_arguments(point["point"])))
 
 
-def _caveats(result: Sweep) -> Iterator[str]:
+def _list_assumptions(result: Sweep) -> Iterator[str]:
+    yield from _rates_caveats(result)
+    if not result.has_study:
+        yield f"The ranges are gxsim's defaults; edit {ASSUMED_FILE} to set your own."
+
+
+def _list_omissions(result: Sweep) -> Iterator[str]:
     plan, ranking = result.plan, result.ranking
     mark = f" ({OPTIMISTIC_MARK})" if result.has_study else ""
     if point := next(filter(is_optimistic, ranking), None):
@@ -180,7 +167,6 @@ def _caveats(result: Sweep) -> Iterator[str]:
     failed = set(result.failed_runs.columns["point"])
     if unranked := [point for point in result.of_measure()[1:] if not point["rank"] and point["point"] not in failed]:
         yield f"Not ranked: {_point_numbers([point['point'] for point in unranked])} ({unranked[0]['remark']})."
-    yield from _rates_caveats(result)
     if ranking and result.has_study:
         notes = (note["note"] for note in result.point_notes.rows() if note["point"] == ranking[0]["point"])
         yield from [f"At the best point, {note}." for note in notes if not note.startswith(ASSUMED)][:3]
@@ -190,8 +176,6 @@ def _caveats(result: Sweep) -> Iterator[str]:
         ):
             yield f"Not sampled: {axis.name}={listed(values, 3)}; raise samples in the Study."
     yield from _sampling_caveats(result)
-    if not result.has_study:
-        yield f"The ranges are gxsim's defaults; edit {ASSUMED_FILE} to set your own."
 
 
 def _rates_caveats(result: Sweep) -> Iterator[str]:
@@ -221,9 +205,10 @@ def _sampling_caveats(result: Sweep) -> Iterator[str]:
     elif all(measure.is_yearly for measure in plan.measures):
         return
     elif has_random_faults(plan.given.case.scenario.faults) and plan.runs < MIN_RUNS:
-        yield f"Only {counted(plan.runs, 'run')} per point sample the random faults; use --runs 30."
+        sample = f"Only {counted(plan.runs, 'run')} per point sample the random faults"
+        yield Sentence(sample, "; use ", Option("--runs", "30"), ".")
     elif plan.runs == 1:
-        yield "Timings vary between runs. Use --runs 5 for intervals."
+        yield Sentence("Timings vary between runs. Use ", Option("--runs", "5"), " for intervals.")
 
 
 def _details(result: Sweep) -> Iterator[Grid]:
@@ -236,7 +221,7 @@ def _details(result: Sweep) -> Iterator[Grid]:
 
 def _points_grid(result: Sweep) -> Grid:
     """Build the table of the sweep's parameter combinations, best first, with at most ``MAX_ROWS`` rows."""
-    plan, expectations = result.plan, _expectations(result).values()
+    plan, expectations = result.plan, result.expectations.values()
     first, *others = map(result.of_measure, _metrics(result))
     points = [*result.ranking, *(point for point in first[1:] if not point["rank"])][:MAX_ROWS]
     has_unequal_runs = bool(plan.precision or len(result.failed_runs))
@@ -289,7 +274,7 @@ def _effects_grid(result: Sweep, index: int) -> Grid:
         effect = Cell(format_column(influence, "effect"))
         if influence["effect"] == 0:
             effect = Cell("none", "quiet")
-        elif _is_noise(influence):
+        elif is_noise(influence):
             effect = Cell(f"{effect.text} (noise)", "quiet")
         elif round(influence["effect_error"] or 0, 9):
             effect = Cell(f"{effect.text} ± {format_column(influence, 'effect_error')}")
@@ -302,8 +287,8 @@ def _effects_grid(result: Sweep, index: int) -> Grid:
         columns=(
             heading(SENSITIVITY["axis"]),
             Heading("Values", keep_if_constant=True),
-            Heading("Effect", numeric=True, keep_if_constant=True),
-            Heading("Variance alone", numeric=True, keep_if_constant=True),
+            Heading("Mean effect", numeric=True, keep_if_constant=True),
+            Heading("Variance explained alone", numeric=True, keep_if_constant=True),
             Heading("With interactions", numeric=True, keep_if_constant=True),
         ),
         rows=tuple(rows),
@@ -322,7 +307,7 @@ def _variance_shares(influence: Row) -> tuple[str, str]:
 def _expectations_grid(result: Sweep) -> Grid:
     failed = set(result.failed_runs.columns["point"])
     rows = []
-    for index, is_met in _expectations(result).items():
+    for index, is_met in result.expectations.items():
         baseline = result.of_measure(index)[0]
         status = Cell("met", "good") if is_met[0] else Cell("not met", "bad")
         if baseline["mean"] is None:

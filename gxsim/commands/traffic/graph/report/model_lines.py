@@ -10,7 +10,7 @@ from gxsim.model.spec import dependencies as kinds
 from gxsim.model.spec.dependencies import NOTHING, Need
 from gxsim.report.common.model_file import file_value, scalar
 from gxsim.simulation.dependencies.declared import INFERRED_KINDS
-from gxsim.simulation.dependencies.graph import INFERRED, UNKNOWN, Dependency, Vertex
+from gxsim.simulation.dependencies.graph import INFERRED, Dependency, Vertex
 
 HOW_TO_CORRECT = """\
 # The dependencies of each workload. Correct this list and pass it back with -f; unchanged, it changes no result.
@@ -48,8 +48,7 @@ def need_entries(answer: GraphAnswer) -> list[str]:
 def unknown_need_entries(answer: GraphAnswer) -> list[str]:
     """Return a `to: nothing` entry for each workload whose dependencies are unknown."""
     name_of = _workload_namer(answer)
-    unknown = (workload for workload, needs in answer.known.items() if needs == UNKNOWN)
-    return [_entry(Need(workload=name_of(workload), to=NOTHING)) for workload in unknown]
+    return [_entry(Need(workload=name_of(workload), to=NOTHING)) for workload in answer.unknown_workloads]
 
 
 def _workload_namer(answer: GraphAnswer) -> Callable[[Vertex], str]:

@@ -1,11 +1,14 @@
 """The report of ``gxsim graph``: what each workload depends on."""
 
 from collections import Counter, defaultdict
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 
+from gxsim.analysis.base.fix_table import list_fixes, select_fixes
 from gxsim.commands.traffic.graph.graph import (
+    DENIED,
     DEPENDENCIES,
     DEPENDENCY_COVERAGE,
+    UNCONFIRMED,
     GraphAnswer,
     describe_origin,
     describe_policy_denial,
@@ -13,7 +16,8 @@ from gxsim.commands.traffic.graph.graph import (
 )
 from gxsim.model.base.notes import ABOUT_SERVICES
 from gxsim.model.spec.dependencies import START
-from gxsim.report.common.answer import Answer, FixLine
+from gxsim.report.common.answer import Answer
+from gxsim.report.common.block import Block
 from gxsim.report.common.document import tables_document
 from gxsim.report.text.formatting import counted, duration, listed, plural
 from gxsim.report.text.grid import Cell, Grid, Heading, headings, row
@@ -25,20 +29,11 @@ MAX_TARGETS_LENGTH = 48  # characters, so that a row fits one line
 def graph_answer(result: GraphAnswer) -> Answer:
     """List the dependencies of each workload, starting with those that a NetworkPolicy denies."""
     edges = [edge for edge in result.edges if edge.origin != FROM_OBJECTS]
-    denied = result.denied
-    unknown = sum(state == UNKNOWN for state in result.known.values())
-    facts = [f"Dependencies are unknown for {unknown} of {counted(len(result.known), 'workload')}."] if unknown else []
-    fixes = (
-        [FixLine("Allow the denied connections in the NetworkPolicies; gxsim reach explains each.")] if denied else []
-    )
-    if unknown or any(edge.origin == INFERRED for edge in edges):
-        fixes.append(FixLine("Save the graph with -o yaml, correct it, and pass it back with -f."))
     return Answer(
         verdict=result.verdict,
         headline=graph_headline(result),
-        table=_summary_grid(edges, denied),
-        facts=facts,
-        fixes=fixes,
+        blocks=list(_list_blocks(result)),
+        table=_summary_grid(edges, result.denied),
         details=lambda: [_denied_grid(result), _dependencies_grid(result), _workloads_grid(result)],
         document=lambda: tables_document("GraphResult", result.tables.values()),
         beginning=result.beginning,
@@ -64,6 +59,26 @@ def graph_headline(result: GraphAnswer) -> str:
     return f"Found {total} for {counted(len(result.known), 'workload')}: {origins}."
 
 
+def _list_blocks(result: GraphAnswer) -> Iterator[Block]:
+    """Yield a block on the denied dependencies, and one on those that are unknown or only inferred."""
+    fixes = list_fixes(result.fixes)
+    if denied := result.denied:
+        connections = list(dict.fromkeys(f"{edge.source.key} → {edge.target.key}" for edge in denied))
+        _, why = describe_policy_denial(denied[0], result.graph)
+        title = f"{listed(connections, 2)}: denied by NetworkPolicies"
+        yield Block(title=title, why=f"{why.rstrip('.')}.", fixes=select_fixes(fixes, [DENIED]))
+    needs = select_fixes(fixes, [UNCONFIRMED])
+    if unknown := [workload.key for workload in result.unknown_workloads]:
+        title = f"{len(unknown)} of {counted(len(result.known), 'workload')}: dependencies unknown"
+        why = f"No host name was found in the manifests of {listed(unknown, 3)}, so gxsim may miss outages there."
+        yield Block(title=title, why=why, fixes=needs)
+    elif needs:
+        why = (
+            "They were found as host names in the manifests, so gxsim reports an outage through them only as possible."
+        )
+        yield Block(title="Inferred dependencies: not confirmed", why=why, fixes=needs)
+
+
 def _summary_grid(edges: Sequence[Dependency], denied: Sequence[Dependency]) -> Grid:
     """Tabulate the dependencies *edges* with one row per dependent object, those with a *denied* dependency first."""
     by_source, denied_edges = defaultdict[Vertex, list[Dependency]](list), set(denied)
@@ -83,13 +98,13 @@ def _summary_grid(edges: Sequence[Dependency], denied: Sequence[Dependency]) -> 
         rows.append(
             row(
                 source.name if shared else name,
-                f"{inferred}/{len(outgoing)}",
+                f"{inferred} of {len(outgoing)}",
                 Cell(targets, "bad" if outgoing[0] in denied_edges else ""),
             )
         )
     columns = (
         Heading(f"Object ({shared})" if shared else "Object"),
-        Heading("Unconfirmed", numeric=True, min_terminal_width=104),
+        Heading("Not confirmed", numeric=True, min_terminal_width=104),
         Heading("Depends on"),
     )
     return Grid(name="dependency_summary", title="Dependencies by object", columns=columns, rows=tuple(rows))

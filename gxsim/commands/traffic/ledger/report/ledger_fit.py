@@ -1,4 +1,4 @@
-"""What ``gxsim ledger --fit`` took from a Caliper report, and how to keep it in the Model."""
+"""What ``gxsim ledger --fit`` took from a Caliper report, and how far to trust it."""
 
 from collections.abc import Iterator
 
@@ -6,10 +6,9 @@ from gxsim.analysis.scenario.traffic_problems import Row, format_rate
 from gxsim.fabric.caliper_fit import CAPACITY, LEDGER_FIT_ROUNDS, MANY_FAILED, CaliperFit
 from gxsim.fabric.capacity import PROJECTOR, SUBMITTER
 from gxsim.model.spec.model import Model
-from gxsim.report.common.advice import as_sentence
-from gxsim.report.common.answer import FixLine
 from gxsim.report.text.formatting import duration
 from gxsim.report.text.grid import Cell, Grid, Heading, headings, row
+from gxsim.util.sentences import Option, Sentence
 
 MAX_PLAUSIBLE_SCALE = 5.0  # beyond this factor, the Model probably describes other peers or transactions
 
@@ -30,24 +29,12 @@ def fit_conflicts(fit: CaliperFit, limit: Row) -> Iterator[str]:
         yield f"The Model's {limit['low_limit']} allows only {format_rate(limit['low_per_s'])}; Caliper bypasses it."
 
 
-def fit_fixes(fit: CaliperFit) -> Iterator[FixLine]:
-    """Yield the edits to the Model that make it match the measurement."""
-    if fit.costs.scale:
-        low, high = fit.costs.scale
-        yield FixLine(
-            f"Set costs: {{scale: [{low:g}, {high:g}]}} on {fit.channel} in the Model to keep this calibration."
-        )
-    yield from (FixLine(as_sentence(conflict.remedy)) for conflict in fit.costs.contradictions)
-    if fit.costs.is_lower_bound and not fit.costs.limited_by:
-        yield FixLine("Benchmark a send rate above capacity to narrow the range.")
-
-
-def fit_caveats(fit: CaliperFit, model: Model) -> Iterator[str]:
+def list_fit_doubts(fit: CaliperFit, model: Model) -> Iterator[str]:
     """Yield reasons to doubt the fit, the most specific first."""
     measured, scale = fit.used.round, fit.costs.scale
     ledger = next(ledger for ledger in model.ledgers if ledger.name == fit.channel)
     if fit.doubt:
-        yield f"This round would be skipped without --round: {fit.doubt}."
+        yield Sentence("This round would be skipped without ", Option("--round"), f": {fit.doubt}.")
     if measured.config.channel not in ("", fit.channel):
         yield f"The benchmark config names channel {measured.config.channel}."
     if fit.used.shows == CAPACITY and measured.failed > MANY_FAILED * measured.succeeded:
@@ -59,9 +46,13 @@ def fit_caveats(fit: CaliperFit, model: Model) -> Iterator[str]:
         yield "The fitted costs are far from published ones; check CPUs, keysWritten and costs.transaction."
     if fit.report.config_problem:
         yield f"The benchmark config could not be read ({fit.report.config_problem})."
-    yield "The benchmark is assumed to match the Model's peers, blocks and transactions."
+
+
+def list_fit_assumptions(model: Model) -> Iterator[str]:
+    """Yield what every fit assumes."""
+    yield "The benchmark matches the Model's peers, blocks and transactions."
     if len(model.ledgers) > 1:
-        yield "Other channels are assumed to have run at their mean rates."
+        yield "Other channels ran at their mean rates during the benchmark."
 
 
 def fit_grids(fit: CaliperFit) -> list[Grid]:
@@ -93,6 +84,10 @@ def fit_grids(fit: CaliperFit) -> list[Grid]:
     return [
         Grid(name="ledger_fit", title="Calibration", columns=(Heading("Item"), Heading("Value")), rows=facts),
         Grid(
-            name=rounds.name, title="Caliper rounds", legend="Select another with --round.", columns=columns, rows=rows
+            name=rounds.name,
+            title="Caliper rounds",
+            legend=Sentence("Select another with ", Option("--round"), "."),
+            columns=columns,
+            rows=rows,
         ),
     ]

@@ -1,25 +1,30 @@
 """The report of ``gxsim ledger``: stalls, write latency and capacity of each Fabric channel."""
 
+from collections import defaultdict
 from collections.abc import Iterator, Sequence
 from functools import partial
 
 from gxsim.analysis.base.assumed_load import Assumption
+from gxsim.analysis.base.fix_table import list_fixes, select_fixes
 from gxsim.analysis.base.verdict import Verdict
 from gxsim.analysis.outage.effects import Effect
 from gxsim.analysis.outage.impact import Impact, worst_verdict
 from gxsim.analysis.scenario.channel_impacts import channel_row
 from gxsim.analysis.scenario.traffic_problems import format_rate
+from gxsim.commands.traffic.ledger.fixes import CALIBRATION, identify_impact
 from gxsim.commands.traffic.ledger.ledger import LedgerAnswer
 from gxsim.commands.traffic.ledger.report import ledger_fit
 from gxsim.commands.traffic.ledger.report.channel_failures import ChannelText, describe_channel_impact, stall_range
 from gxsim.commands.traffic.ledger.report.elections import describe_elections
 from gxsim.fabric.backlog import STALLED
+from gxsim.fabric.caliper_fit import CaliperFit
 from gxsim.fabric.interruptions import LedgerInterruption, Stage, find_interruptions
 from gxsim.fabric.series import LedgerSeries
 from gxsim.model.base.notes import ABOUT_DELAYS, ABOUT_SERVICES
 from gxsim.model.spec.ledger import GATEWAY
-from gxsim.report.common.answer import Answer, Detail, Essential, FixLine
+from gxsim.report.common.answer import Answer, Detail, Essential, verdict_tone
 from gxsim.report.common.assumed import assumed_caveats, mark_assumed
+from gxsim.report.common.block import Block, Foot, NextStep
 from gxsim.report.common.document import tables_document
 from gxsim.report.common.faults import describe_faults
 from gxsim.report.common.ranges import request_range_grids
@@ -32,6 +37,7 @@ from gxsim.report.sections.channel_grids import (
 )
 from gxsim.report.text.formatting import approximate_duration, duration, listed
 from gxsim.report.text.grid import Cell, Grid, Heading, row
+from gxsim.util.sentences import Option, Sentence, gxsim_command, join_sentences
 
 TIMED_EFFECTS = (Effect.DOWN, Effect.AT_RISK, Effect.STALLS, Effect.PROJECTION_LAGS)  # reported by their duration
 
@@ -44,47 +50,22 @@ def ledger_answer(result: LedgerAnswer, *, has_rates: bool = False) -> Answer:
     run, fit = result.result, result.fit
     problems = result.problems
     ledgers = sorted(run.ledgers, key=lambda series: -worst_verdict(problems[series.name]))
-    texts = [_describe_impact(result, impact) for impact in result.impacts]
-    sentences = list(dict.fromkeys(sentence for text in texts for sentence in (text.statement, text.cause) if sentence))
-    fixes = [FixLine(text.fix) for text in texts if text.fix][:1] if texts else list(_chaincode_fixes(result))[:1]
-    latency_caveat = latency_caveats(run.ledgers)
-    if not (texts or fit or run.case.scenario.faults):  # then the answer is about latency
-        latency_caveat = [*map(Essential, latency_caveat)]
-    assumed = assumed_caveats(_find_assumption(result, ledgers[0].name))
-    caveats = [*_gateway_caveats(run.ledgers), *assumed, *latency_caveat, *_caveats(result)]
-    if fit:
-        sentences.insert(min(len(sentences), 1), ledger_fit.describe_fit(fit))
-        sentences += map(Essential, ledger_fit.fit_conflicts(fit, channel_row(run, "ledger_limit", fit.channel)))
-        fixes = [*ledger_fit.fit_fixes(fit), *fixes]
-        caveats = [*ledger_fit.fit_caveats(fit, run.case.model), *caveats]
-    elif not sentences:
-        sentences.append(mark_assumed(_describe_healthy(result), _find_assumption(result, ledgers[0].name)))
     summary = _summary_grid(result, ledgers)
-    build_sweep = partial(saturation_grid, result.saturation, " ".join(latency_caveat))
-    capacity = [_describe_bottleneck(result, ledgers[0].name)]
-    latency_range = format_latency_range(channel_row(run, "ledger_limit", ledgers[0].name))
-    if latency_range and not has_rates:
-        capacity.append(
-            f"Mean commit latency of {ledgers[0].name} without faults: {latency_range}, depending on peer speed."
-        )
-    is_saturated = any(impact.effect is Effect.SATURATED for impact in result.impacts)
-    is_about_capacity = is_saturated or has_rates or not (texts or run.case.scenario.faults)
-    causes = sentences[1:2]
-    if _has_leader_fault(result):  # otherwise the election would pass for the cause of the stall
-        causes = [*map(Essential, causes)]
-    facts = [*causes, *_fault_facts(result, ledgers), *sentences[2:]]
-    facts += capacity if is_about_capacity else map(Detail, capacity)
-    next_command = ["run"] if result.verdict >= Verdict.OUTAGE and len(texts) == 1 else []
+    build_sweep = partial(saturation_grid, result.saturation, " ".join(latency_caveats(run.ledgers)))
+    foot = Foot(
+        checked=[*_describe_run(result, ledgers), *_describe_capacity(result, ledgers[0].name, has_rates=has_rates)],
+        assumed=list(_list_assumptions(result, ledgers[0].name)),
+        not_checked=list(_list_doubts(result)),
+        next_step=_find_next_step(result),
+    )
+    caveats = [str(sentence) for sentence in (*foot.assumed, *foot.not_checked)]
     return Answer(
         verdict=result.verdict,
-        headline=sentences[0],
+        headline=_describe_worst(result, ledgers[0].name),
+        blocks=[*_impact_blocks(result), *([_fit_block(result, fit)] if fit else ()), *_chaincode_blocks(result)],
         table=build_sweep() if has_rates else summary,
-        facts=facts,
-        fixes=fixes,
-        next_command=next_command,
-        caveats=caveats,
+        foot=foot,
         details=lambda: [
-            _problem_grid(texts),
             *(ledger_fit.fit_grids(fit) if fit else ()),
             *request_range_grids(result.ranges, run.seed, result.runs),
             *channel_grids(run),
@@ -101,23 +82,75 @@ def ledger_answer(result: LedgerAnswer, *, has_rates: bool = False) -> Answer:
     )
 
 
+def _describe_worst(result: LedgerAnswer, channel: str) -> str:
+    if impacts := result.impacts:
+        return _describe_impact(result, impacts[0]).statement
+    if result.fit:
+        return ledger_fit.describe_fit(result.fit)
+    return mark_assumed(_describe_healthy(result), _find_assumption(result, channel))
+
+
+def _impact_blocks(result: LedgerAnswer) -> Iterator[Block]:
+    """Yield a block for each kind of impact on each channel. The first does not repeat the headline."""
+    fixes, groups = list_fixes(result.fixes), defaultdict[str, list[Impact]](list)
+    for impact in result.impacts:
+        groups[identify_impact(impact)].append(impact)
+    for position, (key, impacts) in enumerate(groups.items()):
+        texts = [_describe_impact(result, impact) for impact in impacts]
+        sentences = list(dict.fromkeys(sentence for text in texts for sentence in (text.statement, text.cause)))
+        if position == 0 and any(sentences[1:]):
+            del sentences[0]
+        yield Block(
+            title=f"Channel {impacts[0].name}: {texts[0].outcome}",
+            why=join_sentences(sentences),
+            fixes=select_fixes(fixes, [key]),
+            tone=verdict_tone(impacts[0].verdict),
+        )
+
+
+def _fit_block(result: LedgerAnswer, fit: CaliperFit) -> Block:
+    conflicts = list(ledger_fit.fit_conflicts(fit, channel_row(result.result, "ledger_limit", fit.channel)))
+    outcome = "the Model contradicts the benchmark" if conflicts else "calibrated for this run only"
+    measured = [ledger_fit.describe_fit(fit)] if result.impacts else []  # otherwise it is the headline
+    why = join_sentences([*measured, *conflicts]) or "gxsim fitted the peers' costs, but does not edit the Model."
+    fixes = select_fixes(list_fixes(result.fixes), [CALIBRATION])
+    return Block(title=f"Channel {fit.channel}: {outcome}", why=why, fixes=fixes)
+
+
+def _chaincode_blocks(result: LedgerAnswer) -> Iterator[Block]:
+    """Yield a block for each healthy channel whose peers call their chaincode over the network."""
+    for limit in result.result.tables["ledger_limit"].rows():
+        if fixes := select_fixes(list_fixes(result.fixes), [limit["channel"]]):
+            local = format_latency_range({end: limit[f"local_{end}"] for end in ("low_latency_s", "high_latency_s")})
+            why = (
+                f"Peers call the chaincode over the network. Without these round trips, mean latency would be {local}."
+            )
+            yield Block(title=f"Channel {limit['channel']}: distant chaincode adds latency", why=why, fixes=fixes)
+
+
+def _find_next_step(result: LedgerAnswer) -> NextStep | None:
+    if result.verdict >= Verdict.OUTAGE and len(result.impacts) == 1:
+        return NextStep("See what else goes down", gxsim_command("run"))
+    return None
+
+
 def _has_leader_fault(result: LedgerAnswer) -> bool:
     return any(fault.selector.leader_of for fault in result.result.case.scenario.faults)
 
 
-def _fault_facts(result: LedgerAnswer, ledgers: Sequence[LedgerSeries]) -> list[str]:
+def _describe_run(result: LedgerAnswer, ledgers: Sequence[LedgerSeries]) -> list[str]:
     """Name the faults of the run, and what the elections cost each channel, beginning with the worst."""
     run = result.result
     if not run.case.scenario.faults:
         return []
-    facts: list[str] = [Essential(describe_faults(run))]
+    sentences: list[str] = [Essential(describe_faults(run))]
     for series in ledgers:
         if text := describe_elections(series, run.case.scenario.clock_s):
             text = f"Channel {series.name}. {text}" if ledgers[1:] else text
             # Without impacts, nothing else tells what the fault did.
             is_the_answer = series is ledgers[0] and (_has_leader_fault(result) or not result.impacts)
-            facts.append(Essential(text) if is_the_answer else text)
-    return facts
+            sentences.append(Essential(text) if is_the_answer else text)
+    return sentences
 
 
 def _find_assumption(result: LedgerAnswer, channel: str) -> Assumption | None:
@@ -132,22 +165,7 @@ def _describe_impact(result: LedgerAnswer, impact: Impact) -> ChannelText:
     statement = text.statement
     if impact.effect not in TIMED_EFFECTS:
         statement = mark_assumed(statement, _find_assumption(result, impact.name))
-    return text._replace(statement=Essential(statement) if impact.verdict is Verdict.DATA_LOSS else statement)
-
-
-def _problem_grid(texts: Sequence[ChannelText]) -> Grid:
-    rows = tuple(row(f"{text.statement} {text.cause}".strip(), text.fix) for text in texts[1:])
-    return Grid(name="ledger_problems", title="Other problems", columns=(Heading("Problem"), Heading("Fix")), rows=rows)
-
-
-def _chaincode_fixes(result: LedgerAnswer) -> Iterator[FixLine]:
-    """Yield the fix for the latency of a healthy channel. It does not answer a question about a fault."""
-    if result.result.case.scenario.faults:
-        return
-    for limit in result.tables["ledger_limit"].rows():
-        local = {end: limit[f"local_{end}"] for end in ("low_latency_s", "high_latency_s")}
-        if after := format_latency_range(local):
-            yield FixLine(f"Run the chaincode of {limit['channel']} beside each peer (mean latency falls to {after}).")
+    return text._replace(statement=statement)
 
 
 def _describe_healthy(result: LedgerAnswer) -> str:
@@ -160,8 +178,15 @@ def _describe_healthy(result: LedgerAnswer) -> str:
     return f"{subject} {rate.replace('/s', ' writes/s')} for {duration(float(ledgers[0].time_s[-1]))} without a stall."
 
 
-def _describe_bottleneck(result: LedgerAnswer, channel: str) -> str:
-    return f"Bottleneck: {channel_row(result.result, 'ledger_limit', channel)['cause']}."
+def _describe_capacity(result: LedgerAnswer, channel: str, *, has_rates: bool) -> list[str]:
+    """Give the bottleneck and the latency of *channel*. They are details if the answer is about a failure."""
+    limit = channel_row(result.result, "ledger_limit", channel)
+    sentences = [f"Bottleneck: {limit['cause']}."]
+    if not has_rates and (latency := format_latency_range(limit)):
+        sentences.append(f"Mean commit latency of {channel} without faults: {latency}, depending on peer speed.")
+    is_saturated = any(impact.effect is Effect.SATURATED for impact in result.impacts)
+    is_about_capacity = is_saturated or has_rates or not (result.impacts or result.result.case.scenario.faults)
+    return sentences if is_about_capacity else [*map(Detail, sentences)]
 
 
 def _summary_grid(result: LedgerAnswer, ledgers: Sequence[LedgerSeries]) -> Grid:
@@ -185,7 +210,9 @@ def _summary_grid(result: LedgerAnswer, ledgers: Sequence[LedgerSeries]) -> Grid
                 limit["limit"],
             )
         )
-    titles = ("Writes", "Capacity", "p50", "p99", "Stall", *(("Backlog", "Catch-up") if has_backlog else ()))
+    titles = ["Write rate", "Capacity", "p50 commit", "p99 commit", "Longest stall"]
+    if has_backlog:
+        titles += ["Queued writes", "Time to catch up"]
     columns = (Heading("Channel"), *(Heading(title, numeric=True) for title in titles), Heading("Bottleneck"))
     return Grid(name="ledger_summary", title="Summary", columns=columns, rows=tuple(rows))
 
@@ -195,28 +222,33 @@ def _backlog_cells(interruptions: Sequence[LedgerInterruption]) -> tuple[str, st
     if not interruptions:
         return "", ""
     worst = min(interruptions, key=lambda interruption: interruption.stage is Stage.PROJECTOR)
-    return f"{worst.backlog:,}", "not in this run" if worst.catch_up_s is None else approximate_duration(
-        worst.catch_up_s
-    )
+    catch_up = "not in this run" if worst.catch_up_s is None else approximate_duration(worst.catch_up_s)
+    return f"{worst.backlog:,}", catch_up
 
 
-def _gateway_caveats(ledgers: Sequence[LedgerSeries]) -> list[str]:
-    stalls = (
-        stall for series in ledgers if series.ledger.broadcast == GATEWAY for stall in find_interruptions(series)[:1]
-    )
-    if any(stall.stage is Stage.EVENT_PEER for stall in stalls):
-        return ["Ordering stops too if the event peer is down and the clients have no other gateway."]
-    return []
-
-
-def _caveats(result: LedgerAnswer) -> Iterator[str]:
+def _list_assumptions(result: LedgerAnswer, channel: str) -> Iterator[str]:
+    if result.fit:
+        yield from ledger_fit.list_fit_assumptions(result.result.case.model)
+    yield from assumed_caveats(_find_assumption(result, channel))
     if any(pause.shortest_s is not None for series in result.result.ledgers for pause in series.pauses):
         yield "The stall depends on which servers Fabric picked at random. The tables show the worst pick."
     limits = list(result.tables["ledger_limit"].rows())
     if not all(limit["own_range"] for limit in limits) and not result.fit:
-        yield "Capacity is estimated from published benchmarks; calibrate it with --fit."
+        yield Sentence("Capacity is estimated from published benchmarks; calibrate it with ", Option("--fit"), ".")
+    if any(limit["waiting_per_s"] is not None for limit in limits):
+        yield Sentence("Submitters do not wait for commits. If they do, add ", Option("--waits-for-commit"), ".")
+
+
+def _list_doubts(result: LedgerAnswer) -> Iterator[str]:
+    run = result.result
+    if result.fit:
+        yield from ledger_fit.list_fit_doubts(result.fit, run.case.model)
+    through_gateway = (series for series in run.ledgers if series.ledger.broadcast == GATEWAY)
+    if any(stall.stage is Stage.EVENT_PEER for series in through_gateway for stall in find_interruptions(series)[:1]):
+        yield "Ordering stops too if the event peer is down and the clients have no other gateway."
+    is_about_latency = not (result.impacts or result.fit or run.case.scenario.faults)
+    yield from map(Essential if is_about_latency else str, latency_caveats(run.ledgers))
     inputs = result.tables["ledger_inputs"].rows()
     if contradicted := [channel["channel"] for channel in inputs if channel["contradicted_by"]]:
-        yield f"The write rate of {listed(contradicted, 2)} contradicts the storage growth in the Model."
-    if any(limit["waiting_per_s"] is not None for limit in limits):
-        yield "Submitters are assumed not to wait for commits (--waits-for-commit)."
+        names = listed(contradicted, 2)
+        yield f"The write rate of {names} contradicts the storage growth in the Model, so one of them is wrong."

@@ -3,20 +3,21 @@
 import math
 from collections.abc import Iterator, Sequence
 
+from gxsim.analysis.base.fix_table import Fix, select_fixes
 from gxsim.analysis.scenario.traffic_problems import Row, Tables, format_rate, step_name, table_rows
+from gxsim.commands.traffic.paths.fixes import LOCAL_POLICY
 from gxsim.commands.traffic.paths.local_routing import LOCAL_ROUTING, LOCAL_SERVICES
 from gxsim.commands.traffic.paths.simulate import LocalOverload
-from gxsim.model.k8s.names import split_key
 from gxsim.report.capacity.names import join_names
-from gxsim.report.common.answer import FixLine
+from gxsim.report.common.block import Block
 from gxsim.report.sections.request_grids import NO_VALUE, quantile_cell, success_cell
 from gxsim.report.text.formatting import latency, listed
 from gxsim.report.text.grid import Cell, Grid, Tone, headings, row
 from gxsim.traffic.results.tables import ALL, PATHS, is_endless
+from gxsim.util.sentences import Option, Sentence
 
 REGIONS = "regions"
 MIN_CHANGE_SHARE = 0.05  # a smaller change of latency or capacity is neither a gain nor a loss
-PATCH = """'{"spec":{"externalTrafficPolicy":"Local"}}'"""
 
 
 def regions_grid(tables: Tables) -> Grid:
@@ -69,23 +70,18 @@ def _change_cell(trial: Row, name: str) -> Cell:
     return Cell(text, tone if abs(change) >= MIN_CHANGE_SHARE else "")
 
 
-def local_routing_fixes(tables: Tables) -> Iterator[FixLine]:
-    """Yield the fix that sets ``externalTrafficPolicy: Local``, with its winner, loser and risks, if it is proposed."""
+def local_routing_blocks(tables: Tables, fixes: Sequence[Fix]) -> Iterator[Block]:
+    """Yield a block with who gains and who loses by ``externalTrafficPolicy: Local``, if it is among *fixes*."""
     services = table_rows(tables, LOCAL_SERVICES.name)
-    if not services:
+    if not (local_fixes := select_fixes(fixes, [LOCAL_POLICY])):
         return
-    keys = [service["service"] for service in services]
-    action = "Set" if all(service["health_checked"] for service in services) else "Add node health checks, then set"
-    sentences = [
-        f"{action} externalTrafficPolicy: Local on {listed(keys, 2)}.",
-        *_describe_extremes(table_rows(tables, LOCAL_ROUTING.name)),
-    ]
+    sentences = ["Requests are forwarded to pods on any node."]
+    sentences += _describe_extremes(table_rows(tables, LOCAL_ROUTING.name))
     old_rate, new_rate = services[0]["saturation_rate"], services[0]["local_saturation_rate"]
     if math.isfinite(old_rate) and new_rate < (1 - MIN_CHANGE_SHARE) * old_rate:
         sentences.append(f"Capacity falls to {format_rate(new_rate)}.")
-    sentences.append(_describe_risk(services))
-    commands = [f"kubectl -n {namespace} patch service {name} -p {PATCH}" for namespace, name in map(split_key, keys)]
-    yield FixLine(" ".join(sentences), commands)
+    title = f"{listed([service['service'] for service in services], 2)}: routing between nodes adds latency"
+    yield Block(title=title, why=" ".join(sentences), fixes=local_fixes)
 
 
 def describe_local_overload(overload: LocalOverload | None) -> Iterator[str]:
@@ -93,7 +89,7 @@ def describe_local_overload(overload: LocalOverload | None) -> Iterator[str]:
     if overload:
         step, rate = join_names([step_name(overload.step)], 24), format_rate(overload.rate)
         effect = f"externalTrafficPolicy: Local would overload {step} above {rate}"
-        yield f"{effect}. Simulate it with --load {overload.safe_load:g}x."
+        yield Sentence(f"{effect}. Simulate it with ", Option("--load", f"{overload.safe_load:g}x"), ".")
 
 
 def _describe_extremes(trials: Sequence[Row]) -> Iterator[str]:
@@ -114,20 +110,11 @@ def _describe_extremes(trials: Sequence[Row]) -> Iterator[str]:
     if not changed:
         return
     winner, loser = min(changed, key=added_s), max(changed, key=added_s)
-    text = f"Median of {winner['path']}: {describe(winner)}"
+    text = f"With local routing, median latency of {winner['path']}: {describe(winner)}"
     if loser is not winner and added_s(loser) > 0:
         path = "" if loser["path"] == winner["path"] else f"{loser['path']}: "
         text += f", but {path}{describe(loser)}"
     yield f"{text}."
-
-
-def _describe_risk(services: Sequence[Row]) -> str:
-    """Say what happens to the users of a node that has no ready pod of one of the *services*."""
-    unchecked = [service for service in services if not service["health_checked"]]
-    is_single = any(service["min_pods"] == 1 for service in unchecked or services)
-    pods = "only pod" if is_single else "pods"
-    risk = f"Risk: if a drain moves a node's {pods}, its users fail until a health check notices."
-    return f"{risk} trafficDistribution: PreferClose (by zone) avoids that." if unchecked else risk
 
 
 def local_routing_grids(tables: Tables) -> Iterator[Grid]:

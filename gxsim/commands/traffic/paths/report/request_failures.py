@@ -1,12 +1,11 @@
 """Failed requests of ``gxsim paths``: how many, for how long, and why."""
 
-from collections import defaultdict
 from collections.abc import Iterator, Sequence
-from typing import NamedTuple
 
 import numpy as np
 
-from gxsim.analysis.scenario.traffic_problems import LOAD_RISES, POOL_SEPARATOR, Row, step_name, table_rows
+from gxsim.analysis.scenario.traffic_problems import LOAD_RISES, POOL_SEPARATOR, step_name, table_rows
+from gxsim.commands.traffic.paths.failure_groups import FailureGroup
 from gxsim.commands.traffic.paths.simulate import PathsAnswer
 from gxsim.report.common.caveats import MAX_CAVEAT_LENGTH
 from gxsim.report.text.formatting import approximate_duration, counted, listed, percent, plural, time_of_day
@@ -14,36 +13,6 @@ from gxsim.report.text.grid import Cell, Grid, Heading, row
 from gxsim.traffic.results.callers import NO_POD_AT_CALLER
 from gxsim.traffic.results.failure_causes import LoadIncrease, find_failure_causes
 from gxsim.traffic.results.tables import FAILURES
-
-
-class FailureGroup(NamedTuple):
-    """The requests that fail at one step for one cause, over all paths."""
-
-    step: str
-    cause: str
-    is_certain: bool
-    failed: int
-    paths: tuple[str, ...]
-    from_s: float
-    to_s: float
-
-
-def group_failures(result: PathsAnswer) -> list[FailureGroup]:
-    """Group the failed requests by step and cause, the largest group first."""
-    grouped = defaultdict[tuple[str, str, bool], list[Row]](list)
-    for failure in result.tables["request_failures"].rows():
-        grouped[failure["step"], failure["cause"], failure["certain"]].append(failure)
-    groups = [
-        FailureGroup(
-            *key,
-            failed=sum(failure["failed"] for failure in failures),
-            paths=tuple(dict.fromkeys(failure["path"] for failure in failures)),
-            from_s=min(failure["from_s"] for failure in failures),
-            to_s=max(failure["to_s"] for failure in failures),
-        )
-        for key, failures in grouped.items()
-    ]
-    return sorted(groups, key=lambda group: -group.failed)
 
 
 def describe_failures(result: PathsAnswer, groups: Sequence[FailureGroup]) -> str:
@@ -114,9 +83,9 @@ def failures_grid(result: PathsAnswer, groups: Sequence[FailureGroup]) -> Grid:
     )
     columns = (
         Heading(f"Step ({namespace})" if namespace else "Step"),
-        Heading("Failed", numeric=True),
-        Heading("Share", numeric=True),
-        Heading("From", min_terminal_width=110),
+        Heading("Failed requests", numeric=True),
+        Heading("Share of all", numeric=True),
+        Heading("First failure", min_terminal_width=110),
         Heading("Path", min_terminal_width=130),
         Heading("Cause"),
     )

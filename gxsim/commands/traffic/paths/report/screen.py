@@ -1,21 +1,24 @@
 """The report of ``gxsim paths``: which requests fail or are slow, and where the bottleneck is."""
 
 import math
-import shlex
-from collections import defaultdict
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
 
 import numpy as np
 
+from gxsim.analysis.base.fix_table import list_fixes
 from gxsim.analysis.base.verdict import Verdict
 from gxsim.analysis.latency.trace_comparison import MIN_SLOWDOWN, TraceComparison
 from gxsim.analysis.outage.impact import is_route
-from gxsim.analysis.remediation.request_remedies import REMEDIES, SEE_ADVICE
-from gxsim.analysis.scenario.traffic_problems import Problem, ProblemKind, format_rate, step_name, table_rows
+from gxsim.analysis.remediation.request_remedies import REMEDIES
+from gxsim.analysis.scenario.traffic_problems import Problem, ProblemKind, format_rate, step_name
 from gxsim.commands.failures.run.assess import create_adviser
 from gxsim.commands.failures.run.report.summary import RunSummary
 from gxsim.commands.traffic.paths.bottleneck import list_process_bound
+from gxsim.commands.traffic.paths.failure_groups import FailureGroup, group_failures
+from gxsim.commands.traffic.paths.fixes import ENTRY_POINT
+from gxsim.commands.traffic.paths.report import blocks
+from gxsim.commands.traffic.paths.report.limits import describe_limits
 from gxsim.commands.traffic.paths.report.objectives import (
     describe_open_objectives,
     describe_settled_objectives,
@@ -25,112 +28,77 @@ from gxsim.commands.traffic.paths.report.regions import (
     REGIONS,
     describe_local_overload,
     describe_regions,
-    local_routing_fixes,
+    local_routing_blocks,
     local_routing_grids,
     regions_grid,
 )
 from gxsim.commands.traffic.paths.report.request_failures import (
-    FailureGroup,
     describe_cause,
     describe_failures,
     describe_incident,
     failures_grid,
-    format_share,
-    group_failures,
 )
-from gxsim.commands.traffic.paths.report.serving_containers import serving_caveats, serving_fixes
 from gxsim.commands.traffic.paths.report.traced_latency import (
     describe_mismatch,
     describe_success,
     describe_trace_concerns,
-    describe_unmatched_names,
-    trace_caveats,
-    trace_fixes,
     traced_latency_grid,
     with_traced_load,
 )
 from gxsim.commands.traffic.paths.simulate import (
-    MAX_P99_HORIZON_S,
-    MAX_P99_REQUESTS,
     PLANNED_PATHS,
     PathConcern,
     PathsAnswer,
 )
 from gxsim.kube.demand.processes import find_pod_process_limit
-from gxsim.model.base.notes import ABOUT_DELAYS, ABOUT_PATHS, ABOUT_SERVICES, ASSUMED
+from gxsim.model.base.notes import ABOUT_DELAYS, ABOUT_PATHS, ABOUT_SERVICES
 from gxsim.report.capacity.extrapolation import INSIDE_RANGE
 from gxsim.report.capacity.names import join_names, shared_namespace
-from gxsim.report.common.advice import as_sentence, recovery_fixes, recovery_grids
-from gxsim.report.common.answer import Answer, Detail, Essential, FixLine
-from gxsim.report.common.assumed import assumed_caveats, mark_assumed
-from gxsim.report.common.caveats import describe_planned
+from gxsim.report.common.advice import as_sentence, recovery_grids
+from gxsim.report.common.answer import Answer, Detail, Essential
+from gxsim.report.common.assumed import mark_assumed
+from gxsim.report.common.block import Block, Foot
 from gxsim.report.common.document import tables_document
 from gxsim.report.common.ranges import request_range_grids
 from gxsim.report.common.risk import Risk
 from gxsim.report.failures.arrange_risks import arrange_risks
 from gxsim.report.failures.overloads import with_load
 from gxsim.report.sections import request_grids
-from gxsim.report.sections.beyond_horizon import requests_outside
 from gxsim.report.sections.connections import connections_grid
 from gxsim.report.sections.denied_calls import denied_calls_grid
 from gxsim.report.sections.request_grids import problems_grid
 from gxsim.report.sections.scalings import scalings_grid
 from gxsim.report.text.formatting import approximate_duration, duration, latency, listed
 from gxsim.report.text.grid import Grid, Heading, headings, row
-from gxsim.simulation.dependencies.graph import ENTRY
-from gxsim.simulation.results.overloads import Basis
 from gxsim.traffic.results.tables import QUANTILES, is_endless
 from gxsim.traffic.run import ASSUMPTIONS
+from gxsim.util.sentences import Option, Sentence
 
 MIN_EXPLAINED_SHARE = 0.001  # of all requests, for their failure to be explained beside a slowdown
-MIN_REMEDY_SHARE = 0.02  # of the failed requests, for a remedy to be listed as a fix
-MIN_LOST_SHARE = 0.2  # of the failed requests, for the assumed shutdown time to matter
 QUEUEING_PROBLEMS = (ProblemKind.OVERLOAD, ProblemKind.RETRY_STORM, ProblemKind.GROWING_QUEUE)
-GRACEFUL_FAULTS = ("node-drain", "pod-kill")
 
 
-def paths_answer(result: PathsAnswer, *, command: Sequence[str] = ()) -> Answer:
-    """Report failed requests first, then overloads, latency and the bottleneck.
-
-    *command* holds the words of the command that gave *result*, for fixes that can be simulated.
-    """
-    tables, assumed = result.tables, result.assumed_steps
-    failures = group_failures(result)
-    problems = result.problems
-    headline, facts = _summarise(result, failures, problems)
+def paths_answer(result: PathsAnswer) -> Answer:
+    """Report failed requests first, then overloads, latency and the bottleneck."""
+    tables, failures, problems = result.tables, group_failures(result), result.problems
+    headline, findings = _summarise(result, failures, problems)
     if result.verdict is not Verdict.UNKNOWN and not result.empty_services:
         headline = mark_assumed(headline, result.assumption)
-    facts[:0] = describe_settled_objectives(result.objectives)
     main, *others = _main_grids(result, failures)
-    if failures and main.name != "request_failures":
-        place = f" at {step_name(failures[0].step)}" if failures[0].step else ""
-        cause = f"Main cause: {describe_cause(result, failures[0])}{place}."
-        position = 1 if result.traced and result.traced.slowdown else 0  # after the number of failures
-        facts.insert(position, Detail(cause) if _are_incidental(result, failures) else cause)
-    if any(group.cause == "needs_unmet" for group in failures):
-        facts += _describe_missing_pods(result)
-    if not failures and any(phase["excess"] for phase in result.totals):
-        facts.append("The queue grows without bound, so requests beyond capacity do not count as successful.")
-    facts += map(Essential if result.rests_on_unmatched_names else str, describe_unmatched_names(result))
-    if not (assumed or result.has_unmatched_names):  # what matches nothing may saturate first
-        facts += [*_describe_bottleneck(result), *_describe_processes(result)]
-    if not (assumed or result.traced) and main.name != REGIONS:
-        facts += _describe_latency(result)
-    if result.compares_regions and main.name != REGIONS:
-        facts += describe_regions(tables)
-    facts += describe_local_overload(result.local_overload)
-    if result.has_untried_routing:
-        facts.append("Use --advise to try externalTrafficPolicy: Local, which may be faster.")
-    if not result.traced:
-        facts += _describe_single_pods(result)
-    planned = [*describe_planned(result.beginning)] if result.beginning and result.has_planned_requests else []
+    risks = _list_outage_risks(result)
+    checked = [
+        *describe_settled_objectives(result.objectives),
+        *findings,
+        *_describe_failure_details(result, failures),
+        *_describe_performance(result, main),
+    ]
     answer = Answer(
         verdict=result.verdict,
         headline=headline,
+        risks=risks,
+        blocks=list(_list_blocks(result, failures, risks)),
         table=main,
-        facts=[*facts[:1], *planned, *facts[1:]],
-        fixes=list({fix.text: fix for fix in _fixes(result, failures, problems, command)}.values()),
-        caveats=list(_caveats(result, failures)),
+        foot=Foot(checked=checked) + describe_limits(result, failures),
         details=lambda: [*others, problems_grid(problems), *_details(result)],
         document=lambda: tables_document("PathsResult", tables.values(), scenario=result.case.scenario.name),
         main_table="paths",
@@ -141,30 +109,80 @@ def paths_answer(result: PathsAnswer, *, command: Sequence[str] = ()) -> Answer:
     )
     if result.rests_on_processes and (step := result.bottleneck):
         headline = f"{step['step']} is short of CPU, unless it has more processes."
-        answer = replace(answer, headline=headline, facts=list(_describe_bottleneck(result)), fixes=[])
+        answer = _with_input_blocks_only(answer, result, headline, list(_describe_bottleneck(result)))
     if result.traced:
         return _relate_to_traces(answer, result, result.traced)
     return replace(answer, headline=with_load(headline, result.case.cluster.load))
 
 
+def _with_input_blocks_only(answer: Answer, result: PathsAnswer, headline: str, checked: Sequence[str]) -> Answer:
+    """Withdraw the findings of *answer*, because the simulation is in doubt."""
+    needs = list(blocks.missing_input_blocks(result, list_fixes(result.fixes)))
+    return replace(answer, headline=headline, risks=(), blocks=needs, foot=replace(answer.foot, checked=checked))
+
+
 def _relate_to_traces(answer: Answer, result: PathsAnswer, comparison: TraceComparison) -> Answer:
     """Lead with the load relative to the traces, or with their disagreement."""
     if result.is_contradicted and not result.rests_on_processes:
-        facts = [*(text for _, text in describe_open_objectives(result.objectives)), *_describe_bottleneck(result)]
-        return replace(answer, headline=describe_mismatch(comparison), facts=facts, fixes=list(trace_fixes(result)))
-    mismatch = [Essential(describe_mismatch(comparison))] if comparison.mismatch else []
-    return replace(answer, headline=with_traced_load(answer.headline, comparison), facts=[*mismatch, *answer.facts])
+        objectives = (text for _, text in describe_open_objectives(result.objectives))
+        checked = [*objectives, *_describe_bottleneck(result)]
+        return _with_input_blocks_only(answer, result, describe_mismatch(comparison), checked)
+    is_explained = not comparison.untraced_queues and not result.rests_on_processes  # by a block
+    mismatch = [Essential(describe_mismatch(comparison))] if comparison.mismatch and not is_explained else []
+    headline = with_traced_load(answer.headline, comparison)
+    return replace(answer, headline=headline, foot=Foot(checked=mismatch) + answer.foot)
+
+
+def _list_blocks(result: PathsAnswer, failures: Sequence[FailureGroup], risks: Sequence[Risk]) -> Iterator[Block]:
+    """Yield the blocks that follow the *risks*: first what harms requests, then missing input, then warnings."""
+    fixes = list_fixes(result.fixes)
+    problems = [problem for problem in result.problems if blocks.needs_block(problem)]
+    harmful = [problem for problem in problems if problem.verdict >= Verdict.DEGRADED]
+    explained = {problem.step for problem in harmful}
+    if failures and (risks or result.empty_services or _are_incidental(result, failures)):
+        explained |= {failures[0].step, ENTRY_POINT}
+    yield from blocks.empty_service_blocks(result, fixes)
+    yield from blocks.problem_blocks(harmful, fixes)
+    yield from blocks.failure_blocks(result, failures, fixes, explained)
+    yield from blocks.missing_input_blocks(result, fixes)
+    yield from blocks.problem_blocks([problem for problem in problems if problem not in harmful], fixes)
+    yield from local_routing_blocks(result.tables, fixes)
+
+
+def _describe_failure_details(result: PathsAnswer, failures: Sequence[FailureGroup]) -> Iterator[str]:
+    if failures and _are_incidental(result, failures):
+        place = f" at {step_name(failures[0].step)}" if failures[0].step else ""
+        yield Detail(f"Main cause: {describe_cause(result, failures[0])}{place}.")
+    if any(group.cause == "needs_unmet" for group in failures):
+        yield from _describe_missing_pods(result)
+    if not failures and any(phase["excess"] for phase in result.totals):
+        yield "The queue grows without bound, so requests beyond capacity do not count as successful."
+
+
+def _describe_performance(result: PathsAnswer, main: Grid) -> Iterator[str]:
+    """Yield sentences on the bottleneck and on the latency, unless the table *main* shows it."""
+    if not (result.assumed_steps or result.has_unmatched_names):  # what matches nothing may saturate first
+        yield from _describe_bottleneck(result)
+        yield from _describe_processes(result)
+    if not (result.assumed_steps or result.traced) and main.name != REGIONS:
+        yield from _describe_latency(result)
+    if result.compares_regions and main.name != REGIONS:
+        yield from describe_regions(result.tables)
+    yield from describe_local_overload(result.local_overload)
+    if not result.traced:
+        yield from _describe_single_pods(result)
 
 
 def _summarise(
     result: PathsAnswer, failures: Sequence[FailureGroup], problems: Sequence[Problem]
 ) -> tuple[str, list[str]]:
-    """Return the headline and the remaining findings, worst first."""
+    """Return the headline, and the remaining findings that have no block, worst first."""
     concerns = result.concerns
-    empty = (as_sentence(f"{subject}: the Service selects no pod") for subject in result.empty_services)
+    empty = [as_sentence(f"{subject}: the Service selects no pod") for subject in result.empty_services]
     findings = [(concerns[PathConcern.EMPTY_SERVICES], text) for text in empty]
     findings += describe_open_objectives(result.objectives)
-    findings += [(concerns[concern], text) for concern, text in describe_trace_concerns(result)]
+    trace_concerns = dict(describe_trace_concerns(result))
+    findings += [(concerns[concern], text) for concern, text in trace_concerns.items()]
     if failures:
         incident = map(Detail if _are_incidental(result, failures) else str, describe_incident(result))
         texts = (describe_failures(result, failures), *incident)
@@ -180,9 +198,8 @@ def _summarise(
         text = f"Inferred dependencies may take down {listed(list(at_risk_s), 2)} for {longest}."
         findings.append((concerns[PathConcern.INFERRED_DEPENDENCIES], text))
     if figure := result.failures_in_other_runs:
-        text = (
-            f"Requests fail in {figure['runs_above_zero']} of {result.runs} runs (worst: --seed {figure['high_seed']})."
-        )
+        runs = f"Requests fail in {figure['runs_above_zero']} of {result.runs} runs"
+        text = Sentence(runs, " (worst: ", Option("--seed", str(figure["high_seed"])), ").")
         findings.append((concerns[PathConcern.OTHER_RUNS], text))
     if steps := result.assumed_steps_with_more_load:
         text = f"The capacity of {listed(steps, 2)} is unknown, so the added load may be too much."
@@ -191,7 +208,9 @@ def _summarise(
     if not sent:
         findings.append((concerns[PathConcern.NO_REQUESTS], f"No request is sent in {horizon}."))
     findings.sort(key=lambda finding: -finding[0])
-    sentences = [text for _, text in findings]
+    in_blocks = {*empty, *(problem.text for problem in problems if blocks.needs_block(problem))}
+    in_blocks.add(trace_concerns.get(PathConcern.UNMEASURED_CPU, ""))
+    sentences = [text for position, (_, text) in enumerate(findings) if position == 0 or text not in in_blocks]
     if result.traced:
         sentences = sentences or [describe_success(result, result.traced)]
         return sentences[0], sentences[1:]
@@ -206,11 +225,6 @@ def _are_incidental(result: PathsAnswer, failures: Sequence[FailureGroup]) -> bo
     """Return True if the answer is about a slowdown, and very few requests fail."""
     is_rare = sum(group.failed for group in failures) < MIN_EXPLAINED_SHARE * result.traffic.tally.sent.sum()
     return bool(is_rare and result.traced and result.traced.slowdown)
-
-
-def _has_any_service_time(result: PathsAnswer) -> bool:
-    """Return True if a Service or edge proxy that requests visit has a configured service time."""
-    return any(not stop.station.assumed and not stop.is_pool for stop in result.traffic.plan.visited_stops)
 
 
 def _describe_bottleneck(result: PathsAnswer) -> Iterator[str]:
@@ -293,7 +307,7 @@ def _main_grids(result: PathsAnswer, failures: Sequence[FailureGroup]) -> list[G
     tables, grids = result.tables, []
     if len(tables.get("load_latency", ())):
         grids.append(request_grids.sweep_grid(tables["load_latency"]))
-    if "delays" in tables and _has_any_service_time(result):
+    if "delays" in tables and result.has_any_service_time:
         grids.append(request_grids.delays_grid(tables["delays"]))
     if result.compares_regions and result.is_baseline_up:
         grids.append(regions_grid(tables))
@@ -307,7 +321,7 @@ def _main_grids(result: PathsAnswer, failures: Sequence[FailureGroup]) -> list[G
     hidden = [] if failures else ["Failures"]
     if len(set(tables["paths"].columns["phase"])) == 1:
         hidden.append("Phase")
-    if not _has_any_service_time(result):
+    if not result.has_any_service_time:
         hidden += QUANTILES
     return [*grids, request_grids.without_columns(paths, hidden)]
 
@@ -356,106 +370,4 @@ def _list_outage_risks(result: PathsAnswer) -> list[Risk]:
         impact = risk.impacts[0]
         if impact.is_down and not is_route(impact) and not risk.keys <= result.harmless:
             risks.append(risk)
-    return arrange_risks(risks, create_adviser(run, summary.judged.judge), are_numbered=False).risks
-
-
-def _risk_fix(risk: Risk, command: Sequence[str]) -> FixLine:
-    """Word the fix of *risk* to stand without its block. A merged fix, or one from the catalogue, names no workload."""
-    is_unnamed = risk.parts or (risk.proposal and risk.proposal.known)
-    opening = f"{listed(risk.subjects, 3)}:" if is_unnamed and risk.subject.kind != ENTRY else ""
-    commands = [f"{shlex.join(command)} {risk.trial_options}"] if command and risk.trial_options else []
-    return FixLine(" ".join(filter(None, [opening, risk.fix, risk.where])), commands)
-
-
-def _fixes(
-    result: PathsAnswer, failures: Sequence[FailureGroup], problems: Sequence[Problem], command: Sequence[str]
-) -> Iterator[FixLine]:
-    """Yield fixes for the failed requests *failures* and the other *problems*, most urgent first, with repeats.
-
-    *command* is the command line that gave *result*, which each simulated fix repeats so that the user can try it.
-    """
-    if result.empty_services:
-        yield FixLine("Make the Service's selector match the labels of its pods.")
-    denied_steps = {group.step for group in failures if group.cause in ("denied", "needs_unmet")}
-    denied = [
-        call for call in table_rows(result.tables, "denied_calls") if call["played"] and call["step"] in denied_steps
-    ]
-    for call in denied:
-        target = "DNS" if call["lookup"] else call["called"]
-        yield FixLine(f"Allow {call['caller']} to reach {target} on {call['port']} in the NetworkPolicies.")
-    risks = _list_outage_risks(result)
-    is_entry_first = bool(failures) and failures[0].cause == "edge_down"
-    if is_entry_first:
-        risks.sort(key=lambda risk: risk.subject.kind != ENTRY)
-    if is_entry_first and not (risks and risks[0].subject.kind == ENTRY):  # such as a failover that is only slow
-        dns = result.case.model.dns
-        by_dns = "shorten the DNS TTL" if dns and dns.check_interval_s else "add health checks to DNS"
-        yield FixLine(f"Put a health-checking load balancer in front of the nodes, or {by_dns}.")
-    yield from (_risk_fix(risk, command) for risk in risks)
-    yield from recovery_fixes(result.tables)
-    yield from map(FixLine, serving_fixes(result.traffic.plan))
-    yield from (FixLine(problem.fix) for problem in problems if problem.fix and problem.verdict >= Verdict.DEGRADED)
-    steps, failed = defaultdict[tuple[str, str], list[str]](list), sum(group.failed for group in failures)
-    for remedy in result.tables["remedies"].rows():
-        if remedy["failed"] >= MIN_REMEDY_SHARE * failed and remedy["remedy"] not in ("", SEE_ADVICE):
-            steps[remedy["finding"], remedy["remedy"]].append(remedy["step"])
-    for (finding, action), names in steps.items():
-        yield FixLine(f"For {listed(names, 2)} ({finding}), {action}.")
-    for fix in trace_fixes(result):
-        yield FixLine(Essential(fix.text)) if result.verdict is Verdict.UNKNOWN else fix
-    yield from local_routing_fixes(result.tables)
-    yield from (FixLine(problem.fix) for problem in problems if problem.fix)
-
-
-def _describe_sample(result: PathsAnswer) -> Iterator[str]:
-    """Yield a sentence on the precision of the totals in the longest phase, if only a sample was simulated."""
-    simulated, sent = result.traffic.simulated_requests, int(result.traffic.tally.sent.sum())
-    if simulated == sent:
-        return
-    total, margins = max(result.totals, key=lambda phase: phase["sent"]), []
-    if total["answered"] < total["sent"] and total["answered_low_percent"] is not None:
-        margin = total["answered_percent"] - total["answered_low_percent"]
-        margins.append(f"failures {_format_margin(margin, 100 - total['answered_percent'])}")
-    for name in request_grids.MAIN_QUANTILES:
-        value_s, high_s = total[f"{name}_s"], total[f"{name}_high_s"]
-        if high_s:
-            margins.append(f"{name} {_format_margin(high_s - value_s, value_s)}")
-    precision = f"; overall {', '.join(margins)} (95% confidence)" if margins else ""
-    yield f"Sampled {format_share(simulated, sent)} of the requests{precision}."
-
-
-def _format_margin(margin: float, value: float) -> str:
-    return f"±{math.ceil(100 * margin / value)}%"
-
-
-def _caveats(result: PathsAnswer, failures: Sequence[FailureGroup]) -> Iterator[str]:
-    case, assumption = result.case, result.assumption
-    yield from requests_outside(case)
-    yield from trace_caveats(result)
-    calls = table_rows(result.tables, "denied_calls")
-    if undecided := list(
-        dict.fromkeys(f"{call['caller']} to {call['called']}" for call in calls if not call["played"])
-    ):
-        yield f"NetworkPolicies may deny {listed(undecided, 2)}; simulated as allowed."
-    yield from serving_caveats(result.traffic.plan)
-    lost = sum(group.failed for group in failures if group.cause == "lost")
-    is_graceful = any(fault.kind == "Operation" or fault.action in GRACEFUL_FAULTS for fault in case.scenario.faults)
-    is_configured = any(timing.stop_s is not None for timing in case.model.pod_timings)
-    if lost and is_graceful and not is_configured and lost >= MIN_LOST_SHARE * sum(group.failed for group in failures):
-        delay = duration(case.model.kubelet.stop_s)
-        yield f"Pods are assumed to exit {delay} after SIGTERM, dropping open requests (podTimings.stop)."
-    if assumed := result.assumed_steps:
-        if _has_any_service_time(result):
-            yield f"Service times of {listed(assumed, 2)} are assumed; set them in the Model (-o model)."
-        else:
-            yield "Latency and capacity are unknown; set service times in the Model (-o model)."
-    if assumption and (assumption.source != ASSUMED or assumption.basis is Basis.ASSUMED_USAGE):
-        yield from assumed_caveats(assumption)  # the default rate has its own note
-    if case.document is None and result.lacks_requests_for_p99:
-        budget = f"{duration(MAX_P99_HORIZON_S)} or {MAX_P99_REQUESTS:,} requests"
-        yield f"Too few requests succeed for a p99 (limit: {budget}); set a longer horizon in a Scenario."
-    yield from _describe_sample(result)
-    if not (case.scenario.faults or result.traced):
-        yield "No fault is simulated; add a Scenario with -f."
-    if failures:
-        yield "Only retries configured in the Model are simulated."
+    return arrange_risks(risks, create_adviser(run, summary.judged.judge)).risks

@@ -2,6 +2,7 @@
 
 from collections.abc import Iterator
 
+from gxsim.commands.traffic.paths.fixes import find_stopping_pods
 from gxsim.model.k8s.cluster import Service
 from gxsim.model.k8s.pod import PodTemplate
 from gxsim.traffic.topology.routes import TrafficPlan
@@ -10,26 +11,8 @@ from gxsim.traffic.topology.routes import TrafficPlan
 def serving_caveats(plan: TrafficPlan) -> list[str]:
     """List the guesses that decide when stopping pods begin to refuse connections."""
     return list(
-        dict.fromkeys(text for service, template in _stopping_pods(plan) for text in _guesses(service, template))
+        dict.fromkeys(text for service, template in find_stopping_pods(plan) for text in _guesses(service, template))
     )
-
-
-def serving_fixes(plan: TrafficPlan) -> list[str]:
-    """List a fix for each preStop hook that stops its server before it sleeps."""
-    containers = ((service, service.serving_container(template)) for service, template in _stopping_pods(plan))
-    fixes = (
-        f"Sleep before stopping the server in the preStop hook of {service.key} (container {container.name})."
-        for service, container in containers
-        if container.pre_stop.stops_first
-    )
-    return list(dict.fromkeys(fixes))
-
-
-def _stopping_pods(plan: TrafficPlan) -> Iterator[tuple[Service, PodTemplate]]:
-    """Yield the Service and template of the pods that terminate during the run and then refuse connections."""
-    for stop in plan.visited_stops:
-        if stop.service is not None and not stop.station.accepts_while_stopping:
-            yield from ((stop.service, template) for template in stop.terminated_templates)
 
 
 def _guesses(service: Service, template: PodTemplate) -> Iterator[str]:

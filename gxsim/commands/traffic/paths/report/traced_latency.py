@@ -3,22 +3,21 @@
 import math
 from collections.abc import Iterator
 
-from gxsim.analysis.base.verdict import Verdict
 from gxsim.analysis.latency.trace_comparison import TraceComparison
 from gxsim.analysis.scenario.traffic_problems import Row, step_name
 from gxsim.commands.traffic.paths.simulate import PathConcern, PathsAnswer
 from gxsim.model.base.notes import GapReason, NoteCode
-from gxsim.report.common.answer import Essential, FixLine
 from gxsim.report.common.caveats import note_caveats
 from gxsim.report.text.formatting import latency, listed, percent
 from gxsim.report.text.grid import Grid, Heading, row
 from gxsim.traffic.capacity import CPU, SERVERS
+from gxsim.util.sentences import Option, Sentence
 from gxsim.util.units import counted
 
 
 def traced_latency_grid(comparison: TraceComparison, *, is_lower_bound: bool) -> Grid:
     """Tabulate p50 and p99 by path, the busiest first, below the total of several."""
-    titles = {"traced": "Traced p50/p99", "today": "Simulated today"}
+    titles = {"traced": "Traced (p50 / p99)", "today": "Simulated today"}
     if comparison.is_changed:
         titles["changed"] = "After the change, at best" if is_lower_bound else "After the change"
     *paths, total = comparison.table.rows()
@@ -96,24 +95,6 @@ def with_traced_load(headline: str, comparison: TraceComparison) -> str:
     return f"At {load}, {headline[0].lower()}{headline[1:]}"
 
 
-def trace_fixes(result: PathsAnswer) -> Iterator[FixLine]:
-    """Yield the input that would settle what the traces leave open."""
-    if result.traced and result.traced.untraced_queues:
-        step = result.traced.untraced_queues[0]
-        yield FixLine(f"Trace the caller of {step}, or a quieter time: its spans omit the wait for a worker.")
-    elif result.traced and result.traced.mismatch:
-        yield FixLine("Check the rate, workers and pools (-o model), or use traces from a quieter time.")
-    elif result.traced and result.traced.has_many_errors:
-        yield FixLine("Use traces from a healthy period, sampled without a preference for errors.")
-    elif result.unproven_steps:
-        yield FixLine(
-            f"Set the workers in a Model: stations: [{{step: {next(iter(result.unproven_steps))}, servers: N}}]"
-        )
-    if limited := result.unchecked_cpu_limits:
-        text = f"Add the CPU usage of {listed(limited, 2)} from the traced period: -f usage.csv"
-        yield FixLine(Essential(text) if result.verdict is Verdict.UNKNOWN else text)
-
-
 def describe_unmatched_names(result: PathsAnswer) -> Iterator[str]:
     """Yield sentences on the names in traces that match no single object, whose capacity is therefore not simulated."""
     if result.beginning and (result.traced or result.unusable_traces):
@@ -125,4 +106,5 @@ def trace_caveats(result: PathsAnswer) -> Iterator[str]:
     unmeasured = [stop.name for stop in result.unmeasured_stops]
     is_gap = any(gap.reason is GapReason.NO_USAGE for gap in result.gaps)
     if unmeasured and not (result.unchecked_cpu_limits or is_gap):
-        yield f"The CPU of {listed(unmeasured, 2)} is not simulated; add usage with -f."
+        problem = f"The CPU of {listed(unmeasured, 2)} is not simulated, and may run out first"
+        yield Sentence(problem, "; add usage with ", Option("-f"), ".")

@@ -5,7 +5,7 @@ import pytest
 import gxsim
 from gxsim.analysis.base.verdict import Verdict
 from gxsim.analysis.outage.standard_failures import standard_failures
-from gxsim.commands.failures.alerts.alerts import judge_failure
+from gxsim.commands.failures.alerts.result import judge_failure
 from gxsim.commands.report.render import render
 from tests.support.answers import assert_fits_screen, assert_transcript, screen
 

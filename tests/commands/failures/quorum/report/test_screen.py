@@ -8,7 +8,7 @@ from gxsim.analysis.base.verdict import Verdict
 from gxsim.cli import app
 from gxsim.commands.report.render import render
 from tests.support import builders
-from tests.support.answers import assert_fits_screen, assert_transcript, grid_rows, screen
+from tests.support.answers import assert_fits_screen, assert_transcript, foot_of, grid_rows, screen
 from tests.support.paths import SHARED
 
 KUBEOPS = SHARED / "truth/dumps/kubeops/dump.json"
@@ -40,13 +40,13 @@ def test_a_node_that_holds_a_majority_comes_first():
     answer = render(gxsim.quorum(KUBEOPS))
     assert answer.verdict is Verdict.AT_RISK
     assert grid_rows(answer.table)[0]["Group"] == "kubeops/opensearch-cluster-master"
-    assert answer.next_command == ["lose", "env016ar130-worker02"]
+    assert answer.foot.next_step.command.arguments == ("lose", "env016ar130-worker02")
     assert_fits_screen(screen(answer))
 
 
 @pytest.mark.slow
 def test_a_member_that_is_down_is_named_with_a_fix():
     output = CliRunner().invoke(app, ["quorum", "-f", "gx", "--scale", "fabric/orderer2=0"]).stdout
-    assert "Fix: Bring back member orderer2-0 of orderers." in output
-    assert "Changed: --scale fabric/orderer2=0" in output
+    assert "To do:  Bring back member orderer2-0 of orderers." in output
+    assert foot_of(output)["Changed"] == "--scale fabric/orderer2=0"
     assert "no node (orderer2-0)" in output

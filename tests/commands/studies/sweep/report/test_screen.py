@@ -7,7 +7,7 @@ from gxsim.analysis.base.verdict import Verdict
 from gxsim.commands.report.render import render
 from gxsim.commands.studies.sweep import sweep as sweep_module
 from gxsim.commands.studies.sweep.report.pictures import find_colour_limits
-from tests.support.answers import assert_fits_screen, assert_transcript, grid_rows, screen
+from tests.support.answers import advice, assert_fits_screen, assert_transcript, grid_rows, screen
 from tests.support.studies import CART, GRACE, REPLICAS, Serial, scenario, study, write
 
 pytestmark = pytest.mark.slow
@@ -44,7 +44,7 @@ def test_the_fix_names_the_best_point_that_meets_the_expectations():
     answer = render(gxsim.sweep(study(GRACE, measures=[CART, f"{CART} > 5m40s"])))
     assert answer.verdict is Verdict.AT_RISK
     assert "grace=20s" in answer.headline
-    assert "grace=60s" in answer.fixes[0].text
+    assert "grace=60s" in advice(answer, "To do")[0]
 
 
 def test_transcript_of_paired_runs(request):

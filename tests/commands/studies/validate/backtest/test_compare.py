@@ -466,7 +466,7 @@ def test_pods_of_namespaces_that_one_file_does_not_cover_are_not_compared(tmp_pa
     assert names >= {"kube-system", "monitoring", "fabric"}
     document = json.loads(CliRunner().invoke(app, ["validate", *map(str, files), "-o", "json"]).output)
     assert document["notCompared"] == {files[limited].name: sorted(names)}
-    caveat = render(comparison).caveats[0]
+    caveat = render(comparison).foot.not_checked[0]
     assert min(names) in caveat
     assert files[limited].name in caveat
 

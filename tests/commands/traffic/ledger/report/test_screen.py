@@ -11,7 +11,7 @@ from gxsim.fabric.elections import list_leaders
 from gxsim.model.spec.fault import Fault, FaultSelector
 from gxsim.report.sections.channel_grids import LATENCY_CAVEAT, format_latency_range, latency_caveats
 from tests.support import builders
-from tests.support.answers import assert_fits_screen, assert_transcript, grid_rows, screen
+from tests.support.answers import advice, assert_fits_screen, assert_transcript, grid_rows, screen
 
 pytestmark = pytest.mark.slow
 
@@ -32,8 +32,8 @@ def test_a_healthy_channel_is_ok_and_has_the_latency_caveat(request, healthy):
     assert answer.verdict is Verdict.OK
     assert LATENCY_CAVEAT in screen(answer)
     assert "assumed rate" in answer.headline
-    assert "36 writes/s" in answer.caveats[0]
-    assert grid_rows(answer.table)[0]["Stall"] == "none"
+    assert "36 writes/s" in answer.foot.assumed[0]
+    assert grid_rows(answer.table)[0]["Longest stall"] == "none"
     assert_transcript(request, "ledger_ok", screen(answer))
 
 
@@ -78,12 +78,12 @@ def test_reads_go_stale_while_ordering_continues(workload, stage, verdict):
     assert 0 < longest["catch_up_s"] < 300
     assert ("still commits writes" if stage == "projector" else "unconfirmed") in render(result).headline
     assert set(result.impacts) <= set(result.result.impacts)
-    assert workload.partition("/")[2] in render(result).fixes[0].text
+    assert workload.partition("/")[2] in advice(result, "To do")[0]
 
 
 def test_a_harmless_fault_gets_no_advice_on_the_chaincode():
     result = fail_for_five_minutes("NodeChaos", "node-stop", nodes=["srv1117946"])
-    assert (result.verdict, render(result).fixes) == (Verdict.OK, [])
+    assert (result.verdict, len(result.fixes)) == (Verdict.OK, 0)
 
 
 def test_resubmitted_writes_are_not_lost_and_users_who_are_cut_off_add_no_backlog():
@@ -92,7 +92,7 @@ def test_resubmitted_writes_are_not_lost_and_users_who_are_cut_off_add_no_backlo
     assert series.resubmitted == series.lost > 0
     assert (result.verdict, longest["stage"]) == (Verdict.OUTAGE, "ordering")
     assert longest["backlog"] == pytest.approx(27 * (longest["to_s"] - longest["from_s"]), rel=0.08)
-    assert len(screen(render(result)).split("\n\n")[-1].splitlines()) <= 5
+    assert_fits_screen(screen(result))
 
 
 @pytest.mark.parametrize("hits_leader", [True, False])

@@ -21,7 +21,7 @@ def test_a_healthy_run_shows_latency_and_the_bottleneck(request, tmp_path):
 def test_failed_requests_are_ranked_by_count_and_add_up(request, tmp_path):
     result = gxsim.paths(small_world(tmp_path, loss=("one", "200s", "200s")))
     answer = render(result)
-    counts = [int(cause["Failed"].replace(",", "")) for cause in grid_rows(answer.table)]
+    counts = [int(cause["Failed requests"].replace(",", "")) for cause in grid_rows(answer.table)]
     assert answer.verdict is Verdict.OUTAGE
     assert counts == sorted(counts, reverse=True)
     assert sum(counts) == sum(result.tables["request_failures"].columns["failed"])

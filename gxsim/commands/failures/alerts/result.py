@@ -1,0 +1,106 @@
+"""The result of ``gxsim alerts``, and its verdict on each subject."""
+
+from collections.abc import Mapping
+from dataclasses import dataclass, field
+from enum import Enum, auto
+from typing import Any
+
+from gxsim.analysis.base.fix_table import tabulate_fixes
+from gxsim.analysis.base.result import CommandResult
+from gxsim.analysis.base.verdict import Verdict, derive_verdict
+from gxsim.analysis.inputs.input_summary import InputSummary
+from gxsim.analysis.scenario.alert_runs import AbsentPrometheus
+from gxsim.analysis.scenario.expectations import ExpectationResult
+from gxsim.loader.case import Case
+from gxsim.model.base.table import Table
+from gxsim.model.prometheus.alert_verdicts import WITHOUT_NEED
+
+
+class AlertConcern(Enum):
+    """A subject on which ``alerts`` passes a verdict."""
+
+    EXPECTATIONS = auto()
+    ABSENT_PROMETHEUS = auto()
+    COVERAGE = auto()  # whether each failure notifies someone
+    STALE_DATA = auto()
+    DENIED_CONNECTIONS = auto()
+    FALSE_ALARMS = auto()
+    BROKEN_RULES = auto()
+
+
+def judge_failure(failure: Mapping[str, Any]) -> Verdict:
+    """Rate how well a failure is reported. A missed outage is worse than a missed failure that users do not see."""
+    if failure["notified_after_s"] is not None:
+        is_too_late = failure["to_s"] is not None and failure["from_s"] + failure["notified_after_s"] >= failure["to_s"]
+        return Verdict.WARNING if is_too_late else Verdict.OK
+    if failure["is_unknown"] or failure["possible_alerts"]:
+        return Verdict.UNKNOWN
+    return Verdict.AT_RISK if failure["services"] else Verdict.WARNING
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Alerting(CommandResult):
+    """The result of ``alerts``, for a Scenario or for the standard failures.
+
+    ``verdicts`` covers the Scenario's ``fires`` and ``notified`` expectations. ``kinds`` maps the name of each standard
+    failure to its kind. ``refused_connections`` lists the scrapes and notifications that NetworkPolicies deny, and is
+    None without policies. ``lags`` covers the probes that allow a maximum age, and is None without any. ``absent``
+    lists the Prometheus servers that are down even without a fault.
+    """
+
+    alerts: Table
+    alert_failures: Table
+    silent_rules: Table
+    alert_rules: Table
+    receivers: Table
+    beginning: InputSummary
+    case: Case = field(repr=False)
+    horizon_s: float
+    refused_connections: Table | None = None
+    lags: Table | None = None
+    fixes: Table = field(default_factory=lambda: tabulate_fixes(()))
+    verdicts: tuple[ExpectationResult, ...] = ()
+    kinds: Mapping[str, str] = field(default_factory=dict, repr=False)
+    absent: tuple[AbsentPrometheus, ...] = ()
+
+    @property
+    def passed(self) -> bool:
+        """True if every expectation holds."""
+        return all(verdict.holds for verdict in self.verdicts)
+
+    @property
+    def harm(self) -> Verdict:
+        """The worst verdict of ``concerns``."""
+        return max(self.concerns.values())
+
+    @property
+    def concerns(self) -> dict[AlertConcern, Verdict]:
+        """The verdict on each subject."""
+        denials, rules = self.refused_connections, self.alert_rules.columns
+        is_denied = denials is not None and any(denials.columns["is_certain"])
+        return {
+            AlertConcern.EXPECTATIONS: derive_verdict(is_blocked=not self.passed),
+            AlertConcern.ABSENT_PROMETHEUS: Verdict.OUTAGE if self.absent else Verdict.OK,
+            AlertConcern.COVERAGE: max(map(judge_failure, self.alert_failures.rows()), default=Verdict.OK),
+            AlertConcern.STALE_DATA: self._judge_stale_data(),
+            AlertConcern.DENIED_CONNECTIONS: derive_verdict(has_warnings=is_denied),
+            AlertConcern.FALSE_ALARMS: derive_verdict(has_warnings=WITHOUT_NEED in rules["verdict"]),
+            AlertConcern.BROKEN_RULES: derive_verdict(has_warnings=any(rules["problem"])),
+        }
+
+    @property
+    def relevant_alerts(self) -> list[dict[str, Any]]:
+        """The rows of ``alerts`` that belong to a failure, or all of them if nothing fails."""
+        return [alert for alert in self.alerts.rows() if alert["failure"] or not len(self.alert_failures)]
+
+    @property
+    def broken_rules(self) -> list[dict[str, Any]]:
+        """The rules that have a mistake, starting with those that catch the most extra failures once corrected."""
+        broken = (rule for rule in self.alert_rules.rows() if rule["problem"])
+        return sorted(broken, key=lambda rule: rule["failures"] - rule["corrected_failures"])
+
+    def _judge_stale_data(self) -> Verdict:
+        alerts = self.relevant_alerts
+        if self.lags is None or any(alert["notified_after_s"] is not None for alert in alerts):
+            return Verdict.OK
+        return Verdict.UNKNOWN if any(alert["notifications"] is None for alert in alerts) else Verdict.AT_RISK
