@@ -12,36 +12,9 @@ from gxsim.cli import app
 from gxsim.cli.common import answers
 from tests.support import builders
 from tests.support.answers import assert_brief_closing, screen
+from tests.support.command_lines import SNAPSHOT, WITH_TABLES
 from tests.support.paths import ROOT, TESTS
 
-SNAPSHOT = "-f stored/snapshot.json"
-WITH_TABLES = {
-    "advise": f"{SNAPSHOT} --tries 1",
-    "alerts": "stored/loss.yaml -f stored/rules.yaml",
-    "audit": "stored/claims.yaml --only cores",
-    "availability": SNAPSHOT,
-    "bench": "suite.yaml --no-speed",
-    "can-i": f"get secrets -n shop {SNAPSHOT}",
-    "check": SNAPSHOT,
-    "diff": "cluster.yaml failing.yaml",
-    "drain": f"worker-2 {SNAPSHOT} --no-advise",
-    "explain": f"shop/web {SNAPSHOT}",
-    "forecast": f"{SNAPSHOT} --growth 10%/month --horizon 180d --paths 100",
-    "graph": SNAPSHOT,
-    "headroom": SNAPSHOT,
-    "ledger": "ten-minutes.yaml --rate 5",
-    "lose": f"worker-2 {SNAPSHOT} --for 10m",
-    "optimise": SNAPSHOT,
-    "paths": "-f stored/loss.yaml --rate 1 --no-advise",
-    "place": SNAPSHOT,
-    "quorum": "scenario.yaml",
-    "reach": SNAPSHOT,
-    "run": "stored/loss.yaml --no-advise",
-    "size": "-f stored/tenant.yaml --shape m6i.xlarge",
-    "survive": SNAPSHOT,
-    "sweep": "stored/study.yaml --jobs 1 --out out",
-    "whatif": f"{SNAPSHOT} --scale shop/web=3",
-}
 WITH_LIST = {"scenarios": ("", "tables"), "validate": ("recordings", "families")}
 WITH_FILES = {"init": f"{SNAPSHOT} --out out", "snapshot": f"out/snapshot.json {SNAPSHOT}"}
 

@@ -3,7 +3,7 @@
 import pytest
 
 from gxsim.analysis.base.verdict import Verdict
-from gxsim.report.common.answer import Answer, Essential, FixLine
+from gxsim.report.common.answer import Answer
 from gxsim.report.common.caveats import NOTES_GRID
 from gxsim.report.common.pointers import Pointers
 from gxsim.report.terminal import VERBOSE_LINES, Screen, terminal_lines
@@ -15,13 +15,12 @@ def grid(name, rows):
     return Grid(name=name, title=name.capitalize(), columns=(Heading("Name"),), rows=cells)
 
 
-def lines_of(sizes, *, rows=3, fixes=(), wide=False, reserved_lines=0):
+def lines_of(sizes, *, rows=3, wide=False, reserved_lines=0):
     grids = [grid(f"detail{number}", size) for number, size in enumerate(sizes)]
     answer = Answer(
         verdict=Verdict.OUTAGE,
         headline="Down.",
         table=grid("main", rows),
-        fixes=fixes,
         details=lambda: grids,
         document=lambda: {"tables": {"main": {}, "detail0": {}}},
     )
@@ -55,22 +54,6 @@ def test_a_short_table_stays_whole_and_only_real_tables_are_named():
 def test_wide_has_no_budget():
     lines = lines_of([500, 200], rows=300, wide=True)
     assert [count(lines, name) for name in ("main", "detail0", "detail1")] == [300, 500, 200]
-
-
-def test_commands_give_way_before_fixes_and_keep_their_safeguard():
-    fixes = [FixLine(f"Fix {number}.", [f"delete {number}"], [f"save {number}"]) for number in range(20)]
-    words = [line.removeprefix("Fix:").split() for line in lines_of([500], fixes=fixes)]
-    assert sum(line[:1] == ["Fix"] for line in words) == 20
-    deleted, saved = ([line[1] for line in words if line[:1] == [verb]] for verb in ("delete", "save"))
-    assert deleted == saved
-    assert 0 < len(deleted) < 20
-
-
-def test_an_essential_fix_is_never_left_out():
-    fixes = [*(FixLine(f"Fix {number}.") for number in range(200)), FixLine(Essential("Back it up."))]
-    lines = lines_of([], fixes=fixes)
-    assert len(lines) <= VERBOSE_LINES
-    assert "     Back it up." in lines
 
 
 def test_the_lines_that_the_command_prints_afterwards_count_towards_the_budget():

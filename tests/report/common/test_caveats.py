@@ -14,7 +14,8 @@ from gxsim.model.k8s.selectors import LabelSelector, Requirement
 from gxsim.model.spec.model import Model
 from gxsim.model.spec.scenario import Scenario
 from gxsim.report.common.answer import Answer
-from gxsim.report.common.caveats import MAX_CAVEAT_LENGTH, input_grid, ranked_caveats
+from gxsim.report.common.block import Foot
+from gxsim.report.common.caveats import MAX_CAVEAT_LENGTH, describe_input, input_grid
 from gxsim.report.common.input_summary import input_summary_document
 from tests.support.answers import grid_rows
 
@@ -41,7 +42,7 @@ def begun(cluster: Cluster, origins: tuple[int, ...], *notes: Note, pending: int
 
 
 def caveats(initial, **fields):
-    return ranked_caveats(Answer(headline="", beginning=initial, document=dict, **fields))
+    return describe_input(Answer(headline="", beginning=initial, document=dict, **fields)).sentences
 
 
 def test_a_clean_snapshot_has_no_caveat():
@@ -72,7 +73,7 @@ def test_skipped_objects_come_first_and_fit_a_line():
         Note(category=LEFT_OUT, subject=f"Deployment shop/{name * 30}", reason="x" * 80, no_gap=NoGap.AS_IN_CLUSTER)
         for name in "abc"
     ]
-    first, second = caveats(begun(CLUSTER, (ORIGIN_SNAPSHOT,), *notes), caveats=["Another."])
+    first, second = caveats(begun(CLUSTER, (ORIGIN_SNAPSHOT,), *notes), foot=Foot(not_checked=["Another."]))
     assert "shop/aaa" in first
     assert len(first) <= MAX_CAVEAT_LENGTH
     assert second == "Another."

@@ -1,5 +1,7 @@
 """Every format says what was changed, and which change had no effect."""
 
+import re
+
 import pytest
 
 import gxsim
@@ -19,7 +21,7 @@ def answer(**changes):
 
 @pytest.mark.parametrize("show", [lambda shown: "\n".join(terminal_lines(shown)), answer_markdown, answer_html])
 def test_text_names_the_changes(show):
-    text = show(answer(scale=["shop/web=3", "shop/api=1"]))
+    text = re.sub("`|<[^>]*>", "", show(answer(scale=["shop/web=3", "shop/api=1"])))
     assert "Changed:" in text
     assert "--scale shop/api=1 has no effect" in text
     assert "--scale shop/web=3" in text

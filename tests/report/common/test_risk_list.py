@@ -2,7 +2,7 @@
 
 import pytest
 
-from gxsim.analysis.base.change import Change
+from gxsim.analysis.base.change import WITH, Change
 from gxsim.analysis.base.fix_table import Fix, Label
 from gxsim.analysis.base.verdict import Verdict
 from gxsim.analysis.targets.importance import FOUNDATION
@@ -139,7 +139,7 @@ def test_a_wide_screen_has_a_row_with_the_same_texts_for_every_risk():
 
 def test_only_verbose_gives_the_options_that_repeat_a_trial():
     report = answer(
-        risk("shop/web", fixes=(Fix(Label.TO_DO, "Add a pod.", changes=(Change("--with", "replica=shop/web"),)),))
+        risk("shop/web", fixes=(Fix(Label.TO_DO, "Add a pod.", changes=(Change(WITH, "replica=shop/web"),)),))
     )
     assert ["Try:    --with replica=shop/web" in screen(report, verbose=flag) for flag in (False, True)] == [
         False,

@@ -192,7 +192,7 @@ def test_a_subject_has_no_generated_suffix(judge, name, expected):
 def test_lost_data_gets_a_headline_without_an_outage_but_a_warning_gets_none(judge):
     assessment, down = assess(judge, outage("shop/orders")), describe(judge, outage("shop/orders"))
     lost, warning = (replace(down, stake=Stake(KEY, urgency)) for urgency in (Urgency.DATA_LOSS, Urgency.WARNING))
-    assert describe_leading_failures(assessment, [lost], None) == f"Losing {NAMES[0]} loses the data of shop/orders."
+    assert describe_leading_failures(assessment, [lost], None) == "Losing ip-1 loses the data of shop/orders."
     assert describe_leading_failures(assessment, [warning], None) == ""
 
 

@@ -10,7 +10,9 @@ from gxsim.report.common.answer import Answer
 from gxsim.report.terminal import Screen, terminal_lines
 from gxsim.report.text.column_widths import wrap_cell
 from gxsim.report.text.grid import Grid, Heading, drop_constant_columns, row
+from gxsim.report.text.paragraphs import wrap_sentence
 from gxsim.report.text.wrapping import display_width, wrap_text
+from gxsim.util.sentences import Code, Sentence
 
 WORDS = ("7", "128 ms", "node-a", "shop/web-5d8f7c9b6d-x2x4q", "no node fits:", "Insufficient", "数据库", "é–")
 
@@ -92,11 +94,11 @@ def test_a_name_in_a_sentence_wraps_after_a_slash_or_a_hyphen_only():
 )
 def test_a_command_in_a_sentence_stays_in_one_line(command):
     for width in range(10, 70):
-        lines = wrap_text(f"What helps is this: {command}, and then a few more words.", width)
+        lines = wrap_sentence(Sentence("What helps is this: ", Code(command), ", and then a few more words."), width)
         assert any(command in line for line in lines)
         assert all(len(line) <= width or line == f"{command}," for line in lines)
 
 
 def test_a_command_in_the_last_column_stays_in_one_line():
     command = f"kubectl drain {'long-' * 12}name --ignore-daemonsets"
-    assert command in printed(grid_of(("kubectl",), (command,)), 80)
+    assert command in printed(grid_of(("kubectl",), (Sentence(Code(command)),)), 80)

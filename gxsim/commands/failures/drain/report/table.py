@@ -14,6 +14,7 @@ from gxsim.commands.failures.drain.report.drain_outages import UNTIL, Plan, Row
 from gxsim.report.common.ranges import grid_of_ranges
 from gxsim.report.text.formatting import duration, listed, time_range
 from gxsim.report.text.grid import Cell, Grid, Heading, headings, row
+from gxsim.util.sentences import Code, Sentence
 
 ROLES = {"server": "control plane", "worker": "worker"}
 
@@ -160,5 +161,5 @@ def _unavailability_cell(pod: Row) -> Cell:
 
 
 def _commands_grid(plan: DrainPlan) -> Grid:
-    rows = tuple(row(command) for command in plan.commands)
+    rows = tuple(row(Sentence(Code(command))) for command in plan.commands)
     return Grid(name="commands", title="Commands", columns=(Heading("kubectl"),), rows=rows)

@@ -1,0 +1,142 @@
+"""What an answer suggests can be run, in the shell and in Python, and none of it hides in plain text."""
+
+import ast
+import re
+import shlex
+import shutil
+from functools import cache
+from pathlib import Path
+
+import pytest
+import typer.main
+from typer.testing import CliRunner
+
+import gxsim
+from gxsim.cli import app
+from gxsim.cli.common import answers
+from gxsim.cli.help import ENTRIES
+from gxsim.notebook.python_advice import spell_as_python
+from gxsim.report.common.outline import build_outline
+from gxsim.report.common.spelling import with_input_options
+from gxsim.util.sentences import Code, Command, Option, list_parts
+from tests.support import builders
+from tests.support.command_lines import SNAPSHOT, WITH_TABLES
+from tests.support.paths import ROOT, TESTS
+
+SHOP = f"-f {ROOT / 'docs/example/shop.yaml'}"
+LINES = [
+    *(f"{command} {arguments}" for command, arguments in WITH_TABLES.items()),
+    *(f"{words} {SHOP}" for words in ("survive", "check", "lose worker-2", "drain worker-2", "headroom", "size")),
+    f"survive {SNAPSHOT} --max-downtime 1m",
+    f"headroom {SNAPSHOT} --scale shop/web=40",
+    f"place {SNAPSHOT} --scale shop/web=40",
+]
+PLACEHOLDER = re.compile(r"\b[A-Z]{3,}\b|\bN\b")
+
+
+@cache
+def list_options(name):
+    """Return the options of the subcommand *name*, each with whether it takes a value."""
+    group = typer.main.get_command(app)
+    command = group.get_command(group.make_context("gxsim", [], resilient_parsing=True), name)
+    options = (option for option in command.params if option.param_type_name == "option")
+    return {flag: not option.is_flag for option in options for flag in (*option.opts, *option.secondary_opts)}
+
+
+@cache
+def list_all_options():
+    return {flag for name in ENTRIES for flag in list_options(name)}
+
+
+def find_plain_commands(text):
+    """Return the commands and options of gxsim that are in the plain parts of *text*."""
+    plain = " ".join(part for part in list_parts(text) if isinstance(part, str))
+    commands = re.findall(rf"\bgxsim (?:{'|'.join(ENTRIES)})(?![\w-])", plain)
+    return commands + [flag for flag in re.findall(r"(?<![\w-])--?[a-z][a-z-]*", plain) if flag in list_all_options()]
+
+
+def invoke(words):
+    result = CliRunner().invoke(app, list(words), catch_exceptions=False)
+    assert result.exit_code in (0, 1), f"{shlex.join(words)}: {result.output}"
+
+
+@pytest.fixture
+def ask(tmp_path, monkeypatch):
+    """Return a function that runs a command line among the example documents, and returns its Answer and Screen."""
+    monkeypatch.chdir(shutil.copytree(TESTS / "released" / "documents", tmp_path / "documents"))
+    Path("out").mkdir()
+    builders.write_yaml("ten-minutes.yaml", [builders.document("Scenario", base="gx", horizon="10m")])
+    shown = []
+    monkeypatch.setattr(answers, "terminal_lines", lambda *arguments: shown.append(arguments) or [])
+
+    def run(line):
+        invoke(shlex.split(line))
+        return shown[-1]
+
+    return run
+
+
+def list_texts(outline):
+    entries = (entry.text for block in outline.blocks for entry in block.list_entries(verbose=True))
+    return [*(block.title for block in outline.blocks), *entries, *outline.foot.sentences]
+
+
+def list_commands(outline):
+    """Return the gxsim commands of *outline* that are complete, and not only named."""
+    parts = [part for text in list_texts(outline) for part in list_parts(text) if isinstance(part, Command)]
+    parts = [part for part in parts if part.arguments[1:] or part.options]
+    parts = [part for part in parts if all(option.value or not takes_value(part, option) for option in part.options)]
+    parts += [outline.foot.next_step.command] if outline.foot.next_step else []
+    return [part for part in dict.fromkeys(parts) if part.program == "gxsim" and not PLACEHOLDER.search(str(part))]
+
+
+def takes_value(command, option):
+    return command.program == "gxsim" and list_options(command.arguments[0])[option.name]
+
+
+@pytest.mark.slow_variations
+@pytest.mark.parametrize(
+    "line", sorted(LINES, key=lambda line: not line.startswith("check")), ids=lambda line: line[:24]
+)
+def test_every_suggested_command_runs_and_none_is_plain_text(ask, line):
+    answer, screen = ask(line)
+    outline = build_outline(answer, max_blocks=None, max_label_lines=None)
+    assert {
+        text: found for text in (answer.headline, *list_texts(outline)) if (found := find_plain_commands(text))
+    } == {}
+    inputs = list(screen.input_options)
+    for command in list_commands(outline):
+        invoke([*command.words[1:], *inputs])
+        python = spell_as_python(command)
+        if isinstance(python, Code) and inputs[:1] == ["-f"]:
+            assert repr(eval(python.text, {"cluster": gxsim.cluster(inputs[1])}))  # noqa: S307
+    if step := with_input_options(outline, inputs).foot.next_step:
+        assert step.purpose
+
+
+def test_plain_text_is_found_but_not_the_options_of_other_programs():
+    assert find_plain_commands("Run gxsim size, or add --runs 2.") == ["gxsim size", "--runs"]
+    assert find_plain_commands("gxsim simulates it. Raise --quota-backend-bytes.") == []
+
+
+def test_every_option_in_the_source_exists():
+    """This covers the rare sentences too, which no example reaches."""
+    unknown = []
+    for path in ROOT.glob("gxsim/**/*.py"):
+        source = path.read_text()
+        calls = (
+            (node for node in ast.walk(ast.parse(source)) if isinstance(node, ast.Call))
+            if "gxsim_command(" in source
+            else ()
+        )
+        for call in calls:
+            if getattr(call.func, "id", "") == "gxsim_command" and isinstance(call.args[0], ast.Constant):
+                name = call.args[0].value
+                flags = [flag for word in call.args[1:] if (flag := read_option(word))]
+                unknown += [f"{path.name}: {name} {flag}" for flag in flags if flag not in list_options(name)]
+    assert unknown == []
+
+
+def read_option(node):
+    is_option = isinstance(node, ast.Call) and getattr(node.func, "id", "") == Option.__name__
+    return node.args[0].value if is_option and isinstance(node.args[0], ast.Constant) else ""

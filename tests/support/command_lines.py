@@ -1,0 +1,30 @@
+"""The arguments with which each command answers quickly, in a copy of ``tests/released/documents``."""
+
+SNAPSHOT = "-f stored/snapshot.json"
+WITH_TABLES = {
+    "advise": f"{SNAPSHOT} --tries 1",
+    "alerts": "stored/loss.yaml -f stored/rules.yaml",
+    "audit": "stored/claims.yaml --only cores",
+    "availability": SNAPSHOT,
+    "bench": "suite.yaml --no-speed",
+    "can-i": f"get secrets -n shop {SNAPSHOT}",
+    "check": SNAPSHOT,
+    "diff": "cluster.yaml failing.yaml",
+    "drain": f"worker-2 {SNAPSHOT} --no-advise",
+    "explain": f"shop/web {SNAPSHOT}",
+    "forecast": f"{SNAPSHOT} --growth 10%/month --horizon 180d --paths 100",
+    "graph": SNAPSHOT,
+    "headroom": SNAPSHOT,
+    "ledger": "ten-minutes.yaml --rate 5",
+    "lose": f"worker-2 {SNAPSHOT} --for 10m",
+    "optimise": SNAPSHOT,
+    "paths": "-f stored/loss.yaml --rate 1 --no-advise",
+    "place": SNAPSHOT,
+    "quorum": "scenario.yaml",
+    "reach": SNAPSHOT,
+    "run": "stored/loss.yaml --no-advise",
+    "size": "-f stored/tenant.yaml --shape m6i.xlarge",
+    "survive": SNAPSHOT,
+    "sweep": "stored/study.yaml --jobs 1 --out out",
+    "whatif": f"{SNAPSHOT} --scale shop/web=3",
+}
