@@ -11,7 +11,7 @@ from typer.testing import CliRunner
 from gxsim.cli import app
 from gxsim.cli.common import answers
 from tests.support import builders
-from tests.support.answers import assert_brief_closing, screen
+from tests.support.answers import assert_brief_closing, foot_of, screen, unwrapped
 from tests.support.command_lines import SNAPSHOT, WITH_TABLES
 from tests.support.paths import ROOT, TESTS
 
@@ -53,7 +53,7 @@ def test_the_command_prints_rows_and_has_a_brief_screen(invoke, command, monkeyp
 def test_the_command_takes_a_change_and_names_it(invoke, command):
     arguments = {"bench": "suite.yaml --no-speed --only today", "size": SNAPSHOT}.get(command, WITH_TABLES[command])
     screen_text = invoke(f"{command} {arguments} --set node/*:metadata.labels.rack=a")
-    assert "Changed: --set 'node/*:metadata.labels.rack=a'" in screen_text
+    assert foot_of(screen_text)["Changed"].startswith("--set 'node/*:metadata.labels.rack=a'")
 
 
 @pytest.mark.parametrize("command", WITH_LIST)
@@ -77,4 +77,4 @@ def test_can_i_lists_its_changes_in_json(invoke):
 
 def test_diff_of_equal_sides_names_a_change_of_the_model(invoke):
     change = "--set model:kubelet.start=10s"
-    assert f"Changed: {change}" in invoke(f"diff cluster.yaml cluster.yaml {change}")
+    assert f"Changed: {change}" in unwrapped(invoke(f"diff cluster.yaml cluster.yaml {change}"))

@@ -4,6 +4,7 @@ import math
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace
 from functools import partial
+from pathlib import PurePath
 from typing import NamedTuple
 
 from gxsim.analysis.base.verdict import Verdict
@@ -398,10 +399,15 @@ def with_suite_notes(answer: Answer, assessment: Assessment) -> Answer:
     return with_needs(replace(answer, foot=answer.foot + foot), blocks)
 
 
+def _name_suite(path: str) -> str:
+    """Name a suite without the folders of this machine, because reports are forwarded."""
+    return bundled_name(path) or (PurePath(path).name if PurePath(path).is_absolute() else path)
+
+
 def _describe_suites(assessment: Assessment) -> Iterator[str]:
     suite = assessment.judge.suite
     if suite.files:
-        names = [bundled_name(name) or name for name in suite.names]
+        names = list(map(_name_suite, suite.names))
         expired = [row["object"] for row in assessment.judge.exceptions.table().rows() if row["state"] == EXPIRED]
         remark = f" Exceptions have expired for {listed(expired, 2)}." if expired else ""
         sentence = f"{plural(len(names), 'Suite', 'Suites')}: {', '.join(names)}.{remark}"

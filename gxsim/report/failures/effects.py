@@ -19,6 +19,7 @@ from gxsim.report.failures.stores import describe_open_cause
 from gxsim.report.text.formatting import approximate_duration, counted, duration, latency, percent
 from gxsim.simulation.dependencies.graph import ENTRY
 from gxsim.simulation.reasons import brief_text
+from gxsim.util.sentences import Option, Sentence
 
 NAMES = "{names}"  # stands for the affected objects in a clause
 UNTIL_THE_END = "until the end"
@@ -143,7 +144,7 @@ def _in_other_runs(impact: Impact) -> Wording:
     effect, runs = OTHER_RUN_TEXTS.get(other.measure, "down"), f"{other.runs_above_zero} of {other.runs} runs"
     return Wording(
         effect,
-        f"that happens in {runs}, for example with --seed {other.high_seed}",
+        Sentence(f"that happens in {runs}, for example with ", Option("--seed", str(other.high_seed))),
         f"{runs} affect {NAMES} ({effect})",
     )
 

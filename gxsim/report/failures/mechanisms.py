@@ -21,7 +21,10 @@ from gxsim.report.failures.effects import describe_effect
 from gxsim.report.text.formatting import approximate_duration, listed
 from gxsim.simulation.reasons import Reason, ReasonCode, brief_text
 from gxsim.util.sentences import (
+    Sentence,
     join_sentences,
+    list_parts,
+    without_full_stop,
 )
 
 SENTENCES = {
@@ -240,9 +243,10 @@ def describe_preemption(preemptor: Preemptor) -> str:
 
 def as_sentence(text: str, names: Sequence[str] = ()) -> str:
     """Capitalise *text*, unless it starts with a name such as one of *names*, and end it with a full stop."""
-    text = text.strip().rstrip(".")
-    is_name = NAME.match(text) or text.partition(" ")[0] in names
-    return f"{text if is_name else text[:1].upper() + text[1:]}." if text else ""
+    first, *others = list_parts(without_full_stop(text)) or ("",)
+    if isinstance(first, str) and not (NAME.match(first) or first.partition(" ")[0] in names):
+        first = first[:1].upper() + first[1:]
+    return Sentence(first, *others, ".") if first else ""
 
 
 def _describe_effect(mechanism: Mechanism) -> str:

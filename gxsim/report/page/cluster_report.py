@@ -2,7 +2,6 @@
 
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
-from pathlib import PurePath
 from typing import Any, NamedTuple
 
 from gxsim.analysis.targets.applications import Application
@@ -83,9 +82,6 @@ def render_report(
     has_sizes = all(node.offered for node in nodes)
     by_node = [_measure_fullness(node.name, [node], node.condition) for node in nodes if has_sizes]
     has_real_nodes = not has_assumed_nodes(answer.beginning)
-    for path in assessment.judge.suite.names:  # a page that is forwarded names no local folder
-        if PurePath(path).is_absolute():
-            answer = replace(answer, facts=[fact.replace(path, PurePath(path).name) for fact in answer.facts])
     return render_page(
         template,
         name=name_cluster(classifier.case),

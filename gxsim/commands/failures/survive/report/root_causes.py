@@ -154,7 +154,7 @@ def _merge_soft_rules(assessment: Assessment, doubts: Mapping[Application, _Row]
 
 def _shared_cell(rows: Iterable[_Row], column: int) -> Cell:
     cells = {item.cells[column] for item in rows}
-    return cells.pop() if len(cells) == 1 else Cell("varies (-v)", "quiet")
+    return cells.pop() if len(cells) == 1 else Cell("varies", "quiet")
 
 
 def _understates(assessment: Assessment, item: _Row) -> bool:
