@@ -42,7 +42,7 @@ from gxsim.report.capacity.spare_replicas import describe_redundancy_saving
 from gxsim.report.common.answer import Answer, Detail, Essential, FixLine
 from gxsim.report.common.assumed import mark_assumed
 from gxsim.report.common.document import tables_document
-from gxsim.report.common.gaps import ADD_USAGE
+from gxsim.report.common.gap_texts import ADD_USAGE
 from gxsim.report.common.proposals import proposal_fix
 from gxsim.report.common.scheduler_reasons import short_limits
 from gxsim.report.text.grid import Grid, Heading, headings, row
