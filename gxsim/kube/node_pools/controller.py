@@ -18,6 +18,7 @@ from gxsim.kube.scheduler import SchedulerProfile
 from gxsim.kube.state import NO_OWNER, NOT_READY, PENDING, PHASE_RUNNING, READY, ClusterState, Event
 from gxsim.kube.state.control_plane import ControlPlaneStatus, NodeReservations, SchedulingQueue
 from gxsim.kube.state.node_pools import INSTANCE_TERMINATED, Launch, PoolActivity
+from gxsim.model.k8s.cluster import Volume
 from gxsim.model.k8s.fit_error import NODE_AFFINITY_CONSTRAINTS, Constraint
 from gxsim.model.k8s.node import zone_of
 from gxsim.model.k8s.node_pool import (
@@ -40,6 +41,8 @@ MAX_EXACT_JOINS, JOIN_WINDOW_S = 10, 60.0
 STAGGER_S = 0.2
 # Mismatches between a pod and a pool that no other pod can resolve.
 STATIC_CONSTRAINTS = frozenset({Constraint.TAINT, *NODE_AFFINITY_CONSTRAINTS})
+# Mismatches that last as long as the pod keeps its volumes.
+VOLUME_CONSTRAINTS = frozenset({Constraint.VOLUME_NODE_AFFINITY, Constraint.VOLUME_ZONE})
 TERMINATION_HANDLER = "node-termination-handler"  # in the name of AWS's workload that drains interrupted nodes
 
 
@@ -65,6 +68,7 @@ class NodePoolController:
         self._health_seen: tuple[object, ...] = ()
         self._pods_seen: tuple[object, ...] = ()
         self._repairs_s: dict[int, float] = {}  # node -> when its pool gives up on it
+        self._refused_volumes: dict[int, list[Volume]] = {}  # pod -> its volumes when the pools last refused it
 
     @property
     def is_active(self) -> bool:
@@ -167,6 +171,7 @@ class NodePoolController:
         planned_for = set(pods)
         activity.refusals = {pod: refusals for pod, refusals in activity.refusals.items() if pod not in planned_for}
         activity.refusals |= plan.refusals
+        self._refused_volumes |= {pod: _list_volumes(state, pod) for pod in plan.refusals}
         for position, planned in enumerate(plan.nodes):
             is_staggered = state.cluster.is_replay and planned.pool.scaler is Scaler.KARPENTER
             delay_s = planned.delay_s + (position * STAGGER_S if is_staggered else 0.0)
@@ -183,15 +188,20 @@ class NodePoolController:
             return pods
         full = {pool.name for pool in self._pools if PoolUsage(state, pool, activity.draining).is_full}
 
-        def still_holds(refusal: PoolRefusal) -> bool:
+        def still_holds(pod: int, refusal: PoolRefusal) -> bool:
             if refusal.cause is RefusalCause.MISMATCH:
-                return bool(refusal.violations) and refusal.violations[0].constraint in STATIC_CONSTRAINTS
+                constraint = refusal.violations[0].constraint if refusal.violations else None
+                if constraint in VOLUME_CONSTRAINTS:
+                    return self._refused_volumes.get(pod) == _list_volumes(state, pod)
+                return constraint in STATIC_CONSTRAINTS
             return refusal.cause is RefusalCause.FIXED_SIZE or (
                 refusal.cause is RefusalCause.AT_LIMIT and refusal.pool in full
             )
 
-        refused = {pod for pod, refusals in activity.refusals.items() if all(map(still_holds, refusals))}
-        return [pod for pod in pods if pod not in refused]
+        def is_refused(pod: int) -> bool:
+            return pod in activity.refusals and all(still_holds(pod, refusal) for refusal in activity.refusals[pod])
+
+        return [pod for pod in pods if not is_refused(pod)]
 
     # ---- failed nodes
 
@@ -283,6 +293,10 @@ class NodePoolController:
             del activity.interrupted[node]
             self._end_instance(state, node, now, "by the Spot interruption")
         return bool(ended)
+
+
+def _list_volumes(state: ClusterState, pod: int) -> list[Volume]:
+    return [volume for key in state.template_of(pod).claim_keys for volume in state.storage.volumes_for_claim(key)]
 
 
 def _handles_notices(state: ClusterState, pool: NodePool | None) -> bool:

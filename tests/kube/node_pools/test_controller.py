@@ -3,9 +3,10 @@
 import pytest
 
 import gxsim
+from gxsim.kube.node_pools import controller
 from gxsim.model.k8s.node import Node
 from gxsim.model.k8s.node_pool import is_spot
-from tests.support.builders import daemon_set, document, node, pdb, running, snapshot, write_yaml
+from tests.support.builders import daemon_set, document, local_pv, node, pdb, pvc, running, snapshot, write_yaml
 from tests.support.node_pools import (
     SPOT,
     app,
@@ -233,6 +234,28 @@ def test_a_pod_that_a_full_pool_refused_gets_a_node_once_the_failed_node_is_remo
     assert causes(simulate(objects, scenario)) == ["at-limit"]
     result = simulate(objects, scenario, horizon="45m")
     assert (new_nodes(result, "pool"), causes(result)) == ([("general",)], [])
+
+
+def test_a_pod_whose_volume_no_pool_reaches_is_not_planned_for_again(simulate, monkeypatch):
+    volume = {"volumes": [{"name": "data", "persistentVolumeClaim": {"claimName": "data"}}]}
+    storage = [pvc("shop/data", bound_to="disk"), local_pv("disk", "a", bound_to="shop/data")]
+    objects = [*map(karpenter_node, "ab"), node_pool(), *storage, *app("api", "a", pod_spec=volume), *app("web", "b")]
+    planned, plan_scale_up = [], controller.plan_scale_up
+
+    def record_plan(state, pods, *arguments, **options):
+        planned.extend(state.template_of(pod).labels["app"] for pod in pods)
+        return plan_scale_up(state, pods, *arguments, **options)
+
+    monkeypatch.setattr(controller, "plan_scale_up", record_plan)
+    faults = fault("node-drain", "a"), fault("node-drain", "b", at="400s")
+    result = simulate(objects, *faults)
+    assert (new_nodes(result, "pods"), causes(result)) == ([(1,)], ["mismatch"])
+    plans_with_same_volume = planned.count("api")
+
+    planned.clear()
+    monkeypatch.setattr(controller, "_list_volumes", lambda state, pod: [object()])  # as if its volume were replaced
+    assert new_nodes(simulate(objects, *faults), "pods") == [(1,)]
+    assert planned.count("api") > plans_with_same_volume
 
 
 def remaining_nodes(result):
