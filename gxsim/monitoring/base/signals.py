@@ -4,6 +4,7 @@ A condition is a signal that is 1 while it holds and 0 otherwise. Functions that
 functions and ignore slopes, unless they say otherwise.
 """
 
+import math
 from collections.abc import Callable, Iterable
 from functools import lru_cache
 from typing import NamedTuple
@@ -35,7 +36,7 @@ class Signal(NamedTuple):
 
     def pieces_at(self, times_s: ArrayLike) -> np.ndarray:
         """Return the index of the piece that applies at each of *times_s*."""
-        return np.maximum(np.searchsorted(self.times_s, times_s, side="right") - 1, 0)
+        return self.times_s[1:].searchsorted(times_s, side="right")
 
     def at(self, times_s: ArrayLike) -> Floats:
         """Return the values at *times_s*. A change at exactly such a time is included."""
@@ -167,6 +168,9 @@ def sum_signals(signals: Iterable[Signal]) -> Signal:
     times_s = np.unique(np.concatenate([part.times_s for part in parts]))
     values, slopes = np.zeros(len(times_s)), np.zeros(len(times_s))
     for part in parts:
+        if len(part.values) == 1 and not part.slopes[0]:
+            values += 0.0 if math.isnan(part.values[0]) else part.values[0]
+            continue
         values += np.nan_to_num(part.at(times_s))
         slopes += part.slopes[part.pieces_at(times_s)]
     return _merge_equal_pieces(Signal(times_s, values, slopes))
@@ -174,6 +178,8 @@ def sum_signals(signals: Iterable[Signal]) -> Signal:
 
 def counter(rate: Signal, resets_s: ArrayLike = ()) -> Signal:
     """Integrate the per-second step signal *rate* into a counter that resets to 0 at each of *resets_s*."""
+    if len(rate.values) == 1 and not np.size(resets_s):  # as for most pods, whose usage never changes
+        return Signal(rate.times_s, np.zeros(1), np.where(np.isnan(rate.values), 0.0, rate.values))
     begins_s = np.union1d(resets_s, [-HISTORY_S])
     times_s = np.union1d(rate.times_s, begins_s)
     slopes = np.nan_to_num(rate.at(times_s))

@@ -104,6 +104,8 @@ def pulse(begin_s: float, end_s: float, value: float = 1.0) -> Signal:
 def cap(signal: Signal, limit: float) -> Signal:
     """Cap *signal* at *limit*. Its slopes must not be negative."""
     times_s, values, slopes = signal
+    if not slopes.any():
+        return Signal(times_s, np.minimum(values, limit), slopes)
     rising = np.flatnonzero((slopes > 0) & (values < limit))
     reaches_s = times_s[rising] + (limit - values[rising]) / slopes[rising]
     reaches_s = reaches_s[reaches_s < np.append(times_s[1:], np.inf)[rising]]

@@ -53,7 +53,10 @@ class SeriesStore:
 
     def select(self, matchers: Sequence[Matcher], *, dot_matches_newline: bool = True) -> list[TimeSeries]:
         """Return the series that satisfy all *matchers*. The metric name is the label ``__name__``."""
-        selected = [(series, dict(series.labels)) for series in self.candidates(matchers)]
+        candidates = self.candidates(matchers)
+        if all(matcher[:2] == (NAME, "=") for matcher in matchers):
+            return candidates
+        selected = [(series, dict(series.labels)) for series in candidates]
         for matcher in matchers:
             values = {labels.get(matcher.name, "") for _, labels in selected}
             matching = {value for value in values if matcher.matches(value, dot_matches_newline=dot_matches_newline)}

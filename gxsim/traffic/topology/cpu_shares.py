@@ -34,10 +34,12 @@ def replica_cores(
     state = timeline.state
     demand = build_cpu_model(state, model)
     stressed_s = change_times([fault for fault in timeline.degradations if fault.action == CPU_STRESS])
-    moved_s = timeline.times_s(("pod_running", "pod_node"))
+    placements, starts = timeline.changes("pod_node"), timeline.changes("pod_running")
     schedules = []
     for node, pod, begin_s, end_s in zip(replicas.node, replicas.pod, replicas.begin_s, replicas.end_s, strict=True):
-        times_s = np.unique(np.concatenate([[begin_s], stressed_s, moved_s]))
+        neighbours = placements.rows[placements.values == node]
+        moved_s = [changes.times_s[np.isin(changes.rows, neighbours)] for changes in (placements, starts)]
+        times_s = np.unique(np.concatenate([[begin_s], stressed_s, *moved_s]))
         times_s = times_s[(times_s >= begin_s) & (times_s < end_s)]
         template = state.template_of(pod)
         ceiling = float(min(cpu_limit_milli(template, serving(template).name), demand.capacity[node]))

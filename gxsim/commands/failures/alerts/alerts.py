@@ -33,6 +33,7 @@ from gxsim.monitoring.diagnosis.alert_tables import alert_tables, attribution_no
 from gxsim.monitoring.diagnosis.outcomes import FailureOutcome
 from gxsim.simulation.results.lags import lag_table
 from gxsim.simulation.results.scope import resolve_scope
+from gxsim.util.gc_tuning import collector_paused
 from gxsim.util.progress import SIMULATE, step
 
 MAX_MATRIX_SIZE = 1_000_000 * LIMIT_FACTOR  # Failures times pods in the cluster.
@@ -156,6 +157,7 @@ def _denied_tables(runs: AlertRuns, run: MonitoredRun) -> list[Table]:
     return [denied_monitoring_table(run, runs.setup)] if run.health.denials else []
 
 
+@collector_paused()
 def _simulate_failure(runs: AlertRuns, failure: Failure) -> FailureOutcome:
     """Simulate one standard *failure* and return its outcome under the failure's title."""
     outcome = runs.outcomes(runs.run(standard_faults(runs.start.settled, failure)))[0]
