@@ -52,17 +52,19 @@ def find_full_nodes(state: ClusterState, model: Model) -> list[FullNode]:
             capacity_bytes = node.capacity.get("memory") or allocatable_bytes
             share = float(max(used_bytes / allocatable_bytes, (used_bytes + host_bytes[row]) / capacity_bytes))
             if share >= NEARLY_FULL:
-                full_nodes.append(FullNode(node.name, share, _find_overrun(state, usage, pods)))
+                worst = find_worst_overrun(state, usage, pods)
+                overrun = worst if worst.used_bytes > worst.requested_bytes else None
+                full_nodes.append(FullNode(node.name, share, overrun))
     return sorted(full_nodes, key=lambda full: (-full.share, full.node))
 
 
-def _find_overrun(state: ClusterState, usage: PodUsage, pods: Sequence[int]) -> MemoryOverrun | None:
+def find_worst_overrun(state: ClusterState, usage: PodUsage, pods: Sequence[int]) -> MemoryOverrun:
+    """Return the one of *pods* whose memory usage is furthest above its request, or least below it."""
     overruns = []
     for pod in pods:  # a sum over the replicas would hide the one that is far above its request
         used_bytes, requested_bytes = usage.peak_memory_bytes(state, [pod]), int(state.requests_of(pod)[MEMORY])
         overruns.append(MemoryOverrun(pod, pod_workload_key(state, pod), used_bytes, requested_bytes))
-    worst = max(overruns, key=lambda overrun: overrun.used_bytes - overrun.requested_bytes)
-    return worst if worst.used_bytes > worst.requested_bytes else None
+    return max(overruns, key=lambda overrun: overrun.used_bytes - overrun.requested_bytes)
 
 
 def describe_overrun(overrun: MemoryOverrun | None) -> str:

@@ -31,7 +31,7 @@ from gxsim.kube.state import NO_OWNER, PENDING, ClusterState, Owner, pod_top_own
 from gxsim.kube.state.operators import group_pods, is_operator_running, returns_with_node
 from gxsim.kube.state.roles import current_leader
 from gxsim.loader.case import Case
-from gxsim.loader.scenario.targets import KINDS, top_controller
+from gxsim.loader.scenario.targets import KINDS, top_controller, workload_target
 from gxsim.model.base.object_ref import ObjectRef
 from gxsim.model.k8s.cluster import PodDisruptionBudget
 from gxsim.model.k8s.operator_profile import AFTER_DETACH, ManagedGroup
@@ -285,7 +285,7 @@ def _describe_scale_up(state: ClusterState, owner: Owner, replicas: int) -> str:
     """Advise more *replicas* during the drain, with a condition if a second one is only assumed to be safe."""
     text = f"change {format_changes(scale_to(state.cluster, owner.workload, replicas))}, and back after the drain"
     if owner.replicas < 2 and is_assumed_stateless(state.cluster, owner.workload):
-        return f"if {owner.workload.key} is stateless, {text}"
+        return f"if {workload_target(owner).key} is stateless, {text}"
     return text
 
 

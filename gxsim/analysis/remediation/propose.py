@@ -10,6 +10,7 @@ from math import ceil, isfinite
 
 import numpy as np
 
+from gxsim.analysis.placement.memory_pressure import find_worst_overrun
 from gxsim.analysis.placement.new_node import NewNodePredictor
 from gxsim.analysis.remediation.actions import choose_action, describe_grounds
 from gxsim.analysis.remediation.causes import (
@@ -77,7 +78,6 @@ from gxsim.kube.controllers.disruption.pdb import WITHOUT_SCALE, uses_controller
 from gxsim.kube.datastores.resolution import index_declared_stores
 from gxsim.kube.demand.containers import find_memory_peaks
 from gxsim.kube.state import (
-    MEMORY,
     NO_OWNER,
     PENDING,
     ClusterState,
@@ -138,7 +138,8 @@ def propose_fix(cause: Cause, state: ClusterState, model: Model) -> Proposal:
         case Preempted():
             return propose_for_preemption(cause)
         case NodeOutOfMemory():
-            return Proposal(Remedy.NODE_MEMORY, _furthest_above_memory_request(state, model))
+            overrun = find_worst_overrun(state, PodUsage(model.usage), state.bound_pods().tolist())
+            return Proposal(Remedy.NODE_MEMORY, overrun.workload)
         case ExceedsMemory(workload):
             is_limited = _may_reach_memory_limit(state, model, workload)
             return Proposal(Remedy.MEMORY_LIMIT if is_limited else Remedy.MEMORY_REQUEST, workload.key)
@@ -437,17 +438,6 @@ def _may_reach_memory_limit(state: ClusterState, model: Model, workload: Workloa
     return any(peak.peak_bytes >= peak.limit_bytes for peak in find_memory_peaks(usage, workload.template).values())
 
 
-def _furthest_above_memory_request(state: ClusterState, model: Model) -> str:
-    """Return the workload of the pod whose memory usage exceeds its request by the most."""
-    usage = PodUsage(model.usage)
-
-    def excess_bytes(pod: int) -> float:
-        return usage.peak_memory_bytes(state, [pod]) - int(state.template_requests[state.pod_template[pod], MEMORY])
-
-    pods = state.bound_pods().tolist()
-    return pod_workload_key(state, max(pods, key=excess_bytes))
-
-
 def _find_pod(state: ClusterState, workload: Workload) -> int | None:
     """Return the row of a pod of *workload*, or None if it has none."""
     rows = _find_owner_rows(state, workload)
@@ -584,5 +574,5 @@ def propose_for_pinned_pdb(state: ClusterState, pdb: PodDisruptionBudget, worklo
     nodes, relaxed = find_usable_nodes(state, workload.template), allow_one_eviction(pdb)
     if len(nodes) != 1 or len(find_tolerated_nodes(state, workload.template)) < 2 or check_edit(pdb) or not relaxed:
         return None
-    details = {"node": state.nodes[min(nodes)].name}
-    return Proposal(Remedy.RELAX_PINNED_PDB, workload.key, details, changes=relaxed, edits=list_edits(relaxed))
+    downside = "it is then down during each drain of its only node, unless you widen its nodeSelector and add a replica"
+    return Proposal(Remedy.CHANGE, workload.key, changes=relaxed, conditions=(downside,), edits=list_edits(relaxed))

@@ -143,6 +143,10 @@ class Remedy(Enum):
     # Pods that are not Ready
     READ_EVENTS = "Run {command} to see why {name} is not Ready"
     READ_LOGS = "Run {command} to read why {name} exits"
+    DEPENDENCY_FIRST = (
+        "Restore Service {service} first, which {name} needs and which has no ready pod. "
+        "If it still exits, run {command} to read why"
+    )
     OOM_LIMIT = "Raise the memory limit of container {container} in {name} above {limit}, or find the leak"
     OOM_REQUEST = "Give container {container} in {name} a memory request that covers its usage, or find the leak"
     NODE_PLUGIN = "Run the node plugin of the CSI driver {driver} on {node}"
@@ -271,10 +275,6 @@ class Remedy(Enum):
     SLOWER_ROLLOUT = "Roll out {name} in smaller steps", "too many pods stop at once to carry the load"
     PLAN_DOWNTIME = "Plan downtime for each rollout of {name}", "{grounds}"
     NARROW_PDB = "Limit the selector of PDB {pdb} to the pods of {name}, so that it leaves out those of {others}"
-    RELAX_PINNED_PDB = (
-        "Change {name}: {changes}. It is then down during each drain of {node}, its only node. "
-        "To avoid that, widen its nodeSelector or node affinity, and run 2 replicas"
-    )
     SHARED_PDB = "Limit the selector of PDB {pdb} to {name}", "its pods are Ready, but the PDB also counts other pods"
     EVICTION_WITH_DOWNTIME = "Plan downtime for {name}, and delete its pod when PDB {pdb} blocks the drain", "{grounds}"
 

@@ -1,9 +1,13 @@
 """Find why a pod that a snapshot shows on a node is not Ready, where its status names only the symptom."""
 
 from gxsim.kube.controllers.admission.node_name import selects_node
-from gxsim.kube.state import PENDING, ClusterState, pod_workload_kind
+from gxsim.kube.state import PENDING, ClusterState, pod_top_owner, pod_workload_kind
+from gxsim.kube.state.selection import service_pod_mask
 from gxsim.model.k8s.pod import STARTING, Pod
+from gxsim.model.spec.model import Model
 from gxsim.simulation.bootstrap.snapshot import is_crash_looping
+from gxsim.simulation.dependencies.build import get_graph
+from gxsim.simulation.dependencies.graph import SERVICE
 from gxsim.simulation.reasons import Reason, ReasonCode
 from gxsim.util.units import human_bytes
 
@@ -32,6 +36,20 @@ def explain_unready(state: ClusterState, pod: Pod) -> Reason | None:
                 return reason
             return reason.wrap(ReasonCode.PLUGIN_NOT_READY, state.pod_key(plugin), plugin=plugin)
     return None
+
+
+def find_missing_dependency(state: ClusterState, model: Model, pod: int) -> str:
+    """Return the key of a Service that *pod* calls and whose pods are all unready, or "" if there is none."""
+    graph = get_graph(state, model)
+    workload = graph.workloads_by_owner.get(pod_top_owner(state, pod))
+    edges = graph.direct_dependencies(workload) if workload else []
+    called = {edge.target.key for edge in edges if edge.target.kind == SERVICE and edge.need is None}
+    for service in state.cluster.services:
+        if service.key in called:
+            is_behind = service_pod_mask(state, service) & state.pod_active
+            if is_behind.any() and not is_behind[pod] and not (is_behind & state.pod_ready).any():
+                return service.key
+    return ""
 
 
 def _explain_crash_loop(pod: Pod) -> Reason:

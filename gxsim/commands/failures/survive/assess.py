@@ -29,11 +29,13 @@ from gxsim.analysis.outage.failure_sweep import FailureSweep
 from gxsim.analysis.outage.impact import HOST, Impact, is_behind_proxy
 from gxsim.analysis.outage.ongoing_outages import find_down_workloads, find_ongoing_outages
 from gxsim.analysis.outage.service_impact import scored_services
+from gxsim.analysis.placement.blocker_labels import describe_blockers
 from gxsim.analysis.placement.place import no_node_error
 from gxsim.analysis.placement.restart_tables import (
     build_not_restartable_table,
     find_irreplaceable_workloads,
 )
+from gxsim.analysis.remediation.causes import find_fit_error
 from gxsim.analysis.runs.failures import (
     MAX_WARM_UP_S,
     Failure,
@@ -45,6 +47,7 @@ from gxsim.analysis.runs.failures import (
 )
 from gxsim.analysis.runs.runner import SimulationStart, reuse_start
 from gxsim.analysis.runs.work_budget import DEFAULT_WORK, NOTICEABLE_WORK, SWEEP_WORK, WorkBudget, is_large_cluster
+from gxsim.analysis.state.unready_pods import explain_unready
 from gxsim.analysis.targets import quorum_warnings
 from gxsim.analysis.targets.assessment import Assessment, needs_run
 from gxsim.analysis.targets.judge import Judge
@@ -77,7 +80,6 @@ from gxsim.loader.files.problems import raise_if_any_left_out
 from gxsim.model.base.notes import Action
 from gxsim.model.base.table import Table
 from gxsim.model.spec.suite import Disruption
-from gxsim.simulation.bootstrap.snapshot import is_crash_looping
 from gxsim.simulation.dependencies.denied_dependencies import find_initial_denials
 from gxsim.simulation.dependencies.graph import GROUP, SERVICE
 from gxsim.simulation.dependencies.health import Health
@@ -455,8 +457,9 @@ def _explain_down_services(
 ) -> Iterator[tuple[str, str]]:
     """Yield the name and cause of each Service in *down*, those without endpoints first."""
     graph, causes = baseline.graph, RootCauseFinder(baseline)
-    crashing = {pod.key for pod in state.cluster.pods if is_crash_looping(state, pod)}
-    pending, rejected = set(summary.pending.columns["workload"]), set(summary.refused.columns["workload"])
+    unready = {pod.key: why for pod in state.cluster.pods if not pod.ready and (why := explain_unready(state, pod))}
+    pending = {row["workload"]: find_fit_error(row["why"]) for row in summary.pending.typed_rows()}
+    rejected = set(summary.refused.columns["workload"])
     denials = {dependency.source.key: dependency.why for dependency in find_initial_denials(graph) if dependency.fails}
     denied, services = set(find_down_by_policy(graph)), {service.key: service for service in state.cluster.services}
     outages = (outage for outage in down if outage.kind == OutageKind.SERVICE)
@@ -470,14 +473,15 @@ def _explain_down_services(
             dependencies = (vertex for vertex in graph.serving_closure(outage.vertex) if vertex.kind == SERVICE)
             lacking = [vertex.key for vertex in dependencies if baseline.intrinsic(vertex).at(outage.start_s) == FAILS]
             yield name, f"it depends on {min(lacking)}, which is down" if lacking else "a dependency is down"
-        elif workloads & pending:
-            yield name, "its pods are Pending"
+        elif waiting := workloads & pending.keys():
+            error = pending[min(waiting)]
+            yield name, ", ".join(filter(None, ["its pods are Pending", error and describe_blockers(error)]))
         elif workloads & rejected:
             yield name, "admission rejects its pods"
         elif name in services and (ports := find_unresolved_target_ports(state, services[name])):
             yield name, f"its pods have no port named {' or '.join(ports)}"
-        elif not crashing.isdisjoint(map(baseline.timeline.state.pod_key, baseline.intrinsic.pods(outage.vertex))):
-            yield name, "its pods keep exiting (CrashLoopBackOff)"
+        elif pods := unready.keys() & map(baseline.timeline.state.pod_key, baseline.intrinsic.pods(outage.vertex)):
+            yield name, str(unready[min(pods)])
         elif (reason := causes.chain(outage.vertex, outage.start_s)[0].reason).code in SELF_EXPLAINING:
             yield name, str(reason)
         else:

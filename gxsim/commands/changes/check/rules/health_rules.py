@@ -19,7 +19,7 @@ from gxsim.analysis.remediation.causes import Unschedulable
 from gxsim.analysis.remediation.proposal import Proposal
 from gxsim.analysis.remediation.remedy import Remedy
 from gxsim.analysis.remediation.rollout_settings import propose_for_multi_attach
-from gxsim.analysis.remediation.unready_pods import propose_for_reason, propose_for_unready
+from gxsim.analysis.remediation.unready_pods import propose_for_unready
 from gxsim.analysis.runs.reschedule import belongs_to_node, pending_reason
 from gxsim.analysis.state.service_status import ServiceStatus
 from gxsim.analysis.state.unready_pods import explain_unready
@@ -390,15 +390,14 @@ class _PodDiagnoser:
         reason = explain_unready(state, pod)
         if reason is None:
             return None
-        text, workload = str(reason), workload_key(state, row)
+        text = str(reason)
         why = BACK_OFF if is_crash_looping(state, pod) else pod.waiting
         if reason.code in OOM_CODES:
             why += ", OOMKilled"
         problem = _Problem(status="not Ready", why=why, explanation=f"{text[0].upper()}{text[1:]}.")
-        if (plugin := reason.details.get("plugin")) is None:
-            return replace(problem, fix=propose_for_reason(reason, pod, qualified_name(workload)))
-        fix = propose_for_unready(state, self._inspection.case, plugin)
-        return replace(problem, fix=fix or "", root_cause=workload_key(state, plugin))
+        if (plugin := reason.details.get("plugin")) is not None:
+            problem = replace(problem, root_cause=workload_key(state, plugin))
+        return replace(problem, fix=propose_for_unready(state, self._inspection.case, row, pod) or "")
 
     def _diagnose_by_status(self, row: int, pod: Pod) -> _Problem | None:
         """Diagnose a pod from its status alone, for lack of nodes."""
