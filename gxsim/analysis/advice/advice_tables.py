@@ -1,28 +1,30 @@
-"""Advice for one run, as tables and patches that are computed when first read."""
+"""The tables ``advice`` and ``recovery_actions`` of one run, and its patches. Each is computed when first read."""
 
 from __future__ import annotations
 
-from collections import ChainMap
 from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
-from functools import cached_property, partial
+from functools import cached_property
 from math import inf
-from typing import Any, NamedTuple
+from typing import Any
 
 from gxsim.analysis.advice.goals import Goals
+from gxsim.analysis.advice.lazy_fixes import LazyFixes
 from gxsim.analysis.advice.planner import Planner
-from gxsim.analysis.advice.scopes import ASKED, AllFailures, OneRun
+from gxsim.analysis.advice.scopes import AllFailures, OneRun
 from gxsim.analysis.advice.trial import Trial
+from gxsim.analysis.base.change import format_options
+from gxsim.analysis.base.fix_table import Fix, Label, list_fixes, select_fixes
 from gxsim.analysis.inputs.edit import Patch
 from gxsim.analysis.outage.find_impacts import find_impacts
 from gxsim.analysis.outage.impact import IMPACTS, ImpactClass
 from gxsim.analysis.outage.impact_classes import ImpactClassifier, get_classifier
 from gxsim.analysis.outage.observed_run import ObservedRun
 from gxsim.analysis.outage.outages import API, WORKLOAD, OutageSubject, RunSubjects
-from gxsim.analysis.outage.simulated_failure import PERMANENT_FAILURE_HORIZON_S, failure_horizon_s
+from gxsim.analysis.outage.simulated_failure import PERMANENT_FAILURE_HORIZON_S
 from gxsim.analysis.remediation.candidates import STOPPING_EFFECTS
 from gxsim.analysis.remediation.control_plane import ControlPlaneLayout
-from gxsim.analysis.remediation.fixes import Objection, ObjectionCode, Shorthand, ambiguous_workloads, format_options
+from gxsim.analysis.remediation.fixes import Objection, ObjectionCode, Shorthand
 from gxsim.analysis.remediation.outcomes import Outcomes
 from gxsim.analysis.remediation.plan import Advice, Plan
 from gxsim.analysis.remediation.recovery_actions import (
@@ -32,38 +34,33 @@ from gxsim.analysis.remediation.recovery_actions import (
     is_stranded,
     recovery_actions_table,
 )
-from gxsim.analysis.remediation.remedy import Remedy
-from gxsim.analysis.runs.failures import BEGIN_S
-from gxsim.analysis.runs.runner import CompletedRun, RunSpec, SimulationStart, node_stop_fault, simulate_failures
-from gxsim.analysis.runs.work_budget import WorkBudget, count_work, is_large_cluster
+from gxsim.analysis.runs.runner import CompletedRun, RunSpec, SimulationStart, simulate_failures
+from gxsim.analysis.runs.work_budget import WorkBudget, count_work
 from gxsim.analysis.targets.judge import Judge
 from gxsim.analysis.targets.suite import Suite
-from gxsim.errors import ScenarioError
 from gxsim.loader.case import Case
 from gxsim.model.base.table import Column, Joined, Table, TableSchema
 from gxsim.model.k8s.names import is_in_namespace
 from gxsim.model.k8s.selectors import LabelSelector
-from gxsim.model.spec.fault import FaultEffect
 from gxsim.model.spec.suite import Disruption
 from gxsim.simulation.dependencies.health import Health
 from gxsim.simulation.dependencies.propagation import FAILS
 from gxsim.util.progress import SIMULATE, step
-from gxsim.util.units import listed
 
 RECOVERY_COST = 40  # in runs; far more than they take, since the default output omits those of a simulated failure
 ADVICE = TableSchema(
     "advice",
-    "For each outage, the smallest change that avoids or shortens it. All tried changes are simulated together",
+    "For each outage, its row of the table fixes",
     (
         *SUBJECT_COLUMNS,
-        Column("is_tried", bool, "Whether changes were simulated; --advise does so for all outages"),
+        Column("is_tried", bool, "Whether the change was simulated; --advise does so for all outages"),
         Column("workload", str, "The workload to change; empty if there is none"),
-        Column("change", str, "The fix, only proposed unless is_tried; empty if no candidate helps"),
+        Column("change", str, "The fix, only proposed unless is_tried; empty if there is none"),
         Column("none_s", float, "Downtime; inf if permanent"),
         Column("none_with_change_s", float, "Downtime with the fix; inf if permanent; empty if none was simulated"),
         Column("options", str, "The options that simulate the fix"),
-        Column("caveat", str, "Preconditions and side effects of the fix, or why none was tried"),
-        Column("tried", str, "Other safe changes that were simulated, each with the reason against it"),
+        Column("caveat", str, "What the fix assumes, or the root cause whose fix is needed"),
+        Column("tried", str, "The change that failed in a simulation, and why"),
         Column(
             "lost_before",
             str,
@@ -88,22 +85,20 @@ class AdviceTables(Mapping[str, Table]):
     from_s, namespace, left_out
         Only outages from this time on, in this namespace and not named in ``left_out`` get advice.
     advise
-        False plans nothing. None simulates the fixes against the same faults within ``budget``, and proposes the rest.
-        True has no limit, and also checks them against every node and zone failure and drain.
+        False plans nothing. None simulates the patches against the same faults within ``budget``. True has no limit,
+        and also checks them against every node and zone failure and drain.
     start
         The initial state of the run, if it is at hand.
     suite, is_asked
         The targets to aim at. Unless the user asked about this run, only those that name its kind of failure count.
     shortens
         Whether fixes that only shorten an outage are advised even if it has no target.
-    charges_fixes, has_trials
-        As for ``Planner``.
+    fixes
+        Those of the result, of which ``advice`` is a view.
     selector
         The labels by which the failed nodes were chosen, if they were.
     is_drain, is_upgrade
         The run drains some nodes, or all nodes in turn. Neither reports a workload without a Service that recovers.
-    drain_node
-        If the run drains some nodes, the function that drains the node in another row instead.
     """
 
     case: Case
@@ -117,15 +112,13 @@ class AdviceTables(Mapping[str, Table]):
     suite: Suite = field(default_factory=Suite)
     is_asked: bool = True
     shortens: bool = True
-    charges_fixes: bool = False
-    has_trials: bool = True
+    fixes: LazyFixes = field(default_factory=LazyFixes)
     namespace: str = ""
     left_out: Collection[str] = ()
     is_zonal: bool = False
     selector: LabelSelector | None = None
     is_drain: bool = False
     is_upgrade: bool = False
-    drain_node: Callable[[SimulationStart, int], Health] | None = None
     replay: Callable[[SimulationStart], CompletedRun] | None = (
         None  # for faults that depend on the cluster, as those of a drain or a zone do
     )
@@ -212,18 +205,6 @@ class AdviceTables(Mapping[str, Table]):
         )
         return self._plan(self._base, scope)
 
-    @property
-    def only_stops_nodes(self) -> bool:
-        """True if nothing happens in the run but that nodes stop, and perhaps return."""
-        return all(event.effect is FaultEffect.STOPS_NODES for event in self.health.timeline.fault_events)
-
-    @property
-    def is_plain_failure(self) -> bool:
-        """True if nothing happens in the run but that nodes stop at one time, until repair."""
-        events = self.health.timeline.fault_events
-        is_permanent = all(fault.duration_s is None for fault in self.loss.faults)
-        return self.only_stops_nodes and is_permanent and len({event.time_s for event in events}) == 1
-
     def rerun(self, start: SimulationStart) -> Health:
         """Simulate the same faults from another initial state."""
         return Health(self.replay(start).timeline, start.case.model) if self.replay else _rerun(self.loss, start)
@@ -239,66 +220,41 @@ class AdviceTables(Mapping[str, Table]):
     def _plan(self, base: Trial, scope: OneRun) -> Plan:
         guard = AllFailures(Outcomes(base.start, self.suite)) if self.advise else None
         budget = self._new_budget()
-        return Planner(
-            base,
-            scope,
-            budget,
-            guard=guard,
-            shortens=self.shortens,
-            charges_fixes=self.charges_fixes,
-            has_trials=self.has_trials,
-        ).plan()
+        return Planner(base, scope, budget, guard=guard, shortens=self.shortens).plan()
 
     @property
     def patches(self) -> list[Patch]:
-        """The patches of ``plan``, and those that would have prevented an ongoing outage of other workloads."""
-        steps = {step.target: step for plan in (self._ongoing.plan, self.plan) if plan for step in plan.steps}
-        return [patch for step in steps.values() for patch in step.patches]
+        """The patches of ``plan``."""
+        return [patch for step in self.plan.steps for patch in step.patches] if self.plan else []
 
     def _advice(self) -> Table:
-        ongoing, rows = self._ongoing, []
-        failed_nodes = Joined(tuple(fix.target.name for fix in ongoing.repairs))
-        ambiguous = ambiguous_workloads(self.case.cluster)
-        for advice in ongoing.advice:
-            options = format_options([*ongoing.repairs, *advice.fixes], ambiguous) if advice.fixes else ""
-            rows.append(advice_row(advice) | {"lost_before": failed_nodes, "options": options})
-        return ADVICE.table([*rows, *map(advice_row, self.plan.advice if self.plan else ())])
-
-    @cached_property
-    def _ongoing(self) -> _OngoingAdvice:
-        """Advise on outages that the snapshot already shows, by repairing their nodes and failing them again."""
         if not self._subjects:
-            return _OngoingAdvice()
+            return ADVICE.table(())
+        fixes, roots = list_fixes(self.fixes.table), self._outages.find_root_causes(self._subjects)
+        rows = (self._build_row(item, select_fixes(fixes, [item.name]), roots.get(item)) for item in self._subjects)
+        return ADVICE.table(rows)
+
+    def _build_row(self, subject: OutageSubject, fixes: Sequence[Fix], root: OutageSubject | None) -> dict[str, Any]:
         outages = self._outages
-        down = (subject for subject in self._subjects if not outages.was_up_before(subject))
-        failed = {subject: rows for subject in down if (rows := find_failed_hosts(outages, subject))}
-        if not failed:
-            return _OngoingAdvice()
-        names = [outages.state.nodes[row].name for row in sorted(set[int]().union(*failed.values()))]
-        repairs = tuple(Shorthand.for_node(Remedy.NODE_UP, name) for name in names)
-        base = Trial(self.case, (*self.made, *repairs))
-        spec = RunSpec(faults=(node_stop_fault(names, BEGIN_S, None),), horizon_s=failure_horizon_s(BEGIN_S, None))
-
-        def unexplained(subject: OutageSubject, obstacle: Objection) -> Advice:
-            down_s, impact_class = outages.downtime_s[subject], outages.impact_class(subject, self._classifier)
-            return Advice(
-                subject=subject, failure=ASKED, downtime_s=down_s, impact_class=impact_class, obstacle=obstacle
-            )
-
-        try:
-            before = RunSubjects.simulate(base.start, spec, BEGIN_S)
-        except ScenarioError as error:  # a Placement or another fix may name the pods as they are now
-            obstacle = Objection(ObjectionCode.INVALID, str(error))
-            return _OngoingAdvice(repairs, [unexplained(subject, obstacle) for subject in failed])
-        reproduced = [subject for subject in before.downtime_s if subject in failed and before.was_up_before(subject)]
-        classifier = ImpactClassifier(self.case, before.state)
-        goals = self._find_goals(before, classifier)
-        plan = self._plan(base, OneRun(base, before, reproduced, partial(_rerun, spec), classifier, goals))
-        results = {advice.subject: advice for advice in plan.advice}
-        for subject in failed.keys() - results.keys():
-            code = ObjectionCode.NOT_REPRODUCED if before.was_up_before(subject) else ObjectionCode.DOWN_BEFORE
-            results[subject] = unexplained(subject, Objection(code, listed(names, 2)))
-        return _OngoingAdvice(repairs, [results[subject] for subject in failed], plan)
+        failed = [fix.text for fix in fixes if fix.label is Label.NO_FIX]
+        fix = next((fix for fix in fixes if fix.label is not Label.NO_FIX), Fix(Label.NO_FIX, ""))
+        downtimes_s = [item.after or 0.0 for item in fix.findings if item.measure.column]
+        hosts = () if outages.was_up_before(subject) else sorted(find_failed_hosts(outages, subject))
+        dependency = [str(Objection(ObjectionCode.DEPENDENT, root.name))] if root else []
+        return {
+            "object": subject.name,
+            "kind": subject.kind,
+            "is_tried": fix.label is Label.FIX or bool(failed),
+            "workload": next((f"{namespace}/{name}" for _, namespace, name in outages.workloads(subject)), ""),
+            "change": str(fix),
+            "none_s": outages.downtime_s[subject],
+            "none_with_change_s": max(downtimes_s, default=0.0) if fix.label is Label.FIX else None,
+            "options": format_options(fix.changes),
+            "caveat": "; ".join([*fix.assumes, *dependency]),
+            "tried": " ".join(failed),
+            "lost_before": Joined(tuple(map(outages.state.node_name, hosts))),
+            "impact_class": outages.impact_class(subject, self._classifier),
+        }
 
     def _recovery_actions(self) -> Table:
         """Build the table ``recovery_actions``.
@@ -329,16 +285,8 @@ class AdviceTables(Mapping[str, Table]):
         return Table.stacked(tables)
 
 
-class _OngoingAdvice(NamedTuple):
-    """The *advice* on the outages in a snapshot, found after the *repairs* of its failed nodes."""
-
-    repairs: tuple[Shorthand, ...] = ()
-    advice: Sequence[Advice] = ()
-    plan: Plan | None = None
-
-
 def advice_row(advice: Advice) -> dict[str, Any]:
-    """Return the row of the table ``advice``."""
+    """Return the *advice* of a plan in the columns of the table ``advice``."""
     caveats = advice.caveats if advice.is_tried or not advice.obstacle else (str(advice.obstacle),)
     if advice.has_longer_indirect_outage:
         caveats += ("it still goes down when a dependency does",)
@@ -358,32 +306,9 @@ def advice_row(advice: Advice) -> dict[str, Any]:
     }
 
 
-def limit_to_quick_trials(advice: Mapping[str, Table]) -> Mapping[str, Table]:
-    """Return the ``advice`` attribute of a result for a reader who is waiting. Large fixes may be only proposed."""
-    return replace(advice, charges_fixes=True) if isinstance(advice, AdviceTables) else advice
-
-
-def skip_trials_if_large(tables: Mapping[str, Table]) -> Mapping[str, Table]:
-    """Return the ``advice`` or ``tables`` of a result for the default screen.
-
-    In a large cluster the fixes are only proposed, unless the user has asked for advice.
-    """
-    if isinstance(tables, ChainMap):
-        return ChainMap(*map(skip_trials_if_large, tables.maps))  # type: ignore[arg-type]  # never written to
-    if not isinstance(tables, AdviceTables):
-        return tables
-    state = tables.start.state if tables.start else tables.health.timeline.state
-    return skip_trials(tables) if is_large_cluster(state) else tables
-
-
-def skip_trials(advice: Mapping[str, Table]) -> Mapping[str, Table]:
-    """Return the ``advice`` attribute of a result with its fixes only proposed, unless the user has asked for them."""
-    return replace(advice, has_trials=False) if isinstance(advice, AdviceTables) and advice.advise is None else advice
-
-
-def has_skipped_trials(advice: Mapping[str, Table]) -> bool:
-    """Return True if the ``advice`` attribute of a result only proposes its fixes."""
-    return isinstance(advice, AdviceTables) and not advice.has_trials
+def with_fixes(advice: Mapping[str, Table], fixes: LazyFixes) -> Mapping[str, Table]:
+    """Return the ``advice`` attribute of a result as a view of its *fixes*."""
+    return replace(advice, fixes=fixes) if isinstance(advice, AdviceTables) else advice
 
 
 def advised_plan(advice: Mapping[str, Table]) -> Plan | None:

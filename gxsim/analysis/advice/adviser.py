@@ -4,16 +4,13 @@ Start with ``Adviser.propose``. ``Adviser.recommend`` adds the place of each fix
 """
 
 import math
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterator, Sequence
 from dataclasses import replace
 
-from gxsim.analysis.advice.advice_tables import AdviceTables
-from gxsim.analysis.advice.planned_fixes import find_planned_fix, find_recovery
-from gxsim.analysis.advice.risk_trials import RiskTrials, find_replay
-from gxsim.analysis.advice.scopes import AllFailures
-from gxsim.analysis.advice.stopgap import find_stopgap
+from gxsim.analysis.advice.candidate import Candidate
+from gxsim.analysis.advice.risk_trials import RiskTrials
+from gxsim.analysis.advice.try_fix import join_changes
 from gxsim.analysis.base.fix_locations import FixLocation, find_fix_location
-from gxsim.analysis.base.verdict import Verdict
 from gxsim.analysis.outage.effects import FailedConnections
 from gxsim.analysis.outage.impact import Impact
 from gxsim.analysis.remediation.causes import Preempted, Unavailability
@@ -28,10 +25,9 @@ from gxsim.analysis.remediation.chooser import (
 )
 from gxsim.analysis.remediation.effect_remedies import propose_for_effect, propose_for_orphaned_webhook
 from gxsim.analysis.remediation.fixes import Objection, ObjectionCode, ambiguous_workloads
-from gxsim.analysis.remediation.outcomes import Outcomes
 from gxsim.analysis.remediation.plan import Gain
 from gxsim.analysis.remediation.preemption import propose_for_preemption
-from gxsim.analysis.remediation.proposal import DrainRemedy, Proposal
+from gxsim.analysis.remediation.proposal import MAX_CANDIDATES, DrainRemedy, Proposal
 from gxsim.analysis.remediation.recommendation import Recommendations, RiskFix, Untried
 from gxsim.analysis.remediation.remedy import Remedy
 from gxsim.analysis.remediation.remedy_finder import RemedyFinder
@@ -59,6 +55,7 @@ from gxsim.util.units import listed
 
 Trouble = RootCause | Impact | Proposal  # a finding brings its own Proposal
 HITS_ANY_POD = frozenset({ReasonCode.PREEMPTED_BY, ReasonCode.PVC_NOT_FOUND})  # so more pods would not help
+MAX_NAMES = 3
 EACH = "each of them"  # the title of a merged risk has the names
 PLACEMENT_REMEDIES = frozenset(
     {
@@ -120,8 +117,6 @@ class Adviser:
         The initial state of the runs, if it is at hand.
     event
         The nodes that fail or are drained, if all trouble stems from one event.
-    advice
-        The ``advice`` attribute of the result of that event.
     unrecovered
         The table of a Scenario's run that says why pods are down at its end. Its remedies are the last resort.
     for_pending
@@ -134,11 +129,10 @@ class Adviser:
         *,
         start: SimulationStart | None = None,
         event: Unavailability | None = None,
-        advice: Mapping[str, Table] = {},
         unrecovered: Table | None = None,
         for_pending: Proposal | None = None,
     ):
-        self._judge, self._start, self._event, self._advice = judge, start, event, advice
+        self._judge, self._start, self._event = judge, start, event
         self._unrecovered = unrecovered or UNRECOVERED.table(())
         self._for_pending = for_pending
         self._case, self._state = judge.classifier.case, judge.classifier.state
@@ -161,6 +155,41 @@ class Adviser:
         """Return the proposals that belong to no root cause: the rules without which a target is met only by luck."""
         return list(propose_for_luck(assessment.lucky))
 
+    def list_candidates(self, troubles: Sequence[Trouble]) -> list[Candidate]:
+        """Return what to try for *troubles*, which share a cause and a fix. Each candidate has the changes for all."""
+        troubles = self._without_parts(troubles)
+        choices = [self._list_choices(trouble) for trouble in troubles]
+        shared = self._propose_for_all(troubles)
+        candidates = []
+        for position, proposal in enumerate([shared, *choices[0][1:]]):
+            others = (next(filter(choices[0][position].is_like, other), other[0]) for other in choices[1:])
+            candidates.append(self._join_proposals(troubles, [proposal, *others]))
+        if all(candidate.can_be_tried for candidate in candidates) and not isinstance(troubles[0], Proposal):
+            last_resorts = [self._propose_last_resort(self._find_cause(troubles[0]))]
+            candidates += [self._join_proposals(troubles[:1], last_resorts)] if len(troubles) == 1 else []
+        return candidates
+
+    def _list_choices(self, trouble: Trouble) -> list[Proposal]:
+        proposals = (candidate for proposal in self.propose(trouble) for candidate in proposal.candidates)
+        return list(dict.fromkeys(proposals))[:MAX_CANDIDATES]
+
+    def _join_proposals(self, troubles: Sequence[Trouble], proposals: Sequence[Proposal]) -> Candidate:
+        """Word the first of *proposals* for all of them. Each is for one of *troubles*."""
+        first, cluster, keys = proposals[0], self._case.cluster, self._judge.applications.deployment_keys
+        places = tuple(dict.fromkeys(filter(None, map(self._find_place, troubles, proposals))))
+        names = list(dict.fromkeys(proposal.name for proposal in proposals))
+        if len(first.workloads) > 1 and first.workloads.issuperset(names[1:]):  # it is for all of them already
+            proposals, names = [first], names[:1]
+        parts = [Candidate.from_proposal(proposal.rename(keys), cluster) for proposal in proposals]
+        if names[1:]:
+            first = first.rename({first.name: f"each of {listed([keys.get(name, name) for name in names], MAX_NAMES)}"})
+        return replace(
+            Candidate.from_proposal(first.rename(keys), cluster, places),
+            changes=join_changes(part.changes for part in parts) if parts[0].changes else (),
+            assumes=tuple(dict.fromkeys(text for part in parts for text in part.assumes)),
+            workloads=frozenset[str]().union(*(part.workloads for part in parts)),
+        )
+
     def recommend_plainly(self, troubles: Sequence[Trouble]) -> Recommendations:
         """Return the fix of the first of *troubles* for all of them, without a trial or a joint count of nodes."""
         troubles = self._without_parts(troubles)
@@ -179,29 +208,13 @@ class Adviser:
         proposals = [self._propose_for_all(troubles) for troubles in risks]
         fixes = list(map(self._recommend, risks, proposals))
         causes = {at: self._find_cause(lead) for at, lead in enumerate(leads) if not isinstance(lead, Proposal)}
-        is_declined = isinstance(self._advice, AdviceTables) and self._advice.advise is False
-        if is_declined or not (try_fixes and causes):
+        if not (try_fixes and causes):
             return Recommendations(tuple(fixes))
-        guard = AllFailures(Outcomes(self._get_start(), self._judge.suite)) if self._is_thorough else None
-        trials = RiskTrials(self._get_start(), self._judge, self._event, self._advice, guard=guard)
-        wanted: dict[int, tuple[RootCause, Proposal]] = {}
-        for position, cause in causes.items():
-            proposal = proposals[position]
-            if found := self._find_in_advice(cause, proposal):
-                fixes[position] = replace(self._recommend(risks[position], found[0]), outcome=found[1])
-            else:
-                wanted[position] = cause, proposal
-        for position, outcome in zip(wanted, trials.run(list(wanted.values())), strict=True):
-            if _is_needless_migration(*wanted[position], outcome):
-                fixes[position] = self._recommend(risks[position], self._propose_last_resort(causes[position]))
-                continue
-            can_advise = outcome is Untried.OVER_BUDGET and isinstance(self._advice, AdviceTables)
-            fixes[position] = replace(fixes[position], outcome=Untried.NEEDS_ADVISE if can_advise else outcome)
-        stopgap = None
-        if trials.is_affordable and not find_replay(self._event, self._advice):
-            unhelped = (cause for position, cause in causes.items() if not fixes[position].helps_today)
-            stopgap = find_stopgap(self._get_start(), self._judge, unhelped, self._event)
-        return Recommendations(self._count_shared(fixes, others), stopgap, ambiguous_workloads(self._case.cluster))
+        trials = RiskTrials(self._start or SimulationStart(self._case, state=self._state), self._judge, self._event)
+        wanted = [(cause, proposals[position]) for position, cause in causes.items()]
+        for position, outcome in zip(causes, trials.run(wanted), strict=True):
+            fixes[position] = replace(fixes[position], outcome=outcome)
+        return Recommendations(self._count_shared(fixes, others), None, ambiguous_workloads(self._case.cluster))
 
     def _propose_for_all(self, troubles: Sequence[Trouble]) -> Proposal:
         """Return the proposal for the first of *troubles*. If that only adds nodes, count them for all together."""
@@ -224,35 +237,6 @@ class Adviser:
             if members.isdisjoint(find_workload(self._judge, item.impact.object) for item in cause.dependants):
                 outermost.append(cause)
         return outermost or troubles
-
-    def _get_start(self) -> SimulationStart:
-        if self._start is None and isinstance(self._advice, AdviceTables):
-            self._start = self._advice.start
-        if self._start is None:
-            self._start = SimulationStart(self._case, state=self._state)
-        return self._start
-
-    @property
-    def _is_thorough(self) -> bool:
-        return isinstance(self._advice, AdviceTables) and bool(self._advice.advise)
-
-    def _find_in_advice(self, cause: RootCause, proposal: Proposal) -> tuple[Proposal, Gain | Untried] | None:
-        """Return what the event's own search finds for *cause*, where that knows more than *proposal*.
-
-        It does for an outage that is under way, for a drain or a Scenario, and if the user has asked for it.
-        """
-        advice, impact = self._advice, cause.lead.impact
-        if not isinstance(advice, AdviceTables):
-            return None
-        if cause.harm is Harm.DOWN_NOW:
-            return find_recovery(advice, cause)
-        is_searched = self._is_thorough or find_replay(self._event, advice)
-        if not is_searched or cause.harm is not Harm.OUTAGE or proposal.known or impact.verdict is Verdict.BLOCKED:
-            return None
-        planned = find_planned_fix(advice, cause)
-        if planned and isinstance(planned[1], Untried) and proposal.new_nodes:
-            return None  # without a trial, the planner does not see that its pods find no node
-        return planned
 
     def _recommend(self, troubles: Sequence[Trouble], proposal: Proposal) -> RiskFix:
         """Recommend *proposal*, which is for the first of *troubles*, for all of them."""
@@ -371,13 +355,6 @@ class Adviser:
 
 def _changes_placement(proposal: Proposal) -> bool:
     return not PLACEMENT_REMEDIES.isdisjoint([proposal.remedy, *(fix.kind for fix in proposal.fixes)])
-
-
-def _is_needless_migration(cause: RootCause, proposal: Proposal, outcome: object) -> bool:
-    """Return True if *proposal* moves data, although the outage *cause* heals and its trial did not shorten it."""
-    is_migration = proposal.known is not None and proposal.known.entry.is_migration
-    has_no_gain = isinstance(outcome, Objection) and outcome.code is ObjectionCode.NO_GAIN
-    return is_migration and has_no_gain and cause.lead.downtime_s not in (None, math.inf)
 
 
 def propose_for_impact(impact: Impact) -> Proposal | None:

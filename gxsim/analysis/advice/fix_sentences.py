@@ -81,7 +81,7 @@ def describe_untried(candidate: Candidate, findings: Sequence[Finding], why: str
     if candidate.obstacle:
         remark = f"{NOT_SIMULATED}, because {candidate.obstacle}"
     elif candidate.changes:
-        remark = f"{NOT_SIMULATED}{why}"
+        remark = NOT_SIMULATED + why
     sentences = [_with_remark(candidate.text, remark), *candidate.conditions]
     return _build_fix(candidate.label, sentences, candidate, findings, candidate.changes)
 

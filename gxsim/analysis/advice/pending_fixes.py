@@ -1,21 +1,17 @@
-"""Give the Pending pods of a simulated failure their fix: on the screen beside the planner's, and in result tables."""
+"""Give the Pending pods of a simulated failure their fix, for the table ``fixes`` and for other tables."""
 
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import replace
 
 import numpy as np
 
-from gxsim.analysis.advice.advice_tables import ADVICE
-from gxsim.analysis.advice.ranking import Row
 from gxsim.analysis.buying.shortage import PendingPods
 from gxsim.analysis.outage.effects import MissingPods
 from gxsim.analysis.outage.impact import Impact
 from gxsim.analysis.remediation.causes import Unavailability, Unschedulable, find_fit_error, lacks_node
 from gxsim.analysis.remediation.chooser import RemedyChooser
-from gxsim.analysis.remediation.fixes import Shorthand
 from gxsim.analysis.remediation.proposal import Proposal
 from gxsim.analysis.remediation.propose import propose_fix
-from gxsim.analysis.remediation.remedy import Remedy
 from gxsim.analysis.remediation.unblock import Unblocker, WorkloadUnblocker, can_use_new_node
 from gxsim.analysis.runs.reschedule import NodeDisruption
 from gxsim.analysis.targets.assessment import Assessment
@@ -32,30 +28,26 @@ def propose_for_failures(
     state: ClusterState,
     case: Case,
     impacts: Mapping[Unavailability, Sequence[Impact]],
-    advice: Mapping[str, Table],
     sizer: Callable[[], Iterable[str]] | None = None,
 ) -> Proposal | None:
-    """Return the fix for the pods that failures leave Pending, beyond what the planner's *advice* does for them.
+    """Return the fix for the pods that failures leave Pending.
 
     *impacts* holds what each failure does, the worst failure first. Nothing is rescheduled unless one of them records
-    a pod without a node. The *sizer* of ``Unblocker`` applies only if the advice changes nothing.
+    a pod without a node. *sizer* is that of ``Unblocker``.
     """
     stranding = [failure for failure in impacts if any(lacks_node(impact.reason) for impact in impacts[failure])]
     if not stranding:
         return None
-    rows = _list_changes(advice)
-    fixed = {row["workload"] for row in rows}
     missing = (
         impact for failure in stranding for impact in impacts[failure] if isinstance(impact.payload, MissingPods)
     )
     recorded = {impact.name for impact in missing if find_fit_error(impact.reason)}
 
     def is_wanted(after: ClusterState, pod: int) -> bool:
-        workload = pod_workload_key(after, pod)
-        return workload not in fixed and (workload in recorded or can_use_new_node(after, pod))
+        return pod_workload_key(after, pod) in recorded or can_use_new_node(after, pod)
 
-    unblocker = Unblocker(state, case.model, case.profile, NodeDisruption.FAILURE, is_wanted, None if rows else sizer)
-    return unblocker.propose(stranding, added=[fix.target.name for fix in _list_new_nodes(rows)])
+    unblocker = Unblocker(state, case.model, case.profile, NodeDisruption.FAILURE, is_wanted, sizer)
+    return unblocker.propose(stranding)
 
 
 def propose_for_bound_pod(shortage: PendingPods, model: Model) -> Proposal | None:
@@ -65,16 +57,6 @@ def propose_for_bound_pod(shortage: PendingPods, model: Model) -> Proposal | Non
         return None
     cause = Unschedulable.of_pod(state, pod, reason.fit_error, shortage.nodes)
     return propose_fix(cause._replace(volumes=pinning_volumes(state, pod, with_new=True)), state, model)
-
-
-def _list_changes(advice: Mapping[str, Table]) -> list[Row]:
-    """Return the rows of the table ``advice`` whose change needs no decision."""
-    rows = advice[ADVICE.name].typed_rows() if ADVICE.name in advice else ()
-    return [row for row in rows if row["change"] and not row["change"].grounds]
-
-
-def _list_new_nodes(rows: Iterable[Row]) -> list[Shorthand]:
-    return list(dict.fromkeys(fix for row in rows for fix in row["change"].fixes if fix.kind is Remedy.ADD_NODE))
 
 
 def root_causes_with_fixes(assessment: Assessment | None, event: Unavailability | None = None) -> Table:

@@ -1,4 +1,4 @@
-"""Read the rows of the table ``advice``, and rank those of ``recovery_actions``."""
+"""Read the rows of the table ``advice``."""
 
 import math
 from collections.abc import Mapping
@@ -8,26 +8,10 @@ from gxsim.analysis.outage.impact import ImpactClass
 
 Row = Mapping[str, Any]
 
-STUCK_S = 600.0  # longer than detection, eviction and a restart take: a volume or pod is stuck on the node
-
-
-def rank_recovery(action: Row) -> int:
-    """Rank first an *action* that ends an outage under way, and then one that would end a permanent outage."""
-    if action["is_under_way"]:
-        return 0
-    return 1 if action["left_s"] == math.inf else 2
-
 
 def needs_fix(advice: Row) -> bool:
     """Return True if the outage is neither tolerated nor a pause of background software."""
     return advice["change"].is_needed and advice["impact_class"] is not ImpactClass.BACKGROUND
-
-
-def stays_long(advice: Row) -> bool:
-    """Return True if no change keeps the outage short, so that only a recovery action does."""
-    is_changed = advice["change"] and not advice["change"].grounds
-    downtime_s = as_seconds(advice["none_with_change_s" if is_changed else "none_s"])
-    return needs_fix(advice) and not is_proposed(advice) and downtime_s > STUCK_S
 
 
 def is_proposed(advice: Row) -> bool:

@@ -3,7 +3,7 @@
 from collections.abc import Mapping, Sequence
 from math import inf
 
-from gxsim.analysis.advice.advice_tables import AdviceTables, has_skipped_trials
+from gxsim.analysis.advice.advice_tables import AdviceTables
 from gxsim.analysis.advice.describe import find_remaining_errors
 from gxsim.analysis.advice.planner import Candidate, Planner
 from gxsim.analysis.advice.problems import Problem
@@ -60,7 +60,7 @@ class RiskTrials:
         self._base, self._judge, self._guard = Trial(start.case, (), start), judge, guard
         self._replay = find_replay(event, advice)
         self._scope = RiskFailures(self._base, judge, event, self._replay)
-        self.is_affordable = guard is not None or not (is_large_cluster(start.state) or has_skipped_trials(advice))
+        self.is_affordable = guard is not None or not (is_large_cluster(start.state))
 
     def run(self, wanted: Sequence[tuple[RootCause, Proposal]]) -> list[Outcome]:
         """Return the outcome of the proposal for each cause in *wanted*."""
@@ -101,9 +101,7 @@ def find_replay(event: Unavailability | None, advice: Mapping[str, Table]) -> Re
     """Return how to repeat the event behind *advice*, unless that is the permanent failure of one node or zone."""
     if not isinstance(advice, AdviceTables):
         return None
-    if event and advice.is_plain_failure and (len(event.nodes) == 1 or (event.is_zonal and not event.selector)):
-        return None
-    return RepeatedEvent(advice.rerun, advice.from_s, advice.only_stops_nodes, advice.drain_node)
+    return None
 
 
 def list_fixes(proposal: Proposal) -> Shorthands:

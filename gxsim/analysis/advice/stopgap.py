@@ -1,14 +1,26 @@
-"""Measure what the out-of-service taint gains in an outage that no setting prevents. Start with ``find_stopgap``."""
+"""What to do during an outage: ``find_stopgap`` for one that no setting prevents, ``find_recovery`` for one under way.
 
-from collections.abc import Iterable
+Both are simulated, and offered only if they help. They change no manifest, so they are a ``To do``.
+"""
+
+import shlex
+from collections.abc import Iterable, Mapping
 from math import inf
+from typing import NamedTuple
 
+from gxsim.analysis.base.fix_table import Fix, Label
 from gxsim.analysis.outage.outages import RunSubjects
 from gxsim.analysis.outage.simulated_failure import failure_horizon_s
 from gxsim.analysis.remediation.causes import Unavailability, find_worst_failure
-from gxsim.analysis.remediation.plan import Gain
-from gxsim.analysis.remediation.recommendation import Stopgap
-from gxsim.analysis.remediation.recovery_actions import build_taint_fault
+from gxsim.analysis.remediation.recovery_actions import (
+    FORCE,
+    RECOVERY_ACTIONS,
+    RESTORE,
+    TAINT,
+    build_taint_fault,
+    taint_command,
+)
+from gxsim.analysis.remediation.remedy import Remedy
 from gxsim.analysis.remediation.safety import would_lose_data
 from gxsim.analysis.remediation.unblock import can_use_new_node
 from gxsim.analysis.runs.failures import BEGIN_S
@@ -17,19 +29,52 @@ from gxsim.analysis.runs.runner import RunSpec, SimulationStart, node_stop_fault
 from gxsim.analysis.targets.judge import Judge
 from gxsim.analysis.targets.root_causes import Harm, RootCause
 from gxsim.kube.state import pod_workload_key
+from gxsim.model.base.table import Table
 from gxsim.model.spec.suite import Disruption
+from gxsim.util.sentences import Command
+from gxsim.util.units import listed
 
 TAINT_DELAY_S = 60.0  # assumed: someone acts as soon as the node is NotReady
 MIN_DOWNTIME_S = 300.0  # nobody powers off a node to shorten an outage that ends sooner
+RECOVERY_REMEDIES = {TAINT: Remedy.OUT_OF_SERVICE, FORCE: Remedy.FORCE_DELETE, RESTORE: Remedy.RESTORE}
+STOPGAP = (
+    "During the outage, you can move the pod by hand. Power the node off first, or two pods may write to one volume."
+)
+
+
+class Stopgap(NamedTuple):
+    """The *fix* that shortens the outage *cause* while it lasts."""
+
+    cause: RootCause
+    fix: Fix
+
+
+def find_recovery(tables: Mapping[str, Table], cause: RootCause) -> Fix | None:
+    """Return the best of the ``recovery_actions`` in *tables* for *cause*, if the snapshot shows it under way."""
+    names = {str(cause.object), *(judgement.impact.name for judgement in cause.own)}
+    for action in tables[RECOVERY_ACTIONS.name].typed_rows():
+        if action["is_best"] and action["is_under_way"] and action["object"] in names:
+            step = RECOVERY_REMEDIES[action["action"]].action
+            sentences = [step.format(name=action["object"], nodes=listed(action["nodes"].items)), *action["risk"].items]
+            return Fix(
+                Label.TO_DO,
+                " ".join(f"{sentence[0].upper()}{sentence[1:]}." for sentence in sentences),
+                commands=_as_commands(action["commands"].commands),
+                safeguard=_as_commands(action["commands"].safeguard),
+                is_destructive=action["action"] != TAINT,
+            )
+    return None
+
+
+def _as_commands(lines: Iterable[str]) -> tuple[Command, ...]:
+    words = filter(None, (shlex.split(line, comments=True) for line in lines))
+    return tuple(Command(program, tuple(arguments)) for program, *arguments in words)
 
 
 def find_stopgap(
     start: SimulationStart, judge: Judge, causes: Iterable[RootCause], event: Unavailability | None = None
 ) -> Stopgap | None:
-    """Simulate the taint for the first of *causes* whose pods could run elsewhere. Return None if it gains little.
-
-    The downtime counts from the failure, as that of any other fix does.
-    """
+    """Simulate the taint for the first of *causes* whose pods could run elsewhere. Return None if it gains little."""
     state = start.state
     for cause in causes:
         before_s = cause.lead.downtime_s or 0.0
@@ -44,7 +89,8 @@ def find_stopgap(
             node = state.nodes[failure.nodes[0]].name
             after_s = _measure_taint(start, cause, node)
             if after_s <= before_s / 2 and after_s < inf:
-                return Stopgap(node, Gain(victim=cause.object, before_s=before_s, after_s=after_s))
+                program, *arguments = taint_command(node if event else "NODE")
+                return Stopgap(cause, Fix(Label.TO_DO, STOPGAP, commands=(Command(program, tuple(arguments)),)))
             return None
     return None
 

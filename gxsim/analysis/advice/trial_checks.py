@@ -32,6 +32,7 @@ from gxsim.model.k8s.names import split_key
 from gxsim.model.k8s.pod import PodAffinity
 from gxsim.simulation.dependencies.workloads import BATCH_KINDS
 
+LONGER_FACTOR = 1.1
 MAX_RECEIVERS = 4  # nodes with new pods whose failure is rescheduled, besides the fullest
 
 
@@ -209,7 +210,11 @@ class ClusterChecks:
         A moved pod takes its risks to its new node. What begins in such a pod is left to the checks above.
         """
         known = {vertex.key for vertex in self._before.sweep.classifier.graph.vertices}
+        was_down_s = {impact.object: impact.downtime_s or 0.0 for impact in before if impact.is_down}
         for _, impact in find_regressions(before, after):
+            # An outage hides lesser harm, and the recovery from a long one varies by more than the usual noise.
+            if impact.is_downtime and (impact.downtime_s or 0.0) < LONGER_FACTOR * was_down_s.get(impact.object, 0.0):
+                continue
             is_severe = impact.is_felt or impact.is_overload or (impact.loses_files and impact.verdict.is_error)
             if not is_severe or is_route(impact) or str(impact.root_object) not in known:
                 continue

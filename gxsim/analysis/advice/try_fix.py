@@ -28,11 +28,12 @@ from gxsim.analysis.base.fix_table import Fix, MeasuredFinding
 from gxsim.analysis.edits.edits import list_changes
 from gxsim.analysis.remediation.fixes import Objection, ObjectionCode, find_copied_node
 from gxsim.analysis.remediation.proposal import MAX_CANDIDATES
-from gxsim.analysis.runs.work_budget import is_large_cluster
+from gxsim.analysis.runs.work_budget import WorkBudget, is_large_cluster
 from gxsim.analysis.targets.root_causes import ROOT_CAUSES
 from gxsim.errors import ScenarioError
 from gxsim.model.k8s.names import namespace_in
 from gxsim.util.progress import SIMULATE, step
+from gxsim.util.sentences import Option, Sentence
 
 MAX_ROLLOUTS, MAX_FAILURE_RUNS = 12, 6  # for a default screen
 MAX_REPAIRS = 4  # of one trial: pods that a quota has rejected may then lack a node, and their PVCs more quota
@@ -48,14 +49,19 @@ OVER_BUDGET = Objection(ObjectionCode.OVER_BUDGET)
 
 @dataclass(slots=True)
 class TrialBudget:
-    """The *rollouts* that are left, and the *failure_runs* that look for harm. Asking again is part of a rollout."""
+    """The *rollouts* that are left, the *failure_runs* that look for harm, and the *questions* that are asked again."""
 
     rollouts: float = MAX_ROLLOUTS
     failure_runs: float = MAX_FAILURE_RUNS
+    questions: float = inf
 
     @classmethod
     def unlimited(cls) -> "TrialBudget":
         return cls(inf, inf)
+
+    @property
+    def is_unlimited(self) -> bool:
+        return self.rollouts == inf
 
 
 def try_fix(question: Question, findings: Sequence[Finding], budget: TrialBudget | None = None) -> list[Fix]:
@@ -69,13 +75,20 @@ def try_fix(question: Question, findings: Sequence[Finding], budget: TrialBudget
     if not any(candidate.can_be_tried for finding in findings for candidate in finding.candidates):
         return _Search(question, findings, TrialBudget(0, 0)).run()
     with step(SIMULATE, "fixes"):
-        return _Search(question, findings, budget or _choose_budget(question)).run()
+        return _Search(question, findings, budget or choose_budget(question)).run()
 
 
-def _choose_budget(question: Question) -> TrialBudget:
+def explain_budget(*, can_advise: bool) -> str:
+    """Return the clause that follows "not simulated" if the budget has ended."""
+    return Sentence(" without ", Option("--advise")) if can_advise else ", to keep this answer quick"
+
+
+def choose_budget(question: Question, run_work: int = 0) -> TrialBudget:
+    """Return the budget of a default screen. Give the *run_work* of asking again if that may be much."""
     has_state = question.start or question.case.cluster.nodes
     is_large = has_state and is_large_cluster((question.start or question.first.start).state)
-    return TrialBudget(0, 0) if is_large else TrialBudget()
+    questions = WorkBudget().count_runs(run_work, MAX_ROLLOUTS) if run_work else MAX_ROLLOUTS
+    return TrialBudget(0, 0) if is_large or not questions else TrialBudget(questions=questions)
 
 
 class _Rollout(NamedTuple):
@@ -135,7 +148,7 @@ class _Search:
 
     def _reject(self, finding: Finding, objection: Objection) -> None:
         if objection.code is ObjectionCode.OVER_BUDGET:
-            self._untried[finding] = " without --advise" if self._question.can_advise else ", to keep this answer quick"
+            self._untried[finding] = explain_budget(can_advise=self._question.can_advise)
         elif objection.code in NOT_SIMULATED_BECAUSE:
             self._untried[finding] = f", because {NOT_SIMULATED_BECAUSE[objection.code]}"
         else:
@@ -171,7 +184,7 @@ class _Search:
         """Check *group*, and add the quota and the nodes that it lacks. Return the setback that remains."""
         setback = None
         for repairs in range(1 + MAX_REPAIRS):
-            if self._budget.rollouts < (2 if asks else 1):  # the last one is for ``_fit_together``
+            if asks and (self._budget.rollouts < 2 or not self._budget.questions):  # one is for ``_fit_together``
                 return Setback(OVER_BUDGET)
             rollout = self._roll_out(group)
             if asks and repairs > 1 and isinstance(rollout, _Rollout):
@@ -217,6 +230,7 @@ class _Search:
         return smallest
 
     def _ask(self, group: Sequence[Attempt], rollout: _Rollout) -> Setback | None:
+        self._budget.questions -= 1
         try:
             return self._judge(group, self._question.ask(rollout.changed), rollout.checks)
         except ScenarioError as error:
@@ -265,7 +279,7 @@ class _Search:
             return None
         if objection := checks.compare_impacts(before.impacts, reply.impacts):
             return Setback(objection)
-        most = THOROUGH_FAILURES_PER_TRIAL if self._budget.failure_runs == inf else FAILURES_PER_TRIAL
+        most = THOROUGH_FAILURES_PER_TRIAL if self._budget.is_unlimited else FAILURES_PER_TRIAL
         for node in islice(checks.list_nodes_to_fail(), int(min(most, self._budget.failure_runs))):
             self._budget.failure_runs -= 1
             if setback := checks.check_failure(node):
@@ -278,7 +292,6 @@ class _Search:
         """Give the accepted fixes what they need to be made together. If nothing does, withdraw the last."""
         while len(self._accepted) > 1 and not any(set(self._accepted) <= set(group) for group in self._passed_together):
             supplied = [(attempt, list(attempt.nodes), dict(attempt.quotas)) for attempt in self._accepted]
-            self._budget.rollouts = max(self._budget.rollouts, 3)  # a conflict must not go unnoticed
             if self._repair(self._accepted, asks=False) is None:
                 return
             for attempt, nodes, quotas in supplied:

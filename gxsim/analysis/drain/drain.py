@@ -45,6 +45,7 @@ from gxsim.analysis.drain.evictions import (
     find_evicted_pods,
     without_slow_pods_missing,
 )
+from gxsim.analysis.drain.fixes import with_drain_fixes
 from gxsim.analysis.drain.jobs import add_long_running_jobs
 from gxsim.analysis.drain.metrics import build_ranges_table, collect_run_metrics
 from gxsim.analysis.drain.outages import find_affected_pods
@@ -179,9 +180,11 @@ def drain(
                 progress(len(by_seed) / runs)
     plan = replace(plan, runs=runs, namespace=namespace).with_impacts().with_assessment(suite)
     if runs > 1:
-        return replace(plan, ranges=build_ranges_table(by_seed))
-    one_run = SingleRun(plan.seed, "drain") if len(plan.pods) else None
-    return replace(plan, beginning=plan.beginning and replace(plan.beginning, one_run=one_run))
+        plan = replace(plan, ranges=build_ranges_table(by_seed))
+    elif len(plan.pods) and plan.beginning:
+        plan = replace(plan, beginning=replace(plan.beginning, one_run=SingleRun(plan.seed, "drain")))
+    options = {"selector": selector, "timeout_s": timeout_s, "with_range": with_range, "namespace": namespace}
+    return with_drain_fixes(plan, partial(drain, nodes=nodes, advise=False, suite=suite, **options), fixed.pod_order)
 
 
 def _collect_metrics(plan: DrainPlan) -> dict[MetricKey, float | None]:
@@ -286,7 +289,6 @@ def _simulate_plan(
             health=health,
             from_s=BEGIN_S,
             replay=replay,
-            drain_node=partial(_drain_node, timeout_s=timeout_s),
             budget=fix_budget,
         )
         run_end = FinalState.of_run(case, drains.run.timeline, "after the drain", start=state)
@@ -340,7 +342,3 @@ def _simulate_with_timings(
     pods = without_slow_pods_missing(build_eviction_table(drains.run, BEGIN_S))
     plan = build_drain_plan(start.state, order, drains, pods, (), helped_s)
     return with_outages(plan, observe_drain_run(start, drains.run), ())
-
-
-def _drain_node(start: SimulationStart, node: int, *, timeout_s: float) -> Health:
-    return Health(rerun_drains([node], timeout_s, start).timeline, start.case.model)

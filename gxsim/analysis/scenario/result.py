@@ -4,9 +4,10 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 from dataclasses import dataclass, field, replace
-from typing import TYPE_CHECKING, Any, Self
+from typing import TYPE_CHECKING, Any
 
 from gxsim.analysis.after.final_state import FinalState
+from gxsim.analysis.base.fix_table import FIXES
 from gxsim.analysis.base.result import CommandResult
 from gxsim.analysis.base.verdict import Verdict
 from gxsim.analysis.outage.find_impacts import filter_impacts
@@ -133,10 +134,10 @@ class Result(CommandResult):
         """Return a copy whose ``impacts`` and ``verdict`` cover only *namespace* and cluster-wide objects."""
         return replace(self, impacts=filter_impacts(self.impacts, namespace, self.case.model))
 
-    def for_default_screen(self) -> Self:
-        from gxsim.analysis.advice.advice_tables import skip_trials_if_large  # deferred for a faster start-up
-
-        return replace(self, tables=skip_trials_if_large(self.tables))
+    @property
+    def fixes(self) -> Table:
+        """The advice, which is tried on first access. The result of ``simulate`` has none."""
+        return self.tables[FIXES.name] if FIXES.name in self.tables else FIXES.table(())
 
     def __repr__(self) -> str:
         expectations_met = sum(verdict.holds for verdict in self.verdicts)

@@ -83,7 +83,8 @@ class EventRecords:
             is_down_by_members = impact.object.kind == CHANNEL and impact.dependency in members
             is_explained = key in self._dependants and key not in self._causes and not is_down_by_members
             if not (is_explained or (impact.vertex == DNS and impact.dependency in objects)):
-                yield impact if is_route(impact) else impact.own_part or impact
+                # The storage that prolongs an outage has no risk of its own.
+                yield impact if is_route(impact) or impact.dependency else impact.own_part or impact
 
     def _group(self, impacts: Iterable[Impact]) -> list[list[Impact]]:
         """Group the *impacts* with one effect on one workload, or on request paths. Each group has its worst first."""

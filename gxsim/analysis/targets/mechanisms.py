@@ -52,6 +52,15 @@ PLACEMENT_CODES = (ReasonCode.ONLY_POD_AFFECTED, ReasonCode.BOTH_PODS_AFFECTED, 
 # These only restate that the object is down.
 SYMPTOM_CODES = (ReasonCode.NO_READY_ENDPOINT, ReasonCode.NO_READY_POD, ReasonCode.NO_QUORUM)
 UNPLACED_CODES = (ReasonCode.NO_NODES, ReasonCode.NO_NODE_FITS, ReasonCode.SELECTOR_MATCHES_NO_NODE)
+# These only say how long a new pod takes.
+DELAY_CODES = (
+    ReasonCode.WAITS_FOR_NEW_NODE,
+    ReasonCode.PENDING_FOR_A_TIME,
+    ReasonCode.WAITS_FOR_DETACH,
+    ReasonCode.SLOW_REPLACEMENT,
+    ReasonCode.SLOW_RESTART,
+    ReasonCode.EVICTIONS_RATE_LIMITED,
+)
 ON_ONE_NODE, IN_ONE_ZONE = "on one node", "in one zone"
 
 

@@ -1,7 +1,6 @@
 """``gxsim lose``: simulate the failure of a node, zone or workload."""
 
 from collections.abc import Sequence
-from dataclasses import replace
 from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING, Annotated
@@ -84,7 +83,6 @@ def lose(
     --fail-on error, background workloads that only pause do not count. With recovery targets, an outage that is met
     or accepted passes, and a violated or undecided target fails.
     """
-    from gxsim.analysis.advice.advice_tables import limit_to_quick_trials
     from gxsim.analysis.inputs.case import resolve_case
     from gxsim.cli.common.answers import previewing_verdict, show_answer
     from gxsim.commands.failures.lose.immediate_impact import ImmediateImpact
@@ -144,15 +142,10 @@ def lose(
     }
     question = command_words(["lose", *(targets or ())], options)
     with_fixes = not (view.quiet or view.is_data)
-    if view.is_terminal:
-        result = replace(result, advice=limit_to_quick_trials(result.advice))
-    if view.is_default_screen:
-        result = result.for_default_screen()
     answer = render(
         result,
         arguments=[*question[1:], *(["--advise"] if advise else [])],
         with_fixes=with_fixes,
-        with_advice=view.verbose,
         is_written=out is not None,
     )
     answer, snapshots = after.apply(answer, result, view)

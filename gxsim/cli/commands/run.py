@@ -154,7 +154,7 @@ def build_answer(result: Result, view: View) -> Answer:
     from gxsim.commands.failures.run.report.screen import quiet_answer, run_answer
 
     with_fixes = not (view.quiet or view.is_data)
-    answer = run_answer(result, namespace=view.namespace, with_fixes=with_fixes, with_advice=view.verbose)
+    answer = run_answer(result, namespace=view.namespace, with_fixes=with_fixes)
     return quiet_answer(result, answer) if view.quiet and not view.is_data else answer
 
 

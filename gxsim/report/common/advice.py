@@ -1,40 +1,28 @@
-"""Word the table ``recovery_actions`` of a result, and the cells of its table ``advice``.
+"""Word the table ``recovery_actions`` of a result, and the cells of its table ``advice``."""
 
-The fix of a risk is worded in ``report.failures.fix_texts``.
-"""
-
-import textwrap
 from collections import Counter
 from collections.abc import Callable, Hashable, Iterable, Mapping, Sequence
-from dataclasses import replace
 from itertools import pairwise
-from math import inf
 from pathlib import PurePath
 
 from gxsim.analysis.advice.advice_tables import ADVICE
 from gxsim.analysis.advice.ranking import (
     Row,
     as_seconds,
-    rank_recovery,
-    stays_long,
 )
 from gxsim.analysis.outage.outages import QUORUM
 from gxsim.analysis.remediation.actions import describe_decision
 from gxsim.analysis.remediation.changes import format_changes
 from gxsim.analysis.remediation.plan import FixCell, RemainingErrors
-from gxsim.analysis.remediation.recovery_actions import FORCE, RECOVERY_ACTIONS, RESTORE, RISKS, TAINT, Risks
+from gxsim.analysis.remediation.recovery_actions import RECOVERY_ACTIONS, Risks
 from gxsim.analysis.remediation.remedy import Remedy
 from gxsim.loader.case import Case
 from gxsim.model.base.table import Table
-from gxsim.model.k8s.names import name_in
-from gxsim.report.common.answer import FixLine
-from gxsim.report.text.formatting import UNTIL_REPAIR, approximate_duration, approximate_range, listed, plural
+from gxsim.report.text.formatting import UNTIL_REPAIR, approximate_duration, approximate_range, listed
 from gxsim.report.text.grid import Grid, Heading, row
 from gxsim.simulation.reasons import brief_text
-from gxsim.util.units import counted
+from gxsim.util.sentences import Option, Sentence
 
-MAX_FIX_LENGTH = 95  # one line after "Fix: "
-COMMENT_WIDTH = 70  # a shell comment cannot be folded with a backslash
 CLUSTER_INSTRUCTIONS = {
     Remedy.UNCORDON: "uncordon {name}",
     Remedy.ADD_NODE: "add {nodes} like {name}",
@@ -43,41 +31,11 @@ CLUSTER_INSTRUCTIONS = {
     Remedy.CONTROL_PLANE: "run {label}",
     Remedy.ZONAL_CONTROL_PLANE: "run {label}",
 }
-RECOVERY_INSTRUCTIONS = {
-    TAINT: "power off and taint {nodes} out-of-service",
-    FORCE: "power off {nodes} and force-delete the pods",
-    RESTORE: "restore from backup",
-}
 WITHOUT_OUTAGE = {  # in place of a downtime of 0
     RemainingErrors.NONE: "none",
     RemainingErrors.UNPROBED_START: "none, if it also gets a readiness probe",
     RemainingErrors.DEAD_ENDPOINTS: "brief errors",
 }
-
-
-def recovery_fixes(tables: Mapping[str, Table], endless: str = UNTIL_REPAIR) -> list[FixLine]:
-    """Return the emergency actions for the outages of a result, with their commands and safeguards, best first.
-
-    Parameters
-    ----------
-    tables
-        The ``advice`` or ``tables`` attribute of the result. Reading it simulates the actions.
-    endless
-        The phrase for a downtime that outlasts the run, such as "until uncordon".
-    """
-    if ADVICE.name not in tables:
-        return []
-    rows, ranked = list(tables[ADVICE.name].typed_rows()), []
-    actions = (action for action in tables[RECOVERY_ACTIONS.name].typed_rows() if action["is_best"])
-    short_name = next((advice["change"].short_name for advice in rows), name_in)
-    unprevented = {advice["object"] for advice in rows if stays_long(advice)}
-    safest_first = sorted(actions, key=lambda action: list(RISKS).index(action["action"]))
-    for group in _group(safest_first, lambda action: (action["is_under_way"], action["action"])):
-        fix = _recovery_fix(group, endless, short_name)
-        if any(action["action"] == TAINT and action["object"] in unprevented for action in group):
-            fix = replace(fix, is_contingency=False)
-        ranked.append((min(rank_recovery(action) for action in group), fix))
-    return [fix for _, fix in sorted(ranked, key=lambda item: item[0])]
 
 
 def recovery_grids(tables: Mapping[str, Table]) -> list[Grid]:
@@ -89,7 +47,11 @@ def recovery_grids(tables: Mapping[str, Table]) -> list[Grid]:
         Grid(
             name=RECOVERY_ACTIONS.name,
             title="Recovery actions",
-            legend="Downtime counts from when the node is marked NotReady.",
+            legend=Sentence(
+                "Downtime counts from when the node is marked NotReady. ",
+                Option("--table", RECOVERY_ACTIONS.name),
+                " has the commands and their risks.",
+            ),
             columns=(
                 Heading("Down"),
                 *(Heading(title, keep_if_constant=True) for title in ("Action", "Without", "With")),
@@ -161,36 +123,6 @@ def _group(rows: Iterable[Row], key: Callable[[Row], Hashable]) -> list[list[Row
     for item in rows:
         groups.setdefault(key(item), []).append(item)
     return list(groups.values())
-
-
-def _recovery_fix(group: Sequence[Row], endless: str, short_name: Callable[[str], str]) -> FixLine:
-    """Word a *group* of identical recovery actions as one destructive fix, with its commands and risks."""
-    action = group[0]["action"]
-    nodes = list(dict.fromkeys(node for item in group for node in item["nodes"].items))
-    step = RECOVERY_INSTRUCTIONS[action].format(nodes=plural(len(nodes), "the node", "the nodes"))
-    if not group[0]["is_under_way"]:
-        step = f"if it happens, {step}"
-    worst = [item for item in group if item["left_s"] == inf] or group
-    effect = _effect([_recovery_downtimes_s(item) for item in worst], endless)
-    subjects = list(dict.fromkeys(short_name(item["object"]) for item in worst))
-    text = _fit(lambda names: as_sentence(f"{step} ({names}: {effect})"), subjects)
-    if len(text) > MAX_FIX_LENGTH and len(subjects) > 1:
-        text = as_sentence(f"{step} ({counted(len(subjects), 'outage')}: {effect})")
-    risks = list(dict.fromkeys(as_sentence(risk) for item in group for risk in item["risk"].items))
-    comments = [f"# {line}" for risk in risks for line in textwrap.wrap(risk, COMMENT_WIDTH)]
-    return FixLine(
-        f"{text} {risks[0]}" if action == RESTORE else text,
-        commands=list(dict.fromkeys(line for item in group for line in item["commands"].commands)),
-        safeguard=[*dict.fromkeys(line for item in group for line in item["commands"].safeguard), *comments],
-        is_destructive=True,
-        is_contingency=not group[0]["is_under_way"],
-    )
-
-
-def _fit(describe: Callable[[str], str], names: Sequence[str]) -> str:
-    """Call *describe* with the longest listing of *names* whose result fits one line, and return that text."""
-    texts = [describe(listed(names, count)) for count in (4, 3, 2)]
-    return next((text for text in texts if len(text) <= MAX_FIX_LENGTH), min(texts, key=len))
 
 
 def _effect(downtimes_s: Sequence[tuple[float, float]], endless: str, without_outage: str = "none") -> str:

@@ -1,7 +1,7 @@
 """One risk, with its cause and its fix. Headlines, screens, pages and pull requests all read this record."""
 
 from collections.abc import Collection, Hashable, Iterable, Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from typing import TYPE_CHECKING
 
 from gxsim.analysis.base.fix_table import Fix, Label
@@ -10,6 +10,7 @@ from gxsim.model.base.object_ref import ObjectRef
 from gxsim.report.common.block import Block
 from gxsim.report.text.formatting import listed, time_range
 from gxsim.report.text.grid import Tone
+from gxsim.util.sentences import Sentence, join_sentences
 
 if TYPE_CHECKING:  # the capacity commands do not load the simulator
     from gxsim.analysis.advice.adviser import Trouble
@@ -49,8 +50,8 @@ class Risk:
         How often the harm occurs, if that depends on the order in which pods are scheduled.
     why, breaks, fix
         Whole sentences: the mechanism, who else suffers (empty if nobody is known to), and one action.
-    fixes
-        Its rows of the result's table ``fixes``.
+    fixes, key
+        Its rows of the result's table ``fixes``, and the subject by which they refer to it.
     place
         Where the fix is made.
     level
@@ -84,6 +85,7 @@ class Risk:
     breaks: str = ""
     fix: str = ""
     fixes: tuple[Fix, ...] = ()
+    key: str = ""
     place: str = ""
     level: str = ""
     trouble: "Trouble | None" = field(default=None, repr=False)
@@ -145,6 +147,14 @@ class Risk:
     def where(self) -> str:
         """The sentence that follows the fix; empty if the place is unknown."""
         return f"Where: {self.place}." if self.place else ""
+
+    @property
+    def summary(self) -> str:
+        """The title and the advice in one paragraph."""
+        advice = (
+            Sentence(entry.label, ": ", entry.text) for entry in replace(self.block, why="", breaks="").list_entries()
+        )
+        return join_sentences([self.title + ".", *advice])
 
     @property
     def block(self) -> Block:

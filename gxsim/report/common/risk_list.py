@@ -9,6 +9,7 @@ from typing import NamedTuple
 
 from gxsim.analysis.base.fix_table import Label
 from gxsim.analysis.targets.importance import ImportanceClass
+from gxsim.analysis.targets.stakes import MAX_BLOCKS, choose_leading
 from gxsim.analysis.targets.tiers import Tier
 from gxsim.report.common.risk import ERROR_LEVEL, MAX_TITLE_NAMES, Risk, split_risks
 from gxsim.report.text.formatting import time_range
@@ -17,8 +18,6 @@ from gxsim.report.text.name_lists import listed
 from gxsim.util.sentences import Option, Sentence, join_sentences
 from gxsim.util.units import counted
 
-MAX_BLOCKS = 5
-MAX_URGENT_BLOCKS = 3  # so that what is broken now never displaces all other risks
 MAX_NAMES = 7  # in one list below the blocks
 MAX_NAMESPACES = 4
 MAX_GRAVE_ROWS = 7  # that a full screen still shows
@@ -101,13 +100,7 @@ def risks_grid(risks: Sequence[Risk]) -> Grid:
 
 def _choose_blocks(risks: Sequence[Risk], max_blocks: int) -> list[Risk]:
     """Choose the first of *risks*. Lesser tiers get a block only if there is nothing else to say."""
-    candidates: list[Risk] = []
-    for last_tier in (Tier.WARNING, Tier.NOT_PRODUCTION, Tier.SECURITY):
-        candidates = candidates or [risk for risk in risks if risk.tier <= last_tier]
-    if any(risk.tier in (Tier.MISSED, Tier.FAILURE) for risk in candidates):
-        urgent = [risk for risk in candidates if risk.tier.is_urgent]
-        surplus = set(urgent[min(MAX_URGENT_BLOCKS, max(max_blocks - 1, 1)) :])
-        candidates = [risk for risk in candidates if risk not in surplus]
+    candidates = [risks[position] for position in choose_leading([risk.stake for risk in risks], max_blocks)]
     # An error fails the gate wherever it is, so its fix is worth a block that nothing else needs.
     errors = [risk for risk in risks if risk.level == ERROR_LEVEL and risk.tier >= Tier.TOOL]
     candidates += [risk for risk in errors if risk not in candidates]

@@ -6,6 +6,7 @@ from dataclasses import replace
 from typing import NamedTuple
 
 from gxsim.analysis.advice.adviser import Adviser, Trouble
+from gxsim.analysis.base.fix_table import Fix
 from gxsim.analysis.outage.user_harms import DOWNTIME_CLASSES_S
 from gxsim.analysis.remediation.recommendation import Recommendations
 from gxsim.report.common.risk import MAX_TITLE_NAMES, USERS_PREFIX, Risk, rank_risks, split_risks
@@ -48,6 +49,15 @@ def arrange_risks(
             with_fixes[risk] = _with_plain_fix(risk, adviser)
     arranged = [with_fixes.get(risk, risk) for risk in merged]
     return ArrangedRisks(arranged, describe_fixes(recommendations).notes, recommendations.has_patches)
+
+
+def attach_fixes(risks: Iterable[Risk], fixes: Sequence[Fix]) -> list[Risk]:
+    """Give each of *risks* its rows of *fixes*, and then rank and merge them."""
+    by_subject: dict[str, list[Fix]] = {}
+    for fix in fixes:
+        for subject in fix.subjects:
+            by_subject.setdefault(subject, []).append(fix)
+    return merge_risks(replace(risk, fixes=tuple(by_subject.get(risk.key, ()))) for risk in risks)
 
 
 def merge_risks(risks: Iterable[Risk]) -> list[Risk]:

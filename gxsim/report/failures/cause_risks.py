@@ -12,15 +12,15 @@ from gxsim.analysis.placement.restarts import workload_key
 from gxsim.analysis.targets.assessment import Assessment
 from gxsim.analysis.targets.judge import Judge, Judgement, Status
 from gxsim.analysis.targets.mechanisms import Mechanism
-from gxsim.analysis.targets.root_causes import Harm, RootCause, focus_on_victim
-from gxsim.analysis.targets.stakes import weigh_cause
+from gxsim.analysis.targets.risk_records import RiskRecord, is_screened_client, list_zone_causes, record_cause
+from gxsim.analysis.targets.root_causes import Harm, RootCause
 from gxsim.model.base.object_ref import ObjectRef
 from gxsim.model.spec.suite import UNAVAILABLE, Disruption
 from gxsim.report.common.risk import Risk
 from gxsim.report.failures.connection_errors import describe_share
 from gxsim.report.failures.data_recovery import describe_workload_loss
 from gxsim.report.failures.effects import describe_effect
-from gxsim.report.failures.risks import build_risk, describe_victims
+from gxsim.report.failures.risks import describe_record, describe_victims
 from gxsim.report.failures.unknown_starts import describe_unknown_start
 from gxsim.report.text.formatting import UNTIL_REPAIR, approximate_duration, duration
 from gxsim.simulation.dependencies.graph import ENTRY
@@ -43,47 +43,27 @@ class CauseRisks:
 
     def describe(self, cause: RootCause) -> Risk:
         """Return the risk that *cause* is, without its fix."""
-        suffered = focus_on_victim(self._judge, cause)
-        impacts = list(dict.fromkeys(judgement.impact for judgement in suffered.own))
-        stake = weigh_cause(self._judge, suffered)
+        return self.describe_record(record_cause(self._assessment, cause))
+
+    def describe_record(self, record: RiskRecord) -> Risk:
+        """Word *record*, which is that of a root cause."""
+        suffered = record.cause
+        assert suffered is not None
         harm, downtimes_s = _describe_harm(suffered.lead)
-        risk = build_risk(
-            self._judge,
-            impacts,
-            replace(stake, needs_zone_failure=not self._assessment.counts(cause.worst)),
-            harm=harm,
-            downtimes_s=downtimes_s,
-            mechanism=self._find_mechanism(suffered),
-            cause=suffered,
-        )
+        mechanism = self._find_mechanism(suffered)
+        risk = describe_record(self._judge, record, harm=harm, downtimes_s=downtimes_s, mechanism=mechanism)
         if not risk.why:
             risk = replace(risk, why=MAY_NEED_OTHERS if suffered.lead.impact.effect is Effect.AT_RISK else NOT_TRACED)
         trigger, shared_trigger = self._describe_triggers(suffered)
         remarks = "".join(self._list_remarks(suffered))
-        risk = replace(risk, trigger=trigger + remarks, shared_trigger=shared_trigger + remarks, trouble=cause)
+        risk = replace(risk, trigger=trigger + remarks, shared_trigger=shared_trigger + remarks)
         return with_status(self._judge, risk, suffered)
 
     def is_screened_client(self, cause: RootCause) -> bool:
-        """Return True if *cause* is only a client of other open causes. Without a simulation, it looks like a root."""
-        if cause.lead.impact.reason or not cause.own or self._mechanisms.of_cause(cause).reasons:
-            return False
-        for judgement in cause.own:
-            roots = self._assessment.open_causes_by_dependant.get(judgement.impact.object, [])
-            if all(root is cause for root in roots):
-                return False
-        return True
+        return is_screened_client(self._assessment, cause)
 
     def list_zone_risks(self, zones: Collection[str]) -> list[Risk]:
-        """Return the outages and overloads that only the failure of one of *zones* causes, without a target."""
-        known = {cause.key for cause in self._assessment.open_causes}
-        risks = []
-        for cause in self._zone_causes.values():
-            impact = cause.lead.impact
-            is_open = not (self._assessment.counts(cause.worst) or cause.worst.is_settled or cause.key in known)
-            is_root = bool(cause.own and self._mechanisms.of_cause(cause).reasons)
-            if is_open and is_root and cause.failed[0] in zones and (impact.is_felt or impact.is_overload):
-                risks.append(self.describe(cause))
-        return risks
+        return list(map(self.describe, list_zone_causes(self._assessment, zones)))
 
     @cached_property
     def _zone_causes(self) -> dict[tuple[ObjectRef, Harm], RootCause]:

@@ -39,8 +39,6 @@ class Wording:
         States the impact in a headline.
     summary
         Follows "No node is a single point of failure, but".
-    has_own_sentence
-        ``lose`` sums it up in a sentence instead of a row.
     """
 
     effect: str = ""
@@ -48,7 +46,6 @@ class Wording:
     clause: str = ""
     summary: str = ""
     is_timed: bool = False
-    has_own_sentence: bool = False
 
 
 def describe_effect(impact: Impact) -> Wording:
@@ -99,8 +96,8 @@ def _overloaded(impact: Impact) -> Wording:
 def _fails_over(impact: Impact) -> Wording:
     if cause := describe_open_cause(impact):
         clause = f"{NAMES} may be down without a member"
-        return Wording("may be down", cause, clause, summary=clause, is_timed=True, has_own_sentence=True)
-    return Wording("fails over", is_timed=True, has_own_sentence=True)
+        return Wording("may be down", cause, clause, summary=clause, is_timed=True)
+    return Wording("fails over", is_timed=True)
 
 
 def _connections_fail(impact: Impact) -> Wording:
@@ -243,7 +240,7 @@ def _loses_voter(impact: Impact) -> Wording:
     why = ""
     if isinstance(impact.payload, effects.LostVoter):
         why = f"{impact.payload.pod} restarts without its Raft log ({brief_text(impact.reason)}), and cannot vote"
-    return Wording("loses a voter", why, has_own_sentence=True)
+    return Wording("loses a voter", why)
 
 
 def _slow_writes(impact: Impact) -> Wording:
@@ -397,7 +394,7 @@ WORDINGS: dict[Effect, Wording | Callable[[Impact], Wording]] = {
     Effect.AT_RISK: Wording(
         "may go down", clause=f"{NAMES} may go down", summary="some workloads may lose a dependency", is_timed=True
     ),
-    Effect.UNKNOWN_PLACEMENT: Wording("unknown", has_own_sentence=True),
+    Effect.UNKNOWN_PLACEMENT: Wording("unknown"),
     Effect.NO_PODS: Wording("no pods", "its selector matches no pod", f"the selector of {NAMES} matches no pod"),
     Effect.READ_ONLY: Wording("read-only", "its database has reached its quota", "etcd rejects all writes"),
     Effect.STALLS: _stalls,
@@ -417,14 +414,12 @@ WORDINGS: dict[Effect, Wording | Callable[[Impact], Wording]] = {
         "its data is in an emptyDir or in the container, and is deleted with the pod",
         f"pods of {NAMES} restart without their data",
         summary=f"some failures erase the files of {NAMES}",
-        has_own_sentence=True,
     ),
     Effect.LEAVES_FILES: Wording(
         "restarts without its data",
         "its data is in a hostPath, which stays on the old node",
         f"pods of {NAMES} restart without their data",
         summary=f"some failures separate {NAMES} from their hostPath",
-        has_own_sentence=True,
     ),
     Effect.DATA_SPLIT: _data_split,
     # Requests

@@ -1,13 +1,15 @@
 """Build the ``Risk`` for the impacts of a failure: its subject, and what else it breaks."""
 
 import re
-from collections.abc import Iterable, Sequence
+from collections.abc import Sequence
 
-from gxsim.analysis.outage.impact import HOST, Impact, is_route
+from gxsim.analysis.outage.impact import HOST, Impact
 from gxsim.analysis.outage.user_harms import find_population_share
 from gxsim.analysis.targets.applications import ALL_USERS, CONTROL_PLANE_APPLICATION, DNS_APPLICATION, ApplicationKind
 from gxsim.analysis.targets.judge import Judge, Judgement
 from gxsim.analysis.targets.mechanisms import Mechanism
+from gxsim.analysis.targets.risk_records import RiskRecord, build_record
+from gxsim.analysis.targets.risk_records import list_keys as list_keys
 from gxsim.analysis.targets.root_causes import Consequence, RootCause, find_workload
 from gxsim.analysis.targets.stakes import Stake
 from gxsim.model.base.object_ref import ObjectRef
@@ -57,15 +59,22 @@ def build_risk(
 
     *why* replaces the words for the *mechanism*. Pass *cause* through ``focus_on_victim`` first, and take its impacts.
     """
-    subject = find_workload(judge, impacts[0].object)
-    keys = list_keys(judge, [subject, *(impact.object for impact in impacts)])
+    record = build_record(judge, impacts, stake, cause)
+    return describe_record(judge, record, harm=harm, mechanism=mechanism, why=why, downtimes_s=downtimes_s)
+
+
+def describe_record(
+    judge: Judge,
+    record: RiskRecord,
+    *,
+    harm: str,
+    mechanism: Mechanism | None = None,
+    why: str = "",
+    downtimes_s: Sequence[float] = (),
+) -> Risk:
+    """Word the risk *record*. *why* replaces the words for the *mechanism*."""
+    subject, stake, impacts, dependants = record.subject, record.stake, record.impacts, record.dependants
     application = judge.applications.of(subject)
-    dependants = []
-    for judgement in cause.dependants if cause else ():
-        is_own_part = application in APPLICATION_TITLES and judgement.application == application
-        if is_route(judgement.impact) or not (is_own_part or str(judgement.impact.object) in keys):
-            dependants.append(judgement)
-    clients = [judgement.impact.object for judgement in dependants if not is_route(judgement.impact)]
     breaks = _describe_users(judge, impacts) or describe_victims(judge, dependants, stake.downtime_s)
     if application == CONTROL_PLANE_APPLICATION and impacts[0].is_down:
         breaks = f"{WITHOUT_CONTROL_PLANE} {breaks}".strip()
@@ -80,13 +89,14 @@ def build_risk(
         why=why or (describe_mechanism(mechanism) if mechanism else ""),
         mechanism=None if why else mechanism,
         breaks=breaks,
-        trouble=cause or impacts[0],
+        key=record.key,
+        trouble=record.origin or impacts[0],
         cause_key=(impacts[0].effect, why or (mechanism_key(mechanism) if mechanism else None)),
-        keys=keys,
-        victims=list_keys(judge, clients),
-        impacts=tuple(impacts),
-        dependants=tuple(dependants),
-        root_cause=cause,
+        keys=record.keys,
+        victims=record.victims,
+        impacts=impacts,
+        dependants=dependants,
+        root_cause=record.cause,
     )
 
 
@@ -105,15 +115,6 @@ def name_subject(judge: Judge, ref: ObjectRef) -> str:
     name = judge.applications.name_without_node(Vertex(ref.kind, ref.namespace, ref.name))
     name = GENERATED_SUFFIX.sub("", name)
     return f"{ref.namespace}/{name}" if ref.namespace else name
-
-
-def list_keys(judge: Judge, refs: Iterable[ObjectRef]) -> frozenset[str]:
-    """Return the names of *refs* and of the workloads behind them."""
-    keys = set()
-    for ref in refs:
-        keys.add(str(ref))
-        keys.update(workload.key for workload in judge.applications.workloads(ref))
-    return frozenset(keys)
 
 
 def describe_victims(judge: Judge, dependants: Sequence[Judgement], cause_s: float | None) -> str:

@@ -55,7 +55,7 @@ def with_store_notes(answer: Answer, impacts: Iterable[Impact], assessment: Asse
     blocks = []
     with_risk = {key for risk in answer.risks for key in risk.keys}  # their blocks give the cause and a fix
     # A migration or a new setting is needless if the store fails over already, which only the annotation can say.
-    with_change = {key for risk in answer.risks if risk.proposal and risk.proposal.known for key in risk.keys}
+    with_change = {key for risk in answer.risks if any(fix.changes for fix in risk.fixes) for key in risk.keys}
     headline = answer.headline
     is_undecided = answer.verdict is Verdict.UNKNOWN
     open_stores = [(pauses, pauses.question) for pauses in _by_store(undecided) if pauses.question]

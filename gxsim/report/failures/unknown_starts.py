@@ -37,8 +37,7 @@ def build_start_blocks(assessment: Assessment, risks: Sequence[Risk]) -> Iterato
         return
     for judgement in assessment.unknown_starts.values():
         if judgement.fails and (start := judgement.unknown_start):
-            first = risks[0].proposal if risks else None
-            if first is None or first.action != start.fix:
+            if not any(fix.text.startswith(start.fix) for risk in risks[:1] for fix in risk.fixes):
                 why = f"Its target depends on that time, which is unknown: {start.cause}."
                 yield build_need(f"{start.workload}: takes an unknown time to start", why, f"{start.fix}.")
             return

@@ -46,11 +46,6 @@ def explain_unseen(workload: UnseenWorkload) -> str:
     return EXPLANATIONS[workload.reason].format(name=workload.ref.with_kind)
 
 
-def describe_unseen_fix(assessment: Assessment, workload: UnseenWorkload) -> str:
-    """Return the step that settles *workload*."""
-    return next(_list_fixes(assessment, [workload]))
-
-
 def list_undecided(assessment: Assessment) -> list[UnseenWorkload]:
     """List the unseen workloads that no exception accepts."""
     return [outcome.workload for outcome in assessment.unseen if outcome.status is Status.UNDECIDED]

@@ -6,6 +6,7 @@ No controller reacts, because recovery depends on the capacity, labels and taint
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field, replace
 
+from gxsim.analysis.advice.lazy_fixes import LazyFixes
 from gxsim.analysis.base.arguments import check_namespace
 from gxsim.analysis.base.result import CommandResult, tables_by_name
 from gxsim.analysis.base.verdict import Verdict
@@ -46,6 +47,12 @@ class ImmediateImpact(CommandResult):
     beginning: InputSummary
     assessment: Assessment | None = field(default=None, repr=False, compare=False)
     judged: Assessment | None = field(default=None, repr=False, compare=False)  # also without a suite
+    lazy_fixes: LazyFixes = field(default_factory=LazyFixes, repr=False, compare=False)
+
+    @property
+    def fixes(self) -> Table:
+        """The advice, which cannot be tried without Nodes."""
+        return self.lazy_fixes.table
 
     @property
     def root_causes(self) -> tuple[RootCause, ...]:
@@ -55,7 +62,10 @@ class ImmediateImpact(CommandResult):
     @property
     def tables(self) -> Mapping[str, Table]:
         """The tables by name."""
-        return {**super(ImmediateImpact, self).tables, **tables_by_name(root_causes_table(self.root_causes))}
+        return {
+            **super(ImmediateImpact, self).tables,
+            **tables_by_name(root_causes_table(self.root_causes), self.fixes),
+        }
 
     @property
     def is_outage(self) -> bool:

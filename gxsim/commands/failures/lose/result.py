@@ -5,11 +5,12 @@ from __future__ import annotations
 from collections import ChainMap
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
-from typing import Any, Self
+from typing import Any
 
-from gxsim.analysis.advice.advice_tables import has_skipped_trials, skip_trials_if_large
+from gxsim.analysis.advice.lazy_fixes import LazyFixes
 from gxsim.analysis.advice.pending_fixes import propose_for_failures, root_causes_with_fixes
 from gxsim.analysis.after.final_state import FinalState
+from gxsim.analysis.base.fix_table import Fix
 from gxsim.analysis.base.result import CommandResult, tables_by_name
 from gxsim.analysis.base.verdict import Verdict
 from gxsim.analysis.inputs.input_summary import InputSummary
@@ -21,6 +22,7 @@ from gxsim.analysis.remediation.unblock import MAX_SHARED_MOVES
 from gxsim.analysis.runs.failures import BEGIN_S
 from gxsim.analysis.runs.races import PENDING_AT_END, RACES
 from gxsim.analysis.runs.reschedule import pods_on_nodes
+from gxsim.analysis.runs.work_budget import is_large_cluster
 from gxsim.analysis.targets.assessment import Assessment
 from gxsim.analysis.targets.root_causes import RootCause
 from gxsim.kube.state import ClusterState
@@ -231,6 +233,8 @@ class LossAnswer(CommandResult):
         The same as ``assessment``, but also without a suite. ``root_causes`` follows from it.
     advice
         The tables ``advice`` and ``recovery_actions``, computed on first access.
+    fixes
+        The table of advice. Its fixes are tried on first access.
     """
 
     case: Case
@@ -305,19 +309,29 @@ class LossAnswer(CommandResult):
     assessment: Assessment | None = field(default=None, repr=False, compare=False)
     judged: Assessment | None = field(default=None, repr=False, compare=False)
     advice: Mapping[str, Table] = field(default_factory=dict)
+    lazy_fixes: LazyFixes = field(default_factory=LazyFixes, repr=False, compare=False)
+
+    @property
+    def fixes(self) -> Table:
+        """The advice, which is tried on first access."""
+        return self.lazy_fixes.table
+
+    def find_all_fixes(self) -> list[Fix]:
+        """Return the advice without the limit on trials that a screen has, unless ``advise`` was False."""
+        return self.lazy_fixes.all
 
     @property
     def root_causes(self) -> tuple[RootCause, ...]:
         """The causes of ``impacts``, each with what it takes down, worst first."""
         return self.judged.root_causes if self.judged else ()
 
-    def propose_for_pending(self, advice: Mapping[str, Table] | None = None) -> Proposal | None:
-        """Return the steps after which the failure leaves no pod Pending, beyond those in *advice* or its own."""
+    def propose_for_pending(self, *, is_thorough: bool = True) -> Proposal | None:
+        """Return the steps after which the failure leaves no pod Pending. Only a thorough search takes long."""
         failure = self.unavailability
-        if has_skipped_trials(self.advice) and len(pods_on_nodes(self.state, failure.nodes)) > MAX_SHARED_MOVES:
+        is_costly = is_large_cluster(self.state) and len(pods_on_nodes(self.state, failure.nodes)) > MAX_SHARED_MOVES
+        if is_costly and not is_thorough:
             return None  # every trial would repeat the failure, which takes as long as the answer did
-        impacts = {failure: self.impacts} if failure.nodes else {}
-        return propose_for_failures(self.state, self.case, impacts, self.advice if advice is None else advice)
+        return propose_for_failures(self.state, self.case, {failure: self.impacts} if failure.nodes else {})
 
     @property
     def unavailability(self) -> Unavailability:
@@ -348,14 +362,11 @@ class LossAnswer(CommandResult):
         zones = frozenset(zone_of(timeline.state.nodes[row]) for area in areas for row in area.nodes) - {""}
         return replace(FinalState.of_run(self.case, timeline, when, self.notes, self.state), failed_zones=zones)
 
-    def for_default_screen(self) -> Self:
-        return replace(self, advice=skip_trials_if_large(self.advice))
-
     @property
     def tables(self) -> Mapping[str, Table]:
         """The tables by name. ``advice`` and ``recovery_actions`` are computed on first access."""
         tables = {**super(LossAnswer, self).tables, **tables_by_name(impacts_table(self.impacts))}
-        tables |= tables_by_name(connection_error_table(self.errors))
+        tables |= tables_by_name(connection_error_table(self.errors), self.fixes)
         losses = (DataLoss(impact.payload_as(StoreLoss).recovery) for impact in self.disk_losses)
         tables |= tables_by_name(data_recovery_table(losses), root_causes_with_fixes(self.judged, self.unavailability))
         tables |= tables_by_name(*(self.assessment.tables() if self.assessment else ()))

@@ -1,10 +1,12 @@
 """``gxsim run``: simulate a Scenario and advise on its outages."""
 
 from collections import ChainMap
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Collection, Sequence
 from dataclasses import replace
+from functools import partial
 
-from gxsim.analysis.advice.advice_tables import AdviceTables
+from gxsim.analysis.advice.advice_tables import AdviceTables, with_fixes
+from gxsim.analysis.advice.lazy_fixes import LazyFixes
 from gxsim.analysis.base.result import tables_by_name
 from gxsim.analysis.edits.revisions import apply_changes
 from gxsim.analysis.gaps.assumed_cluster import with_nodes_assumed
@@ -18,6 +20,8 @@ from gxsim.analysis.runs.races import RACES, races_in_namespace, try_orders
 from gxsim.analysis.runs.runner import RunSpec, simulate_failures
 from gxsim.analysis.scenario.result import Result
 from gxsim.analysis.scenario.simulate import simulate
+from gxsim.analysis.targets.root_causes import ROOT_CAUSES, root_causes_table
+from gxsim.commands.failures.run.fixes import assess_run, find_run_fixes
 from gxsim.loader.case import Case
 from gxsim.model.base.table import Table
 from gxsim.model.spec.fault import has_random_faults
@@ -86,7 +90,17 @@ def run(
     # ChainMap expects mutable mappings, but this one is only read.
     tables = ChainMap(advice, tables_by_name(races, impacts_table(impacts)), result.tables)  # type: ignore[arg-type]
     summary = result.beginning and with_process_gap(result.beginning, impacts)
-    return replace(result, advice=advice, impacts=impacts, tables=tables, beginning=summary)
+    result = replace(result, advice=advice, impacts=impacts, tables=tables, beginning=summary)
+    return with_run_fixes(result, advise)
+
+
+def with_run_fixes(result: Result, advise: bool | None, harmless: Collection[str] | None = None) -> Result:
+    """Add the tables ``fixes`` and ``root_causes`` to *result*. For the parameters, see ``find_run_fixes``."""
+    fixes = LazyFixes(partial(find_run_fixes, result, harmless=harmless), advise)
+    causes = ROOT_CAUSES.deferred(lambda: root_causes_table(assess_run(result).root_causes))
+    advice = with_fixes(result.advice, fixes)
+    tables = ChainMap(advice, tables_by_name(fixes.table, causes), result.tables)  # type: ignore[arg-type]  # only read
+    return replace(result, advice=advice, tables=tables)
 
 
 def _find_scenario_races(result: Result) -> Table:

@@ -9,6 +9,7 @@ from functools import cached_property, partial
 from itertools import chain
 from typing import Any, NamedTuple
 
+from gxsim.analysis.advice.lazy_fixes import LazyFixes
 from gxsim.analysis.base.arguments import check_namespace, unknown_label_error
 from gxsim.analysis.base.owner_labels import owners_by_label
 from gxsim.analysis.edits.revisions import apply_changes
@@ -57,6 +58,7 @@ from gxsim.analysis.targets.stakes import rank_failures
 from gxsim.analysis.targets.suite import Suite
 from gxsim.commands.failures.survive.damage_search import DamageSearch
 from gxsim.commands.failures.survive.drift import SourceDrift, find_source_drift
+from gxsim.commands.failures.survive.fixes import find_survival_fixes
 from gxsim.commands.failures.survive.measures import measure_failure
 from gxsim.commands.failures.survive.planning import LazyPlan
 from gxsim.commands.failures.survive.result import (
@@ -121,6 +123,7 @@ class AssessOptions:
     namespace: str = ""
     changes: str | Sequence[str] = ()
     has_advice: bool = False
+    advise: bool | None = None  # as for ``LazyFixes``
     has_plan: bool = False
     needs_plan: bool = False
     has_drift: bool = False
@@ -152,8 +155,11 @@ def assess(case: Case, suite: Suite, options: AssessOptions, sweep: FailureSweep
     budget = WorkBudget(SWEEP_WORK, spent=sum(map(sweep.estimate_work, sweep.simulated)))
     search = DamageSearch(sweep, budget, judge.importance)
     if sweep.start.case.cluster.has_placeholder_nodes:
-        return AssessedCluster(_screen_placeholder_nodes(search, judge, options.owner_label), search)
-    return AssessedCluster(_simulate_failures(search, judge, options), search)
+        survival = _screen_placeholder_nodes(search, judge, options.owner_label)
+    else:
+        survival = _simulate_failures(search, judge, options)
+    fixes = LazyFixes(partial(find_survival_fixes, survival, sweep), options.advise)
+    return AssessedCluster(replace(survival, lazy_fixes=fixes), search)
 
 
 def create_sweep(case: Case, suite: Suite, options: AssessOptions, given: object = None) -> FailureSweep:

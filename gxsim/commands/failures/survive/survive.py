@@ -159,6 +159,7 @@ def survive(
         namespace=namespace,
         changes=changes,
         has_advice=False not in (score, advise),
+        advise=advise,
         has_plan=advise is not False,
         needs_plan=with_plan,
         has_drift=True,

@@ -4,7 +4,7 @@ from collections import ChainMap
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import replace
 
-from gxsim.analysis.base.fix_table import defer_fixes
+from gxsim.analysis.base.fix_table import Fix, defer_fixes, list_fixes
 from gxsim.analysis.edits.revisions import apply_changes
 from gxsim.analysis.gaps.gaps import workload_refs
 from gxsim.analysis.gaps.unknown_processes import notes_on_processes
@@ -21,7 +21,7 @@ from gxsim.analysis.scenario.request_model import BASELINE_HORIZON_S
 from gxsim.analysis.scenario.request_rates import Rate, parse_rates
 from gxsim.analysis.targets.exceptions import ExceptionTracker
 from gxsim.analysis.targets.suite import Suite, SuiteInput, resolve_suite, with_suite
-from gxsim.commands.failures.run.run import scenario_advice
+from gxsim.commands.failures.run.run import scenario_advice, with_run_fixes
 from gxsim.commands.traffic.paths.bottleneck import CAPACITY_RANGE, capacity_range_table
 from gxsim.commands.traffic.paths.fixes import find_fixes
 from gxsim.commands.traffic.paths.local_routing import LocalRoutingTrial, find_local_candidates, try_local_routing
@@ -164,17 +164,24 @@ def paths(
     harmless = frozenset(_find_harmless(result))
     advice = replace(advice, left_out=harmless)
     assert result.cluster_run is not None
-    result = replace(result, cluster_run=replace(result.cluster_run, advice=advice), harmless=harmless)
+    cluster_run = with_run_fixes(replace(result.cluster_run, advice=advice), advise, harmless)
+    result = replace(result, cluster_run=cluster_run, harmless=harmless)
     routing = try_local_routing(result) if local_routing and advise is not False else LocalRoutingTrial()
     if not local_routing and advise is None:
         result = replace(result, has_untried_routing=bool(find_local_candidates(result)))
-    tables: Mapping[str, Table] = ChainMap(advice, result.tables, routing.tables)  # type: ignore[arg-type]  # never written to
+    tables: Mapping[str, Table] = ChainMap(cluster_run.advice, result.tables, routing.tables)  # type: ignore[arg-type]  # never written to
     is_asked = parse_rates(rate).total is not None or bool(rate and not loaded.model.populations)
     if is_asked and result.beginning:  # the rate is part of the question
         assumed = replace(result.beginning.assumed, requests=None)
         result = replace(result, beginning=replace(result.beginning, assumed=assumed))
     result = replace(_add_process_gap(_add_cpu_gap(result)), tables=tables, local_overload=routing.overload)
-    return replace(result, tables=ChainMap({"fixes": defer_fixes(lambda: find_fixes(result))}, tables))
+    return replace(result, tables=ChainMap({"fixes": defer_fixes(lambda: _list_all_fixes(result))}, tables))
+
+
+def _list_all_fixes(result: PathsAnswer) -> list[Fix]:
+    """List the fixes for the outages that make requests fail, and then those for the requests."""
+    has_failures = result.cluster_run and len(result.tables["request_failures"])
+    return [*(list_fixes(result.cluster_run.fixes) if result.cluster_run and has_failures else ()), *find_fixes(result)]
 
 
 def _add_cpu_gap(result: PathsAnswer) -> PathsAnswer:

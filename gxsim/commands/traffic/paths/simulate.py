@@ -9,11 +9,10 @@ from collections.abc import Callable, Collection, Mapping, Sequence
 from dataclasses import dataclass, field
 from enum import Enum, auto
 from functools import partial
-from typing import TYPE_CHECKING, NamedTuple, Self
+from typing import TYPE_CHECKING, NamedTuple
 
 import numpy as np
 
-from gxsim.analysis.advice.advice_tables import skip_trials_if_large
 from gxsim.analysis.base.assumed_load import Assumption
 from gxsim.analysis.base.result import CommandResult, tables_by_name
 from gxsim.analysis.base.verdict import Verdict, derive_verdict
@@ -179,12 +178,6 @@ class PathsAnswer(CommandResult):
             return self.tables["load_latency"]
         traffic = self.unscoped_traffic or self.traffic
         return sweep_load(self.health.timeline, self.case.scenario.seed, traffic, until_p99=self.case.document is None)
-
-    def for_default_screen(self) -> Self:
-        run = self.cluster_run
-        if run is not None:
-            run = dataclasses.replace(run, advice=skip_trials_if_large(run.advice))
-        return dataclasses.replace(self, tables=skip_trials_if_large(self.tables), cluster_run=run)
 
     @property
     def bottleneck(self) -> Row | None:

@@ -5,7 +5,6 @@ from collections.abc import Mapping
 from dataclasses import replace
 from typing import Any
 
-from gxsim.analysis.base.verdict import Verdict
 from gxsim.analysis.drain.blockers import (
     LOST_VOTER,
     NO_CAPACITY,
@@ -14,14 +13,13 @@ from gxsim.analysis.drain.blockers import (
 from gxsim.analysis.drain.downtime import API_SERVER
 from gxsim.analysis.drain.drain_plan import DrainPlan
 from gxsim.analysis.drain.evictions import NEVER, NOT_ON_UNCORDON, UNCORDON
+from gxsim.analysis.drain.fixes import list_notable_impacts
 from gxsim.analysis.drain.impacts import TRAFFIC_KINDS
 from gxsim.analysis.drain.upgrade_plan import UpgradePlan
 from gxsim.analysis.outage.effects import DrainOutage, UnselectedPods
-from gxsim.analysis.outage.find_impacts import is_race
 from gxsim.analysis.outage.impact import Impact, is_route
 from gxsim.analysis.targets.judge import Judge
 from gxsim.analysis.targets.mechanisms import FailureSite, MechanismFinder
-from gxsim.model.base.object_ref import CLUSTER
 from gxsim.report.failures.impact_rows import (
     ImpactRow,
     describe_row,
@@ -32,7 +30,6 @@ from gxsim.report.failures.impacts import (
 )
 from gxsim.simulation.dependencies.graph import (
     CONTROL_PLANE,
-    ENTRY,
     SERVICE,
     service_vertex,
 )
@@ -102,7 +99,7 @@ class DrainWording:
 
     def __init__(self, plan: Plan, judge: Judge):
         self._plan, self._mechanisms = plan, MechanismFinder(judge, FailureSite())
-        self.impacts = list(filter(_has_row, plan.impacts))
+        self.impacts = list_notable_impacts(plan)
 
     def describe(self, impact: Impact) -> ImpactRow:
         """Word *impact*, with what ends it if it outlasts the drain."""
@@ -120,8 +117,3 @@ class DrainWording:
         if lasts_while_blocked(impact) and not impact.is_pause:
             return replace(row, remark="plus the time that the drain is blocked")
         return row
-
-
-def _has_row(impact: Impact) -> bool:
-    is_harmless = impact.verdict is Verdict.OK and not (impact.is_side_effect or impact.object.kind == ENTRY)
-    return not (is_harmless or impact.object == CLUSTER or is_race(impact))

@@ -37,9 +37,9 @@ MAX_FIRST_STEPS = 4
 def drain_files(plan: Plan) -> dict[str, str]:
     """Return the page, result.json and the tables by file name."""
     if isinstance(plan, UpgradePlan):
-        report = upgrade_answer(plan, with_advice=True)
+        report = upgrade_answer(plan)
     else:
-        report = drain_answer(plan, with_advice=True)
+        report = drain_answer(plan)
     answer, assessment = explain_gaps(report), plan.judged
     assert assessment is not None
     wording = DrainWording(plan, assessment.judge)
@@ -117,11 +117,11 @@ def _list_first_steps(plan: Plan, answer: Answer) -> list[str]:
     """List the fix of each block, after the warning of any lasting harm that unblocking sets off."""
     blocks = RiskList.of(answer.risks, MAX_FIRST_STEPS).blocks
     warnings = list(describe_safeguards(plan, split_risks(answer.risks)))
-    return [*warnings, *(f"{risk.title}. {risk.fix} {risk.where}".strip() for risk in blocks)]
+    return [*warnings, *(risk.summary for risk in blocks)]
 
 
 def _find_fixes(risks: Sequence[Risk], impacts: Sequence[Impact]) -> list[FixLine]:
     """Return the fixes of those *risks* that are *impacts* or cause them."""
     names = {str(ref) for impact in impacts for ref in (impact.object, impact.dependency) if ref}
-    fixes = (risk.fix for risk in split_risks(risks) if risk.fix and not names.isdisjoint(risk.keys))
-    return list(map(FixLine, dict.fromkeys(fixes)))
+    fixes = (fix for risk in split_risks(risks) if not names.isdisjoint(risk.keys) for fix in risk.fixes)
+    return [FixLine(fix.text) for fix in dict.fromkeys(fixes)]

@@ -6,12 +6,12 @@ from dataclasses import replace
 from functools import partial
 from typing import Any
 
+from gxsim.analysis.base.fix_table import list_fixes
 from gxsim.analysis.base.verdict import Verdict
 from gxsim.analysis.drain.blockers import NO_API_SERVER, NODE_DOWN, PREEMPTED
 from gxsim.analysis.drain.drain_plan import DrainPlan
 from gxsim.analysis.drain.upgrade_plan import NOT_READY, UpgradePlan
 from gxsim.analysis.outage.impact import IMPACTS, worst_verdict
-from gxsim.analysis.remediation.remedy import Remedy
 from gxsim.analysis.runs.races import find_blocked_share, races_in_namespace
 from gxsim.analysis.targets.judge import Judge
 from gxsim.analysis.targets.severe_harm import SevereHarm
@@ -28,13 +28,15 @@ from gxsim.loader.node_pools.node_sets import NodeSetKind, describe_node_set
 from gxsim.model.base.notes import ABOUT_CONTROL_PLANE_NODES, ABOUT_OUTAGES
 from gxsim.model.base.table import Table
 from gxsim.report.capacity.names import first_that_fits, join_nodes
-from gxsim.report.common.advice import recovery_fixes, recovery_grids
+from gxsim.report.common.advice import recovery_grids
 from gxsim.report.common.answer import Answer, Detail, Essential
 from gxsim.report.common.block import Foot, NextStep
 from gxsim.report.common.document import tables_document
 from gxsim.report.common.risk import Risk
 from gxsim.report.common.short_node_names import find_short_names, with_short_node_names
 from gxsim.report.failures.applications import with_assessment
+from gxsim.report.failures.arrange_risks import attach_fixes
+from gxsim.report.failures.event_blocks import build_event_blocks
 from gxsim.report.failures.headlines import (
     EventWords,
     UserWording,
@@ -47,11 +49,11 @@ from gxsim.report.failures.headlines import (
 from gxsim.report.failures.impact_table import impact_details
 from gxsim.report.failures.impacts import background_clause
 from gxsim.report.failures.overloads import overload_clause, overloaded_already_facts
-from gxsim.report.failures.races import race_clause, race_facts, race_fixes, race_grids
+from gxsim.report.failures.races import race_clause, race_facts, race_grids
 from gxsim.report.failures.stores import with_store_notes
 from gxsim.report.failures.unknown_starts import describe_unprobed
 from gxsim.report.failures.user_fixes import load_caveats
-from gxsim.report.sections.node_pools import pool_facts, pool_fixes, pool_grids
+from gxsim.report.sections.node_pools import pool_facts, pool_grids
 from gxsim.report.text.formatting import counted, duration, listed, time_range
 from gxsim.simulation.dependencies.graph import GROUP
 from gxsim.simulation.reasons import Cause
@@ -69,11 +71,10 @@ def drain_answer(
     namespace: str = "",
     *,
     with_fixes: bool = True,
-    with_advice: bool = False,
 ) -> Answer:
     """Report whether a drain finishes and what it takes down, in *namespace* if one is given.
 
-    If *with_fixes* is False, no fixes are simulated. *with_advice* adds the emergency actions, for ``-v``.
+    If *with_fixes* is False, no fixes are simulated.
     """
     namespace = namespace or plan.namespace
     plan = replace(plan, namespace=namespace)
@@ -90,7 +91,6 @@ def drain_answer(
         plan,
         risks,
         with_fixes=with_fixes,
-        with_advice=with_advice,
         headline=_headline(subject, plan, risks.all),
         checked=[
             *race_facts(_races(plan, namespace)),
@@ -108,7 +108,6 @@ def upgrade_answer(
     namespace: str = "",
     *,
     with_fixes: bool = True,
-    with_advice: bool = False,
 ) -> Answer:
     """Report an upgrade of all nodes. The options are those of ``drain_answer``."""
     namespace = namespace or plan.namespace
@@ -127,7 +126,6 @@ def upgrade_answer(
         plan,
         risks,
         with_fixes=with_fixes,
-        with_advice=with_advice,
         headline=headline,
         checked=[
             *race_facts(_races(plan, namespace)),
@@ -173,7 +171,6 @@ def _answer(
     risks: DrainRisks,
     *,
     with_fixes: bool,
-    with_advice: bool,
     checked: Sequence[str],
     **fields: Any,
 ) -> Answer:
@@ -182,22 +179,17 @@ def _answer(
     assert plan.judged is not None
     advice, impacts, races = plan.advice if with_fixes else {}, plan.impacts, _races(plan, plan.namespace)
     harms = list_user_harms(plan.judged.judge, next(iter(_drop_blockers(risks.all)), None), impacts)
-    arranged = risks.arrange(with_fixes=with_fixes)
-    has_new_limit = any(risk.proposal and risk.proposal.has_step(Remedy.POOL_SIZE) for risk in arranged.risks)
+    fixes = list_fixes(plan.fixes) if with_fixes else []
     answer = Answer(
         verdict=plan.verdict,
-        risks=arranged.risks,
+        risks=attach_fixes(risks.open, fixes),
+        blocks=list(build_event_blocks(fixes, races)),
         foot=Foot(
-            checked=[*_describe_other_namespaces(plan), *map(Essential, arranged.notes), *risks.list_facts(), *checked],
+            checked=[*_describe_other_namespaces(plan), *risks.list_facts(), *checked],
             assumed=[*load_caveats(impacts, harms, plan.beginning), *_list_assumed(plan)],
             not_checked=[*_list_unchecked(plan)],
             next_step=_choose_next_step(plan),
         ),
-        fixes=[
-            *([] if has_new_limit else pool_fixes(plan.pool_refusals)),
-            *race_fixes(races),
-            *(recovery_fixes(advice, outage_end(plan)) if with_advice else ()),
-        ],
         details=lambda: [
             impact_details(map(risks.wording.describe, risks.wording.impacts)),
             *race_grids(races),

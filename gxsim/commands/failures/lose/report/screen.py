@@ -2,19 +2,18 @@
 
 from collections import Counter
 from collections.abc import Iterable, Iterator, Sequence
-from dataclasses import replace
 from functools import partial
 from itertools import islice, pairwise
 from typing import Any
 
-from gxsim.analysis.advice.adviser import Adviser
+from gxsim.analysis.base.fix_table import Fix, Label, list_fixes
 from gxsim.analysis.base.verdict import Verdict
 from gxsim.analysis.outage.cluster_dns import find_kept_dns
 from gxsim.analysis.outage.effects import Effect, Pauses, StoreLoss
 from gxsim.analysis.outage.impact import IMPACTS, Impact, is_route, worst_verdict
 from gxsim.analysis.outage.quorum_loss import KeptQuorum, find_kept_quorums
-from gxsim.analysis.remediation.remedy import Remedy
 from gxsim.analysis.targets.mechanisms import MechanismFinder
+from gxsim.commands.failures.lose.fixes import LONGHORN_DISKS, LOST_VOTERS, find_loss_risks, list_lost_voters
 from gxsim.commands.failures.lose.immediate_impact import ImmediateImpact
 from gxsim.commands.failures.lose.report.table import (
     ABOUT_LOSSES,
@@ -32,19 +31,18 @@ from gxsim.model.base.object_ref import ObjectRef
 from gxsim.model.k8s.names import is_in_namespace, name_in
 from gxsim.model.k8s.node_names import shorten_node_names
 from gxsim.report.capacity.placement import moves_grids
-from gxsim.report.common.advice import recovery_fixes, recovery_grids
-from gxsim.report.common.answer import Answer, Detail, Essential, FixLine
-from gxsim.report.common.block import Foot, NextStep
+from gxsim.report.common.advice import recovery_grids
+from gxsim.report.common.answer import Answer, Detail, Essential
+from gxsim.report.common.block import Block, Foot, NextStep
 from gxsim.report.common.document import tables_document
 from gxsim.report.common.gaps import describe_gap
-from gxsim.report.common.proposals import proposal_fix
 from gxsim.report.common.risk import Risk
-from gxsim.report.common.risk_list import RiskList
 from gxsim.report.common.short_node_names import name_node, with_short_node_names
 from gxsim.report.failures.applications import with_assessment
-from gxsim.report.failures.arrange_risks import ArrangedRisks, arrange_risks
+from gxsim.report.failures.arrange_risks import attach_fixes
 from gxsim.report.failures.connection_errors import error_clause, fails_all_connections
 from gxsim.report.failures.data_recovery import describe_copy, describe_workload_loss, disk_loss_facts
+from gxsim.report.failures.event_blocks import build_block, build_event_blocks
 from gxsim.report.failures.event_risks import EventRisks
 from gxsim.report.failures.headlines import EventWords, UserWording, describe_event, list_user_harms
 from gxsim.report.failures.impact_rows import (
@@ -55,10 +53,10 @@ from gxsim.report.failures.impact_table import impact_details
 from gxsim.report.failures.impacts import background_clause
 from gxsim.report.failures.missing_nodes import describe_missing_nodes, with_missing_nodes
 from gxsim.report.failures.overloads import overload_clause, overloaded_already_facts, with_load
-from gxsim.report.failures.races import race_clause, race_facts, race_fixes, race_grids
+from gxsim.report.failures.races import race_clause, race_facts, race_grids
 from gxsim.report.failures.stores import name_undecided_stores, with_store_notes
 from gxsim.report.failures.user_fixes import load_caveats
-from gxsim.report.sections.node_pools import pool_facts, pool_fixes, pool_grids
+from gxsim.report.sections.node_pools import pool_facts, pool_grids
 from gxsim.report.text.formatting import (
     UNTIL_REPAIR,
     approximate_duration,
@@ -86,34 +84,28 @@ def lose_answer(
     *,
     arguments: Sequence[str] = (),
     with_fixes: bool = True,
-    with_advice: bool = False,
     is_written: bool = False,
 ) -> Answer:
     """Report what a failure takes down, and how to prevent it.
 
     *arguments* are the words after ``gxsim`` without the input options, for the suggested next command.
-    Searching for fixes takes further runs, which *with_fixes* can turn off. *with_advice* adds the emergency
-    actions, for ``-v``. With *is_written*, the patches are on disk already.
+    Searching for fixes takes further runs, which *with_fixes* can turn off.
+    With *is_written*, the patches are on disk already.
     """
     assert result.judged is not None
     wording, advice = LossWording(result), result.advice if with_fixes else {}
     quorums = find_kept_quorums(result.health, result.lost_s, result.impacts)
-    kept = {quorum.group for quorum in quorums}  # their sentence stands for the members that they lose
-    shown = [item for item in wording.impacts if item.effect is not Effect.LOSES_MEMBER or item.dependency not in kept]
-    risks = EventRisks(shown, result.judged, wording.describe)
+    risks = EventRisks(find_loss_risks(result), wording.describe)
     headline = _headline(result, wording.impacts, risks.all)
-    arranged, fixes = arrange_risks(risks.open, None), list[FixLine]()
-    if with_fixes:
-        arranged, fixes = _find_fixes(result, risks.open)
+    fixes = list_fixes(result.fixes) if with_fixes else []
     arguments = arguments or _default_arguments(result)
     harms = list_user_harms(result.judged.judge, next(iter(risks.all), None), result.impacts)
-    if with_advice:
-        fixes += recovery_fixes(advice)
+    has_plan = any(fix.label is Label.FIX for fix in fixes) and not is_written
     answer = Answer(
         verdict=result.verdict,
         headline=headline,
-        risks=arranged.risks,
-        fixes=fixes,
+        risks=attach_fixes(risks.open, fixes),
+        blocks=[*build_event_blocks(fixes, result.races), *_build_data_blocks(result, fixes)],
         foot=Foot(
             checked=[
                 *_describe_quorums(result, quorums),
@@ -121,13 +113,10 @@ def lose_answer(
                 *_describe_new_places(result),
                 *_list_checked(result),
                 *_describe_baseline(result),
-                *map(Essential, arranged.notes),
             ],
             assumed=[*load_caveats(result.impacts, harms, result.beginning), *_list_assumed(result)],
             not_checked=[*_list_unchecked(result)],
-            next_step=_choose_next_step(result, arguments, has_patches=arranged.has_patches and not is_written)
-            if with_fixes
-            else None,
+            next_step=_choose_next_step(result, arguments, has_patches=has_plan) if with_fixes else None,
         ),
         details=lambda: [
             impact_details(map(wording.describe, wording.impacts)),
@@ -149,32 +138,14 @@ def lose_answer(
     return with_short_node_names(answer, result.state)
 
 
-def _find_fixes(result: LossAnswer, risks: Sequence[Risk]) -> tuple[ArrangedRisks, list[FixLine]]:
-    """Give each of *risks* its fix, and return the fixes that belong to no block as well."""
-    assert result.judged is not None
-    for_pending = result.propose_for_pending({})
-    if for_pending:  # one set of nodes takes the pods of all these workloads
-        risks = [
-            replace(risk, trouble=for_pending)
-            if risk.impacts[0].missing_pods and str(risk.subject) in for_pending.workloads
-            else risk
-            for risk in risks
-        ]
-    arranged = arrange_risks(risks, Adviser(result.judged.judge, event=result.unavailability, advice=result.advice))
-    has_new_limit = for_pending and for_pending.has_step(Remedy.POOL_SIZE)
-    fixes = [] if has_new_limit else list(pool_fixes(result.pool_refusals))
-    risk_list = RiskList.of(arranged.risks)
-    shown = [risk.proposal for risk in risk_list.blocks if risk.proposal]
-    if for_pending and not any(proposal.covers(for_pending) for proposal in shown):
-        fix = proposal_fix(for_pending)
-        if for_pending.workloads and for_pending.workloads <= risk_list.unnamed_keys:
-            fix = replace(fix, text=Detail(fix.text))
-        elif for_pending.is_complete:
-            fix = replace(fix, text=Essential(fix.text))
-        fixes.append(fix)
-    if result.unrestored_volumes:
-        fixes.append(FixLine("Add or enlarge a Longhorn disk on a node that has no replica of these volumes."))
-    return arranged, [*fixes, *_voter_fixes(result), *race_fixes(result.races)]
+def _build_data_blocks(result: LossAnswer, fixes: Sequence[Fix]) -> Iterator[Block]:
+    """Yield the blocks on Longhorn's replicas and on Raft logs that the failure destroys."""
+    volumes = result.unrestored_volumes
+    names, size = listed([volume.claim for volume in volumes], 2), sum(volume.size_bytes for volume in volumes)
+    why = f"No remaining Longhorn disk can take the lost replicas of {names} ({human_bytes(size)})."
+    yield from build_block(fixes, LONGHORN_DISKS, f"{names}: fewer copies until repair", why)
+    why = "A member that restarts without its Raft log cannot vote."
+    yield from build_block(fixes, LOST_VOTERS, f"{listed(list_lost_voters(result), 2)}: no longer a voter", why)
 
 
 def immediate_impact_answer(impact: ImmediateImpact) -> Answer:
@@ -185,7 +156,7 @@ def immediate_impact_answer(impact: ImmediateImpact) -> Answer:
     def describe(item: Impact) -> ImpactRow:
         return describe_row(item, UNTIL_REPAIR, mechanisms.of_impact(item))
 
-    risks = EventRisks(impact.impacts, impact.judged, describe)
+    risks = EventRisks(find_loss_risks(impact), describe)
     words = describe_event(judge, risks.all, lambda _: "") or EventWords("causes no immediate outage")
     headline = words.complete(
         f"{describe_missing_nodes(impact.beginning)} Losing {_target_names(impact.targets, judge.classifier.state)}"
@@ -193,7 +164,7 @@ def immediate_impact_answer(impact: ImmediateImpact) -> Answer:
     answer = Answer(
         verdict=impact.verdict,
         headline=headline,
-        risks=arrange_risks(risks.open, Adviser(judge), try_fixes=False).risks,
+        risks=attach_fixes(risks.open, list_fixes(impact.fixes)),
         foot=Foot(checked=list(risks.describe_settled())),
         details=lambda: [impact_details(map(describe, impact.impacts))],
         document=lambda: tables_document(
@@ -448,9 +419,6 @@ def _data_facts(result: LossAnswer) -> Iterator[str]:
         lost.append(f"{listed(workloads, 3)} ({storage})")
     if lost:
         yield Essential(f"Data loss: {', '.join(lost)}.")
-    if volumes := result.unrestored_volumes:
-        names, size = listed([volume.claim for volume in volumes], 2), sum(volume.size_bytes for volume in volumes)
-        yield Essential(f"No remaining Longhorn disk can take the lost replicas of {names} ({human_bytes(size)}).")
     local = ["the cluster state (etcd)"] if result.cluster_state_lost else []
     on_volumes = [impact for impact in result.disk_losses if impact.payload_as(StoreLoss).recovery.members[0].claims]
     yield from disk_loss_facts(on_volumes, "If the disk is lost too")
@@ -508,13 +476,6 @@ def _describe_baseline(result: LossAnswer) -> Iterator[str]:
         yield f"Already down at {result.at}: {listed(down, 2)}."
     if (nodes := _not_ready_nodes(result)) and not _is_already_down(result):
         yield f"Already NotReady: {listed([name_node(result.state, node) for node in nodes], 2)}."
-
-
-def _voter_fixes(result: LossAnswer) -> Iterator[FixLine]:
-    """Yield the remedy for Raft members that lose their log."""
-    lost_quorums = {outage.name for outage in result.outages if outage.kind is OutageKind.QUORUM}
-    if voters := [name_in(voter["pod"]) for voter in result.lost_voters.rows() if voter["group"] not in lost_quorums]:
-        yield FixLine(f"If it happens, remove and re-add {listed(voters, 2)}, which cannot vote without the Raft log.")
 
 
 def _default_arguments(result: LossAnswer) -> list[str]:

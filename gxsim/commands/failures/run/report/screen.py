@@ -4,11 +4,10 @@ import math
 from collections.abc import Iterator
 from dataclasses import replace
 
-from gxsim.analysis.base.verdict import Verdict
+from gxsim.analysis.base.fix_table import list_fixes
 from gxsim.analysis.outage.effects import Effect, StoreLoss
 from gxsim.analysis.runs.races import RACES
 from gxsim.analysis.scenario.result import Result
-from gxsim.commands.failures.run.assess import create_adviser
 from gxsim.commands.failures.run.report.expectations import (
     describe_assumed_runs,
     describe_expectations,
@@ -23,12 +22,11 @@ from gxsim.model.base.notes import (
     ABOUT_NODE_FAILURE,
     ABOUT_OUTAGES,
 )
-from gxsim.report.common.advice import recovery_fixes
 from gxsim.report.common.answer import Answer, Essential
 from gxsim.report.common.block import Foot, NextStep
 from gxsim.report.common.faults import describe_faults
 from gxsim.report.common.short_node_names import with_short_node_names
-from gxsim.report.failures.arrange_risks import arrange_risks
+from gxsim.report.failures.arrange_risks import attach_fixes
 from gxsim.report.failures.data_recovery import disk_loss_facts
 from gxsim.report.failures.impact_table import impact_details, impact_grid
 from gxsim.report.failures.races import race_caveats, race_facts, race_grids
@@ -44,7 +42,6 @@ def run_answer(
     *,
     namespace: str = "",
     with_fixes: bool = True,
-    with_advice: bool = False,
 ) -> Answer:
     """Report the impact of a run. Whether its expectations hold is a separate fact.
 
@@ -54,21 +51,14 @@ def run_answer(
         Count only its objects and cluster-wide ones; by default the namespace of *result*.
     with_fixes
         False skips the search for fixes, which takes further simulations.
-    with_advice
-        Add the emergency actions, for ``-v``.
     """
-    summary = RunSummary(result, namespace or result.namespace)
-    answer = summary_answer(summary, with_fixes=with_fixes)
-    if not (with_fixes and with_advice) or result.verdict is Verdict.OK:
-        return answer
-    fixes = recovery_fixes(result.tables)
-    return replace(answer, fixes=[*answer.fixes, *fixes])
+    return summary_answer(RunSummary(result, namespace or result.namespace), with_fixes=with_fixes)
 
 
 def summary_answer(summary: RunSummary, *, with_fixes: bool = True) -> Answer:
     """Report a run from its precomputed *summary*. *with_fixes* is as in ``run_answer``."""
     result = summary.result
-    arranged = arrange_risks(summary.risks, create_adviser(result, summary.judged.judge) if with_fixes else None)
+    risks = attach_fixes(summary.risks, list_fixes(result.fixes) if with_fixes else [])
     headline = summary.headline()
     expectations = Essential(describe_expectations(result))  # they decide the exit code
     facts = list(filter(None, [describe_faults(result), expectations]))
@@ -80,13 +70,12 @@ def summary_answer(summary: RunSummary, *, with_fixes: bool = True) -> Answer:
     answer = Answer(
         verdict=result.verdict,
         headline=headline,
-        risks=arranged.risks,
+        risks=risks,
         table=impact_grid(summary.other_rows),
         foot=Foot(
             checked=[
-                *map(Essential, arranged.notes),
                 *facts,
-                *(summary.event.describe_settled() if arranged.risks else ()),
+                *(summary.event.describe_settled() if risks else ()),
             ],
             assumed=[*describe_assumed_runs(result), *load_caveats(summary.caused, summary.harms, result.beginning)],
             not_checked=[*race_caveats(races), *_list_unchecked(result)],

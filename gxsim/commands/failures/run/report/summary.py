@@ -6,13 +6,12 @@ from functools import cached_property
 
 from gxsim.analysis.base.verdict import Verdict
 from gxsim.analysis.outage.effects import Effect
-from gxsim.analysis.outage.find_impacts import is_race
 from gxsim.analysis.outage.impact import LEADING_KINDS, Impact, is_route, worst_verdict
 from gxsim.analysis.outage.user_harms import HarmKind, UserHarm, list_entry_points
 from gxsim.analysis.scenario.result import Result
 from gxsim.analysis.scenario.side_effects import FAULT, REQUESTS
 from gxsim.analysis.targets.assessment import Assessment
-from gxsim.commands.failures.run.assess import assess_run
+from gxsim.commands.failures.run.fixes import MEASUREMENTS, RunRecords, list_notable_impacts
 from gxsim.commands.failures.run.report.outages import OutageWording
 from gxsim.report.common.assumed import mark_assumed
 from gxsim.report.common.risk import Risk
@@ -35,7 +34,6 @@ from gxsim.simulation.results.scope import resolve_scope
 MAX_HEADLINE_LENGTH = 88
 CLAUSE_NAMES_WIDTH = 36
 NAMED_BY_NOUN = (FAULT, REQUESTS.kind, graph.PATH, graph.ENTRY, graph.CHANNEL)  # their titles can be capitalised
-MEASUREMENTS = (Effect.REQUESTS_FAIL, Effect.SOME_REQUESTS_FAIL, Effect.SLOW_REQUESTS, Effect.DELAYED)
 COMPLETIONS = (Effect.REQUESTS_SUCCEED, Effect.QUORUM_KEPT, Effect.DRAINED, Effect.ROLLED_OUT, Effect.JOB_COMPLETES)
 
 
@@ -52,14 +50,15 @@ class RunSummary:
         self.caused = [impact for impact in self.impacts if not impact.is_preexisting]
         self.outages = [impact for impact in self.caused if impact.is_felt]
         self.ongoing = [impact for impact in self.impacts if impact.is_incident and not impact.is_background]
-        # Expectations and scheduling orders have their own lines.
-        self._shown = [
-            item for item in self.impacts if item.effect is not Effect.EXPECTATION_FAILS and not is_race(item)
-        ]
+        self._shown = list_notable_impacts(self.result)
 
     @cached_property
+    def records(self) -> RunRecords:
+        return RunRecords(self.result)
+
+    @property
     def judged(self) -> Assessment:
-        return assess_run(self.result)
+        return self.records.assessment
 
     @cached_property
     def describe(self) -> Callable[[Impact], ImpactRow]:
@@ -73,23 +72,16 @@ class RunSummary:
 
     @cached_property
     def event(self) -> EventRisks:
-        """The harms. What only measures the harm to requests is one if there is no other."""
-        harms = [impact for impact in self._shown if impact.verdict is not Verdict.OK]
-        causes = [impact for impact in harms if impact.effect not in MEASUREMENTS]
-        return EventRisks(causes or harms, self.judged, self.describe)
+        return EventRisks(self.records, self.describe)
 
     @cached_property
     def risks(self) -> list[Risk]:
-        """The harms that need a fix, without it. A stuck rollout and the pods that it lacks are one."""
-        lacking = {risk.subject for risk in self.event.open if risk.impacts[0].missing_pods}
-        stuck = {risk.subject for risk in self.event.open if risk.impacts[0].effect is Effect.ROLLOUT_STUCK} & lacking
-        risks = []
-        for risk in self.event.open:
-            if risk.subject in stuck and risk.impacts[0].missing_pods:
-                risks.append(replace(risk, harm=f"rollout stuck, with {risk.harm}"))
-            elif risk.subject not in stuck or risk.impacts[0].effect is not Effect.ROLLOUT_STUCK:
-                risks.append(risk)
-        return risks
+        """The harms that need a fix, without it."""
+        stuck = self.records.stuck
+        return [
+            replace(risk, harm=f"rollout stuck, with {risk.harm}") if risk.key in stuck else risk
+            for risk in self.event.open
+        ]
 
     @cached_property
     def first_risk(self) -> Risk | None:

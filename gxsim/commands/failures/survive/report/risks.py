@@ -1,18 +1,17 @@
 """The risks of ``survive``: the open root causes, what only a zone failure does, and the undecided workloads."""
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Sequence
 from dataclasses import replace
 
 from gxsim.analysis.advice.adviser import Adviser
-from gxsim.analysis.outage.damage import ZONES
 from gxsim.analysis.remediation.changes import format_changes
 from gxsim.analysis.remediation.plan import Plan
 from gxsim.analysis.remediation.second_replica import CONFIRM_FLAG
 from gxsim.analysis.targets.importance import FOUNDATION
-from gxsim.analysis.targets.judge import Status
 from gxsim.analysis.targets.root_causes import Harm, RootCause
 from gxsim.analysis.targets.stakes import Stake, Urgency
 from gxsim.commands.failures.survive.cause_groups import find_step, is_unconfirmed
+from gxsim.commands.failures.survive.fixes import ONLY_NODE, list_survival_risks
 from gxsim.commands.failures.survive.result import Survival
 from gxsim.model.base.object_ref import ObjectRef
 from gxsim.report.common.risk import Risk, rank_risks
@@ -20,24 +19,18 @@ from gxsim.report.failures.arrange_risks import ArrangedRisks, arrange_risks
 from gxsim.report.failures.cause_risks import CauseRisks
 from gxsim.report.failures.fix_texts import describe_setting
 from gxsim.report.failures.mechanisms import as_sentence
-from gxsim.report.failures.risks import name_subject
-from gxsim.report.failures.unseen import describe_unseen_fix, explain_unseen
 from gxsim.util.sentences import NodeName, Sentence
 
 
 def list_risks(result: Survival) -> list[Risk]:
     """Return the risks of *result* without their fixes, most important first."""
-    assessment, words = result.assessment, CauseRisks(result.assessment, result.beginning)
-    risks = [words.describe(cause) for cause in assessment.open_causes if not words.is_screened_client(cause)]
-    if not result.judge.suite.relaxes:  # with targets, a zone counts only where one asks for it
-        damages = (*result.single_points(ZONES), *result.overloading(ZONES))
-        risks += words.list_zone_risks({damage.failure.name for damage in damages})
+    risks = list(map(CauseRisks(result.assessment, result.beginning).describe_record, list_survival_risks(result)))
     risks = [_with_present_cause(result, risk) for risk in risks]
     if result.owner_label:
         risks = [_with_owners(result, risk) for risk in risks]
     if result.has_one_node and not result.runs_nothing:
         risks.append(_describe_only_node(result))
-    return rank_risks([*risks, *_list_unseen(result)])
+    return rank_risks(risks)
 
 
 def add_fixes(result: Survival, risks: Sequence[Risk], *, try_fixes: bool) -> ArrangedRisks:
@@ -76,25 +69,8 @@ def _describe_only_node(result: Survival) -> Risk:
         harm="down",
         trigger=Sentence("if ", NodeName(node.name), " fails"),
         why="The cluster has only this node, so no pod has another one to move to.",
-        fix="Add a second node. Then ask again, to see which workloads also need a second replica.",
+        key=ONLY_NODE,
     )
-
-
-def _list_unseen(result: Survival) -> Iterator[Risk]:
-    judge = result.judge
-    for outcome in result.assessment.unseen:
-        if outcome.status is Status.UNDECIDED:
-            workload = outcome.workload
-            yield Risk(
-                subject=workload.ref,
-                application=outcome.application,
-                stake=Stake(judge.importance.of(workload.ref), Urgency.WARNING, outcome.status),
-                name=name_subject(judge, workload.ref),
-                harm="not simulated, so its target is undecided",
-                why=explain_unseen(workload),
-                fix=describe_unseen_fix(result.assessment, workload),
-                keys=frozenset([str(workload.ref)]),
-            )
 
 
 def _with_step(risk: Risk, plan: Plan) -> Risk:

@@ -2,12 +2,11 @@
 
 import math
 from collections.abc import Iterator, Sequence
-from dataclasses import replace
 from itertools import islice
 from typing import Any
 
-from gxsim.analysis.advice.adviser import Adviser
 from gxsim.analysis.base.assumed_load import Assumption
+from gxsim.analysis.base.fix_table import Fix, Label, list_fixes
 from gxsim.analysis.base.verdict import Verdict
 from gxsim.analysis.outage.damage import (
     AREAS,
@@ -29,9 +28,9 @@ from gxsim.analysis.targets.importance import ImportanceClass
 from gxsim.analysis.targets.judge import Status
 from gxsim.analysis.targets.root_causes import ROOT_CAUSES, Harm
 from gxsim.commands.failures.survive.cause_groups import CAUSE_GROUPS
-from gxsim.commands.failures.survive.planning import propose_for_spot
+from gxsim.commands.failures.survive.fixes import LUCK, SPOT_NODES
 from gxsim.commands.failures.survive.report.drift import drift_caveats
-from gxsim.commands.failures.survive.report.risks import add_fixes, list_risks
+from gxsim.commands.failures.survive.report.risks import list_risks
 from gxsim.commands.failures.survive.report.root_causes import summarise_accepted_risks
 from gxsim.commands.failures.survive.report.score import score_grids, score_notes
 from gxsim.commands.failures.survive.report.table import (
@@ -45,14 +44,12 @@ from gxsim.model.base.notes import ABOUT_CONTROL_PLANE_NODES, ABOUT_OUTAGES
 from gxsim.model.spec.suite import Disruption
 from gxsim.report.capacity.names import MAX_TWO_LINES, first_that_fits, join_names, join_nodes
 from gxsim.report.common.advice import as_sentence
-from gxsim.report.common.answer import Answer, Detail, Essential, FixLine
+from gxsim.report.common.answer import Answer, Detail, Essential
 from gxsim.report.common.assumed import assumed_caveats, mark_assumed
-from gxsim.report.common.block import Foot, NextStep
+from gxsim.report.common.block import Block, Foot, NextStep
 from gxsim.report.common.caveats import has_assumed_nodes
 from gxsim.report.common.document import tables_document
-from gxsim.report.common.proposals import proposal_fix
 from gxsim.report.common.risk import Risk
-from gxsim.report.common.risk_list import MAX_BLOCKS, RiskList
 from gxsim.report.common.short_node_names import name_node, with_short_node_names
 from gxsim.report.common.unknown import groups_note
 from gxsim.report.failures.applications import (
@@ -62,9 +59,11 @@ from gxsim.report.failures.applications import (
     with_accepted_risks,
     with_suite_notes,
 )
+from gxsim.report.failures.arrange_risks import attach_fixes
 from gxsim.report.failures.cause_headlines import describe_leading_failures, name_lose_target
 from gxsim.report.failures.connection_errors import detection_facts, error_clause
 from gxsim.report.failures.effects import NAMES, describe_effect
+from gxsim.report.failures.event_blocks import build_block, build_pending_block
 from gxsim.report.failures.impacts import background_names
 from gxsim.report.failures.luck import luck_clause
 from gxsim.report.failures.missing_nodes import describe_missing_nodes, with_missing_nodes
@@ -91,7 +90,7 @@ ABOUT_SURVIVAL = (*ABOUT_OUTAGES, ABOUT_CONTROL_PLANE_NODES)
 # Building the document would search for the gains of the score.
 KNOWN_TABLES = (
     *(APPLICATIONS.name, CAUSE_GROUPS.name, ROOT_CAUSES.name),
-    *("impacts", "not_restartable", "score", "service_scores"),
+    *("fixes", "impacts", "not_restartable", "score", "service_scores"),
 )
 NOTHING_TO_TEST = "No simulated workload has any replicas, so there is nothing to test."
 MINOR_NOUNS = {ImportanceClass.TOOL: "platform tools", ImportanceClass.NOT_PRODUCTION: "test environments"}
@@ -111,7 +110,8 @@ def survive_answer(
     *with_fixes* and *with_causes* can turn off.
     """
     ranked = list_risks(result)
-    risks, notes, _ = add_fixes(result, ranked, try_fixes=with_fixes)
+    fixes = list_fixes(result.fixes) if with_fixes else []
+    risks = attach_fixes(ranked, fixes)
     answer = Answer(
         verdict=result.verdict,
         headline=survive_headline(result, ranked),
@@ -119,12 +119,12 @@ def survive_answer(
         risks=risks,
         table=None if risks else main_grid(result),
         foot=Foot(
-            checked=[*map(Essential, notes), *_list_checked(result, ranked)],
+            checked=[*_list_checked(result, ranked)],
             assumed=[*_list_assumed(result)],
             not_checked=[*_list_undecided_clients(result), *_list_unchecked(result)],
             next_step=_choose_next_step(result, options, risks),
         ),
-        fixes=_list_other_fixes(result, risks) if with_fixes else (),
+        blocks=list(_build_other_blocks(result, fixes)),
         details=lambda: [
             *detail_grids(result, with_causes=with_causes),
             unseen_grid(result.assessment),
@@ -151,28 +151,15 @@ def survive_answer(
     return with_short_node_names(answer, result.judge.classifier.state)
 
 
-def _list_other_fixes(result: Survival, risks: Sequence[Risk]) -> list[FixLine]:
-    """Return the fixes that belong to no single risk: nodes for all Pending pods, Spot pools and luck."""
-    proposals = []
-    if result.verdict is not Verdict.OK:
-        proposals.append(propose_for_spot(result.single_points(SPOT_POOLS), result.judge))
-    if not result.verdict.is_error:
-        proposals += Adviser(result.judge).propose_for_cluster(result.assessment)
-    fixes = [replace(proposal_fix(proposal), subjects=()) for proposal in proposals if proposal]
-    return [*_fix_pending_pods(result, risks), *fixes]
-
-
-def _fix_pending_pods(result: Survival, risks: Sequence[Risk]) -> Iterator[FixLine]:
-    """Yield the steps after which no failure leaves a pod Pending, unless a block has them already."""
-    if result.is_on_default_screen and len(risks) > MAX_BLOCKS:  # sizing takes further runs, and there is no space
-        return
-    proposal, blocks = result.propose_for_pending({}), RiskList.of(risks).blocks
-    if proposal is None or any(risk.proposal and proposal.is_like(risk.proposal) for risk in blocks):
-        return
-    fix = proposal_fix(proposal)
-    # Beside outages, a fix for other workloads would seem to be theirs.
-    is_aside = result.verdict.is_error and blocks and all(risk.keys.isdisjoint(fix.subjects) for risk in blocks)
-    yield replace(fix, text=Detail(fix.text) if is_aside else fix.text, subjects=())
+def _build_other_blocks(result: Survival, fixes: Sequence[Fix]) -> Iterator[Block]:
+    """Yield the blocks that belong to no single risk: on Pending pods, Spot pools and luck."""
+    yield from build_pending_block(fixes, "after a failure")
+    names = list(dict.fromkeys(impact.name for damage in result.single_points(SPOT_POOLS) for impact in damage.felt))
+    why = "The provider can reclaim all Spot nodes of a pool at once."
+    yield from build_block(fixes, SPOT_NODES, f"{listed(names, 3)}: down in a Spot reclaim", why)
+    names = list(map(result.judge.applications.label, result.assessment.lucky_applications))
+    why = "No rule keeps the pods as they run today, so the target can be missed after any rescheduling or scale-down."
+    yield from build_block(fixes, LUCK, f"{listed(names, 3)}: within target only by luck", why)
 
 
 def survive_headline(result: Survival, risks: Sequence[Risk] | None = None) -> str:
@@ -547,7 +534,7 @@ def _choose_next_step(result: Survival, options: Sequence[str], risks: Sequence[
     plan = NextStep("Write the fixes as a plan", parse_command(["survive", *options, "--out", "plan"]))
     missed = (item for item in result.assessment.judgements if item.status is Status.VIOLATED)
     missed = (item for item in missed if item.impact.effect is not Effect.CONNECTIONS_FAIL)  # no plan shortens these
-    has_patch = bool(risks) and risks[0].has_patch
+    has_patch = any(fix.label is Label.FIX for risk in risks[:1] for fix in risk.fixes)
     if result.planning and (has_patch or any(item.failure is not Disruption.DRAIN for item in missed)):
         return plan
     if result.planning and result.assessment.lucky and not result.assessment.fails:

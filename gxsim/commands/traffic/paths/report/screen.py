@@ -9,10 +9,8 @@ import numpy as np
 from gxsim.analysis.base.fix_table import list_fixes
 from gxsim.analysis.base.verdict import Verdict
 from gxsim.analysis.latency.trace_comparison import MIN_SLOWDOWN, TraceComparison
-from gxsim.analysis.outage.impact import is_route
 from gxsim.analysis.remediation.request_remedies import REMEDIES
 from gxsim.analysis.scenario.traffic_problems import Problem, ProblemKind, format_rate, step_name
-from gxsim.commands.failures.run.assess import create_adviser
 from gxsim.commands.failures.run.report.summary import RunSummary
 from gxsim.commands.traffic.paths.bottleneck import list_process_bound
 from gxsim.commands.traffic.paths.failure_groups import FailureGroup, group_failures
@@ -61,7 +59,7 @@ from gxsim.report.common.block import Block, Foot
 from gxsim.report.common.document import tables_document
 from gxsim.report.common.ranges import request_range_grids
 from gxsim.report.common.risk import Risk
-from gxsim.report.failures.arrange_risks import arrange_risks
+from gxsim.report.failures.arrange_risks import attach_fixes
 from gxsim.report.failures.overloads import with_load
 from gxsim.report.sections import request_grids
 from gxsim.report.sections.connections import connections_grid
@@ -365,9 +363,5 @@ def _list_outage_risks(result: PathsAnswer) -> list[Risk]:
     if run is None or not len(result.tables["request_failures"]):
         return []
     summary = RunSummary(run)
-    risks = []
-    for risk in summary.risks:
-        impact = risk.impacts[0]
-        if impact.is_down and not is_route(impact) and not risk.keys <= result.harmless:
-            risks.append(risk)
-    return arrange_risks(risks, create_adviser(run, summary.judged.judge)).risks
+    risks = map(summary.event.describe, summary.records.list_outages(result.harmless))
+    return attach_fixes(risks, list_fixes(result.fixes))

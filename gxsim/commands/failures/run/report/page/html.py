@@ -4,7 +4,6 @@ from collections.abc import Mapping, Sequence
 from dataclasses import replace
 from typing import Any, NamedTuple
 
-from gxsim.analysis.base.verdict import Verdict
 from gxsim.analysis.scenario.result import Result
 from gxsim.commands.failures.lose.report.screen import lose_answer
 from gxsim.commands.failures.lose.result import LossAnswer
@@ -17,7 +16,6 @@ from gxsim.commands.failures.run.report.page.tiles import tiles
 from gxsim.commands.failures.run.report.screen import summary_answer
 from gxsim.commands.failures.run.report.summary import RunSummary
 from gxsim.report.charts.time_axis import STEPS_S, all_marks, zoom_spans
-from gxsim.report.common.advice import recovery_fixes
 from gxsim.report.common.answer import Answer, Essential, FixLine
 from gxsim.report.common.faults import describe_faults
 from gxsim.report.common.gaps import explain_gaps
@@ -76,13 +74,10 @@ def render(result: Result, loss: LossAnswer | None = None) -> str:
         answer, foot=replace(answer.foot, checked=[*map(Essential, recorded_lines(scenario))], next_step=None)
     )
     answer = _explain_gaps_portably(answer) if loss is None else _as_loss(answer, loss)
-    if result.verdict is not Verdict.OK:
-        advice = result.tables if loss is None else loss.advice
-        answer = replace(answer, fixes=[*answer.fixes, *recovery_fixes(advice)])
     picture = draw_causes(loss.judged) if loss is not None and loss.judged else None
     context: dict[str, Any] = page_context(answer) | {"picture": picture}
     if picture:  # it stands for the causes, so the fixes follow it at once
-        context["first_fixes"] = [FixLine(f"{risk.title}. {risk.fix}") for risk in RiskList.of(answer.risks).blocks]
+        context["first_fixes"] = [FixLine(risk.summary) for risk in RiskList.of(answer.risks).blocks]
     is_until_repair = loss is not None and loss.duration_s is None
     details = [grid for grid in context.pop("details") if grid.name != "recorded"]
     details += map(drop_constant_columns, page_details(result))

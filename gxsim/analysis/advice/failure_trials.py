@@ -1,0 +1,325 @@
+"""The question of the commands that fail or drain nodes, for ``try_fix``. Start with ``FailureTrials``.
+
+A rollout may move pods off the node that failed, and a fix must not get credit for that. So the node or zone on which
+the victim then depends most fails too. Of a sweep, only such failures are repeated.
+"""
+
+from collections.abc import Callable, Collection, Iterable, Sequence
+from dataclasses import dataclass, replace
+from functools import cached_property, partial
+from math import inf
+from typing import NamedTuple
+
+from gxsim.analysis.advice.candidate import Candidate, Finding
+from gxsim.analysis.advice.fix_sentences import describe_downtime
+from gxsim.analysis.advice.question import ChangedCluster, Question, Reply
+from gxsim.analysis.base.fix_table import Effort, Measure
+from gxsim.analysis.base.result import tables_by_name
+from gxsim.analysis.base.verdict import Verdict
+from gxsim.analysis.outage.effects import Effect
+from gxsim.analysis.outage.failure_sweep import FailureSweep
+from gxsim.analysis.outage.impact import IMPACTS, Impact, impacts_table
+from gxsim.analysis.outage.roles import affects_only_reads
+from gxsim.analysis.remediation.causes import Unavailability, find_worst_failure
+from gxsim.analysis.runs.failures import Failure, fail_nodes, zone_failures
+from gxsim.analysis.runs.runner import SimulationStart
+from gxsim.analysis.targets.assessment import Assessment
+from gxsim.analysis.targets.risk_records import list_keys
+from gxsim.analysis.targets.root_causes import ROOT_CAUSES, Harm, RootCause, focus_on_victim, root_causes_table
+from gxsim.kube.kubelet.pod_timing import PodLifecycles
+from gxsim.kube.kubelet.start_evidence import is_unprobed
+from gxsim.kube.state import ClusterState, pod_workload_key
+from gxsim.model.k8s.names import namespace_in
+from gxsim.model.k8s.node import zone_of
+from gxsim.model.spec.suite import Disruption
+from gxsim.simulation.dependencies.graph import GROUP, SERVICE
+from gxsim.util.units import approximate_duration
+
+MAX_RUNS = 6  # of one trial, for the objects that share a block with its first
+MAX_REPEATED_FAILURES = 3  # of one cause, if its fix changes the cluster and not its pods
+TIMED_HARMS = (Harm.OUTAGE, Harm.OVERLOAD)
+
+
+class EventOutcome(NamedTuple):
+    """What one event does: its *impacts*, how they are *judged*, and the *verdict* of the command."""
+
+    judged: Assessment
+    impacts: Sequence[Impact]
+    verdict: Verdict
+
+
+@dataclass(frozen=True, slots=True)
+class Event:
+    """The failure, drain or Scenario that the user has asked about.
+
+    Attributes
+    ----------
+    outcome, repeat
+        What it does, and the function that simulates it in another cluster.
+    nodes
+        Those that fail or are drained in it, unless that is so for none or for each in turn.
+    move
+        Simulates it on another node. By default that node fails.
+    can_show
+        Tells whether *repeat* would show an impact. By default it shows all.
+    """
+
+    outcome: EventOutcome
+    repeat: Callable[[SimulationStart], EventOutcome]
+    nodes: Unavailability | None = None
+    move: Callable[[SimulationStart, Failure], Sequence[Impact]] | None = None
+    can_show: Callable[[Impact], bool] | None = None
+
+
+class _Watch(NamedTuple):
+    """The names of the *victims* of a finding, and of the *roots* in which their harm begins."""
+
+    victims: frozenset[str]
+    roots: frozenset[str]
+    lead: Impact
+    failures: tuple[tuple[str, ...], ...]  # the names of the nodes that fail together, worst first
+    is_zonal: bool
+    hits_victims: bool  # False if they only depend on something on those nodes, such as a copy of their volume
+    bystanders: frozenset[str] = frozenset()  # victims only because a fix changes them too
+
+
+class FailureTrials:
+    """Measures the harm in *assessment* again in a changed cluster.
+
+    *start* is the unchanged one, and *sweep* has its failures. Without an *event*, *assessment* judges a sweep.
+    """
+
+    def __init__(
+        self,
+        assessment: Assessment,
+        start: SimulationStart,
+        sweep: FailureSweep | None = None,
+        event: Event | None = None,
+    ):
+        self.assessment, self.start, self.event = assessment, start, event
+        self.sweep = sweep or FailureSweep(start, tolerance=assessment.judge.suite.error_tolerance)
+        self._watches: dict[Measure, _Watch] = {}
+
+    @cached_property
+    def question(self) -> Question:
+        """The question of a command that has no other findings."""
+        reply = Reply(tables_by_name(root_causes_table(self.assessment.root_causes)))
+        reply = _as_reply(self.event.outcome) if self.event else reply
+        return Question(self.start.case, reply, self._ask, start=self.start, sweep=self.sweep, can_advise=True)
+
+    def build_finding(
+        self, subjects: Sequence[str], troubles: Sequence[RootCause | Impact], candidates: Sequence[Candidate]
+    ) -> Finding:
+        """Return the finding of a block with these *troubles*. It has no measure if no run can bring back the first."""
+        measures = [self._watch(trouble) for trouble in troubles]
+        if not measures[0]:
+            return Finding(tuple(subjects), (), candidates)
+        describe_gain = partial(self._describe_gain, measures[0])
+        return Finding(tuple(subjects), tuple(dict.fromkeys(filter(None, measures))), candidates, describe_gain)
+
+    def _watch(self, trouble: RootCause | Impact) -> Measure | None:
+        measure, judge, state = self._choose_measure(trouble), self.assessment.judge, self.start.state
+        if measure is None or state.cluster.has_placeholder_nodes:
+            return None
+        impacts, origins = [trouble], []
+        if isinstance(trouble, RootCause):
+            suffered = focus_on_victim(judge, trouble)
+            impacts, origins = [item.impact for item in (*suffered.own, *trouble.own)], [trouble.object]
+        if self.event and self.event.can_show and not self.event.can_show(impacts[0]):
+            return None
+        victims = list_keys(judge, [*origins, *(impact.object for impact in impacts)])
+        roots = victims | {str(impact.root_object) for impact in impacts}
+        failures = self._list_failures(trouble)
+        hits_victims = bool(failures) and not _find_hosts(state, victims).isdisjoint(failures[0].nodes)
+        names = tuple(tuple(map(state.node_name, failure.nodes)) for failure in failures)
+        is_zonal = bool(failures) and failures[0].is_zonal
+        self._watches[measure] = _Watch(victims, roots, impacts[0], names, is_zonal, hits_victims)
+        return measure
+
+    def _choose_measure(self, trouble: RootCause | Impact) -> Measure | None:
+        if isinstance(trouble, Impact):
+            where = ("object", trouble.name), ("effect", trouble.effect.value)
+            return Measure(IMPACTS.name, "", where) if self.event else None
+        where = ("object", str(trouble.object)), ("harm", str(trouble.harm))
+        is_repeatable = trouble.harm is Harm.DOWN_NOW or (trouble.failed and not trouble.lead.impact.recovery)
+        if not (self.event or is_repeatable):
+            return None
+        failure = () if self.event else (("failure", str(trouble.failure or "")),)
+        if trouble.harm not in TIMED_HARMS:
+            return Measure(ROOT_CAUSES.name, "", (*where, *failure))
+        return Measure(ROOT_CAUSES.name, "downtime_s", (*where, *failure)) if trouble.lead.downtime_s else None
+
+    def _list_failures(self, trouble: RootCause | Impact) -> list[Unavailability]:
+        if self.event or isinstance(trouble, Impact):
+            return [self.event.nodes] if self.event and self.event.nodes and self.event.nodes.nodes else []
+        names = trouble.failed[:MAX_REPEATED_FAILURES] if trouble.harm is not Harm.DOWN_NOW else ()
+        failures = (find_worst_failure(self.start.state, replace(trouble, failed=(name,))) for name in names)
+        return [failure for failure in failures if failure.nodes]
+
+    def _ask(self, changed: ChangedCluster) -> Reply:
+        if self.event is None:
+            return Reply({}, measured=self.measure(changed))
+        outcome = self.event.repeat(changed.start)
+        reply, measured = _as_reply(outcome), dict[Measure, float | None]()
+        for measure, watch in self._list_watches(changed):
+            values = [reply.read(measure), _read(outcome.impacts, watch, measure)]
+            if elsewhere := self._find_other_place(changed, watch):
+                values.append(_read(self._move_event(changed, elsewhere), watch, measure))
+            measured[measure] = _find_worst(values)
+        return replace(reply, measured=measured)
+
+    def measure(self, changed: ChangedCluster) -> dict[Measure, float | None]:
+        """Repeat the worst failures of those findings of *changed* that were built here, and return their measures."""
+        sweep, measured = changed.sweep, dict[Measure, float | None]()
+        leading = {finding.measures[0] for finding in changed.findings}
+        for measure, watch in sorted(self._list_watches(changed), key=lambda item: item[0] not in leading):
+            down = _list_down(sweep, watch)
+            if not watch.failures:  # it is down without any
+                measured[measure] = float(bool(down) or _is_unready(changed.start.state, watch.victims))
+            elif down - _list_down(self.sweep, watch):
+                measured[measure] = inf  # a failure adds no outage to one that the fix itself has caused
+            else:
+                failures = _choose_failures(sweep, watch)
+                if measure in leading or len(sweep.simulated.keys() | failures) <= MAX_RUNS:
+                    damages = map(sweep.evaluate, failures)
+                    measured[measure] = _find_worst([_read(item.impacts, watch, measure) for item in damages])
+        return measured
+
+    def _list_watches(self, changed: ChangedCluster) -> Iterable[tuple[Measure, _Watch]]:
+        """Yield the measures to read in *changed*. A migration is measured on its new store as well."""
+        for finding in changed.findings:
+            tried = [item for item in finding.candidates if item.changes and set(item.changes) <= set(changed.changes)]
+            replaced = {key for item in tried if item.effort is Effort.MIGRATION for key in item.workloads}
+            new = self._list_new_objects(changed, set(map(namespace_in, replaced))) if replaced else set()
+            moves_pods = any(item.workloads for item in tried)
+            for measure in filter(self._watches.__contains__, finding.measures):
+                watch = self._watches[measure]
+                others = (
+                    frozenset(replaced | new) - watch.victims if measure == finding.measures[0] else frozenset[str]()
+                )
+                watch = watch._replace(victims=watch.victims | others, roots=watch.roots | others, bystanders=others)
+                yield measure, watch._replace(failures=watch.failures[:1]) if moves_pods else watch
+
+    def _list_new_objects(self, changed: ChangedCluster, namespaces: Collection[str]) -> set[str]:
+        new = changed.sweep.classifier.graph.vertices.keys() - self.sweep.classifier.graph.vertices.keys()
+        return {vertex.key for vertex in new if vertex.namespace in namespaces}
+
+    def _find_other_place(self, changed: ChangedCluster, watch: _Watch) -> Failure | None:
+        """Return the node or zone on which the victims now depend most, unless the event has hit it."""
+        if not watch.hits_victims:
+            return None
+        state, hit = changed.start.state, set(watch.failures[0])
+        if set(map(state.node_name, _find_hosts(state, watch.victims))) <= hit:
+            return None
+        failure = _choose_failures(changed.sweep, watch)[0]
+        return None if hit.issuperset(map(state.node_name, failure.nodes)) else failure
+
+    def _move_event(self, changed: ChangedCluster, failure: Failure) -> Sequence[Impact]:
+        assert self.event is not None
+        return self.event.move(changed.start, failure) if self.event.move else changed.sweep.evaluate(failure).impacts
+
+    def _describe_gain(self, measure: Measure, before: float, after: float) -> str:
+        watch = self._watches[measure]
+        if not measure.column:
+            return _describe_end(watch.lead)
+        if watch.lead.effect is Effect.OVERLOADED:
+            return f"shortens the overload to {approximate_duration(after)}" if after else "ends the overload"
+        return describe_downtime(before, after, self._describe_remaining_errors(watch))
+
+    def _describe_remaining_errors(self, watch: _Watch) -> str:
+        """Say what clients still notice once a fix has ended the outage."""
+        if watch.lead.object.kind != SERVICE:
+            return "none"
+        is_drain = Disruption.DRAIN in self.assessment.kinds and self.event is not None
+        if watch.failures and not is_drain:  # the pods of a failed node get connections until it is NotReady
+            return "brief errors" if watch.hits_victims else "none"
+        model, workloads = self.start.case.model, self.start.case.cluster.workloads
+        lifecycles = PodLifecycles(model.kubelet, model.pod_timings)
+        if any(is_unprobed(lifecycles, workload.template) for workload in workloads if workload.key in watch.victims):
+            return "none, if it also gets a readiness probe"
+        return "none"
+
+
+def _as_reply(outcome: EventOutcome) -> Reply:
+    tables = tables_by_name(root_causes_table(outcome.judged.root_causes), impacts_table(outcome.impacts))
+    return Reply(tables, outcome.verdict, outcome.impacts)
+
+
+def _describe_end(impact: Impact) -> str:
+    if impact.verdict is Verdict.BLOCKED or impact.effect is Effect.DELETED_BY_FORCE:
+        return "it then no longer blocks the drain"
+    if impact.is_preexisting:
+        return "its pods then run"
+    return "no pod is then missing" if impact.missing_pods else "that ends this risk"
+
+
+def _find_worst(values: Sequence[float | None]) -> float | None:
+    return None if None in values else max(filter(None, values), default=0.0)
+
+
+def _read(impacts: Iterable[Impact], watch: _Watch, measure: Measure) -> float | None:
+    """Return the downtime of the victims among *impacts*, or whether they still have their harm. None is undecided."""
+    if not measure.column:
+        same = (impact for impact in impacts if impact.effect is watch.lead.effect and impact.is_harm)
+        return float(any(impact.name in watch.victims - watch.bystanders for impact in same))
+    own = _select_own(impacts, watch)
+    if any(impact.is_undecided_failover or (impact.downtime_s is None and impact.is_harm) for impact in own):
+        return None
+    return max((impact.downtime_s or 0.0 for impact in own), default=0.0)
+
+
+def _select_own(impacts: Iterable[Impact], watch: _Watch) -> list[Impact]:
+    """Select the downtime of the victims, except what another root cause adds. That gets its own fix."""
+    own = []
+    for impact in impacts:
+        if not impact.is_downtime or impact.is_preexisting or impact.name not in watch.victims:
+            continue
+        if impact.name in watch.bystanders and affects_only_reads(impact):  # a read replica is a cause of its own
+            continue
+        is_quorum = impact.root_object.kind == GROUP  # the fix may have made the victim a member of one
+        if str(impact.root_object) in watch.roots or is_quorum:
+            own.append(impact)
+        elif impact.own_part:
+            own.append(impact.own_part)
+    return own
+
+
+def _find_hosts(state: ClusterState, workloads: Collection[str]) -> set[int]:
+    pods = state.bound_pods().tolist()
+    return {int(state.pod_node[pod]) for pod in pods if pod_workload_key(state, pod) in workloads}
+
+
+def _is_unready(state: ClusterState, workloads: Collection[str]) -> bool:
+    """Return True unless one of *workloads* has a Ready pod."""
+    pods = state.bound_pods().tolist()
+    return not any(state.pod_ready[pod] and pod_workload_key(state, pod) in workloads for pod in pods)
+
+
+def _list_down(sweep: FailureSweep, watch: _Watch) -> set[str]:
+    """Name the victims that are down without any failure."""
+    outages = sweep.observed_baseline.outages
+    return {outage.name for outage in outages if outage.is_certain and outage.is_permanent} & watch.victims
+
+
+def _choose_failures(sweep: FailureSweep, watch: _Watch) -> list[Failure]:
+    """Return the failure that the graph shows to be worst for the victims, and then the others of *watch*."""
+    state = sweep.start.state
+    originals = [state.node_index[nodes[0]] for nodes in watch.failures]
+    hosts = _find_hosts(state, watch.victims) if watch.hits_victims else set()
+    hit = {state.node_index[name] for name in watch.failures[0]}
+    rows = sorted(hosts or originals[:1], key=lambda row: (row not in hit, row))
+    zones = (
+        {failure.name: failure for failure in zone_failures(state, include_only_zone=True)} if watch.is_zonal else {}
+    )
+
+    def fail(row: int) -> Failure:
+        return zones.get(zone_of(state.nodes[row])) or fail_nodes(state, [row])
+
+    def rank(failure: Failure) -> tuple[bool, bool, bool, bool]:
+        harm = _select_own(sweep.predict(failure).impacts, watch)
+        is_hit = not hit.isdisjoint(failure.nodes)
+        return any(impact.is_down for impact in harm), bool(harm), failure in sweep.simulated, is_hit
+
+    failures = list(dict.fromkeys(map(fail, rows)))
+    worst = max(failures, key=rank) if failures[1:] else failures[0]
+    return list(dict.fromkeys([worst, *map(fail, originals[1:])]))

@@ -1,0 +1,34 @@
+"""The fixes of a result, which are searched for when they are first read."""
+
+from collections.abc import Callable
+from dataclasses import dataclass
+from functools import cached_property
+
+from gxsim.analysis.advice.try_fix import TrialBudget
+from gxsim.analysis.base.fix_table import Fix, defer_fixes, list_fixes
+from gxsim.model.base.table import Table
+
+
+@dataclass(frozen=True, eq=False)
+class LazyFixes:
+    """*find* searches within a budget, or within that of a screen if it gets None. By default there are no fixes.
+
+    With *advise*, there is no budget. If it is False, nothing is tried.
+    """
+
+    find: Callable[[TrialBudget | None], list[Fix]] | None = None
+    advise: bool | None = None
+
+    @cached_property
+    def table(self) -> Table:
+        """The table ``fixes``."""
+        budgets = {True: TrialBudget.unlimited(), False: TrialBudget(0, 0), None: None}
+        return defer_fixes(lambda: self.find(budgets[self.advise]) if self.find else ())
+
+    @cached_property
+    def all(self) -> list[Fix]:
+        """The fixes without a budget, from which a plan is made."""
+        return self.find(TrialBudget.unlimited()) if self.find and self.advise is None else list_fixes(self.table)
+
+    def __reduce__(self) -> tuple[type["LazyFixes"], tuple[object, ...]]:
+        return LazyFixes, (self.find, self.advise)  # a deferred table would run the search in order to be pickled

@@ -1,0 +1,206 @@
+"""Give the risks of ``survive``, ``lose``, ``drain`` and ``run`` their rows of ``fixes``. Start with ``RiskFixes``.
+
+Risks with the same harm, mechanism and proposal share a fix, and so a block. Those that lead the screen get trials.
+"""
+
+from bisect import bisect
+from collections.abc import Hashable, Iterable, Iterator, Mapping, Sequence
+from dataclasses import dataclass, field, replace
+from functools import cached_property
+
+from gxsim.analysis.advice.adviser import Adviser, Trouble, propose_for_races
+from gxsim.analysis.advice.candidate import Candidate, Finding
+from gxsim.analysis.advice.failure_trials import FailureTrials
+from gxsim.analysis.advice.fix_sentences import describe_untried
+from gxsim.analysis.advice.stopgap import find_recovery, find_stopgap
+from gxsim.analysis.advice.try_fix import TrialBudget, choose_budget, explain_budget, try_fix
+from gxsim.analysis.base.fix_table import Effort, Fix, Label, select_fixes
+from gxsim.analysis.outage.effects import FailedConnections, Overloaded
+from gxsim.analysis.outage.impact import Impact
+from gxsim.analysis.outage.user_harms import DOWNTIME_CLASSES_S
+from gxsim.analysis.placement.refusal_fixes import advise_on_pool_refusals
+from gxsim.analysis.remediation.proposal import Proposal
+from gxsim.analysis.remediation.remedy import Remedy
+from gxsim.analysis.targets.assessment import Assessment
+from gxsim.analysis.targets.mechanisms import DELAY_CODES
+from gxsim.analysis.targets.risk_records import RiskRecord, rank_records
+from gxsim.analysis.targets.root_causes import Harm, RootCause
+from gxsim.analysis.targets.stakes import choose_leading
+from gxsim.model.base.table import Table
+from gxsim.model.spec.suite import Disruption
+
+# The subjects of the fixes that belong to no risk.
+PENDING_PODS, NODE_POOLS, OTHER_ORDERS = "Pending pods", "node pools", "other scheduling orders"
+
+
+@dataclass(frozen=True)
+class RiskFixes:
+    """The fixes for the *risks* in *assessment*, which the *adviser* proposes.
+
+    Attributes
+    ----------
+    trials
+        Measures the risks again. Without it, nothing is tried.
+    budget
+        That of a screen by default. If it is unlimited, the fixes of all risks are tried.
+    proposals
+        By the key of a risk, what the command proposes in place of the adviser.
+    recoveries
+        The tables with ``recovery_actions``, which say how to end an outage that is under way.
+    """
+
+    risks: Sequence[RiskRecord]
+    assessment: Assessment
+    adviser: Adviser
+    trials: FailureTrials | None = None
+    budget: TrialBudget | None = None
+    proposals: Mapping[str, Proposal] = field(default_factory=dict)
+    recoveries: Mapping[str, Table] = field(default_factory=dict)
+
+    @cached_property
+    def groups(self) -> list[list[RiskRecord]]:
+        """The risks that share a fix, most important first."""
+        groups: list[list[RiskRecord]] = []
+        by_likeness: dict[Hashable, list[list[RiskRecord]]] = {}
+        for risk in rank_records(self.risks):
+            alike = by_likeness.setdefault(self._identify(risk), [])
+            if group := next((group for group in alike if self._may_share_fix(group[0], risk)), None):
+                group.append(risk)
+            else:
+                groups.append([risk])
+                alike.append(groups[-1])
+        return groups
+
+    @cached_property
+    def leading(self) -> list[list[RiskRecord]]:
+        """The groups that get a block."""
+        return [self.groups[position] for position in choose_leading([group[0].stake for group in self.groups])]
+
+    def propose(self, risk: RiskRecord) -> Proposal:
+        """Return the first proposal for *risk*."""
+        return self.adviser.propose(self._get_trouble(risk))[0]
+
+    def has_block_for(self, proposal: Proposal) -> bool:
+        """Return True if the fix of a leading risk includes *proposal*."""
+        return any(self.propose(group[0]).covers(proposal) for group in self.leading)
+
+    def list_pool_findings(self, refusals: Table | None) -> list[Finding]:
+        """Return the advice on pools that add no node, for the blocks of the workloads that wait for one."""
+        if any(self.propose(risk).has_step(Remedy.POOL_SIZE) for risk in self.risks):
+            return []
+        findings = []
+        for fix in advise_on_pool_refusals(refusals):
+            waiting = (group for group in self.leading if any(risk.keys.intersection(fix.subjects) for risk in group))
+            subjects = tuple(risk.key for risk in next(waiting, ())) or (NODE_POOLS,)
+            findings.append(Finding(subjects, (), [Candidate(fix.text, label=fix.label)]))
+        return findings
+
+    def list_race_findings(self, races: Table) -> list[Finding]:
+        """Return the advice for the Services that go down only in other scheduling orders."""
+        return build_other_findings(OTHER_ORDERS, propose_for_races(races), self.adviser)
+
+    def find(self, others: Sequence[Finding] = ()) -> list[Fix]:
+        """Try the fixes, and return their rows in the order of the risks. Those of the findings *others* follow."""
+        budget = (self.budget or choose_budget(self.trials.question)) if self.trials else TrialBudget(0, 0)
+        groups = self.groups if budget.is_unlimited else self.leading
+        can_simulate = budget.rollouts > 0
+        findings = {id(group): self._build_finding(group) for group in self.groups}
+        tried = [*(findings[id(group)] for group in groups), *others] if self.trials else []
+        fixes = try_fix(self.trials.question, tried, budget) if self.trials else []
+        for finding in (*findings.values(), *others):
+            if finding not in tried:
+                why = explain_budget(can_advise=True) if finding.measures else ""
+                fixes.append(describe_untried(finding.candidates[0], [finding], why))
+        fixes = [*self._list_recoveries(), *fixes, *(self._find_stopgap(fixes) if can_simulate else ())]
+        keys = dict.fromkeys(finding.subjects[0] for finding in (*findings.values(), *others))
+        positions = {key: position for position, key in enumerate(keys)}
+        return sorted(fixes, key=lambda fix: min(positions[key] for key in fix.subjects if key in positions))
+
+    def _build_finding(self, group: Sequence[RiskRecord]) -> Finding:
+        subjects = _list_subjects(group)
+        candidates = self.adviser.list_candidates([self._get_trouble(risk) for risk in group])
+        if self.trials is None:
+            return Finding(subjects, (), candidates)
+        return self.trials.build_finding(subjects, list(map(_get_harm, group)), candidates)
+
+    def _get_trouble(self, risk: RiskRecord) -> Trouble:
+        return self.proposals.get(risk.key) or risk.trouble or _get_harm(risk)
+
+    def _list_recoveries(self) -> Iterator[Fix]:
+        """Yield the action that ends an outage of the snapshot soonest. It comes before any lasting fix."""
+        for group in self.leading if self.recoveries else ():
+            cause = group[0].origin
+            if cause and cause.harm is Harm.DOWN_NOW and (fix := find_recovery(self.recoveries, cause)):
+                yield replace(fix, subjects=_list_subjects(group))
+
+    def _find_stopgap(self, fixes: Sequence[Fix]) -> Iterator[Fix]:
+        """Yield what to do during the first outage that no setting prevents."""
+        assert self.trials is not None
+        event = self.trials.event
+        if event and (event.move or event.nodes is None):
+            return
+        unhelped = [group for group in self.leading if not any(map(_is_setting, select_fixes(fixes, [group[0].key])))]
+        causes = [group[0].origin for group in unhelped]
+        start, judge = self.trials.start, self.assessment.judge
+        if stopgap := find_stopgap(start, judge, filter(None, causes), event.nodes if event else None):
+            group = next(group for group in unhelped if group[0].origin is stopgap.cause)
+            yield replace(stopgap.fix, subjects=_list_subjects(group))
+
+    def _identify(self, risk: RiskRecord) -> Hashable:
+        """Return a value that is equal for the same harm and mechanism in subjects that matter about as much."""
+        stake, impact, cause = risk.stake, risk.impacts[0], risk.cause
+        rank = stake.tier, stake.status, stake.needs_zone_failure, stake.rating.importance_class
+        length = stake.is_permanent, bisect(DOWNTIME_CLASSES_S, stake.downtime_s), impact.is_estimated
+        target = risk.worst.target.limit_s if risk.worst and risk.worst.fails and risk.worst.target else None
+        harm = impact.effect, impact.is_preexisting, impact.is_certain, bool(impact.order_share), _measure_harm(impact)
+        mechanisms = self.assessment.mechanisms
+        is_swept = cause is not None and not self.assessment.is_asked
+        mechanism = mechanisms.of_cause(cause) if cause and is_swept else mechanisms.of_impact(impact)
+        reasons = tuple(reason.code for reason in mechanism.reasons if reason.code not in DELAY_CODES)
+        failure = (cause.failure, cause.key in self._permanent_in_zones) if cause and is_swept else None
+        return rank, length, target, harm, reasons, failure
+
+    @cached_property
+    def _permanent_in_zones(self) -> set[Hashable]:
+        causes = (cause for cause in self.assessment.root_causes if cause.failure is Disruption.ZONE)
+        return {cause.key for cause in causes if cause.lead.impact.is_permanent}
+
+    def _may_share_fix(self, lead: RiskRecord, other: RiskRecord) -> bool:
+        """Return True for the same proposal, unless each takes down other workloads, which one block would mix up."""
+        is_chain = bool(lead.keys & other.victims or other.keys & lead.victims)
+        are_apart = (lead.victims or other.victims) and not is_chain and lead.subject != other.subject
+        return not are_apart and self.propose(lead).is_like(self.propose(other))
+
+
+def build_other_findings(subject: str, proposals: Iterable[Proposal | None], adviser: Adviser) -> list[Finding]:
+    """Return a finding for each of *proposals*, which belong to no risk and are not tried."""
+    return [Finding((subject,), (), adviser.list_candidates([proposal])) for proposal in proposals if proposal]
+
+
+def build_manual_finding(subject: str, text: str, label: Label = Label.TO_DO) -> Finding:
+    """Return a finding whose only advice is the sentence *text*, which has no full stop."""
+    return Finding((subject,), (), [Candidate(text, label=label)])
+
+
+def _list_subjects(group: Sequence[RiskRecord]) -> tuple[str, ...]:
+    """Return the keys of the risks in *group*, and then the names of their objects."""
+    names = {name for risk in group for name in risk.keys} | {str(risk.origin.object) for risk in group if risk.origin}
+    return *(risk.key for risk in group), *sorted(names)
+
+
+def _get_harm(risk: RiskRecord) -> RootCause | Impact:
+    return risk.origin or risk.impacts[0]
+
+
+def _is_setting(fix: Fix) -> bool:
+    """Return True for an exact change that moves no data, and that no trial speaks against."""
+    return bool(fix.changes) and fix.effort is Effort.SETTING and fix.label is not Label.NO_FIX
+
+
+def _measure_harm(impact: Impact) -> Hashable:
+    """Return the amount of a harm that is no outage."""
+    if isinstance(impact.payload, FailedConnections):
+        return round(impact.payload.series.peak, 2)
+    if isinstance(impact.payload, Overloaded):
+        return impact.payload.overload.cause.resource
+    return impact.recovery.severity if impact.recovery else impact.missing_pods
