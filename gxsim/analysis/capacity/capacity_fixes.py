@@ -4,12 +4,13 @@ from collections.abc import Iterator, Sequence
 from enum import StrEnum
 
 from gxsim.analysis.base.fix_table import Fix, Label
+from gxsim.analysis.buying.shortage import PendingPods
 from gxsim.analysis.capacity.load.load_result import N_MINUS_1, LoadLimits
 from gxsim.analysis.edits.demand_growth import AddedDemand
 from gxsim.analysis.edits.replica_growth import ReplicaCap, describe_raising_maximum
 from gxsim.analysis.placement.admission_denials import describe_quota_fix
 from gxsim.model.base.table import Table
-from gxsim.util.sentences import Sentence, gxsim_command
+from gxsim.util.sentences import gxsim_command
 from gxsim.util.units import listed
 
 MAX_CAPS = 3  # that one sentence spells out
@@ -22,22 +23,33 @@ class Concern(StrEnum):
     PATH_OUTAGE = "path outage"
     EXCEEDED_QUOTA = "exceeded quota"
     REPLICA_CAP = "replica cap"
+    PENDING_NOW = "Pending pods"
+    STUCK_PODS = "Pending pods that no new node takes"
+    NODE_FAILURE = "node failure"
+    RESERVE = "reserve"
 
 
 def advise_on_pinned_outages(outages: Table | None) -> Iterator[Fix]:
     """Yield where to find the fixes for the *outages* that no node prevents."""
     if outages:
-        text = Sentence("Run ", gxsim_command("survive"), ", which tries a fix for each outage.")
-        yield Fix(Label.TO_DO, text, (Concern.PINNED_OUTAGE,))
+        text = "Make each of them survive the failure. This command tries fixes for them."
+        yield Fix(Label.TO_DO, text, (Concern.PINNED_OUTAGE,), commands=(gxsim_command("survive"),))
+
+
+def advise_on_stuck_pods(stuck: PendingPods | None) -> Iterator[Fix]:
+    """Yield where to find the fix for the Pending pods that no new node would take."""
+    if stuck:
+        text = "Remove what keeps these pods off the nodes. This command gives each cause with its fix."
+        yield Fix(Label.TO_DO, text, (Concern.STUCK_PODS,), commands=(gxsim_command("check"),))
 
 
 def advise_on_path_outage(load: LoadLimits) -> Iterator[Fix]:
     """Yield where to find the fixes for the worst node failure that stops requests at any load."""
     for outage in load.list_stops(N_MINUS_1)[:1]:
-        causes = listed([str(cause) for cause in outage.causes], 2) if outage.causes else "this outage"
+        causes = listed([str(cause) for cause in outage.causes], 2) if outage.causes else "the entry point"
+        text = f"Make {causes} survive a node failure; more capacity does not help. This command tries fixes."
         command = gxsim_command("lose", outage.failure.key.target)
-        text = Sentence("Run ", command, f", which tries fixes for {causes}. More capacity does not help.")
-        yield Fix(Label.TO_DO, text, (Concern.PATH_OUTAGE,))
+        yield Fix(Label.TO_DO, text, (Concern.PATH_OUTAGE,), commands=(command,))
 
 
 def advise_on_exceeded_quotas(added: AddedDemand | None) -> Iterator[Fix]:

@@ -69,6 +69,13 @@ class Lever(StrEnum):
     DECIDE = "decide"  # none of these helps
 
 
+SETTINGS = {
+    Lever.REPLICAS: "the replicas",
+    Lever.MIN_REPLICAS: "minReplicas",
+    Lever.CPU_LIMIT: "the CPU limit",
+    Lever.MEMORY_LIMIT: "the memory limit",
+    Lever.CPU_REQUEST: "the CPU request",
+}
 CONTAINER_FIELDS = {
     Lever.CPU_LIMIT: ("limits", "cpu"),
     Lever.CPU_REQUEST: ("requests", "cpu"),
@@ -133,6 +140,13 @@ class Relief:
         field = "ReplicaCount" if hpa.owner else "Replicas"
         bounds = ("min", "max") if self.amount > hpa.max_replicas else ("min",)
         return [Change("set", f"{workload.namespace}/{target}:spec.{bound}{field}={self.amount}") for bound in bounds]
+
+    def describe(self) -> str:
+        """Word the raise as the object of "raise", such as "the CPU limit of shop/web to 2"."""
+        workload, subject = self.cause.workload, str(self.cause.subject)
+        if self.container and workload and long_running_containers(workload.template)[1:]:
+            subject = f"container {self.container.name} in {subject}"
+        return f"{SETTINGS[self.lever]} of {subject} to {self.quantity}"
 
     def resize(self, template: PodTemplate) -> PodTemplate:
         """Return *template* with the new amount of the container."""
@@ -437,9 +451,7 @@ class _Chooser:
         if excess.pod_milli <= cpu.limit[pod]:
             wanted_milli = excess.pod_milli if excess.pod_milli > cpu.weight[pod] else cpu.weight[pod] * excess.ratio
             return self._raise_request(excess, workload, pods, wanted_milli * MARGIN)
-        shares = entry.container_shares
-        limited = [spec for spec in long_running_containers(workload.template) if spec.limits.get("cpu")]
-        container = max(limited, key=lambda spec: shares.get(spec.name, 0) / spec.limits["cpu"], default=None)
+        container = find_throttled_container(workload.template, entry.container_shares)
         if container is None:
             return None
         limit_milli = _round_up(container.limits["cpu"] * excess.pod_milli / cpu.limit[pod] * self._lead)
@@ -471,6 +483,12 @@ class _Chooser:
         state = self._state
         resized = relief.resize(state.template_of(pod))
         return not (check_edit(workload) or Admission(state).template_denial(state, resized, state.pod_owner[pod]))
+
+
+def find_throttled_container(template: PodTemplate, shares: Mapping[str, float]) -> Container | None:
+    """Return the container that reaches its CPU limit first, given each one's *shares* of the pod's usage."""
+    limited = [spec for spec in long_running_containers(template) if spec.limits.get("cpu")]
+    return max(limited, key=lambda spec: shares.get(spec.name, 0) / spec.limits["cpu"], default=None)
 
 
 def list_active_pods(state: ClusterState) -> Mapping[tuple[str, str, str], list[int]]:

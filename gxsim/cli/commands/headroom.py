@@ -21,7 +21,6 @@ from gxsim.cli.common.output import (
 from gxsim.cli.common.targets import Objectives
 from gxsim.cli.common.view import View, with_view
 from gxsim.util.progress import SIMULATE, step
-from gxsim.util.shell_command import command_words
 
 
 @with_view()
@@ -109,10 +108,6 @@ def headroom(
     answer = headroom_answer(result, buys=bool(buy))
     if podspec or mix or tenant:
         answer = replace(answer, cluster_wide_parts="")
-    if growth and answer.next_command:  # only size takes the option too
-        is_size = answer.next_command[0] == "size"
-        words = (*answer.next_command, *command_words([], {"--growth": growth})[1:])
-        answer = replace(answer, next_command=words if is_size else ())
-    if suite and answer.next_command and answer.next_command[0] != "ledger":  # all the others take the option
+    if suite:  # The suggested commands take the option too.
         view = view.with_changes({"--suite": suite})
     show_capacity(result, answer, changed, out, view)

@@ -1,29 +1,13 @@
 """Say what growth has added, and which quotas and HPAs it exceeds."""
 
 from collections.abc import Iterator, Sequence
-from dataclasses import replace
 
 from gxsim.analysis.edits.demand_growth import AddedDemand
 from gxsim.analysis.edits.replica_growth import ReplicaCap, describe_raising_maximum
 from gxsim.analysis.placement.admission_denials import describe_quota_fix
 from gxsim.report.capacity.names import join_names
-from gxsim.report.common.answer import Answer, Essential, FixLine
+from gxsim.report.common.answer import FixLine
 from gxsim.report.text.formatting import counted, listed, plural
-
-
-def with_added_demand(answer: Answer, added: AddedDemand | None) -> Answer:
-    """Add to *answer* what growth has *added*. A quota or an HPA that would reject those pods takes the headline."""
-    if added is None:
-        return answer
-    headline, *facts = [*describe_exceeded_quotas(added), *describe_caps(added.caps), Essential(answer.headline)]
-    if answer.beginning and (pending := len(answer.beginning.pending)):
-        facts.append(Essential(f"After this growth, the present nodes leave {counted(pending, 'pod')} Pending."))
-    return replace(
-        answer,
-        headline=str(headline),
-        facts=[*facts, *describe_added_pods(added), *answer.facts],
-        fixes=[*exceeded_quota_fixes(added), *cap_fixes(added.caps), *answer.fixes],
-    )
 
 
 def describe_added_pods(added: AddedDemand | None) -> Iterator[str]:

@@ -19,19 +19,21 @@ from gxsim.analysis.capacity.load.load_result import (
     LoadLimits,
     LoadOverload,
     PathOutage,
+    format_multiple,
 )
 from gxsim.analysis.runs.failures import FailureKind
 from gxsim.model.k8s.names import name_in
 from gxsim.report.capacity.extrapolation import INSIDE_RANGE
-from gxsim.report.capacity.names import first_that_fits, join_names, join_nodes, shared_namespace
+from gxsim.report.capacity.names import join_names, join_nodes, shared_namespace
 from gxsim.report.common.answer import Essential, FixLine
 from gxsim.report.common.assumed import assumed_caveats
-from gxsim.report.common.block import Block
+from gxsim.report.common.block import Block, NextStep
 from gxsim.report.common.proposals import proposal_fix
 from gxsim.report.text.formatting import counted, listed, plural
 from gxsim.report.text.grid import Cell, Grid, Heading, row
 from gxsim.simulation.reasons import brief_text
 from gxsim.simulation.results.overloads import Bottleneck, Resource
+from gxsim.util.sentences import Option, Sentence, gxsim_command
 from gxsim.util.units import human_cpu
 
 FAILURES = {N_MINUS_1: "a node", ZONE_DOWN: "a zone"}
@@ -75,67 +77,59 @@ def format_factor(limit: LoadLimit | FullAt) -> str:
 
 
 def load_headline(load: LoadLimits) -> str:
-    """Say how much load is carried, and which failure stops it or else how much is carried after one."""
-    if paths := load.down_paths:
-        subject = f"Path {paths[0]} is" if len(paths) == 1 else f"{len(paths)} paths are"
-        return f"{subject} down now, so the limits below miss part of the load."
-    now, carried = load.limits[NOW], describe_carried(load)
-    limited = f"{carried}, limited by {_name_limit(now)}" if now.overloaded else carried
-    if not now.factor:
-        return f"{limited}."
-    if load.outages and load.outages[0].situation == N_MINUS_1:
-        return f"{carried}; {_describe_outages(load)}."
-    others, named = [], {"", _name_limit(now)}
-    for name, what in FAILURES.items():
-        if stops := load.list_stops(name):
-            others.append(f"an outage without {_name_failure(stops[0])}")
-        elif limit := load.limits.get(name):
-            others.append(f"{format_factor(limit)} with {what} down")
-            if limit.factor < 1 and _name_limit(limit) not in named:
-                others[-1] += f" ({_name_limit(limit)})"
-                named.add(_name_limit(limit))
-    if not others:
-        return f"{limited}."
-    if ZONE_DOWN in load.limits and load.limits[ZONE_DOWN].factor >= 1 and not load.list_stops(ZONE_DOWN):
-        others = others[:1]
-    return first_that_fits(f"{limited}; {', '.join(others)}.", f"{carried}; {', '.join(others)}.")
+    """Say how much load is carried with all nodes up, and with a node down. A zone counts only if less than all is."""
+    now, carried = load.limits[NOW], _describe_carried(load)
+    clauses = []
+    for situation, what in FAILURES.items():
+        limit = load.limits.get(situation)
+        if not (limit and now.factor) or (load.list_stops(situation) and not limit.factor):
+            continue
+        failure = f"any other {what.removeprefix('a ')}" if load.list_stops(situation) else what
+        if limit.factor >= 1:
+            clauses += [f"{format_multiple(limit.factor)} with {failure} down"] if situation == N_MINUS_1 else []
+        elif limit.factor:
+            clauses.append(f"only {limit.factor:.0%} of it with {failure} down")
+        else:
+            names = join_names([str(entry.workload) for entry in limit.overloaded], 36)
+            clauses.append(f"none for {names} with {failure} down" if names else f"none with {failure} down")
+    if clauses:
+        return f"{carried}, and {', and '.join(clauses)}."
+    return f"{carried}, limited by {name_limit_kind(now)}." if now.overloaded else f"{carried}."
 
 
-def describe_carried(load: LoadLimits) -> str:
-    """Phrase the factor with all nodes up, such as "The cluster can carry at most 2x today's load"."""
+def _describe_carried(load: LoadLimits) -> str:
+    """Phrase the factor with all nodes up, such as "The cluster can carry at most 2 times today's load"."""
     now = load.limits[NOW]
     subject = f"Namespace {load.scope.namespace}" if load.scope.namespace else "The cluster"
-    is_assumed = load.assumption is not None
-    reference = "its assumed load" if is_assumed else "today's load"
-    if load.is_multiplied:
-        reference = "this assumed load" if is_assumed else "this load"
+    amount = f"{format_multiple(now.factor)} {load.reference}"
     if not now.factor:
-        return f"{subject} cannot carry {reference}"
+        return f"{subject} cannot carry {load.reference}"
     if now.is_lower_bound:
-        return f"{subject} reaches no known limit at {now.factor:g}x {reference}"
-    if load.range and not now.has_unknown_processes:
-        return f"{subject} can carry {now.factor:g}x ({load.range.describe()}x) {reference}"
+        return f"{subject} reaches no known limit at {amount}"
     if now.has_unknown_processes:
         qualifier = "perhaps only " if load.is_tight else "about "
+    elif load.range:
+        qualifier = "about "
     elif load.basis.is_upper_bound:
         qualifier = "at most "
     elif now.factor < 1:
         qualifier = "only "
     else:
-        qualifier = "about " if is_assumed else ""
-    return f"{subject} can carry {qualifier}{now.factor:g}x {reference}"
+        qualifier = "about " if load.assumption else ""
+    return f"{subject} can carry {qualifier}{amount}"
 
 
-def _describe_outages(load: LoadLimits) -> str:
-    """Phrase the worst outage after a node failure, as the end of the headline."""
-    worst, stops = load.outages[0], load.list_stops(N_MINUS_1)
-    count = sum(outage.is_total == worst.is_total for outage in stops)
-    losing = f"losing any one of {count} nodes" if count > 1 else f"losing {_name_failure(worst)}"
+def describe_outages(load: LoadLimits) -> str:
+    """Say which failure stops requests at any load, for a headline."""
+    worst = load.outages[0]
+    count = sum(outage.is_total == worst.is_total for outage in load.list_stops(worst.situation))
+    nodes = f"any one of {count} {'zones' if worst.situation == ZONE_DOWN else 'nodes'}"
+    losing = f"Losing {nodes if count > 1 else _name_failure(worst)}"
     if worst.is_total:
-        return f"{losing} stops all requests"
+        return f"{losing} stops all requests."
     if worst.locked_out:
-        return f"{losing} locks out users"
-    return f"{losing} {'stops' if worst.is_certain else 'may stop'} some requests"
+        return f"{losing} locks out users."
+    return f"{losing} {'stops' if worst.is_certain else 'may stop'} some requests."
 
 
 def _name_failure(outage: PathOutage) -> str:
@@ -170,20 +164,8 @@ def outage_fixes(load: LoadLimits) -> Iterator[FixLine]:
             )
 
 
-def other_failure_facts(load: LoadLimits) -> Iterator[str]:
-    """Yield the load that is carried after the node failures that stop no path, if others do."""
-    limit = load.limits.get(N_MINUS_1)
-    if limit and limit.factor and load.list_stops(N_MINUS_1):
-        text = f"With any other node down, the limit is {format_factor(limit)}"
-        if any(outage.locked_out and outage.situation == N_MINUS_1 for outage in load.outages):
-            yield f"{text}, and users who connect to that node are locked out."
-        elif limit.recovered:
-            yield f"{text}, and {format_factor(limit.recovered)} once pods are replaced."
-        else:
-            yield f"{text}."
-
-
-def _name_limit(limit: LoadLimit) -> str:
+def name_limit_kind(limit: LoadLimit) -> str:
+    """Name what sets *limit* in a word or two, such as "CPU"."""
     return LIMITS[limit.overloaded[0].bottleneck] if limit.overloaded else ""
 
 
@@ -215,7 +197,7 @@ def load_grid(load: LoadLimits) -> Grid:
         )
         for situation, limit in load.limits.items()
     )
-    columns = (Heading("Nodes"), Heading("Max load", numeric=True, keep_if_constant=True), *bottleneck_headings())
+    columns = (Heading("Nodes"), Heading("Load that fits", numeric=True, keep_if_constant=True), *bottleneck_headings())
     return Grid(name=LOAD.name, title="Largest load", columns=columns, rows=rows)
 
 
@@ -223,18 +205,20 @@ def bottleneck_headings() -> tuple[Heading, Heading]:
     return Heading("First overloaded", keep_if_constant=True), Heading("Limited by", keep_if_constant=True)
 
 
-def recovery_facts(load: LoadLimits) -> Iterator[str]:
+def describe_recovery(load: LoadLimits) -> Iterator[str]:
     """Yield the higher load that is carried after a failure, once its pods run elsewhere."""
     recovered = [(name, limit.recovered) for name, limit in load.limits.items() if limit.recovered]
     if factors := [f"{format_factor(limit)} with {FAILURES[name]} down" for name, limit in recovered]:
-        yield f"Once pods are replaced, it can carry {listed(factors)}."
+        yield f"Once the failed pods are replaced, the load that fits rises to {listed(factors)}."
 
 
 def interruption_facts(load: LoadLimits) -> Iterator[str]:
     """Yield the workloads that the smallest failure leaves without a pod, which the factors do not show."""
     for name, what in FAILURES.items():
         if name in load.limits and (interrupted := sorted(map(str, load.limits[name].interrupted))):
-            yield f"At any load, losing {what} can take down {join_names(interrupted, 36)} (see gxsim survive)."
+            names = counted(len(interrupted), "workload") if interrupted[2:] else listed(interrupted)
+            outages = f"At any load, {names} can go down if {what} fails; "
+            yield Sentence(outages, gxsim_command("survive"), " ranks such outages.")
             return
 
 
@@ -262,12 +246,6 @@ def unseen_facts(load: LoadLimits) -> Iterator[str]:
         names[names.index(Unseen.STATIONS)] = f"workers of {steps}" if steps else "workers"
     if names:
         yield f"The input shows no limit for {listed(names, 6, conjunction='or')}, so less load may fit."
-
-
-def load_fixes(load: LoadLimits) -> Iterator[FixLine]:
-    """Yield the remedy for the lowest limit."""
-    if proposal := load.proposal:
-        yield proposal_fix(proposal)
 
 
 def load_caveats(load: LoadLimits) -> Iterator[str]:
@@ -327,27 +305,21 @@ def describe_undecided_objectives(load: LoadLimits) -> Iterator[str]:
             yield Essential(f"{limit.objective.text} is undecided: {limit.today.describe()}.")
 
 
-def overload_command(load: LoadLimits) -> Sequence[str]:
-    """Return the command that simulates a missed objective, the worst outage or the lowest limit, if any."""
-    if load.down_paths:
-        return ("check",)
-    if any(limit.today.verdict is Verdict.DEGRADED for limit in load.objectives):
-        return ("paths",)
-    if load.outages and load.limits[NOW].factor >= 1:
-        return "lose", load.outages[0].failure.key.target
+def overload_step(load: LoadLimits) -> NextStep | None:
+    """Return the command that simulates the lowest limit. An outage or a missed objective has its own in a block."""
     lowest = min(load.limits.values(), key=lambda limit: limit.factor)
-    if not lowest.overloaded:
-        return ()
+    if not lowest.overloaded or load.down_paths or load.list_stops(N_MINUS_1):
+        return None
     above = next(factor for factor in FACTORS if factor > max(1.05 * lowest.factor, 0.99) or factor == FACTORS[-1])
     name = load.scope.workload or load.scope.namespace
-    option = () if above == 1 else ("--load", f"{name}={above:g}x".removeprefix("="))
+    options = () if above == 1 else (Option("--load", f"{name}={above:g}x".removeprefix("=")),)
     if lowest.failure:
-        return "lose", lowest.failure.key.target, *option
+        return NextStep("Simulate the lowest limit", gxsim_command("lose", lowest.failure.key.target, *options))
     if lowest.overloaded[0].bottleneck is Resource.LEDGER:
-        return ("ledger",)
+        return NextStep("See what limits the ledger", gxsim_command("ledger"))
     if lowest.overloaded[0].bottleneck in (Resource.WORKERS, Resource.CONNECTION_POOL, Resource.MAX_CONNECTIONS):
-        return "paths", "--sweep"
-    return ("whatif", *option) if option else ()
+        return NextStep("See how latency rises with the load", gxsim_command("paths", Option("--sweep")))
+    return NextStep("Simulate a load just above the limit", gxsim_command("whatif", *options)) if options else None
 
 
 def describe_overload(overload: LoadOverload | None) -> Iterator[str]:

@@ -9,6 +9,7 @@ from gxsim.analysis.placement.totals import CapacityTotals
 from gxsim.report.common.unknown import UNKNOWN_CELL
 from gxsim.report.text.grid import Cell, Grid, Heading, heading, row
 from gxsim.simulation.storage.replica_disks import GIB
+from gxsim.util.sentences import Option, Sentence
 from gxsim.util.units import counted, human_bytes, listed
 
 Row = Mapping[str, Any]
@@ -26,7 +27,9 @@ def describe_storage(capacity: CapacityTotals) -> Iterator[str]:
     classes = defaultdict[str, list[str]](list)
     for entry in list_measured_classes(capacity):
         share = entry["scheduled_bytes"] / entry["size_bytes"] if entry["size_bytes"] else 1.0
-        classes[f"{share:.0%} scheduled; largest new volume: {_format_largest(entry)}"].append(entry["storage_class"])
+        classes[f"{share:.0%} allocated, and the largest new volume is {_format_largest(entry)}"].append(
+            entry["storage_class"]
+        )
     for figures, names in list(classes.items())[:MAX_DESCRIBED_CLASSES]:
         yield f"Storage for {listed(names, 2)} is {figures}."
 
@@ -35,7 +38,8 @@ def describe_requests(capacity: CapacityTotals) -> Iterator[str]:
     """Yield a sentence on the storage that all PVCs request, if there are any and their sizes are known."""
     sizes = [entry["requests_storage_bytes"] for entry in capacity.storage_requests.typed_rows()]
     if sizes and None not in sizes:
-        yield f"PVCs request {human_bytes(sum(sizes))}. By {capacity.grouping.noun}: -v"
+        total = f"PVCs request {human_bytes(sum(sizes))}; "
+        yield Sentence(total, Option("-v"), f" shows them by {capacity.grouping.noun}.")
 
 
 def storage_grids(capacity: CapacityTotals) -> list[Grid]:

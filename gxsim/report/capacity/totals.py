@@ -25,9 +25,11 @@ from gxsim.report.capacity.storage import storage_grids
 from gxsim.report.capacity.totals_change import change_answer
 from gxsim.report.common.answer import Answer
 from gxsim.report.common.block import Foot
+from gxsim.report.common.cost import SPOT_ON_DEMAND
 from gxsim.report.text.formatting import counted, listed, plural
-from gxsim.report.text.grid import Cell, Grid
+from gxsim.report.text.grid import Cell, Grid, Heading
 from gxsim.report.text.name_lists import current_name_lists
+from gxsim.util.sentences import Option, Sentence, gxsim_command
 from gxsim.util.units import human_bytes, human_cpu
 
 Row = Mapping[str, Any]
@@ -39,6 +41,7 @@ AMOUNTS: dict[str, tuple[str, Callable[[float], str]]] = {
 COSTS = ("cost_per_month", "idle_cost_per_month")
 MAX_SCREEN_GROUPS = 8  # of pods; the others share a row
 MAX_NAMED_GROUPS = 3
+WIDTH_FOR_CAPACITY, WIDTH_FOR_IDLE_COST = 110, 120  # in a narrower terminal, these columns may give way
 ADJUSTED_POOLS = "Requested shares include Pending pods, and exclude the free capacity of unschedulable nodes."
 
 
@@ -48,6 +51,7 @@ def totals_answer(result: CapacityTotals) -> Answer:
         return change_answer(result)
     prices = result.prices
     assumed = [describe_list_prices(prices.list_dates, prices.list_regions)] if prices.list_dates else []
+    assumed += [SPOT_ON_DEMAND] if prices.spot else []
     checked = [*([ADJUSTED_POOLS] if has_adjusted_pools(result) else ()), *explain_totals(result)]
     return Answer(
         headline=totals_headline(result),
@@ -112,9 +116,8 @@ def describe_idle_cost(result: CapacityTotals) -> str:
     total = sum_rows(list(result.totals.rows()), TOTAL)
     if not (total["cost_per_month"] and total["idle_cost_per_month"]):
         return ""
-    spot = " (Spot at on-demand prices)" if result.prices.spot else ""
     share = total["idle_cost_per_month"] / total["cost_per_month"]
-    return f"{share:.0%} of {_format_cost(total)} a month is idle{spot}."
+    return f"{share:.0%} of {_format_cost(total)} a month pays for idle capacity."
 
 
 def explain_totals(result: CapacityTotals) -> Iterator[str]:
@@ -126,7 +129,8 @@ def explain_totals(result: CapacityTotals) -> Iterator[str]:
     if total["cost_per_month"] and not result.grouping.is_of_nodes:
         yield "A pod costs the larger of its request and its usage."
         if total["unused_cost_per_month"]:
-            yield "Unused requests are no saving until gxsim size --usage confirms it."
+            command = gxsim_command("size", Option("--usage"))
+            yield Sentence("Unused requests are no saving until this confirms it: ", command)
     if 0 < total["pods_without_usage"] < total["pods"]:
         yield f"Usage leaves out {total['pods_without_usage']} of {total['pods']} pods, for which it is unknown."
 
@@ -238,26 +242,31 @@ def _list_node_columns(result: CapacityTotals, entries: Sequence[Row]) -> Iterat
                 _percent_cell(pool[f"{resource}_percent"]) if pool else _share_cell(entry, "requests", amount)
             )
             after_failure.append(_percent_cell(pool[f"{resource}_n1_percent"]) if pool else "")
-        yield title, capacities
-        yield "Requested", requested
+        yield _optional("CPU cores" if resource == "cpu" else title, WIDTH_FOR_CAPACITY), capacities
+        yield f"{title} requested", requested
         if pools:
-            yield "N-1", after_failure
+            yield "With worst node down", after_failure
         if _has_values(entries, f"usage_{amount}"):
-            yield "Used", [_share_cell(entry, "usage", amount) for entry in entries]
+            yield f"{title} used", [_share_cell(entry, "usage", amount) for entry in entries]
+
+
+def _optional(title: str, min_terminal_width: int) -> Heading:
+    return Heading(title, True, min_terminal_width, keep_if_constant=True)
 
 
 def _list_pod_columns(result: CapacityTotals, entries: Sequence[Row], *, with_limits: bool) -> Iterator[GridColumn]:
     """Yield what groups of pods request and use."""
     yield "Pods", ["" if entry["group"] == IDLE else str(entry["pods"]) for entry in entries]
     for resource, (amount, to_text) in AMOUNTS.items():
-        titles = {"requests": "CPU requested" if resource == "cpu" else "Memory requested", "usage": "Used"}
+        noun = "CPU" if resource == "cpu" else "Memory"
+        titles = {"requests": f"{noun} requested", "usage": f"{noun} used"}
         if with_limits:
-            titles["limits"] = "Limits"
+            titles["limits"] = f"{noun} limits"
         for measure, title in titles.items():
             if _has_values(entries, name := f"{measure}_{amount}"):
                 yield title, [_format_amount(entry, name, to_text) for entry in entries]
             if measure == "requests" and result.node_groups:
-                yield "Share", [_format_share_of_nodes(result, entry, amount) for entry in entries]
+                yield f"Share of the {noun}", [_format_share_of_nodes(result, entry, amount) for entry in entries]
 
 
 def _format_share_of_nodes(result: CapacityTotals, entry: Row, amount: str) -> str:
@@ -274,8 +283,8 @@ def _list_gpu_columns(entries: Sequence[Row]) -> Iterator[GridColumn]:
     for entry in entries:
         requested = sum(entry[f"requests_{name}"] for name in gpus)
         allocatable = sum(entry[f"allocatable_{name}"] or 0 for name in gpus)
-        cells.append(f"{requested}/{allocatable}" if allocatable else str(requested or "–"))
-    yield "GPUs", cells
+        cells.append(f"{requested} of {allocatable}" if allocatable else str(requested or "–"))
+    yield "GPUs requested", cells
 
 
 def _list_cost_columns(entries: Sequence[Row], *, is_of_nodes: bool) -> Iterator[GridColumn]:
@@ -285,8 +294,12 @@ def _list_cost_columns(entries: Sequence[Row], *, is_of_nodes: bool) -> Iterator
     currencies = {entry["currency"] for entry in priced}
     currency = min(currencies) if len(currencies) == 1 else ""
     decimals = 0 if max(entry["cost_per_month"] for entry in priced) >= 100 else 2
-    titles = {"cost_per_month": f"{currency or 'Cost'}/month"}
-    titles |= {"idle_cost_per_month": "Idle"} if is_of_nodes else {"unused_cost_per_month": "Unused"}
+    period = f"({currency}/month)" if currency else "per month"
+    titles: dict[str, str | Heading] = {"cost_per_month": f"Cost {period}"}
+    if is_of_nodes:
+        titles["idle_cost_per_month"] = _optional(f"Idle cost {period}", WIDTH_FOR_IDLE_COST)
+    else:
+        titles["unused_cost_per_month"] = f"Cost of unused requests {period}"
     for name, title in titles.items():
         if _has_values(entries, name):
             cells = []

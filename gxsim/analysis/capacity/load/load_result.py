@@ -2,6 +2,7 @@
 
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field, replace
+from math import inf
 from typing import TYPE_CHECKING, Any, NamedTuple
 
 from gxsim.analysis.base.assumed_load import AssumedLoad, Assumption
@@ -49,6 +50,7 @@ LOAD = TableSchema(
         Column("unseen", str, "The limits that could not be checked, separated by semicolons"),
         Column("factor_low", float, "With all nodes up, the low end of the range of a factor far above measured load"),
         Column("factor_high", float, "The high end of that range"),
+        Column("load_percent", float, "The present load as a share of the largest; inf if no load is carried"),
     ),
     ("gxsim headroom",),
 )
@@ -84,6 +86,13 @@ PATH_OUTAGES = TableSchema(
     ),
     ("gxsim headroom",),
 )
+
+
+def format_multiple(factor: float) -> str:
+    """Word a *factor* before the name of a load: "3.6 times", "71% of" or "none of"."""
+    if factor >= 1:
+        return f"{factor:g} times"
+    return f"{factor:.0%} of" if factor else "none of"
 
 
 class FullAt(NamedTuple):
@@ -236,11 +245,11 @@ class LoadLimits:
         return next(filter(None, map(self.assumed.find_for_shortage, causes)), None)
 
     @property
-    def proposal(self) -> Proposal | None:
-        """The fix for the first overload that lasts at today's load, or else for the lowest limit."""
-        sustained = [limit.sustained for limit in self.limits.values() if limit.sustained.factor < 1]
-        lowest = sustained[0] if sustained else min(self.limits.values(), key=lambda limit: limit.factor)
-        return propose_for_overload(lowest.overloaded[0].cause) if lowest.overloaded else None
+    def reference(self) -> str:
+        """The name of the load that the factors multiply."""
+        if self.is_multiplied:
+            return "this assumed load" if self.assumption else "this load"
+        return "the assumed load" if self.assumption else "today's load"
 
     @property
     def is_representative(self) -> bool:
@@ -287,6 +296,7 @@ class LoadLimits:
             factors = {"factor": limit.factor, "sustained_factor": limit.sustained.factor}
             common = {"situation": situation, "failure": limit.failure.name if limit.failure else "", **factors}
             common["depends_on_order"] = limit.is_contested
+            common["load_percent"] = 100 / limit.factor if limit.factor else inf
             common |= {"usage": self.basis.source.value, "unseen": "; ".join(self.basis.unseen)}
             extent = self.range if situation == NOW else None
             common |= {"factor_low": extent and round(extent.low, 2), "factor_high": extent and round(extent.high, 2)}

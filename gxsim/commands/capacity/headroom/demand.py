@@ -5,6 +5,7 @@ from collections.abc import Iterator, Mapping
 from dataclasses import dataclass
 from typing import NamedTuple
 
+from gxsim.analysis.base.fix_table import tabulate_fixes
 from gxsim.analysis.base.result import CommandResult, tables_by_name
 from gxsim.analysis.base.verdict import Verdict
 from gxsim.analysis.capacity.demand import (
@@ -15,11 +16,13 @@ from gxsim.analysis.capacity.demand import (
     summarise_without_nodes,
 )
 from gxsim.analysis.capacity.peak import AUTOSCALERS
+from gxsim.analysis.capacity.pending_pods import PENDING_PODS
 from gxsim.analysis.capacity.requests.request_advice import REQUESTS_AND_USAGE
-from gxsim.analysis.inputs.input_summary import InputSummary
+from gxsim.analysis.inputs.input_summary import InputSummary, RejectionMessage
 from gxsim.analysis.placement.later_pods import find_autoscaled_workloads
 from gxsim.analysis.placement.place import place_case
 from gxsim.analysis.placement.pool_table import POOLS
+from gxsim.analysis.placement.refusal_fixes import advise_on_rejections
 from gxsim.analysis.placement.resource_table import RESOURCE
 from gxsim.analysis.placement.scale_up import ReplicaFactory
 from gxsim.analysis.placement.storage_requests import STORAGE_BY_CLASS, STORAGE_REQUESTS
@@ -38,7 +41,17 @@ from gxsim.model.k8s.node import is_extended
 from gxsim.simulation.results.scope import resolve_scope
 
 PLAIN_TOTALS = TOTALS.for_each(RESOURCE, ())
-NODE_SCHEMAS = (FITS, FREE_ON_NODES, DOMAINS, SHAPES, POOLS, AUTOSCALERS, REQUESTS_AND_USAGE, PLAIN_TOTALS)
+NODE_SCHEMAS = (
+    FITS,
+    FREE_ON_NODES,
+    DOMAINS,
+    SHAPES,
+    POOLS,
+    AUTOSCALERS,
+    REQUESTS_AND_USAGE,
+    PENDING_PODS,
+    PLAIN_TOTALS,
+)
 STORAGE_SCHEMAS = (STORAGE_REQUESTS, STORAGE_BY_CLASS, STORAGE_SUPPLY)
 DEMAND = TableSchema(
     "demand",
@@ -79,6 +92,12 @@ class DemandSummary(CommandResult):
         return Verdict.UNKNOWN
 
     @property
+    def fixes(self) -> Table:
+        """The advice on the ``rejected`` replicas."""
+        rows = ({"workload": entry.workload, "why": RejectionMessage("", entry.denial)} for entry in self.rejected)
+        return tabulate_fixes(advise_on_rejections(rows))
+
+    @property
     def workloads(self) -> list[RequestedPods]:
         """The demands that do not depend on the number of nodes."""
         return [demand for demand in self.demands if not demand.is_per_node]
@@ -110,7 +129,8 @@ class DemandSummary(CommandResult):
                         "devices": ",".join(devices),
                     }
                 )
-        return tables_by_name(DEMAND.table(rows), *(schema.table(()) for schema in NODE_SCHEMAS + STORAGE_SCHEMAS))
+        empty = (schema.table(()) for schema in NODE_SCHEMAS + STORAGE_SCHEMAS)
+        return tables_by_name(DEMAND.table(rows), self.fixes, *empty)
 
 
 def summarise_demand(case: Case, namespace: str = "", *, ignore_quota: bool = False) -> DemandSummary:

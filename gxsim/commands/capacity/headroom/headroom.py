@@ -12,6 +12,8 @@ from typing import TYPE_CHECKING, cast
 
 import numpy as np
 
+from gxsim.analysis.base.fix_table import Fix, defer_fixes
+from gxsim.analysis.buying.shortage import PendingPods
 from gxsim.analysis.buying.trial_nodes import find_pods_waiting_for_nodes
 from gxsim.analysis.capacity.copies.free_capacity import (
     DEFAULT_SEARCH,
@@ -33,13 +35,19 @@ from gxsim.analysis.capacity.load.load_basis import MIN_COVERAGE, measure_covera
 from gxsim.analysis.capacity.load.load_result import LoadLimits
 from gxsim.analysis.capacity.node_selection import selects_missing_label, without_unmatched_pods
 from gxsim.analysis.capacity.peak import find_preempted_at_maxima, scale_to_peak
+from gxsim.analysis.capacity.pending_pods import (
+    PendingCounts,
+    find_pending_after,
+    list_pending_pods,
+    name_workload,
+    tabulate_pending,
+)
 from gxsim.analysis.capacity.raised_quotas import merge_limits, raise_rejecting_quotas
 from gxsim.analysis.capacity.requests.request_advice import request_advice
 from gxsim.analysis.capacity.sizing.sizer import size_for_node_failure
 from gxsim.analysis.capacity.spare_replicas import RedundancySaving, find_spare_workloads
 from gxsim.analysis.edits.load import LoadScope
 from gxsim.analysis.edits.percentile_requests import P95, percentile_coverage
-from gxsim.analysis.edits.stand_ins import find_original
 from gxsim.analysis.gaps.gap_notes import find_scheduling_notes
 from gxsim.analysis.gaps.gaps import node_refs, workload_refs
 from gxsim.analysis.inputs.case import Input, Scheduler, resolve_case, with_settled_hpas
@@ -108,7 +116,8 @@ from gxsim.commands.capacity.headroom.tenant import add_missing_storage_classes,
 from gxsim.errors import Argument, ScenarioError
 from gxsim.kube.controllers.admission.admission import Admission, AdmissionError
 from gxsim.kube.demand.supply import build_cpu_model
-from gxsim.kube.state import CPU, MEMORY, PENDING, STORAGE, ClusterState, pod_workload_key
+from gxsim.kube.demand.workloads import get_demand
+from gxsim.kube.state import CPU, MEMORY, PENDING, STORAGE, ClusterState
 from gxsim.kube.state.usage import usage_coverage
 from gxsim.loader.apply.storage_classes import NO_CLASS
 from gxsim.loader.case import Case
@@ -118,8 +127,12 @@ from gxsim.loader.files.in_memory import Document, File, OneOrMoreDocuments, acc
 from gxsim.loader.nodes.typed_nodes import notes_on_types
 from gxsim.model.base.notes import ASSUMED, NO_EFFECT, Action, Note
 from gxsim.model.base.table import Table
+from gxsim.model.k8s.names import is_in_namespace
+from gxsim.model.k8s.pod import Container
 from gxsim.model.spec.model import Model
 from gxsim.simulation.results.nodes import has_disk_size
+from gxsim.simulation.results.overloads import Resource
+from gxsim.util.sentences import Option
 from gxsim.util.units import counted, listed
 
 if TYPE_CHECKING:
@@ -246,10 +259,10 @@ def headroom(
     objects, notes = load_increment_objects(
         case, podspec=cast(File | None, podspec), workload=workload, mix=mix, variables=variables, strict=strict
     )
+    given = case
     case, policy = _add_suite(case, suite)
-    if case.model.populations and not (case.cluster.pods or podspec or workload or mix or tenant):
-        case = with_settled_hpas(case)  # Place manifests as `lose` does, so that the same nodes stop a path.
-    case = without_unmatched_pods(case)
+    settle = partial(_settle, is_default_pod=not (podspec or workload or mix or tenant))
+    case = settle(case)
     added, raised_quotas, is_load_changed = None, None, bool(case.cluster.load)
     today = case if growth else None
     if growth:
@@ -300,6 +313,7 @@ def headroom(
         usage=usage,
         find_load=partial(_find_load, placed, scope, is_asked=usage, suite=policy, is_brief=brief) if scope else None,
         sizer=partial(size_for_node_failure, case, len(placed.state.pod_names), today=today, with_reserves=True),
+        namespace=namespace,
     )
     if answer.load and answer.is_about_load:
         notes = (*notes, *answer.load.notes)
@@ -334,7 +348,59 @@ def headroom(
         answer = replace(answer, has_unknown_nodes=True)
     if usage or (scope and (answer.load is None or answer.is_about_load)):
         initial = initial.touching(Action.MEASURE, namespace=namespace)
-    return replace(answer, beginning=initial.measuring_capacity(), namespace=namespace, added=added, capacity=capacity)
+    answer = replace(
+        answer,
+        beginning=initial.measuring_capacity(),
+        namespace=namespace,
+        added=added,
+        capacity=capacity,
+        throttled=_find_throttled(answer, placed),
+        size_options=tuple(Option("--growth", str(text)) for text in as_list(growth)),
+    )
+    ask = partial(
+        headroom,
+        podspec=podspec,
+        workload=workload,
+        mix=mix,
+        tenant=tenant,
+        growth=growth,
+        namespace=namespace,
+        max_limit=max_limit,
+        ignore_quota=ignore_quota,
+        usage=usage,
+        variables=variables,
+        autoscaling=autoscaling,
+        suite=suite,
+        brief=True,
+    )
+
+    def find_fixes() -> list[Fix]:
+        from gxsim.commands.capacity.headroom import fixes  # start-up time
+
+        question = fixes.HeadroomQuestion(given, placed, ask, lambda changed: place(settle(changed)), bool(buy))
+        return fixes.find_fixes(answer, question)
+
+    return replace(answer, fixes=defer_fixes(find_fixes))
+
+
+def _settle(case: Case, *, is_default_pod: bool) -> Case:
+    if case.model.populations and is_default_pod and not case.cluster.pods:
+        case = with_settled_hpas(case)  # Place manifests as `lose` does, so that the same nodes stop a path.
+    return without_unmatched_pods(case)
+
+
+def _find_throttled(answer: Headroom, placed: Placed) -> Container | None:
+    """Return the container whose CPU limit is the first limit on load, if that is one."""
+    cause = answer.first_limit.limit.overloaded[0].cause if answer.first_limit else None
+    if cause is None or cause.workload is None or cause.resource is not Resource.CPU_LIMIT:
+        return None
+    from gxsim.analysis.capacity.load_relief import find_throttled_container  # start-up time
+
+    demand = get_demand(placed.state, placed.case.model.usage)
+    row = demand.rows.get(cause.workload.key)
+    return find_throttled_container(
+        cause.workload.template, {} if row is None else demand.entries[row].container_shares
+    )
 
 
 def _add_suite(case: Case, suite: "SuiteInput") -> "tuple[Case, Suite | None]":
@@ -399,12 +465,14 @@ def compute_headroom(
     usage: bool = False,
     find_load: Callable[[ClusterState, FailureCases | None], tuple[LoadLimits | None, float]] | None = None,
     sizer: Callable[[], Iterable[str]] | None = None,
+    namespace: str = "",
 ) -> Headroom:
     """Compute the headroom of *state* for *increment*, in every situation and by every measure.
 
     Each of *offers* is also tried as an additional node. *label* is the node label to group by, and *usage* adds the
     measure ``p95``. *find_load* gives ``load`` and ``load_coverage`` for the single-node failures. For *sizer*, see
-    ``Unblocker``. Raises ScenarioError if no node has *label*.
+    ``Unblocker``. Pending pods that no new node would take count only in *namespace*. Raises ScenarioError if no node
+    has *label*.
 
     Do not change *state* afterwards: ``fits`` and ``shapes`` are built from it when first read.
     """
@@ -443,8 +511,12 @@ def compute_headroom(
     at_pool_limits = count_at_pool_limits(state, increment, now, search)
     load, load_coverage = find_load(state, next(iter(failures), None)) if find_load else (None, 0.0)
     waiting = find_pods_waiting_for_nodes(state, profile)
-    unblocker = Unblocker(state, model, profile, sizer=sizer, awaits_repair=False, name_workload=_name_workload)
-    pending_fix = _propose_for_pending(unblocker, waiting, worst.get((REQUESTS.name, "n-1")))
+    unblocker = Unblocker(state, model, profile, sizer=sizer, awaits_repair=False, name_workload=name_workload)
+    n_minus_1 = worst.get((REQUESTS.name, "n-1"), WorstCase())
+    pending_fix = _propose_for_pending(unblocker, waiting, n_minus_1)
+    pending = PendingPods(state, profile, list_pending_pods(state))
+    stuck = [pod for pod in pending.pods if pod not in waiting and is_in_namespace(state.pod_key(pod), namespace)]
+    unplaced = (PendingCounts(state.nodes[node].name, counts) for (node,), counts in n_minus_1.unplaced.items())
 
     def build_fits_with_pairs() -> Table:
         with_pairs, count_only = dict(worst), replace(search, by_node=False)
@@ -473,7 +545,10 @@ def compute_headroom(
         p95=p95,
         is_default_pod=isinstance(increment, PodIncrement) and bool(increment.size),
         is_limited_by_disk=worst[VOLUMES, "now"].capacity.is_short_of(state.resources[STORAGE], state.node_exists),
-        waiting_pods=len(waiting),
+        pending_pods=tabulate_pending([PendingCounts.of(pending), *unplaced]),
+        waiting=pending._replace(pods=waiting) if waiting else None,
+        stuck=pending._replace(pods=stuck) if stuck else None,
+        stranded=find_pending_after(state, profile, n_minus_1.stranding_nodes) if n_minus_1.unplaced else None,
         full_nodes=tuple(find_full_nodes(state, model)),
         pods_without_requests=int(np.count_nonzero(~requests.any(axis=1))),
         requested=find_requested_share(meter, candidates),
@@ -503,9 +578,9 @@ def _record_situations(
             worst.setdefault((QUOTA, situation.name), WorstCase()).update(situation, situation.by_quota)
 
 
-def _propose_for_pending(unblocker: Unblocker, waiting: Sequence[int], worst: WorstCase | None) -> Proposal | None:
+def _propose_for_pending(unblocker: Unblocker, waiting: Sequence[int], worst: WorstCase) -> Proposal | None:
     """Return the fix for the pods that are *waiting* for a node, or that the *worst* node failure leaves Pending."""
-    stranding = [worst.stranding_nodes] if worst and worst.stranding_nodes else []
+    stranding = [worst.stranding_nodes] if worst.stranding_nodes else []
     if not (waiting or stranding):
         return None
     failures = [Unavailability(pending=tuple(waiting))] if waiting else []
@@ -525,12 +600,6 @@ def _find_redundancy_saving(unblocker: Unblocker, fix: Proposal | None) -> Redun
         return None
     workloads = find_spare_workloads(unblocker.state, unblocker.model, unblocker.profile, fix.workloads)
     return RedundancySaving(workloads, planned=len(fix.new_nodes), nodes=0) if workloads else None
-
-
-def _name_workload(state: ClusterState, pod: int) -> str:
-    """Return the key of the workload of *pod*, or of the one that it stands in for."""
-    key = pod_workload_key(state, pod)
-    return find_original(key) or key
 
 
 def _nouns(increment: Increment) -> tuple[str, str]:

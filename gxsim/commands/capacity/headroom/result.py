@@ -3,17 +3,21 @@
 import math
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
-from typing import Any
+from enum import StrEnum
+from typing import TYPE_CHECKING, Any, NamedTuple
 
 import numpy as np
 
 from gxsim.analysis.base.arguments import unknown_label_error
+from gxsim.analysis.base.fix_table import FIXES
 from gxsim.analysis.base.result import CommandResult, tables_by_name
 from gxsim.analysis.base.verdict import Verdict, derive_verdict
+from gxsim.analysis.buying.shortage import PendingPods
 from gxsim.analysis.capacity.copies.free_capacity import SEARCH_LIMIT, Capacity
 from gxsim.analysis.capacity.failure_cases import FailureCases
-from gxsim.analysis.capacity.load.load_result import LoadLimits
+from gxsim.analysis.capacity.load.load_result import NOW, LoadLimit, LoadLimits
 from gxsim.analysis.capacity.peak import AUTOSCALERS
+from gxsim.analysis.capacity.pending_pods import PENDING_PODS
 from gxsim.analysis.capacity.requests.request_advice import REQUESTS_AND_USAGE
 from gxsim.analysis.capacity.spare_replicas import RedundancySaving
 from gxsim.analysis.edits.demand_growth import AddedDemand
@@ -28,7 +32,6 @@ from gxsim.analysis.placement.storage_supply import STORAGE_SUPPLY
 from gxsim.analysis.placement.totals import TOTALS, CapacityTotals
 from gxsim.analysis.placement.unschedulable import explain_denial
 from gxsim.analysis.remediation.proposal import Proposal
-from gxsim.analysis.remediation.remedy import Remedy
 from gxsim.commands.capacity.headroom.fits import Fits, Row, read_fits
 from gxsim.commands.capacity.headroom.pool_limits import Bound, PoolHeadroom
 from gxsim.commands.capacity.headroom.situations import WorstCase
@@ -37,11 +40,17 @@ from gxsim.kube.state import CPU, MEMORY, PENDING, PODS, STORAGE, ClusterState
 from gxsim.kube.state.usage import UsageCoverage, has_pod_usage
 from gxsim.model.base.object_ref import ObjectRef
 from gxsim.model.base.table import Column, Table, TableSchema
-from gxsim.model.k8s.fit_error import Violation
+from gxsim.model.k8s.fit_error import Constraint, Violation
 from gxsim.model.k8s.names import is_in_namespace
+from gxsim.model.k8s.pod import Container
 from gxsim.model.spec.model import Model
 from gxsim.simulation.reasons.pools import refusal_reason
 from gxsim.simulation.results.nodes import has_disk_size
+from gxsim.simulation.results.overloads import Bottleneck
+from gxsim.util.sentences import Option
+
+if TYPE_CHECKING:
+    from gxsim.analysis.latency.highest_load import ObjectiveLimit
 
 MEASURES, QUOTA = ("requests", "limits", USAGE, VOLUMES), "quota"
 PREEMPTION, POOL_LIMITS = "preemption", "pool-limits"
@@ -118,6 +127,32 @@ DOMAINS = TableSchema(
 DOMAIN_LABELS = ("topology.kubernetes.io/zone", "topology.kubernetes.io/region")
 
 
+class HeadroomConcern(StrEnum):
+    """A finding that only ``headroom`` reports. The values are the ``subjects`` of its fixes."""
+
+    CAPACITY = "capacity"
+    FATAL_FAILURE = "fatal failure"
+    QUOTA = "quota"
+    CAPPED_HPAS = "capped HPAs"
+    FULL_NODE = "full node"
+    NO_USAGE = "no usage"
+    REQUESTS = "requests"
+    LOAD_LIMIT = "load limit"
+    DOWN_PATHS = "down paths"
+    OBJECTIVE = "objective"
+
+
+class FirstLimit(NamedTuple):
+    """The *limit* on load that needs attention first, and its *situation*."""
+
+    situation: str
+    limit: LoadLimit
+
+    @property
+    def workloads(self) -> list[str]:
+        return list(dict.fromkeys(str(entry.workload) for entry in self.limit.overloaded))
+
+
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Headroom(CommandResult):
     """The result of ``headroom``.
@@ -129,6 +164,10 @@ class Headroom(CommandResult):
     fits : Table
         Copies that fit by each measure in each situation, with the worst node failure. The failures of two nodes are
         simulated when it is first read.
+    fixes : Table
+        All advice. Its fixes are tried when it is first read.
+    pending_pods : Table
+        The pods that lack a node now, or after a node failure.
     nodes, domains : Table
         Free capacity and new pods, per node and per value of a node label.
     totals : Table
@@ -171,6 +210,8 @@ class Headroom(CommandResult):
     totals_by_pool: Table = field(default_factory=lambda: POOLS.table(()))
     autoscalers: Table = field(default_factory=lambda: AUTOSCALERS.table(()))
     requests: Table = field(default_factory=lambda: REQUESTS_AND_USAGE.table(()))
+    pending_pods: Table = field(default_factory=lambda: PENDING_PODS.table(()))
+    fixes: Table = field(default_factory=lambda: FIXES.table(()), repr=False, compare=False)
     devices: Table | None = None  # None if no node has GPUs or other devices
     beginning: InputSummary | None = None
     usage: UsageCoverage = UsageCoverage()
@@ -185,7 +226,12 @@ class Headroom(CommandResult):
     is_limited_by_disk: bool = False  # Otherwise the count by volumes is that of free pod slots, or the like.
     has_unknown_nodes: bool = False  # The copies select a label that no node shape has.
     pods_without_requests: int = 0
-    waiting_pods: int = 0  # Pending today, although a new node would take them
+    # The pods that are Pending today and that a new node would take, the others, and those after the worst failure
+    waiting: PendingPods | None = field(default=None, repr=False, compare=False)
+    stuck: PendingPods | None = field(default=None, repr=False, compare=False)
+    stranded: PendingPods | None = field(default=None, repr=False, compare=False)
+    throttled: Container | None = field(default=None, repr=False)  # whose CPU limit is the ``first_limit``
+    size_options: tuple[Option, ...] = ()  # with which ``size`` plans for the same pods
     requested: RequestedShare = RequestedShare()
     # by node: why it rejects the next copy
     violations: Mapping[str, tuple[Violation, ...]] = field(default_factory=dict)
@@ -203,10 +249,9 @@ class Headroom(CommandResult):
     capacity: CapacityTotals | None = field(default=None, repr=False, compare=False)
 
     @property
-    def memory_fix(self) -> Proposal | None:
-        """The fix for the fullest of ``full_nodes``, if a workload there uses more than it requests."""
-        overrun = self.full_nodes[0].overrun if self.full_nodes else None
-        return Proposal(Remedy.MEMORY_REQUEST, overrun.workload) if overrun else None
+    def waiting_pods(self) -> int:
+        """The number of pods that are Pending today, although a new node would take them."""
+        return len(self.waiting.pods) if self.waiting else 0
 
     @property
     def totals(self) -> Table:
@@ -228,9 +273,10 @@ class Headroom(CommandResult):
     def harm(self) -> Verdict:
         """AT_RISK if no copy fits, a reserve is missed, or pods lack a node today or after a failure.
 
-        It is WARNING if capacity is short otherwise, or a node is nearly out of memory.
+        It is WARNING if capacity is short otherwise, a node is nearly out of memory, or any other pod is Pending.
         """
-        today = derive_verdict(is_at_risk=self.has_waiting_pods, has_warnings=bool(self.full_nodes))
+        has_warnings = bool(self.full_nodes or self.waiting or self.stuck)
+        today = derive_verdict(is_at_risk=self.has_waiting_pods, has_warnings=has_warnings)
         return max(self.harm_of_headroom, self.reserves.verdict, today)
 
     @property
@@ -248,23 +294,53 @@ class Headroom(CommandResult):
         return verdict
 
     @property
-    def needs_nodes(self) -> bool:
-        """True if today's pods do not fit now or after a node failure, or miss a reserve."""
-        return bool(self.waiting_pods or self.by_requests.pending or self.reserves.missed)
+    def lacks_capacity(self) -> bool:
+        """True if no copy fits now or with a node down, and neither an autoscaler nor another fix adds a node."""
+        fits = self.by_requests
+        if fits.has_spare_capacity or self.has_unknown_nodes or (self.may_grow and self.p95 is None):
+            return False
+        return not self.pending_fix or self.is_of_tenant
+
+    @property
+    def is_blocked_by_rules(self) -> bool:
+        """True if taints, node selection or a host port keep the copies off every node, whatever its capacity."""
+        blockers = ({violation.constraint for violation in self.violations[node]} for node in self.candidate_nodes)
+        return all(Constraint.HOST_PORT in constraints for constraints in blockers)
+
+    @property
+    def exhausted_measures(self) -> list[str]:
+        """Which of usage and disk space leave no capacity for a copy, although the requests do."""
+        by_measure = {measure: self.fits_by(measure) for measure in (USAGE, VOLUMES)}
+        exhausted = [measure for measure, fits in by_measure.items() if fits and not fits.now.count]
+        return exhausted if self.by_requests.now.count else []
+
+    @property
+    def first_limit(self) -> FirstLimit | None:
+        """The first overload that lasts at today's load, else the lowest limit if any is tight, else that of today.
+
+        An overload that only follows from ``pending_pods`` is left to their fix.
+        """
+        if self.load is None or not self.is_about_load:
+            return None
+        pending, limits = set(self.pending_pods.columns["workload"]), []
+        for situation, limit in self.load.limits.items():
+            lacks_nodes = all(e.bottleneck is Bottleneck.NODES and str(e.workload) in pending for e in limit.overloaded)
+            if not lacks_nodes and (situation == NOW or limit.factor < 1):
+                limits.append(FirstLimit(situation, limit))
+        lasting = (first for first in limits if first.limit.sustained.factor < 1)
+        return next(lasting, None) or min(limits, key=lambda first: first.limit.factor, default=None)
+
+    @property
+    def missed_objective(self) -> "ObjectiveLimit | None":
+        """The latency objective that is worst today, unless all hold."""
+        objectives = self.load.objectives if self.load else ()
+        missed = (limit for limit in objectives if limit.today.verdict > Verdict.OK)
+        return min(missed, key=lambda limit: (-limit.today.verdict, limit.factor or 0.0), default=None)
 
     @property
     def is_about_load(self) -> bool:
         """True if ``load`` is the main answer: rates or most of the usage are known, and no count was asked for."""
         return self.load is not None and (self.load.is_representative or self.load.basis.has_rates) and self.p95 is None
-
-    @property
-    def leads_with_load(self) -> bool:
-        """True if ``load`` is the main answer, and the pod counts show no greater risk."""
-        return (
-            self.load is not None
-            and self.is_about_load
-            and self._capacity_verdict() <= max(self.load.verdict, Verdict.UNKNOWN)
-        )
 
     @property
     def tables(self) -> Mapping[str, Table]:

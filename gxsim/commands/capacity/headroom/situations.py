@@ -1,5 +1,6 @@
 """Count the copies that fit in each situation (now, at peak, after node failures), and keep the worst of each kind."""
 
+from collections import Counter
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, field, replace
 
@@ -15,6 +16,7 @@ from gxsim.analysis.capacity.copies.free_capacity import (
 from gxsim.analysis.capacity.copies.preemption import evict_preemptible_pods
 from gxsim.analysis.capacity.failure_cases import FailureCases
 from gxsim.analysis.capacity.peak import Peak
+from gxsim.analysis.capacity.pending_pods import name_workload
 from gxsim.analysis.edits.percentile_requests import resize_to_p95
 from gxsim.analysis.placement.increments import Increment, Tenant
 from gxsim.analysis.placement.resource_measures import REQUESTS, ResourceMeasure
@@ -36,7 +38,7 @@ class Situation:
     capacities: Sequence[Capacity]
     failed_nodes: Nodes = ()
     pending: int = 0
-    pinned: int = 0  # of those, the pods that only the failed nodes can run
+    unplaced: Counter[str] = field(default_factory=Counter)  # by workload: those that another node could run
     by_quota: Capacity | None = None
 
 
@@ -55,6 +57,7 @@ class WorstCase:
     pending: int = 0
     movable_pending: int = 0
     stranding_nodes: Nodes = ()  # the failure that leaves the most movable pods Pending
+    unplaced: dict[Nodes, Counter[str]] = field(default_factory=dict)  # for each failure that leaves any
     checked: int = 0
     max_fits: int = 0
     is_unknown: bool = False
@@ -63,7 +66,9 @@ class WorstCase:
         """Record the *capacity* of one more *situation*, and keep it if it is the lowest so far."""
         self.checked += 1
         self.pending = max(self.pending, situation.pending)
-        if (movable := situation.pending - situation.pinned) > self.movable_pending:
+        if situation.unplaced:
+            self.unplaced[situation.failed_nodes] = situation.unplaced
+        if (movable := situation.unplaced.total()) > self.movable_pending:
             self.movable_pending, self.stranding_nodes = movable, situation.failed_nodes
         self.max_fits = max(self.max_fits, capacity.fits)
         if self.capacity.fits < 0 or capacity.fits < self.capacity.fits:
@@ -166,7 +171,7 @@ def evaluate_failures(
             capacities=capacities.after(rescheduled),
             failed_nodes=failed_nodes,
             pending=len(rescheduled.pending),
-            pinned=len(rescheduled.pending) - len(list_unplaced_pods(rescheduled)),
+            unplaced=Counter(name_workload(rescheduled.state, item.pod) for item in list_unplaced_pods(rescheduled)),
         )
 
     yield from map_failures(evaluate, list(names))

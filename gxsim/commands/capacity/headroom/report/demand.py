@@ -2,18 +2,24 @@
 
 from collections.abc import Iterator, Sequence
 
+from gxsim.analysis.base.fix_table import list_fixes
 from gxsim.analysis.capacity.demand import DemandLevel, RequestedPods, sum_demands
 from gxsim.commands.capacity.headroom.demand import DEMAND, DemandSummary
 from gxsim.model.k8s.node import is_extended
 from gxsim.report.capacity.demand import describe_requests, qualify_requests
+from gxsim.report.capacity.names import join_names
 from gxsim.report.common.answer import Answer, Essential
+from gxsim.report.common.block import Block, Foot
 from gxsim.report.common.document import tables_document
 from gxsim.report.text.formatting import counted, listed, plural
 from gxsim.report.text.grid import Grid, Heading, row
 from gxsim.util.units import human_bytes, human_cpu
 
-MAX_ESSENTIAL_REJECTIONS = 2
-TITLES = {DemandLevel.NOW: "Now", DemandLevel.HPA_MAX: "HPAs at max", DemandLevel.PEAK: "+ rollouts, Jobs"}
+TITLES = {
+    DemandLevel.NOW: "Requests now",
+    DemandLevel.HPA_MAX: "With HPAs at maxReplicas",
+    DemandLevel.PEAK: "At peak, with rollouts and Jobs",
+}
 
 
 def demand_answer(result: DemandSummary) -> Answer:
@@ -32,8 +38,11 @@ def demand_answer(result: DemandSummary) -> Answer:
         headline=f"{headline}.",
         bound=f"{headline}.",
         table=_demand_grid(result, levels),
-        facts=[*_rejection_facts(result), *_device_facts(result.workloads), *_node_count_facts(result.workloads)],
-        caveats=list(_caveats(result.workloads)),
+        blocks=list(_list_rejection_blocks(result)),
+        foot=Foot(
+            checked=[*_device_facts(result.workloads), *_node_count_facts(result.workloads)],
+            not_checked=list(_caveats(result.workloads)),
+        ),
         document=lambda: tables_document("HeadroomResult", result.tables.values(), increment=""),
         main_table=DEMAND.name,
         beginning=result.beginning,
@@ -60,13 +69,18 @@ def _demand_grid(result: DemandSummary, levels: Sequence[DemandLevel]) -> Grid:
 
 
 def _format_size(cpu_milli: int, memory_bytes: int) -> str:
-    return f"{human_cpu(cpu_milli)}/{human_bytes(memory_bytes)}" if cpu_milli or memory_bytes else "none"
+    return f"{human_cpu(cpu_milli)} CPU, {human_bytes(memory_bytes)}" if cpu_milli or memory_bytes else "none"
 
 
-def _rejection_facts(result: DemandSummary) -> Iterator[str]:
-    for index, (workload, admitted, wanted, denial) in enumerate(result.rejected):
-        fact = f"{workload} stops at {admitted} of {counted(wanted, 'replica')}: {denial.summary.rstrip('.')}."
-        yield Essential(fact) if index < MAX_ESSENTIAL_REJECTIONS else fact
+def _list_rejection_blocks(result: DemandSummary) -> Iterator[Block]:
+    """Yield one block for the workloads that share a fix."""
+    for fix in list_fixes(result.fixes):
+        rejected = [entry for entry in result.rejected if entry.workload in fix.subjects]
+        stops = [
+            f"{entry.workload} stops at {entry.admitted} of {counted(entry.wanted, 'replica')}" for entry in rejected
+        ]
+        title = f"{join_names([entry.workload for entry in rejected], 44)}: admission rejects replicas"
+        yield Block(title=title, why=f"{listed(stops, 3)}: {rejected[0].denial.summary.rstrip('.')}.", fixes=[fix])
 
 
 def _device_facts(demands: Sequence[RequestedPods]) -> Iterator[str]:
@@ -74,7 +88,7 @@ def _device_facts(demands: Sequence[RequestedPods]) -> Iterator[str]:
     for device in sorted(filter(is_extended, +peak)):
         fact = f"Pods also request {now[device]} {device}"
         if at_max[device] > now[device]:
-            fact += f", {at_max[device]} with HPAs at max"
+            fact += f", {at_max[device]} with HPAs at maxReplicas"
         if peak[device] > at_max[device]:
             fact += f", and {peak[device]} with rollouts and Jobs"
         yield Essential(f"{fact}.")
@@ -98,4 +112,6 @@ def _caveats(demands: Sequence[RequestedPods]) -> Iterator[str]:
             lacking.append(demand)
     if lacking:
         pods = counted(sum_demands(lacking, DemandLevel.NOW).pods, "pod")
-        yield Essential(f"No requests are set for {pods} of {listed([demand.key for demand in lacking], 2)}.")
+        yield Essential(
+            f"No requests are set for {pods} of {listed([demand.key for demand in lacking], 2)}, so the sums are too low."
+        )

@@ -4,6 +4,7 @@ from collections.abc import Mapping
 from typing import Any
 
 from gxsim.analysis.capacity.peak import AUTOSCALERS
+from gxsim.analysis.capacity.pending_pods import PENDING_PODS
 from gxsim.analysis.capacity.requests.request_advice import RAISE, REQUESTS_AND_USAGE, reference_usage
 from gxsim.analysis.edits.percentile_requests import P95
 from gxsim.analysis.placement.resource_measures import VOLUMES
@@ -42,7 +43,7 @@ def free_capacity_grid(result: Headroom) -> Grid:
         )
         for node in sorted(nodes or result.nodes.rows(), key=lambda node: -node["takes"])
     )
-    columns = tuple(map(Heading, ("Node", "Free CPU", "Free memory", "New pods", "Limited by")))
+    columns = tuple(map(Heading, ("Node", "Free CPU", "Free memory", "New pods that fit", "Limited by")))
     return Grid(name=FREE_ON_NODES.name, title="Free capacity", columns=columns, rows=rows)
 
 
@@ -70,7 +71,7 @@ def situations_grid(result: Headroom) -> Grid:
     columns = (
         Heading("Situation"),
         *(Heading(_title_count(measure, title), True, keep_if_constant=True) for measure, title in measures.items()),
-        Heading("Pending", numeric=True),
+        Heading("Pending pods", numeric=True),
         Heading("Limited by"),
         Heading("Worst failure", min_terminal_width=110 if result.p95 else 0),
     )
@@ -81,7 +82,7 @@ def situations_grid(result: Headroom) -> Grid:
 
 def _title_count(measure: str, title: str) -> str:
     """Title a column of copies, which a bare "Disk" would not seem to be."""
-    return title if measure == P95 else f"By {title.lower()}"
+    return "Fit by requests at p95 usage" if measure == P95 else f"Fit by {title.lower()}"
 
 
 def _count_cell(fit: Row | None) -> Cell:
@@ -109,7 +110,7 @@ def nodes_grid(result: Headroom) -> Grid:
     )
     columns = (
         Heading("Node"),
-        *(Heading(f"By {measure}", numeric=True) for measure in measures),
+        *(Heading(f"Free by {measure}", numeric=True) for measure in measures),
         *headings(FREE_ON_NODES, "free_disk_bytes", "free_pods", "binds"),
     )
     legend = "A negative amount means that the pods add up to more than the node has."
@@ -129,6 +130,14 @@ def _free_cell(node: Row, measure: str, *, is_usable: bool) -> Cell:
         return UNKNOWN_CELL
     tone: Tone = "warn" if min(cpu_milli, memory_bytes) < 0 else ""
     return Cell(f"{human_cpu(cpu_milli)} CPU, {human_bytes(memory_bytes)}" if is_usable or tone else "–", tone)
+
+
+def pending_grid(result: Headroom) -> Grid:
+    """Tabulate the Pending pods, now and after each node failure."""
+    pending = result.pending_pods.rows()
+    rows = tuple(row(entry["failure"] or "none", entry["workload"], str(entry["pods"])) for entry in pending)
+    columns = (Heading("Failed node"), *headings(PENDING_PODS, "workload", "pods"))
+    return Grid(name=PENDING_PODS.name, title="Pending pods", columns=columns, rows=rows)
 
 
 def hpa_grid(result: Headroom) -> Grid:
@@ -164,7 +173,7 @@ def requests_grid(result: Headroom) -> Grid:
         *headings(REQUESTS_AND_USAGE, "workload", "pods"),
         Heading("CPU used", numeric=True),
         Heading("Memory used", numeric=True),
-        Heading("Fix", keep_if_constant=True),
+        Heading("To do", keep_if_constant=True),
         Heading("Source", min_terminal_width=120),
     )
     legend = "Usage is p95 where known, otherwise that of the busiest pod; measure a week before you lower a request."

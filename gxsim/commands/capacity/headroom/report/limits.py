@@ -5,18 +5,33 @@ from collections.abc import Iterator, Sequence
 from typing import TYPE_CHECKING
 
 from gxsim.analysis.base.verdict import Verdict
-from gxsim.analysis.capacity.load.load_result import LIMITS, N_MINUS_1, NOW, ZONE_DOWN, FullAt, LimitRow, LoadLimits
+from gxsim.analysis.capacity.load.load_result import (
+    LIMITS,
+    LOAD,
+    N_MINUS_1,
+    NOW,
+    ZONE_DOWN,
+    FullAt,
+    LimitRow,
+    LoadLimits,
+)
+from gxsim.commands.capacity.headroom.result import FirstLimit, Headroom
+from gxsim.kube.demand.containers import find_main_container, long_running_containers
 from gxsim.model.base.table import Table
+from gxsim.model.k8s.pod import Container
 from gxsim.report.capacity.load import format_factor
 from gxsim.report.capacity.names import join_names, shared_namespace
 from gxsim.report.text.formatting import counted
 from gxsim.report.text.grid import Cell, Grid, Heading, row
-from gxsim.simulation.results.overloads import Basis, Bottleneck, Resource
+from gxsim.simulation.results.overloads import Basis, Bottleneck, Resource, Shortage
+from gxsim.util.sentences import join_sentences
+from gxsim.util.units import human_cpu
 
 if TYPE_CHECKING:
     from gxsim.analysis.latency.highest_load import ObjectiveLimit
 
-TITLES = {NOW: "Full at", N_MINUS_1: "Node down", ZONE_DOWN: "Zone down"}
+TITLES = {NOW: "Load that fits", N_MINUS_1: "With the worst node down", ZONE_DOWN: "With the worst zone down"}
+SITUATIONS = {NOW: "all nodes up", N_MINUS_1: "worst node down", ZONE_DOWN: "worst zone down"}
 NAMES = {
     Resource.CPU_LIMIT: "CPU limits of {objects}",
     Resource.NODE_CPU: "node CPU for {objects}",
@@ -37,6 +52,27 @@ QUALIFIERS = {
     Bottleneck.UNKNOWN_POOL: "on full nodes",
     Bottleneck.POOL_LIMIT: "at the node pool's limit",
 }
+# The same for a block, whose title names the workloads.
+RESOURCES = {
+    Resource.CPU_LIMIT: "the CPU limit",
+    Resource.NODE_CPU: "the CPU of the busiest node",
+    Resource.PROCESSES: "the one core that each process can use",
+    Resource.MEMORY_LIMIT: "the memory limit",
+    Resource.NODE_MEMORY: "the memory of the node",
+    Resource.WORKERS: "the concurrency limit",
+    Resource.CONNECTION_POOL: "the connection pool to {place}",
+    Resource.MAX_CONNECTIONS: "the connections that {place} accepts",
+    Resource.LEDGER: "the write rate of the ledger",
+}
+OBSTACLES = {
+    Bottleneck.MAX_REPLICAS: "The HPA is then at maxReplicas.",
+    Bottleneck.QUOTA: "A quota rejects further pods.",
+    Bottleneck.ADMISSION: "Admission rejects further pods.",
+    Bottleneck.NODES: "No node has capacity for further pods.",
+    Bottleneck.UNKNOWN_POOL: "No node has capacity for further pods, unless a pool adds one.",
+    Bottleneck.POOL_LIMIT: "The node pool is then at its limit.",
+    Bottleneck.SURVIVORS: "The surviving pods must take the load of the failed ones.",
+}
 MAX_NAME_LENGTH = 26
 MAX_QUOTAS = 2
 MAX_MAIN_LIMITS = 3
@@ -55,6 +91,57 @@ def name_limit(limit: LimitRow) -> str:
     if cause.has_hot_pods:
         return f"CPU of the busiest pod of {objects}"
     return NAMES[cause.resource].format(objects=objects, place=join_names([cause.place], MAX_NAME_LENGTH))
+
+
+def explain_limit(load: LoadLimits, first: FirstLimit, throttled: Container | None) -> str:
+    """Say how much of the *first* limit is used now, and why no more pods help. *throttled* has that CPU limit."""
+    limit, cause = first.limit, first.limit.overloaded[0].cause
+    resource, subject = RESOURCES[cause.resource].format(place=cause.place), str(cause.subject)
+    if throttled and cause.workload:
+        resource = f"the CPU limit of {human_cpu(throttled.limits['cpu'])}"
+        if long_running_containers(cause.workload.template)[1:]:
+            is_main = throttled.name == find_main_container(cause.workload.template).name
+            resource += f" of {'container' if is_main else 'the sidecar'} {throttled.name}"
+    same = (row for row in load.rows if any(other[:2] == cause[:2] for other in row.causes))
+    entry = next(same, None)
+    place = f"In {subject}, " if first.workloads[1:] else ""
+    if entry and math.isfinite(entry.used):
+        sentences = [f"{place}{format_used(entry)} of {resource} is in use with all nodes up."]
+    else:
+        sentences = [f"{place}{resource} runs out." if place else f"It runs out of {resource}."]
+    sentences.append("Some pods get more load than others." if cause.has_hot_pods else "")
+    sentences.append(OBSTACLES.get(cause.bottleneck, ""))
+    if limit.has_unknown_processes:
+        sentences.append("gxsim assumes one process per pod; with more, the limit is higher.")
+    return join_sentences(sentences)
+
+
+def summary_grid(result: Headroom, load: LoadLimits) -> Grid:
+    """Tabulate the load and the further pods that fit in each situation."""
+    fits, rows = result.by_requests, []
+    counts = {NOW: str(fits.now), N_MINUS_1: "none" if fits.fatal_failure else str(fits.n_minus_1 or "none")}
+    for situation, limit in load.limits.items():
+        cause = limit.overloaded[0].cause if limit.overloaded else None
+        rows.append(
+            row(
+                SITUATIONS[situation],
+                Cell(format_factor(limit), "bad" if limit.factor < 1 else ""),
+                name_cause(cause) if cause else "–",
+                counts.get(situation, "not counted"),
+            )
+        )
+    columns = (
+        Heading("Situation"),
+        Heading(f"Load that fits (1x is {load.reference})", numeric=True, keep_if_constant=True),
+        Heading("Load is limited by", keep_if_constant=True),
+        Heading(f"More {result.nouns[1].replace(' ', ' that fit ', 1)}", numeric=True, keep_if_constant=True),
+    )
+    return Grid(name=LOAD.name, title="What fits", columns=columns, rows=tuple(rows), min_rows=len(rows))
+
+
+def name_cause(cause: Shortage) -> str:
+    """Name the limit that *cause* reaches."""
+    return name_limit(LimitRow(causes=[cause], basis=cause.basis or Basis.ASSUMED_RATE, used=0.0, full_at={}))
 
 
 def format_full_at(full_at: FullAt) -> str:
@@ -88,12 +175,11 @@ def describe_objective(load: LoadLimits) -> Iterator[str]:
             yield f"{text} is {today.status}: {today.describe()}."
             continue
         if limit.factor >= 1:
-            text += f" holds {'beyond' if limit.is_lower_bound else 'up to'} {limit.factor:g}x the load"
+            text += f" holds {'beyond' if limit.is_lower_bound else 'up to'} {limit.factor:g} times the load"
         else:
             text += f" is missed: {today.describe()}"
         if cause := limit.cause:
-            limit_row = LimitRow(causes=[cause], basis=cause.basis or Basis.ASSUMED_RATE, used=0.0, full_at={})
-            text += f", limited by {name_limit(limit_row)}"
+            text += f", limited by {name_cause(cause)}"
         yield f"{text}."
 
 
@@ -111,11 +197,11 @@ def limits_grid(load: LoadLimits, tight_quotas: Table | None = None) -> Grid:
         name = f"quota of {join_names([quota['namespace']], MAX_NAME_LENGTH)} ({quota['resource']})"
         more = Cell(f"+{counted(quota['more_pods'], 'pod')}", "" if quota["more_pods"] else "warn")
         rows.append(row(name, f"{quota['used_percent']:.0f}%", *[more] * len(load.limits), "configured"))
-    numbers = ("Used", *(TITLES[situation] for situation in load.limits))
+    numbers = ("Used now", *(TITLES[situation] for situation in load.limits))
     columns = (
-        Heading("Load limit", keep_if_constant=True),
+        Heading("Limit on load", keep_if_constant=True),
         *(Heading(title, numeric=True, keep_if_constant=True) for title in numbers),
-        Heading("Basis", keep_if_constant=True),
+        Heading("Based on", keep_if_constant=True),
     )
     minor = list(map(_limit_row, others))
     return Grid(name=LIMITS.name, title="Limits on load", columns=columns, rows=(*rows, *minor), minor_rows=len(minor))

@@ -1,0 +1,68 @@
+"""The table ``pending_pods`` of ``headroom`` and ``size``: the pods that lack a node, now or after a node failure."""
+
+from collections import Counter
+from collections.abc import Iterable
+from typing import NamedTuple
+
+from gxsim.analysis.buying.shortage import PendingPods
+from gxsim.analysis.edits.stand_ins import find_original
+from gxsim.analysis.runs.parallel import Nodes
+from gxsim.analysis.runs.pinned_pods import list_pods_needing_nodes, list_unplaced_pods
+from gxsim.analysis.runs.reschedule import simulate_rescheduling
+from gxsim.kube.scheduler import SchedulerProfile
+from gxsim.kube.state import ClusterState, pod_workload_key
+from gxsim.model.base.table import Column, Table, TableSchema
+from gxsim.model.catalogue.reservations import is_placeholder
+
+NOW, N_MINUS_1 = "now", "n-1"
+PENDING_PODS = TableSchema(
+    "pending_pods",
+    "The pods that lack a node now, or that a node failure leaves Pending although they could move; worst first",
+    (
+        Column("situation", str, "now, or n-1 (one node down)"),
+        Column("failure", str, "The node that has failed; empty: none"),
+        Column("workload", str, "Namespace and name of the workload", "Workload"),
+        Column("pods", int, "Its Pending pods", "Pending pods"),
+    ),
+    given_by=("gxsim headroom", "gxsim size"),
+)
+
+
+class PendingCounts(NamedTuple):
+    """The Pending pods ``by_workload`` while the node ``failure`` is down, or with all nodes up if that is empty."""
+
+    failure: str
+    by_workload: Counter[str]
+
+    @classmethod
+    def of(cls, pending: PendingPods) -> "PendingCounts":
+        return cls(pending.lost, Counter(name_workload(pending.state, pod) for pod in pending.pods))
+
+
+def name_workload(state: ClusterState, pod: int) -> str:
+    """Return the key of the workload of *pod*, or of the one that it stands in for."""
+    key = pod_workload_key(state, pod)
+    return find_original(key) or key
+
+
+def list_pending_pods(state: ClusterState) -> list[int]:
+    """Return the Pending pods of *state*, except those that are meant to wait: gated pods and placeholders."""
+    templates = {pod: state.template_of(pod) for pod in state.pending_pods()}
+    return [pod for pod, template in templates.items() if not (template.scheduling_gates or is_placeholder(template))]
+
+
+def tabulate_pending(situations: Iterable[PendingCounts]) -> Table:
+    """Build the table ``pending_pods``. What is Pending now comes first, and then the worst failure."""
+    rows = []
+    for failure, counts in sorted(situations, key=lambda entry: (bool(entry.failure), -entry.by_workload.total())):
+        shared = {"situation": N_MINUS_1 if failure else NOW, "failure": failure}
+        rows += (shared | {"workload": workload, "pods": pods} for workload, pods in counts.most_common())
+    return PENDING_PODS.table(rows)
+
+
+def find_pending_after(state: ClusterState, profile: SchedulerProfile, failed_nodes: Nodes) -> PendingPods:
+    """Return the pods that could move but find no node once *failed_nodes* are down. There may be none."""
+    after = simulate_rescheduling(state, failed_nodes, profile, moving=list_pods_needing_nodes(state, failed_nodes))
+    lost = " and ".join(state.nodes[node].name for node in failed_nodes)
+    pods = [decision.pod for decision in list_unplaced_pods(after)]
+    return PendingPods(after.state, profile, pods, lost, pinned=len(after.pending) - len(pods), nodes=failed_nodes)

@@ -1,0 +1,236 @@
+"""Choose the advice of ``headroom``, and try it by asking the same question about the changed cluster."""
+
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from dataclasses import dataclass
+from typing import Any
+
+from gxsim.analysis.advice.candidate import Candidate, Finding
+from gxsim.analysis.advice.question import ChangedCluster, Question, Reply
+from gxsim.analysis.advice.try_fix import try_fix
+from gxsim.analysis.base.change import Change
+from gxsim.analysis.base.fix_table import Fix, Label, Measure
+from gxsim.analysis.base.result import tables_by_name
+from gxsim.analysis.capacity.capacity_fixes import (
+    Concern,
+    advise_on_caps,
+    advise_on_exceeded_quotas,
+    advise_on_path_outage,
+    advise_on_stuck_pods,
+)
+from gxsim.analysis.capacity.load.load_result import LOAD, N_MINUS_1, NOW
+from gxsim.analysis.capacity.pending_findings import (
+    MAX_QUICK_PODS,
+    advise_on_moves,
+    build_pending_finding,
+    choose_budget,
+    describe_copies,
+    measure_pending_again,
+)
+from gxsim.analysis.capacity.requests.request_advice import LOWER, RAISE
+from gxsim.analysis.edits.load import LoadScope
+from gxsim.analysis.placement.blocker_labels import resource_label
+from gxsim.analysis.placement.place import Placed
+from gxsim.analysis.placement.resource_measures import USAGE, VOLUMES
+from gxsim.commands.capacity.headroom.result import FITS, Headroom, HeadroomConcern
+from gxsim.commands.capacity.headroom.shapes import MAX_EXTRA_NODES, SMALLEST
+from gxsim.loader.case import Case
+from gxsim.loader.nodes.machine_types import machine_types
+from gxsim.loader.nodes.prices import format_money
+from gxsim.model.base.notes import UNKNOWN
+from gxsim.model.k8s.names import is_in_namespace
+from gxsim.simulation.reasons import brief_text
+from gxsim.util.sentences import Command, NodeName, Option, Sentence, gxsim_command
+from gxsim.util.units import counted, listed, plural
+
+MAX_NAMES = 3
+Shape = Mapping[str, Any]
+
+
+@dataclass(frozen=True)
+class HeadroomQuestion:
+    """The question of ``headroom`` about *case*, which is *placed* after any growth.
+
+    *ask* gives the whole answer for another Case, and *place* only places it. If it *buys*, the user has offered nodes.
+    """
+
+    case: Case
+    placed: Placed
+    ask: Callable[[Case], Headroom]
+    place: Callable[[Case], Placed]
+    buys: bool
+
+
+def find_fixes(result: Headroom, question: HeadroomQuestion) -> list[Fix]:
+    """Return all rows of the table ``fixes`` for the *result* of *question*."""
+    findings = [] if result.has_unknown_nodes else list(_list_findings(result, question))
+    trial = Question(question.case, _read_reply(result), lambda changed: _ask_again(result, question, changed))
+    return [
+        *advise_on_exceeded_quotas(result.added),
+        *advise_on_caps(result.added.caps if result.added else ()),
+        *advise_on_moves(result.pending_fix.moves if result.pending_fix else None, Concern.PENDING_NOW),
+        *try_fix(trial, findings, choose_budget(question.placed.state)),
+        *advise_on_stuck_pods(result.stuck),
+        *_advise_on_counts(result),
+        *_advise_on_usage(result),
+        *_advise_on_load(result),
+    ]
+
+
+def _read_reply(result: Headroom) -> Reply:
+    load = [result.load.table] if result.load else []
+    return Reply(tables_by_name(FITS.table(result.main_rows), result.pending_pods, *load), result.verdict)
+
+
+def _ask_again(result: Headroom, question: HeadroomQuestion, changed: ChangedCluster) -> Reply:
+    """Answer for the *changed* cluster. If it is not small, compute only what its findings measure, where possible."""
+    measures = [measure for finding in changed.findings for measure in finding.measures]
+    of_load = [measure for measure in measures if measure.table == LOAD.name]
+    needs_all = any(measure.table == FITS.name for measure in measures)
+    needs_all |= any(dict(measure.where)["situation"] != NOW for measure in of_load)
+    if needs_all or result.added or len(question.placed.state.pod_names) <= MAX_QUICK_PODS:
+        return _read_reply(question.ask(changed.case))
+    placed = question.place(changed.case)
+    tables = [measure_pending_again(placed.state, placed.case.profile, changed.findings)]
+    if of_load:
+        from gxsim.analysis.capacity.load.load_headroom import find_load_limits  # start-up time
+
+        load = find_load_limits(placed, None, LoadScope(result.namespace), with_zones=False, is_brief=True)
+        tables += [load.table] if load else []
+    return Reply(tables_by_name(*tables))
+
+
+def _list_findings(result: Headroom, question: HeadroomQuestion) -> Iterator[Finding]:
+    """Yield what a change of the cluster may end, worst first."""
+    state, fits = question.placed.state, result.main_fits
+    if result.pending_fix:
+        is_for_now = result.waiting is not None
+        yield build_pending_finding(result.pending_fix, result.pending_pods, state, is_for_now=is_for_now)
+    if proposal := fits.control_plane_fix:
+        candidate = Candidate.from_proposal(proposal, state.cluster)
+        yield _build_count_finding(HeadroomConcern.FATAL_FAILURE, N_MINUS_1, [candidate])
+    if result.lacks_capacity or question.buys:
+        is_for_failure = bool(result.by_requests.now.count and result.by_requests.n_minus_1 and not question.buys)
+        situation = N_MINUS_1 if is_for_failure and not fits.fatal_failure else NOW
+        candidates = list(_propose_nodes(result, question))
+        yield _build_count_finding(HeadroomConcern.CAPACITY, situation, candidates)
+    if result.load and result.first_limit:
+        from gxsim.commands.capacity.headroom.load_findings import build_load_finding  # start-up time
+
+        yield build_load_finding(result.load, result.first_limit, question.placed)
+
+
+def _build_count_finding(subject: str, situation: str, candidates: Sequence[Candidate]) -> Finding:
+    def describe_gain(_: float, after: float) -> str:
+        failure = " with one node down" if situation == N_MINUS_1 else ""
+        return f"then {after:.0f} more {plural(int(after), 'fits', 'fit')}{failure}"
+
+    measure = Measure(FITS.name, "fits", (("situation", situation), ("counting", "requests")))
+    return Finding((subject,), (measure,), candidates, describe_gain)
+
+
+def _propose_nodes(result: Headroom, question: HeadroomQuestion) -> Iterator[Candidate]:
+    """Yield the nodes with the lowest price per further copy, or with the most copies if prices cannot be compared."""
+    if result.is_blocked_by_rules and not question.buys:
+        yield Candidate("Change what keeps the pods off the nodes that you have, before you consider a new node")
+        return
+    shapes = [shape for shape in result.shapes.typed_rows() if shape["like"] != SMALLEST]
+    useful = [shape for shape in shapes if shape["nodes_for_one"]]
+    priced = [shape for shape in useful if shape["cost_per_month"] is not None]
+    if len({shape["currency"] for shape in priced}) == 1 and len({shape["cost_per_month"] for shape in priced}) > 1:
+        yield _build_node_candidate(min(priced, key=_price_per_copy), question)
+    elif useful:
+        best = max(useful, key=lambda shape: (shape["more"], -shape["nodes_for_one"], shape in priced))
+        yield _build_node_candidate(best, question)
+    else:
+        tried = f"Even {MAX_EXTRA_NODES} more nodes" if result.is_of_tenant or question.buys else "One more node"
+        yield Candidate(Sentence(f"{tried} of these shapes would not help. Use ", Option("--buy"), " to try others"))
+
+
+def _price_per_copy(shape: Shape) -> float:
+    """Return the monthly cost of the nodes of *shape* to add, divided by the additional copies that then fit."""
+    return float(shape["nodes_for_one"] * shape["cost_per_month"] / max(shape["more"], 1))
+
+
+def _build_node_candidate(shape: Shape, question: HeadroomQuestion) -> Candidate:
+    """Return the candidate that adds enough nodes of *shape* for one more copy to fit."""
+    state, like, count = question.placed.state, shape["like"], shape["nodes_for_one"]
+    removed = [node for node in question.case.removed.nodes if node.name == like]
+    machine_type = machine_types().get(shape["machine_type"].lower())
+    conditions = ("The images must support arm64",) if machine_type and machine_type.arch == "arm64" else ()
+    if removed:  # No option can copy a node that another option removes.
+        return Candidate("Add " + describe_copies(removed * count), conditions=conditions)
+    if like in state.node_index:
+        text, value = describe_copies([state.nodes[state.node_index[like]]] * count), f"like={like}"
+    else:
+        text, value = Sentence(f"{counted(count, 'node')} like {like}"), like
+        if shape["cost_per_month"] is not None:
+            text += f" for {format_money(count * shape['cost_per_month'], shape['currency'])} a month"
+    return Candidate("Add " + text, (Change("add_node", value),) * count, conditions=conditions)
+
+
+def _to_do(subject: str, text: str, *commands: Command) -> Fix:
+    return Fix(Label.TO_DO, text, (subject,), commands=commands)
+
+
+def _advise_on_counts(result: Headroom) -> Iterator[Fix]:
+    """Yield the advice on the pod counts that gxsim does not try."""
+    fits, options = result.main_fits, result.size_options
+    if result.stranded and not result.pending_fix:
+        command = gxsim_command("size", Option("--survive", "node"), *options)
+        yield _to_do(Concern.NODE_FAILURE, "Find the nodes to add, unless the pods may wait.", command)
+    if fits.fatal_failure and not fits.control_plane_fix:
+        text = "Keep the admission webhook up in a node failure. This command tries fixes for it."
+        yield _to_do(HeadroomConcern.FATAL_FAILURE, text, gxsim_command("survive", Option("--advise")))
+    if fits.now.is_quota and not fits.now.count:
+        yield _to_do(HeadroomConcern.QUOTA, f"Raise {fits.now.quota_resources} in the ResourceQuota {fits.now.quota}.")
+    if result.capped_hpas:
+        command = gxsim_command("size", Option("--max-replicas"), *options)
+        yield _to_do(HeadroomConcern.CAPPED_HPAS, "Lower maxReplicas, or find the nodes and quota for it.", command)
+    if result.reserves.missed:
+        yield _to_do(Concern.RESERVE, "Find the nodes that keep the reserve.", gxsim_command("size", *options))
+    if VOLUMES in result.exhausted_measures:
+        yield _to_do(VOLUMES, "Free disk space on the nodes, or enlarge their disks.")
+    if USAGE in result.exhausted_measures:
+        yield _to_do(
+            USAGE, "Set the requests to the usage, and size for them.", gxsim_command("size", Option("--usage"))
+        )
+
+
+def _advise_on_usage(result: Headroom) -> Iterator[Fix]:
+    """Yield advice on nodes that lack memory, and with ``--usage`` on missing metrics and unsuitable requests."""
+    for full in result.full_nodes[:1]:
+        text = Sentence("Move pods off ", NodeName(full.node), ", or give it more memory.")
+        if full.overrun:  # A higher request alone may leave the pod without a node.
+            text += f" Then raise the memory request of {full.overrun.workload} to its usage."
+        yield _to_do(HeadroomConcern.FULL_NODE, text)
+    if result.p95 is None:
+        return
+    if result.fits_by(USAGE) is None:
+        yield Fix(Label.NEEDS, _ask_for_usage(result), (HeadroomConcern.NO_USAGE,))
+        return
+    workloads = [row for row in result.requests.rows() if is_in_namespace(row["workload"], result.namespace)]
+    for advice, relation in ((RAISE, "above"), (LOWER, "far below")):
+        for resource in ("cpu", "memory"):
+            if names := [row["workload"] for row in workloads if row[f"{resource}_advice"] == advice]:
+                requests = f"{resource_label(resource)} requests of {listed(names, MAX_NAMES)}"
+                yield _to_do(
+                    HeadroomConcern.REQUESTS, f"{advice.capitalize()} the {requests} (usage is {relation} them)."
+                )
+
+
+def _ask_for_usage(result: Headroom) -> str:
+    for note in result.notes:
+        if (note.category, note.subject) == (UNKNOWN, "usage"):
+            return f"A complete measurement: {brief_text(note.reason)}."
+    top = Command("kubectl", ("top", "pods", "-A", "--containers"))
+    return Sentence("The usage of the pods. Save the output of ", top, ", and add that file with ", Option("-f"), ".")
+
+
+def _advise_on_load(result: Headroom) -> Iterator[Fix]:
+    if (load := result.load) is None:
+        return
+    if load.down_paths:
+        yield _to_do(HeadroomConcern.DOWN_PATHS, "Find and repair what is down.", gxsim_command("check"))
+    yield from advise_on_path_outage(load)
+    if result.missed_objective:
+        yield _to_do(HeadroomConcern.OBJECTIVE, "See which step delays or fails the requests.", gxsim_command("paths"))

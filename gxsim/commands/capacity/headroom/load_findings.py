@@ -1,0 +1,76 @@
+"""Find the raises that lift the first limit on load, as candidates for ``try_fix``."""
+
+from bisect import bisect_right
+from collections.abc import Sequence
+
+from gxsim.analysis.advice.candidate import Candidate, Finding
+from gxsim.analysis.base.fix_table import Measure
+from gxsim.analysis.binpacking.kinds import FailureTolerance
+from gxsim.analysis.capacity.load.load_placement import LoadPlacer
+from gxsim.analysis.capacity.load.load_result import (
+    FACTORS,
+    HIGHEST,
+    LOAD,
+    LOW_FACTOR,
+    N_MINUS_1,
+    NOW,
+    ZONE_DOWN,
+    LoadLimits,
+    format_multiple,
+)
+from gxsim.analysis.capacity.load_relief import LoadReliever, Relief
+from gxsim.analysis.placement.place import Placed
+from gxsim.analysis.remediation.propose import propose_for_overload
+from gxsim.commands.capacity.headroom.result import FirstLimit, HeadroomConcern
+from gxsim.util.sentences import Option, gxsim_command
+from gxsim.util.units import listed
+
+MAX_RAISED = 3  # workloads in one fix; ``size --load`` plans for more
+LEAD = 2.0  # chosen: a raised limit lasts until this multiple of the load that fills it now
+TOLERANCES = {NOW: FailureTolerance(), N_MINUS_1: FailureTolerance(nodes=1), ZONE_DOWN: FailureTolerance(zone=True)}
+FAILURES = {N_MINUS_1: "node", ZONE_DOWN: "zone"}
+
+
+def build_load_finding(load: LoadLimits, first: FirstLimit, placed: Placed) -> Finding:
+    """Return the finding for the *first* limit of *load*, which is that of the cluster *placed*."""
+    situation, limit = first
+    factor = FACTORS[bisect_right(FACTORS, limit.factor, hi=HIGHEST)]
+    if load.is_tight:
+        factor = max(factor, LOW_FACTOR if situation == NOW else 1.0)
+    candidates = [Candidate.from_proposal(propose_for_overload(limit.overloaded[0].cause), placed.case.cluster)]
+    is_for_cpu = all(entry.cause.resource.is_cpu for entry in limit.overloaded)
+    if not limit.has_unknown_processes:
+        if is_for_cpu and len(first.workloads) > MAX_RAISED:
+            candidates = [_refer_to_size(load, situation, factor)]
+        elif raises := _find_raises(load, first, placed, factor):
+            candidates.insert(0, _build_candidate(raises))
+
+    def describe_gain(_: float, percent: float) -> str:
+        failure = f" with a {FAILURES[situation]} down" if situation in FAILURES else ""
+        return f"then {format_multiple(round(100 / percent, 2))} {load.reference} fits{failure}"
+
+    measure = Measure(LOAD.name, "load_percent", (("situation", situation),))
+    return Finding((HeadroomConcern.LOAD_LIMIT,), (measure,), candidates, describe_gain)
+
+
+def _find_raises(load: LoadLimits, first: FirstLimit, placed: Placed, factor: float) -> list[Relief]:
+    case, state = placed.case, placed.state
+    placer = LoadPlacer(state, case.model, case.profile, load.scope, case.began_unix_s)
+    reliefs = LoadReliever(TOLERANCES[first.situation], len(state.nodes)).find_reliefs(placer, factor, lead=LEAD)
+    subjects = {entry.cause.subject for entry in first.limit.overloaded}
+    return [relief for relief in reliefs if relief.changes and relief.cause.subject in subjects][:MAX_RAISED]
+
+
+def _build_candidate(raises: Sequence[Relief]) -> Candidate:
+    return Candidate(
+        f"Raise {listed([relief.describe() for relief in raises])}",
+        tuple(change for relief in raises for change in relief.changes),
+        workloads=frozenset(str(relief.cause.subject) for relief in raises),
+    )
+
+
+def _refer_to_size(load: LoadLimits, situation: str, factor: float) -> Candidate:
+    options = [Option("--load", f"{load.scope.namespace}={factor:g}x".removeprefix("="))]
+    options += [Option("--survive", FAILURES[situation])] if situation in FAILURES else []
+    text = "Give these workloads more replicas or CPU. This command finds the amounts, and the nodes that they need"
+    return Candidate(text, commands=(gxsim_command("size", *options),))

@@ -1,0 +1,141 @@
+"""The blocks that ``headroom`` and ``size`` share, each with its harm and its sentence for the headline."""
+
+from collections import Counter
+from collections.abc import Iterable, Iterator, Sequence
+from typing import NamedTuple
+
+from gxsim.analysis.base.fix_table import Fix, select_fixes
+from gxsim.analysis.base.verdict import Verdict
+from gxsim.analysis.buying.shortage import PendingPods
+from gxsim.analysis.capacity.capacity_fixes import Concern
+from gxsim.analysis.capacity.pending_pods import name_workload
+from gxsim.analysis.capacity.sizing.limit import surviving_nodes
+from gxsim.analysis.edits.demand_growth import AddedDemand
+from gxsim.analysis.edits.replica_growth import ReplicaCap
+from gxsim.analysis.placement.blocker_labels import list_blockers, resource_label, without_minor_shortages
+from gxsim.analysis.placement.reserves import ReserveCheck
+from gxsim.analysis.placement.unschedulable import INELIGIBLE_NODES
+from gxsim.kube.state.volume_nodes import describe_volume_topology, pinning_volumes
+from gxsim.model.k8s.fit_error import Constraint
+from gxsim.report.capacity.added_demand import describe_caps
+from gxsim.report.capacity.names import join_names
+from gxsim.report.capacity.reserves import describe_reserve_problems
+from gxsim.report.common.answer import verdict_tone
+from gxsim.report.common.block import Block
+from gxsim.report.common.scheduler_reasons import filter_error
+from gxsim.report.text.formatting import counted, listed, plural
+from gxsim.simulation.reasons import brief_text
+from gxsim.util.sentences import NodeName, Sentence, join_sentences
+from gxsim.util.units import human_bytes, human_cpu
+
+MAX_NAMES_LENGTH = 44
+VOLUME_PLACES = {Constraint.VOLUME_NODE_AFFINITY, Constraint.VOLUME_ZONE}
+MAX_CAPS = 3
+
+
+class Problem(NamedTuple):
+    """A block before it gets the fixes with one of its *keys*. *lead* is its sentence for the headline, if any."""
+
+    keys: tuple[str, ...]
+    harm: Verdict
+    title: str
+    why: str
+    lead: str = ""
+    breaks: str = ""
+
+
+def build_blocks(problems: Iterable[Problem], fixes: Sequence[Fix]) -> list[Block]:
+    """Give each of *problems* its rows of *fixes*."""
+    return [
+        Block(
+            title=problem.title,
+            why=problem.why,
+            breaks=problem.breaks,
+            fixes=select_fixes(fixes, problem.keys),
+            tone=verdict_tone(problem.harm) if problem.harm > Verdict.OK else "",
+        )
+        for problem in problems
+    ]
+
+
+def name_pending(pending: PendingPods) -> str:
+    """List the workloads of the *pending* pods."""
+    return join_names([name_workload(pending.state, pod) for pod in pending.pods], MAX_NAMES_LENGTH)
+
+
+def title_pending(pending: PendingPods) -> str:
+    """Title a block on the *pending* pods: "shop/web: 2 pods stay Pending if n1 fails"."""
+    count = len(pending.pods)
+    subject = f"{name_pending(pending)}: {counted(count, 'pod')}"
+    if not pending.lost:
+        return f"{subject} {plural(count, 'is', 'are')} Pending"
+    verb = "fail" if pending.nodes[1:] and not pending.zone else "fails"
+    return Sentence(f"{subject} {plural(count, 'stays', 'stay')} Pending if ", name_failure(pending), f" {verb}")
+
+
+def name_failure(pending: PendingPods) -> Sentence:
+    return Sentence(NodeName(pending.lost) if len(pending.nodes) == 1 and not pending.zone else pending.lost)
+
+
+def explain_pending(pending: PendingPods) -> str:
+    """Say why the first of the *pending* pods finds no node."""
+    state, pod, reason = pending.state, pending.pods[0], pending.reason
+    if not surviving_nodes(state).any():
+        return "No other node is left." if pending.lost else "No node is Ready."
+    workloads = Counter(name_workload(state, other) for other in pending.pods)
+    subject = f"a pod of {name_workload(state, pod)}" if len(workloads) > 1 else "it"
+    error = filter_error(reason or "")
+    if error is None or error.pod_violation:
+        cause = error.pod_violation if error else brief_text(reason or "")
+        return f"The scheduler does not place {subject}: {cause}." if cause else "The scheduler has not placed it yet."
+    blocking, node = without_minor_shortages(error), "other node" if pending.lost else "node"
+    lacking = [violation.names[0] for violation, _ in blocking if violation.constraint is Constraint.RESOURCE]
+    rules = {violation.constraint for violation, _ in blocking} - {Constraint.RESOURCE, *INELIGIBLE_NODES}
+    place = next(filter(None, map(describe_volume_topology, pinning_volumes(state, pod, with_new=True))), "")
+    if not lacking or rules - (VOLUME_PLACES if place else set()):
+        blockers = listed(list_blockers(blocking, all_nodes=not pending.lost))
+        volume = f" Its volume is in {place}." if place and rules & VOLUME_PLACES else ""
+        return f"No {node} takes {subject}, because of {blockers}.{volume}"
+    requests = state.template_of(pod).requests
+    amounts = listed([_format_request(resource, requests.get(resource, 0)) for resource in dict.fromkeys(lacking)])
+    need = f"No {node} that {subject} may use has {amounts} free."
+    return f"{need} Its volume ties it to {place}." if rules else need
+
+
+def _format_request(resource: str, amount: int) -> str:
+    if resource == "cpu":
+        return f"{human_cpu(amount)} CPU"
+    if resource in ("memory", "ephemeral-storage"):
+        return f"{human_bytes(amount)} of {resource_label(resource)}"
+    return f"{amount} {resource}"
+
+
+def list_growth_problems(added: AddedDemand | None, caps: Sequence[ReplicaCap]) -> Iterator[Problem]:
+    """Yield the quotas and the HPAs that would not let the new pods run."""
+    if added and added.quotas:
+        quotas = join_names([*added.quotas], 50)
+        yield Problem(
+            (Concern.EXCEEDED_QUOTA,),
+            Verdict.AT_RISK,
+            f"ResourceQuota {quotas}: too low for this growth",
+            "It would reject some of the new pods. The figures assume that you raise it.",
+            f"Growth exceeds the {plural(len(added.quotas), 'quota', 'quotas')} {quotas}.",
+        )
+    if caps:
+        needs = [f"{cap.workload} needs {cap.wanted} replicas, and may have {cap.hpa.max_replicas}." for cap in caps]
+        yield Problem(
+            (Concern.REPLICA_CAP,),
+            Verdict.AT_RISK,
+            f"{join_names([str(cap.workload) for cap in caps], MAX_NAMES_LENGTH)}: the HPA allows too few replicas",
+            " ".join([*needs[:MAX_CAPS], "The figures assume that you raise the maximum."]),
+            next(describe_caps(caps)),
+        )
+
+
+def list_reserve_problems(check: ReserveCheck) -> Iterator[Problem]:
+    """Yield one problem for the reserves that are missed or cannot be judged."""
+    if sentences := list(describe_reserve_problems(check)):
+        outcome = "is missed" if check.missed else "cannot be judged"
+        reserves = [level.reserve for level in check.missed or check.unknown] or list(check.unmatched)
+        title = f"Reserve {reserves[0].text}: {outcome}"
+        yield Problem((Concern.RESERVE,), check.verdict, title, join_sentences(sentences), sentences[0])
