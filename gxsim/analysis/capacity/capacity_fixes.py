@@ -1,6 +1,6 @@
 """The untried advice that ``headroom``, ``size`` and ``forecast`` share, and the keys that put it into their blocks."""
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Collection, Iterator, Sequence
 from enum import StrEnum
 
 from gxsim.analysis.base.fix_table import Fix, Label
@@ -36,10 +36,10 @@ def advise_on_pinned_outages(outages: Table | None) -> Iterator[Fix]:
         yield Fix(Label.TO_DO, text, (Concern.PINNED_OUTAGE,), commands=(gxsim_command("survive"),))
 
 
-def advise_on_stuck_pods(stuck: PendingPods | None) -> Iterator[Fix]:
-    """Yield where to find the fix for the Pending pods that no new node would take."""
-    if stuck:
-        text = "Remove what keeps these pods off the nodes. This command gives each cause with its fix."
+def advise_on_stuck_pods(workloads: Collection[str]) -> Iterator[Fix]:
+    """Yield where to find the fix for the Pending pods of *workloads*, which no new node would take."""
+    if workloads:
+        text = f"Remove what keeps {listed(sorted(workloads), 2)} off the nodes. This command gives each cause and fix."
         yield Fix(Label.TO_DO, text, (Concern.STUCK_PODS,), commands=(gxsim_command("check"),))
 
 

@@ -1,20 +1,25 @@
 """The table ``pending_pods`` of ``headroom`` and ``size``: the pods that lack a node, now or after a node failure."""
 
 from collections import Counter
-from collections.abc import Iterable
+from collections.abc import Iterable, Sequence
+from dataclasses import replace
 from typing import NamedTuple
 
 from gxsim.analysis.buying.shortage import PendingPods
 from gxsim.analysis.edits.stand_ins import find_original
 from gxsim.analysis.runs.parallel import Nodes
 from gxsim.analysis.runs.pinned_pods import list_pods_needing_nodes, list_unplaced_pods
-from gxsim.analysis.runs.reschedule import simulate_rescheduling
+from gxsim.analysis.runs.reschedule import choose_node_sets, simulate_rescheduling
+from gxsim.analysis.remediation.causes import Unavailability
+from gxsim.analysis.remediation.proposal import Proposal
+from gxsim.analysis.remediation.unblock import Unblocker
 from gxsim.kube.scheduler import SchedulerProfile
 from gxsim.kube.state import ClusterState, pod_workload_key
 from gxsim.model.base.table import Column, Table, TableSchema
 from gxsim.model.catalogue.reservations import is_placeholder
 
 NOW, N_MINUS_1 = "now", "n-1"
+MOVES_ADD_NOTHING = "Only the new nodes also cover a node failure"
 PENDING_PODS = TableSchema(
     "pending_pods",
     "The pods that lack a node now, or that a node failure leaves Pending although they could move; worst first",
@@ -66,3 +71,19 @@ def find_pending_after(state: ClusterState, profile: SchedulerProfile, failed_no
     lost = " and ".join(state.nodes[node].name for node in failed_nodes)
     pods = [decision.pod for decision in list_unplaced_pods(after)]
     return PendingPods(after.state, profile, pods, lost, pinned=len(after.pending) - len(pods), nodes=failed_nodes)
+
+
+def propose_for_pending(unblocker: Unblocker, waiting: Sequence[int], worst_failure: Nodes) -> Proposal | None:
+    """Return the fix for the pods that are *waiting* for a node, and for all node failures if one strands pods."""
+    if not (waiting or worst_failure):
+        return None
+    stranding = [worst_failure] if worst_failure else []
+    failures = [Unavailability(pending=tuple(waiting))] if waiting else []
+    failures += [Unavailability(tuple(nodes)) for nodes in (*stranding, *choose_node_sets(unblocker.state, 1))]
+    proposal = unblocker.propose(failures)
+    if not (proposal and waiting):
+        return proposal
+    proposal = unblocker.offer_moves(proposal)
+    if proposal.moves and stranding:
+        return replace(proposal, remains=proposal.remains or MOVES_ADD_NOTHING)
+    return proposal

@@ -7,9 +7,10 @@ from typing import NamedTuple
 from gxsim.analysis.placement.cost import is_spot_at_list_price
 from gxsim.loader.nodes.machine_types import machine_type_of
 from gxsim.loader.nodes.node_words import SPOT_WORD, WORD_SEPARATOR
-from gxsim.loader.nodes.prices import checked_price, list_price_regions
+from gxsim.loader.nodes.prices import PRICE, checked_price, list_price_regions
 from gxsim.model.k8s.node import Node
 from gxsim.model.k8s.node_pool import is_spot
+from gxsim.util.sentences import Option, Sentence
 
 
 class PriceBasis(NamedTuple):
@@ -60,3 +61,17 @@ def find_price_basis(present: Sequence[Node], from_shapes: Sequence[Node] = ()) 
         list_dates=tuple(sorted({price.listed for price in prices} - {""})),
         list_regions=tuple(list_price_regions(nodes)),
     )
+
+
+def describe_spot_fix(prices: PriceBasis) -> str:
+    """Say how to replace the on-demand prices of Spot nodes."""
+    if not prices.spot:
+        return Sentence("Add the Spot price to ", Option("--shape"), ", as in price=0.07USD.")
+    subject = "each type's" if prices.spot[1:] else "your hourly"
+    return Sentence(f"Set {subject} price: ", build_price_option(prices.spot[0], "0.07", prices))
+
+
+def build_price_option(target: str, amount: str, prices: PriceBasis) -> Option:
+    """Return the option that prices the nodes *target*, in the currency of the other *prices*."""
+    currency = prices.currencies[0] if prices.currencies else "USD"
+    return Option("--set", f"node/{target}:metadata.annotations[{PRICE}]={amount}{currency}")

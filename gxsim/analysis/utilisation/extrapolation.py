@@ -23,9 +23,9 @@ class CapacityRange(NamedTuple):
         """Return True if the real capacity may lie on either side of *load*."""
         return self.low <= load <= self.high
 
-    def describe(self) -> str:
+    def describe(self, separator: str = "–") -> str:
         """Give both ends with two significant digits, such as ``5.4–14``."""
-        return "–".join(f"{float(f'{end:.2g}'):g}" for end in (self.low, self.high))
+        return separator.join(f"{float(f'{end:.2g}'):g}" for end in (self.low, self.high))
 
 
 def find_capacity_range(estimate: float, measured: float) -> CapacityRange | None:

@@ -107,22 +107,6 @@ def size(
         from gxsim.report.charts.picture_file import write_picture
 
         write_picture(result.plot, plot)
-    options = [
-        *command_words(
-            [],
-            {
-                "--shape": shape,
-                "--shapes": [shapes],
-                "--replace-pool": [replace_pool],
-                "--growth": growth,
-                "--suite": suite,
-                "--max-downtime": [max_downtime],
-            },
-        )[1:]
-    ]
-    switches = {"--usage": usage, "--max-replicas": max_replicas, "--new-nodes": new_nodes}
-    options += [flag for flag, is_set in switches.items() if is_set]
-    is_changed = any(changes.values()) or max_replicas or bool(growth or result.requests)
     sized_case = result.case
     assert sized_case is not None
 
@@ -134,7 +118,7 @@ def size(
         write_texts({}, folder, sized_case, replaces_run=False)  # Earlier patches do not belong to this plan.
         return []
 
-    answer = size_answer(result, options, is_changed=is_changed, writes_patches=out is not None)
+    answer = size_answer(result)
     snapshots: list[Path] = []
     if result.state is not None:  # Otherwise the answer says why there is no plan.
         answer, snapshots = AfterOptions(by, sort_by, out).apply(answer, result, view)

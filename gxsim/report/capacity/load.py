@@ -208,7 +208,7 @@ def bottleneck_headings() -> tuple[Heading, Heading]:
 def describe_recovery(load: LoadLimits) -> Iterator[str]:
     """Yield the higher load that is carried after a failure, once its pods run elsewhere."""
     recovered = [(name, limit.recovered) for name, limit in load.limits.items() if limit.recovered]
-    if factors := [f"{format_factor(limit)} with {FAILURES[name]} down" for name, limit in recovered]:
+    if factors := [f"{limit.factor:g} times with {FAILURES[name]} down" for name, limit in recovered]:
         yield f"Once the failed pods are replaced, the load that fits rises to {listed(factors)}."
 
 
@@ -259,7 +259,7 @@ def list_load_assumptions(load: LoadLimits) -> Iterator[str]:
     yield from assumed_caveats(load.assumption)
     if extent := load.range:
         extrapolated = f"Usage is extrapolated from a lower load, so {extent.estimate:g} times"
-        yield f"{extrapolated} could be {extent.describe().replace('–', ' to ')} times."
+        yield f"{extrapolated} could be {extent.describe(' to ')} times."
         if extent.includes(1.0):
             yield Essential(INSIDE_RANGE)
 
@@ -338,9 +338,3 @@ def shortfall_facts(overload: LoadOverload | None) -> Iterator[str]:
         needed, allocatable = human_cpu(overload.demand_milli), human_cpu(overload.allocatable_milli)
         nodes = "surviving nodes" if overload.failure else "nodes"
         yield f"The load needs {needed} CPU, and the {nodes} have {allocatable}."
-
-
-def overload_fixes(overload: LoadOverload | None) -> Iterator[FixLine]:
-    """Yield the remedy for the worst workload of *overload*, if there is one."""
-    if overload and (proposal := overload.proposal):
-        yield proposal_fix(proposal)

@@ -245,7 +245,7 @@ def _list_node_columns(result: CapacityTotals, entries: Sequence[Row]) -> Iterat
         yield _optional("CPU cores" if resource == "cpu" else title, WIDTH_FOR_CAPACITY), capacities
         yield f"{title} requested", requested
         if pools:
-            yield "With worst node down", after_failure
+            yield "Requested with a node down", after_failure
         if _has_values(entries, f"usage_{amount}"):
             yield f"{title} used", [_share_cell(entry, "usage", amount) for entry in entries]
 
@@ -284,7 +284,7 @@ def _list_gpu_columns(entries: Sequence[Row]) -> Iterator[GridColumn]:
         requested = sum(entry[f"requests_{name}"] for name in gpus)
         allocatable = sum(entry[f"allocatable_{name}"] or 0 for name in gpus)
         cells.append(f"{requested} of {allocatable}" if allocatable else str(requested or "–"))
-    yield "GPUs requested", cells
+    yield "GPUs in use", cells
 
 
 def _list_cost_columns(entries: Sequence[Row], *, is_of_nodes: bool) -> Iterator[GridColumn]:

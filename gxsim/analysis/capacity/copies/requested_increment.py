@@ -165,8 +165,7 @@ def _build_plain_pod(
         policy = priority.manifest.get("preemptionPolicy") or template.preemption_policy
         template = replace(template, priority=priority.value, preemption_policy=policy)
     size = f"{human_cpu(cpu)}, {human_bytes(memory)}"
-    unit = "" if cpu < 1000 else " CPU"  # millicores need no label
-    short = f"of {human_cpu(cpu)}{unit}/{human_bytes(memory)}" + (f" in {namespace}" if namespace else "")
+    short = f"of {human_cpu(cpu)} CPU and {human_bytes(memory)}" + (f" in {namespace}" if namespace else "")
     return PodIncrement(name=f"{name} ({size})", single=template, size=short)
 
 

@@ -48,6 +48,9 @@ from gxsim.model.base.notes import LEFT_OUT, Action, Note
 from gxsim.model.base.table import Column, Table, TableSchema
 from gxsim.model.k8s.node import ARCH, Node, zone_of
 from gxsim.model.spec.expectation import Expectation
+from gxsim.analysis.base.fix_table import FIXES
+from gxsim.analysis.capacity.pending_pods import PENDING_PODS
+from gxsim.util.sentences import Option
 from gxsim.util.units import listed
 
 if TYPE_CHECKING:  # These import the simulator, which a growth forecast does not need.
@@ -112,6 +115,11 @@ class Sizing(CommandResult):
     ----------
     mixes : Table
         The nodes to add or remove in each plan.
+    fixes : Table
+        All advice. Its fixes are tried when it is first read.
+    pending_pods, pending_fix
+        If today's nodes lack capacity for a node failure: the pods that one failure leaves Pending, and the setting or
+        the nodes that cover all failures.
     state : ClusterState or None
         The cluster with the recommended nodes. None if no set of nodes is enough.
     present : int
@@ -277,6 +285,11 @@ class Sizing(CommandResult):
     unplaceable: tuple[str, ...] = ()
     local_volumes: tuple[str, ...] = ()
     loses_spare_node: bool = False
+    pending_pods: Table = field(default_factory=lambda: PENDING_PODS.table(()))
+    pending_fix: "Proposal | None" = None
+    fixes: Table = field(default_factory=lambda: FIXES.table(()), repr=False, compare=False)
+    options: tuple[Option, ...] = field(default=(), repr=False)  # those of the question that another one repeats
+    is_changed: bool = False  # whether the question has changed the cluster or its replicas
 
     @property
     def final_state(self) -> FinalState:

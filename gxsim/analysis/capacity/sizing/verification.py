@@ -10,6 +10,8 @@ from enum import Enum, StrEnum, auto
 from functools import cached_property
 from typing import NamedTuple
 
+from gxsim.analysis.outage.effects import Effect, Overloaded
+from gxsim.simulation.results.overloads import Bottleneck, Shortage
 from gxsim.analysis.base.verdict import Verdict, derive_verdict
 from gxsim.analysis.binpacking.kinds import FailureTolerance
 from gxsim.analysis.capacity.reserves import Reserves
@@ -390,3 +392,15 @@ class SavingsVerifier:
             down_today = {impact.object for impact in self.today.ongoing_outages}
             worse = [impact for impact in worse if impact.object not in down_today]
         return [violation for impact in worse for violation in check.violations if violation.impact is impact]
+
+
+def list_new_overloads(verification: SavingVerification | None) -> list[SavingViolation]:
+    """List the overloads that a plan adds because its nodes lack CPU. They show that the nodes are too small or few."""
+    violations = verification.new_violations if verification else ()
+    overloads = (violation for violation in violations if violation.impact.effect is Effect.OVERLOADED)
+    return [violation for violation in overloads if shortage_of(violation).bottleneck is Bottleneck.BUSY_NODES]
+
+
+def shortage_of(overload: SavingViolation) -> Shortage:
+    """Return what runs out in *overload*."""
+    return overload.impact.payload_as(Overloaded).overload.cause

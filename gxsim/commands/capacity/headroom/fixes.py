@@ -26,6 +26,7 @@ from gxsim.analysis.capacity.pending_findings import (
     describe_copies,
     measure_pending_again,
 )
+from gxsim.analysis.capacity.pending_pods import PendingCounts
 from gxsim.analysis.capacity.requests.request_advice import LOWER, RAISE
 from gxsim.analysis.edits.load import LoadScope
 from gxsim.analysis.placement.blocker_labels import resource_label
@@ -69,7 +70,7 @@ def find_fixes(result: Headroom, question: HeadroomQuestion) -> list[Fix]:
         *advise_on_caps(result.added.caps if result.added else ()),
         *advise_on_moves(result.pending_fix.moves if result.pending_fix else None, Concern.PENDING_NOW),
         *try_fix(trial, findings, choose_budget(question.placed.state)),
-        *advise_on_stuck_pods(result.stuck),
+        *advise_on_stuck_pods(PendingCounts.of(result.stuck).by_workload if result.stuck else ()),
         *_advise_on_counts(result),
         *_advise_on_usage(result),
         *_advise_on_load(result),

@@ -42,6 +42,7 @@ from gxsim.analysis.capacity.pending_pods import (
     name_workload,
     tabulate_pending,
 )
+from gxsim.analysis.capacity.pending_pods import propose_for_pending
 from gxsim.analysis.capacity.raised_quotas import merge_limits, raise_rejecting_quotas
 from gxsim.analysis.capacity.requests.request_advice import request_advice
 from gxsim.analysis.capacity.sizing.sizer import size_for_node_failure
@@ -139,7 +140,6 @@ if TYPE_CHECKING:
     from gxsim.analysis.targets.suite import Suite, SuiteInput
 
 CLOUD_HAS_CAPACITY = Note(category=ASSUMED, subject="new nodes", reason="the cloud has capacity and quota", first=True)
-MOVES_ADD_NOTHING = "Only the new nodes also cover a node failure"
 
 
 @accepts_in_memory("podspec", "mix")
@@ -398,9 +398,8 @@ def _find_throttled(answer: Headroom, placed: Placed) -> Container | None:
 
     demand = get_demand(placed.state, placed.case.model.usage)
     row = demand.rows.get(cause.workload.key)
-    return find_throttled_container(
-        cause.workload.template, {} if row is None else demand.entries[row].container_shares
-    )
+    shares = {} if row is None else demand.entries[row].container_shares
+    return find_throttled_container(cause.workload.template, shares)
 
 
 def _add_suite(case: Case, suite: "SuiteInput") -> "tuple[Case, Suite | None]":
@@ -513,7 +512,7 @@ def compute_headroom(
     waiting = find_pods_waiting_for_nodes(state, profile)
     unblocker = Unblocker(state, model, profile, sizer=sizer, awaits_repair=False, name_workload=name_workload)
     n_minus_1 = worst.get((REQUESTS.name, "n-1"), WorstCase())
-    pending_fix = _propose_for_pending(unblocker, waiting, n_minus_1)
+    pending_fix = propose_for_pending(unblocker, waiting, n_minus_1.stranding_nodes)
     pending = PendingPods(state, profile, list_pending_pods(state))
     stuck = [pod for pod in pending.pods if pod not in waiting and is_in_namespace(state.pod_key(pod), namespace)]
     unplaced = (PendingCounts(state.nodes[node].name, counts) for (node,), counts in n_minus_1.unplaced.items())
@@ -528,6 +527,7 @@ def compute_headroom(
         load=load,
         load_coverage=load_coverage,
         name=increment.name,
+        state=state,
         fits=FITS.deferred(build_fits_with_pairs),
         main_rows=tuple(build_fits_table(state, worst, singles, at_pool_limits, has_p95=usage).typed_rows()),
         at_pool_limits=at_pool_limits,
@@ -576,22 +576,6 @@ def _record_situations(
                 worst[VOLUMES, situation.name].is_unknown = True
         if situation.by_quota is not None:
             worst.setdefault((QUOTA, situation.name), WorstCase()).update(situation, situation.by_quota)
-
-
-def _propose_for_pending(unblocker: Unblocker, waiting: Sequence[int], worst: WorstCase) -> Proposal | None:
-    """Return the fix for the pods that are *waiting* for a node, or that the *worst* node failure leaves Pending."""
-    stranding = [worst.stranding_nodes] if worst.stranding_nodes else []
-    if not (waiting or stranding):
-        return None
-    failures = [Unavailability(pending=tuple(waiting))] if waiting else []
-    failures += [Unavailability(tuple(nodes)) for nodes in (*stranding, *choose_node_sets(unblocker.state, 1))]
-    proposal = unblocker.propose(failures)
-    if not (proposal and waiting):
-        return proposal
-    proposal = unblocker.offer_moves(proposal)
-    return (
-        replace(proposal, remains=proposal.remains or MOVES_ADD_NOTHING) if proposal.moves and stranding else proposal
-    )
 
 
 def _find_redundancy_saving(unblocker: Unblocker, fix: Proposal | None) -> RedundancySaving | None:

@@ -202,6 +202,7 @@ class Headroom(CommandResult):
     """
 
     name: str
+    state: ClusterState = field(repr=False, compare=False)  # in which the copies are counted
     fits: Table
     main_rows: tuple[Row, ...] = field(repr=False)  # the typed rows of ``fits`` except N-2, which no verdict needs
     nodes: Table

@@ -11,7 +11,7 @@ from gxsim.analysis.buying.shortage import PendingPods
 from gxsim.analysis.capacity.sizing.limit import surviving_nodes
 from gxsim.analysis.capacity.sizing.problem import NO_ZONE, SizingProblem
 from gxsim.analysis.capacity.sizing.result import REMOVED, SCHEDULED, Rows, Sizing
-from gxsim.loader.nodes.prices import checked_price, monthly_cost
+from gxsim.loader.nodes.prices import checked_price, format_money, monthly_cost
 from gxsim.model.base.table import Column, Table, TableSchema
 from gxsim.model.k8s.node import Node
 from gxsim.util.units import counted, listed
@@ -28,9 +28,9 @@ RESILIENCE = TableSchema(
     (
         Column("survive", str, "The failure after which every pod still fits: none, node, node=2 or zone", "Survives"),
         Column("nodes", int, "Total nodes, including existing ones", "Nodes"),
-        Column("cost_per_month", float, "What all of them cost in 730 hours; empty: unknown", "Cost/month"),
+        Column("cost_per_month", float, "What all of them cost in 730 hours; empty: unknown", "Cost per month"),
         Column("nodes_added", int, "Nodes to add; negative: nodes to remove"),
-        Column("cost_added_per_month", float, "What those cost; negative: what is saved", "Change"),
+        Column("cost_added_per_month", float, "What those cost; negative: what is saved", "Change in cost"),
         Column("currency", str, "Of both costs; empty where the prices name none"),
         Column("mix", str, "The shapes to add with their zones, or the names of the nodes to remove", "Plan"),
         Column("proven", bool, "Whether no cheaper packing exists; empty: not searched", "Proven"),
@@ -73,6 +73,12 @@ def total_monthly_cost(rows: Rows) -> float | None:
     if any(row["cost_per_month"] is None for row in rows) or len({row["currency"] for row in rows}) > 1:
         return None
     return float(sum(row["cost_per_month"] for row in rows))
+
+
+def format_monthly_cost(rows: Rows) -> str:
+    """Format the total cost of *rows* as "PRICE a month", or return "" if it is unknown or there are none."""
+    cost = total_monthly_cost(rows) if rows else None
+    return "" if cost is None else f"{format_money(cost, rows[0]['currency'])} a month"
 
 
 def _build_resilience_row(

@@ -15,10 +15,10 @@ SHAPE_PLANS = TableSchema(
     "With several --shape options: the nodes to add if only one shape is used, cheapest first",
     (
         Column("shape", str, "The shape as it was given, without its zone and price", "Shape"),
-        Column("nodes", int, "Nodes to add; empty: no plan was found", "Nodes"),
-        Column("cost_per_month", float, "What they cost in 730 hours; empty: unknown", "Cost/month"),
+        Column("nodes", int, "Nodes to add; empty: no plan was found", "Nodes to add"),
+        Column("cost_per_month", float, "What they cost in 730 hours; empty: unknown", "Cost per month"),
         Column("currency", str, "Of that cost; empty where the prices name none"),
-        Column("proven", bool, "Whether no fewer nodes of this shape are enough; empty: no plan", "Proven"),
+        Column("proven", bool, "Whether no fewer nodes of this shape are enough; empty: no plan", "Proven fewest"),
         Column("why_not", str, "Why no plan was found, or the reserve or target that it misses"),
     ),
     given_by=("gxsim size",),

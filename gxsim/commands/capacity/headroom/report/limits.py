@@ -19,7 +19,8 @@ from gxsim.commands.capacity.headroom.result import FirstLimit, Headroom
 from gxsim.kube.demand.containers import find_main_container, long_running_containers
 from gxsim.model.base.table import Table
 from gxsim.model.k8s.pod import Container
-from gxsim.report.capacity.load import format_factor
+from gxsim.report.capacity.load import format_factor, name_bottleneck
+from gxsim.analysis.capacity.load.load_result import LoadLimit, format_multiple
 from gxsim.report.capacity.names import join_names, shared_namespace
 from gxsim.report.text.formatting import counted
 from gxsim.report.text.grid import Cell, Grid, Heading, row
@@ -125,18 +126,23 @@ def summary_grid(result: Headroom, load: LoadLimits) -> Grid:
         rows.append(
             row(
                 SITUATIONS[situation],
-                Cell(format_factor(limit), "bad" if limit.factor < 1 else ""),
-                name_cause(cause) if cause else "–",
+                Cell(_format_load(limit, load), "bad" if limit.factor < 1 else ""),
+                name_bottleneck(cause.limited_by) if cause else "–",
                 counts.get(situation, "not counted"),
             )
         )
     columns = (
         Heading("Situation"),
-        Heading(f"Load that fits (1x is {load.reference})", numeric=True, keep_if_constant=True),
-        Heading("Load is limited by", keep_if_constant=True),
-        Heading(f"More {result.nouns[1].replace(' ', ' that fit ', 1)}", numeric=True, keep_if_constant=True),
+        Heading("Load that fits", keep_if_constant=True),
+        Heading("Limited by", keep_if_constant=True),
+        Heading(f"More pods that fit ({result.nouns[1].removeprefix('pods of ')})", numeric=True, keep_if_constant=True),
     )
     return Grid(name=LOAD.name, title="What fits", columns=columns, rows=tuple(rows), min_rows=len(rows))
+
+
+def _format_load(limit: LoadLimit, load: LoadLimits) -> str:
+    bound = "at least " if limit.is_lower_bound else ""
+    return f"{bound}{format_multiple(limit.factor)} {load.reference}" if limit.factor else "none"
 
 
 def name_cause(cause: Shortage) -> str:

@@ -41,7 +41,9 @@ def list_problems(result: Headroom, fixes: list[Fix]) -> list[Problem]:
         *_list_usage_problems(result),
     ]
     problems = [problem for problem in problems if problem.harm > Verdict.OK or select_fixes(fixes, problem.keys)]
-    return sorted(problems, key=lambda problem: -problem.harm)
+    problems.sort(key=lambda problem: -problem.harm)
+    # The limit on load explains the headline, so that no lesser problem may push it off the screen.
+    return problems[:1] + sorted(problems[1:], key=lambda problem: HeadroomConcern.LOAD_LIMIT not in problem.keys)
 
 
 def _list_pending(result: Headroom) -> Iterator[Problem]:

@@ -6,41 +6,38 @@ from gxsim.analysis.capacity.sizing.result import SCHEDULED, Sizing
 from gxsim.analysis.placement.cost import ADDED, AFTER, BEFORE, REMOVED, is_spot_at_list_price
 from gxsim.loader.nodes.prices import format_money, list_price_regions
 from gxsim.model.base.table import Table
-from gxsim.report.capacity.prices import describe_list_prices, describe_missing_prices, describe_spot_fix
+from gxsim.report.capacity.prices import describe_list_prices, describe_missing_prices
+from gxsim.analysis.placement.price_basis import describe_spot_fix
+from gxsim.report.common.block import Foot
 from gxsim.report.common.answer import Detail, Essential
 from gxsim.report.common.cost import SPOT_ON_DEMAND
 
 
-def cost_facts(result: Sizing) -> Iterator[str]:
-    """Yield today's cost, the new cost and their difference if nodes go, or else why those are unknown."""
-    if result.cost is None:
-        return
-    if comparison := _compare(result.cost, BEFORE, AFTER, "All nodes"):
-        yield Essential(comparison)
-        return
-    if comparison := _compare(result.cost, REMOVED, ADDED, "The nodes that change"):
-        yield Essential(comparison)
-    for sentence in describe_missing_prices(result.prices):
-        yield sentence if comparison else Essential(sentence)
+def describe_costs(result: Sizing) -> Foot:
+    """Give today's cost and the new one if nodes go, which prices that rests on, and how to give missing ones."""
+    total = comparison = ""
+    if result.cost is not None:
+        total = _compare(result.cost, BEFORE, AFTER, "All nodes")
+        comparison = total or _compare(result.cost, REMOVED, ADDED, "The nodes that change")
+    has_unpriced_shape = any(entry["cost_per_month"] is None for entry in result.rows_of(SCHEDULED))
+    is_unpriced = not total if result.cost else has_unpriced_shape
+    missing = [*describe_missing_prices(result.prices)] if is_unpriced else []
+    return Foot(
+        checked=[Essential(comparison)],
+        assumed=[*_describe_prices(result)],
+        not_checked=[*map(Essential, missing)] if result.cost and not comparison else missing,
+    )
 
 
-def price_caveats(result: Sizing) -> Iterator[str]:
-    """Yield which prices are list prices, and how to give the missing ones of nodes to add."""
-    nodes = result.state.nodes if result.state else ()
+def _describe_prices(result: Sizing) -> Iterator[str]:
+    if result.state is None:
+        return
+    nodes = result.state.nodes
     if result.prices.spot or any(map(is_spot_at_list_price, nodes)):
-        fix = describe_spot_fix(result.prices)
         yield Essential(SPOT_ON_DEMAND) if result.cost else SPOT_ON_DEMAND
-        yield Essential(fix) if _changes_spot_nodes(result.cost) else Detail(fix)
+        yield Detail(describe_spot_fix(result.prices))
     if dates := sorted({*result.price_dates, *(result.prices.list_dates if result.cost else ())}):
         yield describe_list_prices(dates, sorted({*result.prices.list_regions, *list_price_regions(nodes)}))
-    if result.cost is None and any(entry["cost_per_month"] is None for entry in result.rows_of(SCHEDULED)):
-        yield from describe_missing_prices(result.prices)
-
-
-def _changes_spot_nodes(cost: Table | None) -> bool:
-    """Return True if the difference in *cost* includes Spot nodes at on-demand prices."""
-    rows = cost.rows() if cost else ()
-    return any(entry["spot_on_demand"] for entry in rows if entry["which"] in (ADDED, REMOVED))
 
 
 def _compare(cost: Table, old: str, new: str, subject: str) -> str:

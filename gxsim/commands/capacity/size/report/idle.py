@@ -9,18 +9,19 @@ from gxsim.analysis.capacity.sizing.result import Sizing
 from gxsim.model.base.table import Table
 from gxsim.report.capacity.names import join_names, join_nodes
 from gxsim.report.capacity.scale_down import AUTOSCALER_NAMES
-from gxsim.report.common.answer import Caption
+from gxsim.report.common.answer import Essential
+from gxsim.loader.nodes.prices import format_money
 from gxsim.report.text.formatting import counted, listed, plural
 from gxsim.report.text.grid import Grid, Heading, headings, row
 
 Row = Mapping[str, Any]
 PART_NAMES = {
-    IdlePart.REMOVABLE: "can go now",
-    IdlePart.WITHHELD: "can go after a fix",
+    IdlePart.REMOVABLE: "removable now",
+    IdlePart.WITHHELD: "removable after a fix",
     IdlePart.FAILOVER: "kept for a {failure} failure",
-    IdlePart.PINNED: "on nodes that cannot go",
-    IdlePart.STRANDED: "too scattered to free a node",
-    IdlePart.UNSPLIT: "not split: the search reached its limit",
+    IdlePart.PINNED: "on nodes that cannot be removed",
+    IdlePart.STRANDED: "in pieces too small to free a node",
+    IdlePart.UNSPLIT: "unexplained, because the search ended",
 }
 MAX_POOLS = 3  # in a cell
 
@@ -70,18 +71,16 @@ def idle_grid(result: Sizing, idle: Table) -> Grid:
     unit, rows = IdleUnit.of(idle), []
     has_pools = len(set(idle.columns["pool"])) > 1
     for part, entries in group_by_part(idle).items():
-        nodes = sum(entry["nodes"] or 0 for entry in entries)
-        pools = [f"{entry['pool']} ({unit.format(entry[unit.column])})" for entry in entries]
+        pools = [f"{entry['pool']} {unit.format(entry[unit.column])}" for entry in entries]
         where = listed(pools, MAX_POOLS) if entries[1:] else entries[0]["pool"]
-        rows.append([name_part(part, result), unit.format(unit.sum(entries)), str(nodes or "–"), where])
+        rows.append([name_part(part, result), unit.format(unit.sum(entries)), where])
     if rows[1:]:
-        rows.append(["total", unit.format(unit.sum(list(idle.rows()))), "", ""])
-    amount = f"{unit.currency or 'Cost'}/month" if unit.is_money else "Node equivalents"
+        rows.append(["total", unit.format(unit.sum(list(idle.rows()))), ""])
+    amount = f"Cost ({unit.currency}/month)" if unit.currency else "Cost per month"
     columns = [
-        Heading("Idle with the new requests" if result.requests else "Idle capacity"),
-        Heading(amount, numeric=True),
-        Heading("Nodes", numeric=True),
-        Heading("Pools"),
+        Heading("Idle capacity with the new requests" if result.requests else "Idle capacity"),
+        Heading(amount if unit.is_money else "Worth this many nodes", numeric=True),
+        Heading("Of which in pool"),
     ]
     width = len(columns) if has_pools else len(columns) - 1
     return Grid(
@@ -105,24 +104,30 @@ def idle_reasons_grid(result: Sizing, idle: Table) -> Grid:
     return Grid(name=IDLE_PARTS.name, title="Why capacity is idle", columns=columns, rows=rows)
 
 
+def describe_withheld(idle: Table) -> str:
+    """Count the nodes that can be removed after a fix, as a clause. It is empty if there are none."""
+    if not (entries := group_by_part(idle).get(IdlePart.WITHHELD)):
+        return ""
+    nodes, unit = counted(sum(entry["nodes"] for entry in entries), "node"), IdleUnit.of(idle)
+    pools = f"{plural(len(entries), 'pool', 'pools')} {listed([entry['pool'] for entry in entries], MAX_POOLS)}"
+    saving = f" ({format_money(unit.sum(entries), unit.currency)} a month)" if unit.is_money else ""
+    return f"about {nodes} of {pools} could be removed{saving}"
+
+
 def withheld_facts(idle: Table) -> Iterator[str]:
-    """Yield what keeps the nodes that can go after a fix."""
-    if entries := group_by_part(idle).get(IdlePart.WITHHELD):
-        nodes = counted(sum(entry["nodes"] for entry in entries), "node")
-        pools = listed([entry["pool"] for entry in entries], MAX_POOLS)
-        yield Caption(
-            f"About {nodes} of {plural(len(entries), 'pool', 'pools')} {pools} could go, but {entries[0]['why']}."
-        )
+    """Yield what keeps the nodes that can be removed after a fix."""
+    if clause := describe_withheld(idle):
+        why = group_by_part(idle)[IdlePart.WITHHELD][0]["why"]
+        yield Essential(f"{clause[0].upper()}{clause[1:]}, but {why}.")
 
 
 def autoscaler_facts(kept: Table) -> Iterator[str]:
-    """Yield why autoscalers keep the nodes of *kept*. Only the first reason is always shown."""
+    """Yield why autoscalers keep the nodes of *kept*."""
     groups = defaultdict[tuple[str, str], list[Row]](list)
     for node in kept.rows():
         groups[node["autoscaler"], node["causes"]].append(node)
-    for position, ((autoscaler, _), nodes) in enumerate(groups.items()):
+    for (autoscaler, _), nodes in groups.items():
         workloads = [name for node in nodes for name in node["workloads"].split(", ") if name]
         names = join_nodes([node["node"] for node in nodes], 30)
         why = nodes[0]["why"] + (f" ({join_names(workloads, 36)})" if workloads else "")
-        fact = f"{AUTOSCALER_NAMES.get(autoscaler, autoscaler)} will not remove {names}: {why}."
-        yield fact if position else Caption(fact)
+        yield f"{AUTOSCALER_NAMES.get(autoscaler, autoscaler)} will not remove {names} for you: {why}."

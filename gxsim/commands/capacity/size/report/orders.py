@@ -12,7 +12,7 @@ from gxsim.report.text.grid import Grid, Heading, headings, row
 def order_headline(check: OrderCheck) -> str:
     """Say that nodes which stay as they are survive a failure only in some orders."""
     worst = check.recommended.shortages[0]
-    outcome = f"can leave {join_names([worst.workload], 36)} Pending ({worst.orders_affected} of {worst.orders} orders)"
+    outcome = f"can leave {join_names([worst.workload], 36)} Pending"
     return first_that_fits(
         f"All pods fit now, but losing {worst.failure} {outcome}.",
         f"Losing {worst.failure} {outcome}.",
@@ -30,7 +30,9 @@ def describe_unsafe_plan(check: OrderCheck) -> str:
 def order_facts(check: OrderCheck) -> Iterator[str]:
     """Yield which further workloads some orders leave Pending, or which order rules out a smaller plan."""
     if check.workloads:
-        yield Essential("The outcome depends on the order in which the new pods reach the scheduler.")
+        worst = check.recommended.shortages[0]
+        share = f"{worst.orders_affected} of {worst.orders} orders"
+        yield f"That depends on the order in which the new pods reach the scheduler, and happens in {share}."
         if others := check.workloads[1:]:
             yield Essential(f"Pods of {join_names(others, 64)} can also stay Pending.")
     elif check.smaller:

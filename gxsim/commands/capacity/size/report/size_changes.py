@@ -6,37 +6,32 @@ from gxsim.analysis.capacity.requests.request_holds import HoldReason
 from gxsim.analysis.capacity.requests.right_sizing import NEW_REQUESTS, REQUEST_DECISIONS
 from gxsim.analysis.capacity.sizing.result import Sizing
 from gxsim.model.k8s.metrics import MIN_P95_SAMPLES
-from gxsim.report.common.answer import Essential, FixLine
+from gxsim.report.common.answer import Essential
+from gxsim.report.common.block import Foot
+from gxsim.util.sentences import Option, Sentence
 from gxsim.report.text.formatting import counted
 from gxsim.report.text.grid import Grid, Heading, row
 from gxsim.util.units import human_bytes, human_cpu
 
 NO_USAGE = "Requests cannot be right-sized: no pod usage was measured."
-NO_NODES = "The input has no nodes. Add them or --shape to check that the pods fit."
-ADD_HISTORY = "Add at least a day of usage to lower requests, for example with --prometheus URL."
+NO_NODES = Sentence("The input has no nodes, so the pods may not fit. Add them, or ", Option("--shape"), ".")
 MAX_DECISIONS = 3  # that get a line of their own
 
 
-def right_sizing_fixes(result: Sizing, *, writes_patches: bool) -> Iterator[FixLine]:
-    """Yield the change of requests that the plan rests on, and how to supply usage."""
-    if result.requests:
-        hint = "" if writes_patches else "; --out writes patches"
-        yield FixLine(Essential(f"First set the new requests of {counted(len(result.requests), 'workload')}{hint}."))
-    reasons = result.request_decisions.columns["reason"] if result.request_decisions else ()
-    if result.lacks_usage or HoldReason.SHORT_USAGE in reasons:
-        yield FixLine(Essential(ADD_HISTORY))
-
-
-def right_sizing_facts(result: Sizing) -> Iterator[str]:
-    """Yield where the usage behind the new requests is thin, and why others are withheld."""
+def describe_right_sizing(result: Sizing) -> Foot:
+    """Say why requests are withheld, and where the usage behind the new ones is thin."""
+    checked, assumed, not_checked = [], [], []
     for violation in result.withheld[-1:]:
-        yield f"{'Some requests' if result.requests else 'Requests'} stay as they are; otherwise {violation}."
-    yield from _describe_decisions(result)
+        checked.append(f"{'Some requests' if result.requests else 'Requests'} stay as they are; otherwise {violation}.")
+    checked += _describe_decisions(result)
+    if result.plans_nodes and result.usage and result.usage.known and not (result.requests or checked):
+        checked.append("Right-sizing changes no request.")
     if result.requests and (thin := sum(not known for known in result.requests.columns["has_history"])):
         samples = f"a single sample, or fewer than {MIN_P95_SAMPLES}"
-        yield Essential(f"Usage of {counted(thin, 'workload')} is {samples}. Check that peaks are no higher.")
-    if result.usage and result.usage.known and result.usage.is_partial:
-        yield f"Usage is known for {result.usage.known} of {result.usage.pods} pods; the others keep their requests."
+        assumed.append(Essential(f"Usage of {counted(thin, 'workload')} is {samples}. Check that peaks are no higher."))
+    if (usage := result.usage) and usage.known and usage.is_partial:
+        not_checked.append(f"Usage is known for {usage.known} of {usage.pods} pods; the others keep their requests.")
+    return Foot(checked=checked, assumed=assumed, not_checked=not_checked)
 
 
 def _describe_decisions(result: Sizing) -> Iterator[str]:
@@ -46,11 +41,12 @@ def _describe_decisions(result: Sizing) -> Iterator[str]:
         if decision["cpu_milli"] != decision["new_cpu_milli"]:
             changes.append(f"CPU {_format_change(decision['cpu_milli'], decision['new_cpu_milli'], human_cpu)}")
         if decision["memory_bytes"] != decision["new_memory_bytes"]:
-            changes.append(_format_change(decision["memory_bytes"], decision["new_memory_bytes"], human_bytes))
-        why = "admission rejects the new pods (-v)" if decision["reason"] == HoldReason.REJECTED else decision["why"]
-        yield f"Your decision: {decision['workload']} ({', '.join(changes)}); {why}."
+            memory = _format_change(decision["memory_bytes"], decision["new_memory_bytes"], human_bytes)
+            changes.append(f"memory {memory}")
+        why = "admission rejects the new pods" if decision["reason"] == HoldReason.REJECTED else decision["why"]
+        yield f"The change of {decision['workload']} ({', '.join(changes)}) is left to you: {why}."
     if more := len(decisions[MAX_DECISIONS:]):
-        yield f"The requests of {counted(more, 'more workload')} are your decision too (-v)."
+        yield f"The requests of {counted(more, 'more workload')} are left to you too."
 
 
 def decisions_grids(result: Sizing) -> Iterator[Grid]:

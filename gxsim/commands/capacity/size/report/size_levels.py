@@ -58,7 +58,7 @@ def resilience_grid(result: Sizing) -> Grid:
     columns = (
         *headings(RESILIENCE, "survive", "nodes", "cost_per_month", "cost_added_per_month", "mix"),
         Heading("Limited by", min_terminal_width=110),
-        Heading("Proven"),
+        Heading("Proven cheapest"),
     )
     return Grid(name=RESILIENCE.name, title="Cost of resilience", columns=columns, rows=tuple(rows))
 
@@ -71,7 +71,7 @@ def shape_plans_grid(plans: Table) -> Grid:
         cost = "–" if plan["nodes"] is None else format_money(plan["cost_per_month"], plan["currency"])
         proof = PROOFS[plan["proven"]]
         rows.append(row(plan["shape"], nodes, cost, proof, Cell(plan["why_not"], "bad") if plan["why_not"] else "–"))
-    columns = (Heading("Shape alone"), *headings(SHAPE_PLANS, "nodes", "cost_per_month", "proven"), Heading("Problem"))
+    columns = (Heading("With only this shape"), *headings(SHAPE_PLANS, "nodes", "cost_per_month", "proven"), Heading("Problem"))
     return Grid(name=SHAPE_PLANS.name, title="Each shape alone", columns=columns, rows=tuple(rows))
 
 

@@ -9,11 +9,16 @@ from gxsim.analysis.capacity.sizing.verification import (
     SavingVerification,
     SavingViolation,
     Situation,
+    list_new_overloads,
+    shortage_of,
 )
 from gxsim.analysis.outage.effects import Effect, Overloaded
 from gxsim.analysis.targets.judge import Status
 from gxsim.report.capacity.names import join_names
-from gxsim.report.common.answer import Essential, FixLine
+from gxsim.report.common.answer import Essential
+from gxsim.report.common.assumed import mark_assumed
+from gxsim.analysis.base.assumed_load import Assumption
+from gxsim.analysis.capacity.sizing.result import Sizing
 from gxsim.simulation.reasons import brief_text
 from gxsim.simulation.results.overloads import Bottleneck, Shortage
 from gxsim.util.units import counted
@@ -28,23 +33,18 @@ OCCASIONS = {
 }
 
 
-def list_new_overloads(verification: SavingVerification | None) -> list[SavingViolation]:
-    """List the overloads that a plan adds because its nodes lack CPU. They show that the nodes are too small or few."""
-    violations = verification.new_violations if verification else ()
-    overloads = (violation for violation in violations if violation.impact.effect is Effect.OVERLOADED)
-    return [violation for violation in overloads if shortage_of(violation).bottleneck is Bottleneck.BUSY_NODES]
+def describe_new_overloads(result: Sizing, overloads: Sequence[SavingViolation]) -> str:
+    """Say that the new nodes hold the requests, but not the usage."""
+    names = list(dict.fromkeys(violation.impact.name for violation in overloads))
+    workloads = counted(len(names), "workload") if names[1:] else names[0]
+    sentence = f"On the planned nodes, {OCCASIONS[overloads[0].situation]} overloads {workloads}."
+    return mark_assumed(sentence, find_assumption(result))
 
 
-def shortage_of(overload: SavingViolation) -> Shortage:
-    """Return what runs out in *overload*."""
-    return overload.impact.payload_as(Overloaded).overload.cause
-
-
-def new_overload_fixes(overloads: Sequence[SavingViolation]) -> Iterator[FixLine]:
-    """Yield how to get a plan without the *overloads*, if there are any."""
-    if overloads:
-        names = list(dict.fromkeys(overload.impact.name for overload in overloads))
-        yield FixLine(f"Raise the CPU requests of {join_names(names, 40)} to what the pods use, and size again.")
+def find_assumption(result: Sizing) -> Assumption | None:
+    """Return the assumed usage or rate behind the first overload that new nodes add."""
+    overloads = [] if result.overload or result.is_enough else list_new_overloads(result.verification)
+    return result.beginning.assumed.find_for_shortage(shortage_of(overloads[0])) if overloads else None
 
 
 def describe_other_harm(verification: SavingVerification | None) -> Iterator[str]:
@@ -88,18 +88,12 @@ def _describe_doubt(check: Check) -> str:
         case CheckDoubt.NO_ZONES:
             return "a target names zone failures, but no node has a zone"
         case CheckDoubt.DRAIN_UNDECIDED:
-            return "gxsim drain --all is blocked, or lacks input"
+            return "a drain of all nodes is blocked, or lacks input"
         case CheckDoubt.USAGE_GAPS:
             return f"the usage of {join_names(check.doubted, 36)} has gaps"
         case CheckDoubt.UNFOLLOWED_HPAS:
             return f"a metric of HPA {join_names(check.doubted, 36)} is not replayed"
     return f"{counted(check.unknown, 'failure')} could not be simulated"
-
-
-def verification_fixes(verification: SavingVerification | None) -> Iterator[FixLine]:
-    """Yield how to get a verified plan although an HPA cannot be replayed."""
-    if verification and any(check.doubt is CheckDoubt.UNFOLLOWED_HPAS for check in verification.checks):
-        yield FixLine(Essential("Add --max-replicas to keep capacity for every pod that HPAs can add."))
 
 
 def verification_facts(verification: SavingVerification | None) -> Iterator[str]:
@@ -108,8 +102,8 @@ def verification_facts(verification: SavingVerification | None) -> Iterator[str]
         return
     names = sorted({violation.impact.name for check in verification.checks for violation in check.violations})
     allowance = " beyond the targets" if verification.has_targets else ""
-    yield f"No {'new ' if names else ''}outage or overload{allowance} in {verification.scope}."
+    yield f"The plan has no {'new ' if names else ''}outage or overload{allowance} in {verification.scope}."
     if verification.has_targets and verification.verdict is Verdict.OK:
         yield "All recovery targets hold."
     if names:
-        yield f"Already at risk before this change: {join_names(names, 36)} (see gxsim survive)."
+        yield f"Failures already harm {join_names(names, 36)} before this change."

@@ -1,0 +1,198 @@
+"""Turn the plan of ``size`` into advice. Only nodes that its search has added or drained as printed are a ``Fix``."""
+
+from collections.abc import Callable, Iterator, Sequence
+from dataclasses import dataclass, replace
+
+from gxsim.analysis.advice.candidate import Candidate, Finding
+from gxsim.analysis.advice.question import ChangedCluster, Question, Reply
+from gxsim.analysis.advice.try_fix import TrialBudget, try_fix
+from gxsim.analysis.base.change import Change
+from gxsim.analysis.base.fix_table import Fix, Label, Measure, MeasuredFinding
+from gxsim.analysis.base.result import tables_by_name
+from gxsim.analysis.capacity.capacity_fixes import Concern
+from gxsim.analysis.capacity.load_relief import SETTINGS
+from gxsim.analysis.capacity.peak import scale_to_recorded_peak
+from gxsim.analysis.capacity.pending_findings import (
+    MAX_QUICK_PODS,
+    advise_on_moves,
+    build_pending_finding,
+    choose_budget,
+    list_plain_nodes,
+    measure_pending_again,
+)
+from gxsim.analysis.capacity.sizing.load_changes import LOAD_CHANGES, LoadChanges
+from gxsim.analysis.capacity.sizing.result import MIXES, REMOVED, SCHEDULED, Rows, Sizing
+from gxsim.analysis.edits.edits import list_changes
+from gxsim.analysis.edits.revisions import Revision
+from gxsim.analysis.placement.admission_denials import describe_quota_limits
+from gxsim.analysis.placement.place import place_case
+from gxsim.analysis.remediation.fixes import Objection, ObjectionCode
+from gxsim.commands.capacity.size.concerns import SizeConcern
+from gxsim.commands.capacity.size.preconditions import advise_on_obstacles, advise_on_prices, list_first_steps
+from gxsim.commands.capacity.size.resilience_table import describe_mix, format_monthly_cost
+from gxsim.loader.case import Case
+from gxsim.util.sentences import NodeName, Option, Sentence, gxsim_command, join_sentences
+from gxsim.util.units import counted, listed
+
+MAX_NAMED_NODES, MAX_NAMED_RAISES = 6, 3
+ADDED_NODES = Measure(MIXES.name, "nodes", (("plan", SCHEDULED),))
+
+
+@dataclass(frozen=True)
+class SizeQuestion:
+    """The question of ``size``. With further changes, *ask* answers it again, and *change* only builds its input."""
+
+    ask: Callable[[Sequence[Change]], Sizing]
+    change: Callable[[Sequence[Change]], Case]
+
+
+def find_fixes(result: Sizing, question: SizeQuestion) -> list[Fix]:
+    """Return all rows of the table ``fixes`` for the *result* of *question*."""
+    fixes = [*advise_on_obstacles(result), *list_first_steps(result)]
+    if result.lacks_n_minus_1:
+        fixes += _advise_on_node_failure(result, question)
+    elif result.load_changes and result.load_changes.raises:
+        fixes += _advise_on_load(result, result.load_changes, question)
+    elif result.rows_of(SCHEDULED) or result.replaced_pool:
+        fixes += _advise_on_addition(result, question)
+    if result.rows_of(REMOVED):
+        fixes.append(_advise_on_removal(result))
+    return [*fixes, *advise_on_prices(result)]
+
+
+def _rests_on_other_changes(result: Sizing) -> bool:
+    """Return True if the plan holds only after changes that its own options do not make."""
+    has_new_limits = result.raised_quotas or result.replica_caps or result.load_changes
+    return bool(result.requests or has_new_limits or not result.passed)
+
+
+def _list_new_nodes(added: Rows) -> tuple[Change, ...]:
+    return tuple(Change("add_node", entry["option"].removeprefix("--add-node ")) for entry in added)
+
+
+def _describe_nodes(added: Rows) -> str:
+    cost = format_monthly_cost(added)
+    return f"{describe_mix(added)} for {cost}" if cost else describe_mix(added)
+
+
+def _advise_on_addition(result: Sizing, question: SizeQuestion) -> Iterator[Fix]:
+    """Yield the nodes to add, after any moves or setting that would spare them."""
+    added, subjects = result.rows_of(SCHEDULED), (SizeConcern.ADDITION,)
+    if result.state is None:
+        return
+    if result.replaced_pool:
+        first = f"Add {_describe_nodes(added)}. Then drain" if added else "Drain"
+        yield Fix(Label.TO_DO, f"{first} and remove the old nodes of pool {result.replaced_pool}, one at a time.", subjects)
+        return
+    if not result.present:
+        yield Fix(Label.TO_DO, f"Create {_describe_nodes(added)}.", subjects)
+        return
+    cheaper = [*advise_on_moves(result.moves, SizeConcern.ADDITION), *_try_setting(result, question)]
+    yield from cheaper
+    changes, verb = _list_new_nodes(added), "Otherwise, add" if cheaper else "Add"
+    is_doubtful = result.depends_on_order or result.overload or (result.verification and result.verification.added)
+    if is_doubtful or _rests_on_other_changes(result) or any(fix.label is Label.FIX for fix in cheaper):
+        yield Fix(Label.TO_DO, f"{verb} {_describe_nodes(added)}.", subjects, changes=changes)
+        return
+    measured = MeasuredFinding(ADDED_NODES, max(entry["nodes"] for entry in added), 0)
+    text = f"{verb} {_describe_nodes(added)} (then no more nodes are needed)."
+    yield Fix(Label.FIX, text, subjects, changes=changes, findings=(measured,))
+
+
+def _try_setting(result: Sizing, question: SizeQuestion) -> Iterator[Fix]:
+    """Yield the setting that lifts the limit behind the new nodes, unless it fails to spare any."""
+    if result.limit is None or result.limit.setting is None or result.changed is None:
+        return
+    finding = Finding(
+        (SizeConcern.ADDITION,),
+        (ADDED_NODES,),
+        [Candidate.from_proposal(result.limit.setting, result.changed.cluster)],
+        lambda _, after: "then fewer new nodes are needed" if after else "then no new node is needed",
+    )
+
+    def ask(changed: ChangedCluster) -> Reply:
+        again = question.ask(changed.changes)
+        return Reply(tables_by_name(again.mixes), again.verdict)
+
+    trial = Question(result.changed, Reply(tables_by_name(result.mixes), result.verdict), ask)
+    yield from (fix for fix in try_fix(trial, [finding], _afford_search(result)) if fix.label is not Label.NO_FIX)
+
+
+def _afford_search(result: Sizing) -> TrialBudget:
+    """Return the budget for trials that repeat the whole search, which only a small cluster can afford."""
+    is_small = result.state is not None and len(result.state.pod_names) <= MAX_QUICK_PODS
+    return TrialBudget() if is_small else TrialBudget(0, 0)
+
+
+def _advise_on_node_failure(result: Sizing, question: SizeQuestion) -> Iterator[Fix]:
+    """Yield the setting or the nodes after which a node failure leaves no pod Pending, and how to go on."""
+    proposal, state, case = result.pending_fix, result.state, result.changed
+    assert state is not None and case is not None
+    if proposal is None:
+        command = gxsim_command("size", Option("--survive", "node"), *result.options)
+        yield Fix(Label.TO_DO, "Find the nodes to add for a node failure.", (Concern.NODE_FAILURE,), commands=(command,))
+        return
+
+    def ask(changed: ChangedCluster) -> Reply:
+        again = question.change(changed.changes) if result.is_changed else changed.case
+        placed = place_case(scale_to_recorded_peak(again))
+        return Reply(tables_by_name(measure_pending_again(placed.state, again.profile, changed.findings)))
+
+    finding = build_pending_finding(proposal, result.pending_pods, state, is_for_now=False)
+    moves_pods = not list_plain_nodes(proposal, state)  # Empty nodes harm nobody.
+    trial = Question(case, Reply(tables_by_name(result.pending_pods)), ask, checks_cluster=moves_pods)
+    yield from try_fix(trial, [finding], choose_budget(state))
+
+
+def _advise_on_load(result: Sizing, load: LoadChanges, question: SizeQuestion) -> list[Fix]:
+    """Try the nodes, quotas and raises together, because the search has made them one after another."""
+    added = result.rows_of(SCHEDULED)
+    if len(load.raises) > MAX_NAMED_RAISES:
+        settings = listed(list(dict.fromkeys(SETTINGS[relief.lever] for relief in load.raises)))
+        workloads = counted(len({relief.cause.subject for relief in load.raises}), "workload")
+        raises = Sentence(f"{settings} of {workloads} to the values in ", Option("--table", LOAD_CHANGES.name))
+    else:
+        raises = Sentence(listed([relief.describe() for relief in load.raises]))
+    steps = [f"{'Add' if result.present else 'Create'} {_describe_nodes(added)}"] if added else []
+    steps += [f"Raise {describe_quota_limits(load.quotas)}"] if load.quotas else []
+    text = join_sentences([*steps, ("Then raise " if steps else "Raise ") + raises], ". ")
+    has_options = result.present and not (result.replaced_pool or result.raised_quotas or result.replica_caps)
+    changes = (*_list_new_nodes(added), *list_changes(load.changes)) if has_options else ()
+    measure = Measure(LOAD_CHANGES.name)
+    finding = Finding((SizeConcern.LOAD,), (measure,), [Candidate(text, changes)], lambda *_: "then they carry this load")
+
+    def ask(changed: ChangedCluster) -> Reply:
+        again = question.ask(changed.changes)
+        if not again.is_enough or (again.load_changes and again.load_changes.raises):
+            return Reply({}, measured={measure: None})
+        left = len(again.load_changes.table) if again.load_changes else 0
+        return Reply({}, again.verdict, measured={measure: left})
+
+    assert result.case is not None
+    first = Revision.first(result.case)  # ``ask`` applies the changes itself, as the command does.
+    reply = Reply(tables_by_name(load.table), result.verdict)
+    trial = Question(result.case, reply, ask, apply=lambda _: first, checks_cluster=False)
+    return try_fix(trial, [finding], _afford_search(result))
+
+
+def _advise_on_removal(result: Sizing) -> Fix:
+    """Return the nodes to remove, which is a ``Fix`` if the verification of that saving leaves no doubt."""
+    removed, verification = result.rows_of(REMOVED), result.verification
+    names = [entry["shape"] for entry in removed]
+    nodes = Sentence(f"the {len(names)} nodes in ", Option("--table", MIXES.name))
+    if len(names) <= MAX_NAMED_NODES:
+        nodes = join_sentences([join_sentences(map(NodeName, names[:-1]), ", "), NodeName(names[-1])], " and ")
+    text = "Drain and remove " + nodes + (", one at a time" if names[1:] else "")
+    changes, subjects = tuple(Change("remove_node", name) for name in names), (SizeConcern.REMOVAL,)
+    is_verified = verification and result.has_saving and not (verification.added or verification.checks[-1].error)
+    if not is_verified or result.overload or _rests_on_other_changes(result):
+        return Fix(Label.TO_DO, text + ".", subjects, changes=changes)
+    cost = format_monthly_cost(removed)
+    measures = (Measure(MIXES.name, "", (("shape", name), ("plan", REMOVED))) for name in names)
+    return Fix(
+        Label.FIX,
+        text + (f" (saves {cost})." if cost else f" (frees {counted(len(names), 'node')})."),
+        subjects,
+        changes=changes,
+        findings=tuple(MeasuredFinding(measure, 1, 0) for measure in measures),
+    )

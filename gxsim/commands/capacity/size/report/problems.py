@@ -1,0 +1,219 @@
+"""List the blocks of ``size``: what stands in the way of its plan, the plan itself, and what it leaves open."""
+
+from collections.abc import Iterator, Sequence
+
+from gxsim.analysis.base.fix_table import Fix, select_fixes
+from gxsim.analysis.base.verdict import Verdict
+from gxsim.analysis.capacity.capacity_fixes import Concern
+from gxsim.analysis.capacity.sizing.limit import RESERVE, RESOURCE, RULE
+from gxsim.analysis.capacity.sizing.result import REMOVED, SCHEDULED, Sizing
+from gxsim.analysis.capacity.sizing.verification import list_new_overloads
+from gxsim.commands.capacity.size.concerns import SizeConcern
+from gxsim.commands.capacity.size.report.headline import count_nodes, describe_failures, describe_goal, describe_no_fit
+from gxsim.commands.capacity.size.report.idle import autoscaler_facts
+from gxsim.commands.capacity.size.report.orders import describe_unsafe_plan, order_facts
+from gxsim.commands.capacity.size.report.size_changes import NO_USAGE
+from gxsim.commands.capacity.size.report.size_levels import limit_label
+from gxsim.commands.capacity.size.report.verification import describe_new_overloads, describe_other_harm, describe_problems
+from gxsim.report.capacity.large_pods import describe_preemption_saving
+from gxsim.report.capacity.load import describe_overload, name_bottleneck, shortfall_facts
+from gxsim.report.capacity.names import join_names
+from gxsim.report.capacity.problems import (
+    MAX_NAMES_LENGTH,
+    Problem,
+    explain_pending,
+    list_growth_problems,
+    list_reserve_problems,
+    title_pending,
+)
+from gxsim.report.capacity.rejections import describe_rejection
+from gxsim.report.common.scheduler_reasons import overuse_sentences
+from gxsim.report.text.formatting import counted, listed, plural
+from gxsim.util.sentences import join_sentences
+
+
+def list_obstacles(result: Sizing) -> list[Problem]:
+    """List the problems that the plan does not solve. The first belongs in the headline."""
+    return [
+        *_list_admission_problems(result),
+        *list_growth_problems(result.added, result.replica_caps),
+        *_list_plan_problems(result),
+        *list_reserve_problems(result.reserve_check),
+        *_list_missing_input(result),
+    ]
+
+
+def _name(workloads: Sequence[str]) -> str:
+    return join_names(workloads, MAX_NAMES_LENGTH)
+
+
+def _list_admission_problems(result: Sizing) -> Iterator[Problem]:
+    """Yield the pods that cannot start on any node."""
+    if workloads := result.unattached:
+        lead = f"{counted(len(workloads), 'pod')} of {_name(workloads)} cannot attach a ReadWriteOnce volume."
+        why = "Its ReadWriteOnce volume is attached to another node."
+        yield Problem((SizeConcern.UNATTACHED,), Verdict.DEGRADED, f"{_name(workloads)}: cannot start", why, lead)
+    if rejected := list(result.beginning.refused.typed_rows()):
+        names, pods = [str(entry["workload"]) for entry in rejected], sum(entry["missing"] for entry in rejected)
+        title = f"{_name(names)}: {counted(pods, 'pod')} {plural(pods, 'is', 'are')} rejected"
+        why = f"Admission rejects {plural(len(names), 'it', names[0])}: {describe_rejection(rejected[0]['why']).rstrip('.')}."
+        lead = f"Admission rejects {counted(pods, 'pod')} of {_name(names)}."
+        yield Problem(tuple(names), Verdict.DEGRADED, title, why, lead)
+    if pending := [name for name, is_pending in result.control_plane_workloads.items() if is_pending]:
+        lead = f"Pods of {_name(pending)} stay Pending without another control-plane node."
+        yield _describe_control_plane(f"{_name(pending)}: pods stay Pending", Verdict.DEGRADED, lead)
+    if result.is_loss_asked and result.not_replaced:
+        yield _describe_not_replaced(result, Verdict.DEGRADED)
+
+
+def _describe_control_plane(title: str, harm: Verdict, lead: str = "") -> Problem:
+    why = "They need another control-plane node, and the plan covers only workers."
+    return Problem((SizeConcern.CONTROL_PLANE,), harm, title, why, lead)
+
+
+def _describe_not_replaced(result: Sizing, harm: Verdict) -> Problem:
+    names, (first, cause) = _name(list(result.not_replaced)), next(iter(result.not_replaced.items()))
+    why = f"Admission would reject a new pod of {first}: {cause.rstrip('.')}."
+    lead = f"Pods of {names} cannot be recreated after a failure."
+    return Problem((SizeConcern.NOT_REPLACED,), harm, f"{names}: cannot be recreated after a failure", why, lead)
+
+
+def _list_plan_problems(result: Sizing) -> Iterator[Problem]:
+    """Yield the harm that remains with the recommended nodes."""
+    if result.order_check and result.depends_on_order and not result.is_enough:
+        yield _describe_order(result)._replace(lead=describe_unsafe_plan(result.order_check))
+    if overload := result.overload:
+        lead = next(describe_overload(overload))
+        title = f"{_name([str(entry.workload) for entry in overload.workloads])}: overloaded despite this plan"
+        why = f"The bottleneck is: {name_bottleneck(overload.workloads[0].bottleneck)}."
+        yield Problem((SizeConcern.OVERLOAD,), Verdict.AT_RISK, title, join_sentences([why, *shortfall_facts(overload)]), lead)
+    elif result.load_changes and (decisions := result.load_changes.decisions):
+        title = f"{_name([str(relief.cause.subject) for relief in decisions])}: more replicas or nodes do not help"
+        why = f"At this load, the bottleneck is: {name_bottleneck(decisions[0].cause.limited_by)}."
+        yield Problem((SizeConcern.OVERLOAD,), Verdict.WARNING, title, why)
+    if (verification := result.verification) is None:
+        return
+    keys = (SizeConcern.VERIFICATION,)
+    if overloads := [] if result.overload or result.is_enough else list_new_overloads(verification):
+        why = join_sentences(["The pods use more CPU than they request.", *describe_other_harm(verification)])
+        yield Problem(keys, Verdict.AT_RISK, "The plan: too little CPU for the usage", why, describe_new_overloads(result, overloads))
+    elif sentences := list(describe_problems(verification)):
+        outcome = "is not known to be safe" if verification.verdict is Verdict.UNKNOWN else "is not safe"
+        yield Problem(keys, verification.verdict, f"The plan: {outcome}", join_sentences(sentences), sentences[0])
+
+
+def _describe_order(result: Sizing) -> Problem:
+    assert result.order_check is not None
+    title = f"{_name(result.order_check.workloads)}: can stay Pending after a failure"
+    return Problem((SizeConcern.ORDER,), Verdict.AT_RISK, title, join_sentences(order_facts(result.order_check)))
+
+
+def _list_missing_input(result: Sizing) -> Iterator[Problem]:
+    if len(result.currencies) > 1 and result.state is not None:
+        why = f"The prices are in {listed([*filter(None, result.currencies)])}, so the plan only has the fewest nodes."
+        lead = "The cheapest plan is unknown, because prices are in several currencies."
+        yield Problem((SizeConcern.CURRENCIES,), Verdict.UNKNOWN, "The shapes: prices cannot be compared", why, lead)
+    if result.lacks_usage:
+        why = "The input holds no measured usage of pods."
+        yield Problem((SizeConcern.USAGE,), Verdict.UNKNOWN, "Requests: cannot be right-sized", why, NO_USAGE)
+
+
+def list_steps(result: Sizing, fixes: Sequence[Fix]) -> Iterator[Problem]:
+    """Yield the steps of the plan, in the order in which to take them."""
+    if result.requests:
+        title = f"{_name(list(result.requests.columns['workload']))}: requests differ from usage"
+        why = "The table has the new requests, and the plan for nodes assumes them."
+        yield Problem((SizeConcern.REQUESTS,), Verdict.OK, title, why if result.plans_nodes else "The table has the new requests.")
+    if not result.plans_nodes:
+        return
+    if result.state is None:
+        yield _describe_no_fit(result)
+    elif result.lacks_n_minus_1 and result.shortage:
+        yield _describe_node_failure(result)
+    elif result.load_changes and (raises := result.load_changes.raises):
+        title = f"{_name([str(relief.cause.subject) for relief in raises])}: too little capacity for this load"
+        limits = listed(list(dict.fromkeys(name_bottleneck(relief.cause.limited_by) for relief in raises)))
+        why = f"Without a change, the bottleneck is: {limits}."
+        yield Problem((SizeConcern.LOAD, SizeConcern.ADDITION), Verdict.AT_RISK, title, why)
+    elif select_fixes(fixes, [SizeConcern.ADDITION]):
+        yield _describe_addition(result)
+    if result.local_volumes:
+        volumes = counted(len(result.local_volumes), "local volume")
+        lead = f"The data of {volumes} stays on the old nodes."
+        why = "A local PV cannot move with its pod."
+        yield Problem((SizeConcern.LOCAL_VOLUMES,), Verdict.WARNING, f"{volumes}: on nodes that go", why, lead)
+    if removed := result.rows_of(REMOVED):
+        why = f"{plural(len(removed), 'Its', 'Their')} pods fit on the other nodes"
+        why += f", which still have capacity for {describe_failures(result)}."
+        kept = autoscaler_facts(result.scale_down) if result.scale_down else ()
+        title = f"The cluster: {count_nodes(removed)} more than it needs"
+        yield Problem((SizeConcern.REMOVAL,), Verdict.OK, title, join_sentences([why, *kept]))
+
+
+def _describe_no_fit(result: Sizing) -> Problem:
+    keys = (SizeConcern.NO_FIT,)
+    if result.shortage is None or not result.shortage.reason:
+        return Problem(keys, Verdict.BLOCKED, "The cluster: no set of these nodes is enough", describe_no_fit(result))
+    return Problem(keys, Verdict.BLOCKED, title_pending(result.shortage), explain_pending(result.shortage))
+
+
+def _describe_node_failure(result: Sizing) -> Problem:
+    shortage = result.shortage
+    assert shortage is not None
+    why = [explain_pending(shortage)]
+    if result.order_check and result.depends_on_order:
+        why += order_facts(result.order_check)
+    if shortage.pinned:
+        why.append(f"That node also has {counted(shortage.pinned, 'pod')} that cannot move, not even to a new node.")
+    return Problem((Concern.NODE_FAILURE,), Verdict.AT_RISK, title_pending(shortage), join_sentences(why))
+
+
+def _describe_addition(result: Sizing) -> Problem:
+    added = result.rows_of(SCHEDULED)
+    if result.replaced_pool:
+        title = f"Pool {result.replaced_pool}: needs {count_nodes(added, 'new node')} {describe_goal(result)}"
+    elif result.present:
+        title = f"The cluster: {count_nodes(added)} too few {describe_goal(result)}"
+    else:
+        title = f"A new cluster: needs {count_nodes(added)} {describe_goal(result)}"
+    why = [explain_limit(result)]
+    if result.order_check and not result.depends_on_order:
+        why += order_facts(result.order_check)
+    why += [describe_preemption_saving(result.preemption_saving)] if result.preemption_saving else []
+    return Problem((SizeConcern.ADDITION,), Verdict.AT_RISK if result.needs_nodes else Verdict.OK, title, join_sentences(why))
+
+
+def explain_limit(result: Sizing) -> str:
+    """Say which resource, scheduling rule or reserve prevents a smaller cluster. It is empty if none is known."""
+    if (limit := result.limit) is None:
+        return ""
+    if limit.kind == RESOURCE:
+        nodes = f"the {counted(limit.nodes, 'node')} that these pods may use"
+        is_subset = result.state is not None and limit.nodes < result.state.node_exists.sum()
+        requested = f"{limit.share:.0%} of it is requested" + (f" on {nodes}" if is_subset else "")
+        return f"Fewer nodes would lack {limit_label(limit)}. With this plan, {requested}."
+    if limit.kind == RESERVE:
+        return f"Fewer nodes would miss {limit_label(limit)}."
+    workload = f" for {join_names([limit.workload], 36)}" if limit.kind == RULE else ""
+    return f"Fewer nodes are ruled out by {limit_label(limit)}{workload}."
+
+
+def list_leftovers(result: Sizing, fixes: Sequence[Fix]) -> Iterator[Problem]:
+    """Yield the lesser problems that the plan leaves. Each with a lead adds it to the headline."""
+    if result.unplaceable:
+        names = _name(result.unplaceable)
+        why = "No node on offer would take them, so the plan is for the other pods."
+        lead = f"Pods of {names} stay Pending, and more such nodes would not help."
+        yield Problem((Concern.STUCK_PODS,), Verdict.WARNING, f"{names}: pods stay Pending", why, lead)
+    if result.has_unusable_spare and not result.is_loss_asked:
+        yield _describe_not_replaced(result, Verdict.WARNING)
+    if result.depends_on_order and result.is_enough and not result.lacks_n_minus_1:
+        yield _describe_order(result)
+    if result.control_plane_workloads and not any(result.control_plane_workloads.values()):
+        title = f"{_name(list(result.control_plane_workloads))}: pods stay Pending after a failure"
+        yield _describe_control_plane(title, Verdict.WARNING)
+    for why in overuse_sentences(result.overuse):
+        yield Problem((SizeConcern.OVERUSE,), Verdict.WARNING, "The plan: pods use more than they request", why)
+    if not result.lacks_usage and select_fixes(fixes, [SizeConcern.USAGE]):
+        why = "The usage is too short to show the peaks, so these requests stay as they are."
+        yield Problem((SizeConcern.USAGE,), Verdict.WARNING, "Requests: may be too high", why)
