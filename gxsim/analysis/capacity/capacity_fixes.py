@@ -4,7 +4,6 @@ from collections.abc import Collection, Iterator, Sequence
 from enum import StrEnum
 
 from gxsim.analysis.base.fix_table import Fix, Label
-from gxsim.analysis.buying.shortage import PendingPods
 from gxsim.analysis.capacity.load.load_result import N_MINUS_1, LoadLimits
 from gxsim.analysis.edits.demand_growth import AddedDemand
 from gxsim.analysis.edits.replica_growth import ReplicaCap, describe_raising_maximum

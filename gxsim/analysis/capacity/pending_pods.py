@@ -7,12 +7,12 @@ from typing import NamedTuple
 
 from gxsim.analysis.buying.shortage import PendingPods
 from gxsim.analysis.edits.stand_ins import find_original
-from gxsim.analysis.runs.parallel import Nodes
-from gxsim.analysis.runs.pinned_pods import list_pods_needing_nodes, list_unplaced_pods
-from gxsim.analysis.runs.reschedule import choose_node_sets, simulate_rescheduling
 from gxsim.analysis.remediation.causes import Unavailability
 from gxsim.analysis.remediation.proposal import Proposal
 from gxsim.analysis.remediation.unblock import Unblocker
+from gxsim.analysis.runs.parallel import Nodes
+from gxsim.analysis.runs.pinned_pods import list_pods_needing_nodes, list_unplaced_pods
+from gxsim.analysis.runs.reschedule import choose_node_sets, simulate_rescheduling
 from gxsim.kube.scheduler import SchedulerProfile
 from gxsim.kube.state import ClusterState, pod_workload_key
 from gxsim.model.base.table import Column, Table, TableSchema

@@ -12,7 +12,6 @@ from gxsim.cli.common.edits import Edits, with_edits
 from gxsim.cli.common.output import Files, NoAutoscaling, Scheduler, Shapes, Strict, Variables
 from gxsim.cli.common.targets import MaxDowntime, Suites
 from gxsim.cli.common.view import View, with_view
-from gxsim.util.shell_command import command_words
 
 
 @with_view()

@@ -3,11 +3,9 @@
 from collections.abc import Iterator, Sequence
 
 from gxsim.analysis.edits.demand_growth import AddedDemand
-from gxsim.analysis.edits.replica_growth import ReplicaCap, describe_raising_maximum
-from gxsim.analysis.placement.admission_denials import describe_quota_fix
+from gxsim.analysis.edits.replica_growth import ReplicaCap
 from gxsim.report.capacity.names import join_names
-from gxsim.report.common.answer import FixLine
-from gxsim.report.text.formatting import counted, listed, plural
+from gxsim.report.text.formatting import counted, listed
 
 
 def describe_added_pods(added: AddedDemand | None) -> Iterator[str]:

@@ -28,7 +28,6 @@ from gxsim.report.capacity.names import join_names, join_nodes, shared_namespace
 from gxsim.report.common.answer import Essential, FixLine
 from gxsim.report.common.assumed import assumed_caveats
 from gxsim.report.common.block import Block, NextStep
-from gxsim.report.common.proposals import proposal_fix
 from gxsim.report.text.formatting import counted, listed, plural
 from gxsim.report.text.grid import Cell, Grid, Heading, row
 from gxsim.simulation.reasons import brief_text

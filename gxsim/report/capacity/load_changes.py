@@ -2,11 +2,7 @@
 
 from collections.abc import Iterator
 
-from gxsim.analysis.capacity.load_relief import Lever
 from gxsim.analysis.capacity.sizing.load_changes import LOAD_CHANGES, LoadChanges
-from gxsim.report.common.answer import FixLine
-from gxsim.report.common.proposals import proposal_fix
-from gxsim.report.text.formatting import listed
 from gxsim.report.text.grid import Grid, Heading, row
 
 

@@ -3,9 +3,8 @@
 from collections.abc import Iterator, Sequence
 
 from gxsim.analysis.placement.price_basis import PriceBasis, build_price_option
-from gxsim.util.sentences import Option, Sentence
-from gxsim.loader.nodes.prices import PRICE
 from gxsim.report.text.formatting import listed
+from gxsim.util.sentences import Option, Sentence
 from gxsim.util.units import counted, plural
 
 MAX_TARGETS = 4

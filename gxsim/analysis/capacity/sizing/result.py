@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING, Any
 import numpy as np
 
 from gxsim.analysis.after.final_state import FinalState
+from gxsim.analysis.base.fix_table import FIXES
 from gxsim.analysis.base.result import CommandResult, tables_by_name
 from gxsim.analysis.base.verdict import Verdict, derive_verdict
 from gxsim.analysis.binpacking.kinds import FailureTolerance
@@ -18,6 +19,7 @@ from gxsim.analysis.buying.shortage import PendingPods
 from gxsim.analysis.capacity.feasibility import enumerate_failures, find_unattached_pods
 from gxsim.analysis.capacity.large_pods import PreemptionSaving
 from gxsim.analysis.capacity.load.load_result import LoadOverload
+from gxsim.analysis.capacity.pending_pods import PENDING_PODS
 from gxsim.analysis.capacity.raised_quotas import RaisedQuotas, merge_limits
 from gxsim.analysis.capacity.requests.request_holds import HoldReason
 from gxsim.analysis.capacity.sizing.limit import SizeLimit, surviving_nodes
@@ -48,8 +50,6 @@ from gxsim.model.base.notes import LEFT_OUT, Action, Note
 from gxsim.model.base.table import Column, Table, TableSchema
 from gxsim.model.k8s.node import ARCH, Node, zone_of
 from gxsim.model.spec.expectation import Expectation
-from gxsim.analysis.base.fix_table import FIXES
-from gxsim.analysis.capacity.pending_pods import PENDING_PODS
 from gxsim.util.sentences import Option
 from gxsim.util.units import listed
 

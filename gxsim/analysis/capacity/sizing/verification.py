@@ -10,8 +10,6 @@ from enum import Enum, StrEnum, auto
 from functools import cached_property
 from typing import NamedTuple
 
-from gxsim.analysis.outage.effects import Effect, Overloaded
-from gxsim.simulation.results.overloads import Bottleneck, Shortage
 from gxsim.analysis.base.verdict import Verdict, derive_verdict
 from gxsim.analysis.binpacking.kinds import FailureTolerance
 from gxsim.analysis.capacity.reserves import Reserves
@@ -21,7 +19,7 @@ from gxsim.analysis.inputs.input_summary import summarise_input
 from gxsim.analysis.inputs.replay_case import ReplayPeriod, choose_replay_period, prepare_replay
 from gxsim.analysis.outage.comparison import find_regressions
 from gxsim.analysis.outage.damage import Damage
-from gxsim.analysis.outage.effects import Effect
+from gxsim.analysis.outage.effects import Effect, Overloaded
 from gxsim.analysis.outage.failure_sweep import MAX_EXHAUSTIVE, FailureSweep
 from gxsim.analysis.outage.impact import Impact
 from gxsim.analysis.outage.observed_run import ObservedRun
@@ -41,6 +39,7 @@ from gxsim.loader.case import Case
 from gxsim.model.base.object_ref import ObjectRef
 from gxsim.model.base.table import Column, Table, TableSchema
 from gxsim.model.spec.suite import Disruption
+from gxsim.simulation.results.overloads import Bottleneck, Shortage
 from gxsim.util.units import counted, human_duration, listed
 
 NOISE_S = 120.0  # assumed: on other nodes, a violation that exists today may last this much longer through timing alone

@@ -40,9 +40,9 @@ from gxsim.analysis.capacity.pending_pods import (
     find_pending_after,
     list_pending_pods,
     name_workload,
+    propose_for_pending,
     tabulate_pending,
 )
-from gxsim.analysis.capacity.pending_pods import propose_for_pending
 from gxsim.analysis.capacity.raised_quotas import merge_limits, raise_rejecting_quotas
 from gxsim.analysis.capacity.requests.request_advice import request_advice
 from gxsim.analysis.capacity.sizing.sizer import size_for_node_failure
@@ -74,12 +74,10 @@ from gxsim.analysis.placement.resource_measures import (
 from gxsim.analysis.placement.totals import sum_capacity
 from gxsim.analysis.placement.unschedulable import INELIGIBLE_NODES
 from gxsim.analysis.placement.webhook_failures import WebhookFailures
-from gxsim.analysis.remediation.causes import Unavailability
 from gxsim.analysis.remediation.proposal import Proposal
 from gxsim.analysis.remediation.remedy import Remedy
 from gxsim.analysis.remediation.unblock import Unblocker
 from gxsim.analysis.runs.reschedule import (
-    choose_node_sets,
     find_stranded_pods,
     reschedule_stranded_pods,
 )

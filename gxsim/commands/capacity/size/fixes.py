@@ -1,7 +1,7 @@
 """Turn the plan of ``size`` into advice. Only nodes that its search has added or drained as printed are a ``Fix``."""
 
 from collections.abc import Callable, Iterator, Sequence
-from dataclasses import dataclass, replace
+from dataclasses import dataclass
 
 from gxsim.analysis.advice.candidate import Candidate, Finding
 from gxsim.analysis.advice.question import ChangedCluster, Question, Reply
@@ -10,8 +10,8 @@ from gxsim.analysis.base.change import Change
 from gxsim.analysis.base.fix_table import Fix, Label, Measure, MeasuredFinding
 from gxsim.analysis.base.result import tables_by_name
 from gxsim.analysis.capacity.capacity_fixes import Concern
+from gxsim.analysis.capacity.changes import scale_to_recorded_peak
 from gxsim.analysis.capacity.load_relief import SETTINGS
-from gxsim.analysis.capacity.peak import scale_to_recorded_peak
 from gxsim.analysis.capacity.pending_findings import (
     MAX_QUICK_PODS,
     advise_on_moves,
@@ -26,7 +26,6 @@ from gxsim.analysis.edits.edits import list_changes
 from gxsim.analysis.edits.revisions import Revision
 from gxsim.analysis.placement.admission_denials import describe_quota_limits
 from gxsim.analysis.placement.place import place_case
-from gxsim.analysis.remediation.fixes import Objection, ObjectionCode
 from gxsim.commands.capacity.size.concerns import SizeConcern
 from gxsim.commands.capacity.size.preconditions import advise_on_obstacles, advise_on_prices, list_first_steps
 from gxsim.commands.capacity.size.resilience_table import describe_mix, format_monthly_cost
@@ -82,7 +81,9 @@ def _advise_on_addition(result: Sizing, question: SizeQuestion) -> Iterator[Fix]
         return
     if result.replaced_pool:
         first = f"Add {_describe_nodes(added)}. Then drain" if added else "Drain"
-        yield Fix(Label.TO_DO, f"{first} and remove the old nodes of pool {result.replaced_pool}, one at a time.", subjects)
+        yield Fix(
+            Label.TO_DO, f"{first} and remove the old nodes of pool {result.replaced_pool}, one at a time.", subjects
+        )
         return
     if not result.present:
         yield Fix(Label.TO_DO, f"Create {_describe_nodes(added)}.", subjects)
@@ -127,10 +128,13 @@ def _afford_search(result: Sizing) -> TrialBudget:
 def _advise_on_node_failure(result: Sizing, question: SizeQuestion) -> Iterator[Fix]:
     """Yield the setting or the nodes after which a node failure leaves no pod Pending, and how to go on."""
     proposal, state, case = result.pending_fix, result.state, result.changed
-    assert state is not None and case is not None
+    assert state is not None
+    assert case is not None
     if proposal is None:
         command = gxsim_command("size", Option("--survive", "node"), *result.options)
-        yield Fix(Label.TO_DO, "Find the nodes to add for a node failure.", (Concern.NODE_FAILURE,), commands=(command,))
+        yield Fix(
+            Label.TO_DO, "Find the nodes to add for a node failure.", (Concern.NODE_FAILURE,), commands=(command,)
+        )
         return
 
     def ask(changed: ChangedCluster) -> Reply:
@@ -159,7 +163,9 @@ def _advise_on_load(result: Sizing, load: LoadChanges, question: SizeQuestion) -
     has_options = result.present and not (result.replaced_pool or result.raised_quotas or result.replica_caps)
     changes = (*_list_new_nodes(added), *list_changes(load.changes)) if has_options else ()
     measure = Measure(LOAD_CHANGES.name)
-    finding = Finding((SizeConcern.LOAD,), (measure,), [Candidate(text, changes)], lambda *_: "then they carry this load")
+    finding = Finding(
+        (SizeConcern.LOAD,), (measure,), [Candidate(text, changes)], lambda *_: "then they carry this load"
+    )
 
     def ask(changed: ChangedCluster) -> Reply:
         again = question.ask(changed.changes)

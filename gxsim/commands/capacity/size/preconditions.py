@@ -173,7 +173,9 @@ def _describe_shape_fix(result: Sizing, shortage: PendingPods) -> str:
     if lacking := [count for count in counts if count[0].constraint in SHORTAGES]:
         is_too_large = Constraint.RESOURCE in shortage.constraints
         ending = f", or lower the requests of {shortage.workload}." if is_too_large else "."
-        return Sentence(f"Offer a node with more {listed(list_blockers(lacking, all_nodes=False))} with ", SHAPE, ending)
+        return Sentence(
+            f"Offer a node with more {listed(list_blockers(lacking, all_nodes=False))} with ", SHAPE, ending
+        )
     rules = listed(list_blockers(counts, all_nodes=False)) or "its constraints"
     return Sentence(f"Change {shortage.workload}, or offer a ", SHAPE, f" that suits it (blocked by {rules}).")
 
@@ -217,5 +219,7 @@ def advise_on_prices(result: Sizing) -> Iterator[Fix]:
     costs = result.cost.rows() if result.cost else ()
     if any(entry["spot_on_demand"] for entry in costs if entry["which"] in (ADDED, REMOVED_COST)):
         subject = SizeConcern.ADDITION if result.rows_of(SCHEDULED) else SizeConcern.REMOVAL
-        text = "Your Spot prices, because these nodes are counted at on-demand prices. " + describe_spot_fix(result.prices)
+        text = "Your Spot prices, because these nodes are counted at on-demand prices. " + describe_spot_fix(
+            result.prices
+        )
         yield Fix(Label.NEEDS, text, (subject,))

@@ -40,8 +40,8 @@ def demand_answer(result: DemandSummary) -> Answer:
         table=_demand_grid(result, levels),
         blocks=list(_list_rejection_blocks(result)),
         foot=Foot(
-            checked=[*_device_facts(result.workloads), *_node_count_facts(result.workloads)],
-            not_checked=list(_caveats(result.workloads)),
+            checked=[*_describe_devices(result.workloads), *_describe_node_count(result.workloads)],
+            not_checked=list(_describe_missing_requests(result.workloads)),
         ),
         document=lambda: tables_document("HeadroomResult", result.tables.values(), increment=""),
         main_table=DEMAND.name,
@@ -83,7 +83,7 @@ def _list_rejection_blocks(result: DemandSummary) -> Iterator[Block]:
         yield Block(title=title, why=f"{listed(stops, 3)}: {rejected[0].denial.summary.rstrip('.')}.", fixes=[fix])
 
 
-def _device_facts(demands: Sequence[RequestedPods]) -> Iterator[str]:
+def _describe_devices(demands: Sequence[RequestedPods]) -> Iterator[str]:
     now, at_max, peak = (sum_demands(demands, level).requests for level in DemandLevel)
     for device in sorted(filter(is_extended, +peak)):
         fact = f"Pods also request {now[device]} {device}"
@@ -94,7 +94,7 @@ def _device_facts(demands: Sequence[RequestedPods]) -> Iterator[str]:
         yield Essential(f"{fact}.")
 
 
-def _node_count_facts(demands: Sequence[RequestedPods]) -> Iterator[str]:
+def _describe_node_count(demands: Sequence[RequestedPods]) -> Iterator[str]:
     """Name the workload that needs the most nodes, whatever their size."""
     spread = [demand for demand in demands if demand.needs_own_node and demand.pods[DemandLevel.HPA_MAX] > 1]
     if not spread:
@@ -105,13 +105,12 @@ def _node_count_facts(demands: Sequence[RequestedPods]) -> Iterator[str]:
     yield Essential(f"{widest.key} allows one pod per node, so it needs {counted(now, 'node')}{later}.")
 
 
-def _caveats(demands: Sequence[RequestedPods]) -> Iterator[str]:
+def _describe_missing_requests(demands: Sequence[RequestedPods]) -> Iterator[str]:
     lacking = []
     for demand in demands:
         if demand.pods[DemandLevel.NOW] and not any(map(demand.template.requests.get, ("cpu", "memory"))):
             lacking.append(demand)
     if lacking:
         pods = counted(sum_demands(lacking, DemandLevel.NOW).pods, "pod")
-        yield Essential(
-            f"No requests are set for {pods} of {listed([demand.key for demand in lacking], 2)}, so the sums are too low."
-        )
+        names = listed([demand.key for demand in lacking], 2)
+        yield Essential(f"No requests are set for {pods} of {names}, so the sums are too low.")

@@ -13,14 +13,15 @@ from gxsim.analysis.capacity.load.load_result import (
     ZONE_DOWN,
     FullAt,
     LimitRow,
+    LoadLimit,
     LoadLimits,
+    format_multiple,
 )
 from gxsim.commands.capacity.headroom.result import FirstLimit, Headroom
 from gxsim.kube.demand.containers import find_main_container, long_running_containers
 from gxsim.model.base.table import Table
 from gxsim.model.k8s.pod import Container
 from gxsim.report.capacity.load import format_factor, name_bottleneck
-from gxsim.analysis.capacity.load.load_result import LoadLimit, format_multiple
 from gxsim.report.capacity.names import join_names, shared_namespace
 from gxsim.report.text.formatting import counted
 from gxsim.report.text.grid import Cell, Grid, Heading, row
@@ -135,7 +136,9 @@ def summary_grid(result: Headroom, load: LoadLimits) -> Grid:
         Heading("Situation"),
         Heading("Load that fits", keep_if_constant=True),
         Heading("Limited by", keep_if_constant=True),
-        Heading(f"More pods that fit ({result.nouns[1].removeprefix('pods of ')})", numeric=True, keep_if_constant=True),
+        Heading(
+            f"More pods that fit ({result.nouns[1].removeprefix('pods of ')})", numeric=True, keep_if_constant=True
+        ),
     )
     return Grid(name=LOAD.name, title="What fits", columns=columns, rows=tuple(rows), min_rows=len(rows))
 

@@ -4,12 +4,12 @@ from collections.abc import Iterator
 
 from gxsim.analysis.capacity.sizing.result import SCHEDULED, Sizing
 from gxsim.analysis.placement.cost import ADDED, AFTER, BEFORE, REMOVED, is_spot_at_list_price
+from gxsim.analysis.placement.price_basis import describe_spot_fix
 from gxsim.loader.nodes.prices import format_money, list_price_regions
 from gxsim.model.base.table import Table
 from gxsim.report.capacity.prices import describe_list_prices, describe_missing_prices
-from gxsim.analysis.placement.price_basis import describe_spot_fix
-from gxsim.report.common.block import Foot
 from gxsim.report.common.answer import Detail, Essential
+from gxsim.report.common.block import Foot
 from gxsim.report.common.cost import SPOT_ON_DEMAND
 
 

@@ -26,14 +26,21 @@ def describe_plan(result: Sizing, fixes: Sequence[Fix]) -> str:
     has_raises = result.load_changes and result.load_changes.raises
     if len(result.currencies) > 1 and result.state is not None:
         condition = "By node count: "
-    elif not has_raises and (result.overload or (result.verification and result.verification.added and not result.is_enough)):
+    elif not has_raises and (
+        result.overload or (result.verification and result.verification.added and not result.is_enough)
+    ):
         condition = "By requests: "
     elif result.raised_quotas:
         condition = "With the quota raised: "
     elif result.lacks_usage:
         condition = "With today's requests: "
-    is_spared = any(fix.label is Label.FIX and fix.changes[0].option != "add_node" and SizeConcern.ADDITION in fix.subjects for fix in fixes)
-    return join_sentences([condition + plan, "A setting spares new nodes." if is_spared else "", *_list_provisos(result)])
+    is_spared = any(
+        fix.label is Label.FIX and fix.changes[0].option != "add_node" and SizeConcern.ADDITION in fix.subjects
+        for fix in fixes
+    )
+    return join_sentences(
+        [condition + plan, "A setting spares new nodes." if is_spared else "", *_list_provisos(result)]
+    )
 
 
 def _list_provisos(result: Sizing) -> Iterator[str]:

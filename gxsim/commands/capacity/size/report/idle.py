@@ -6,11 +6,11 @@ from typing import Any, NamedTuple
 
 from gxsim.analysis.capacity.sizing.idle_table import IDLE_PARTS, IdlePart
 from gxsim.analysis.capacity.sizing.result import Sizing
+from gxsim.loader.nodes.prices import format_money
 from gxsim.model.base.table import Table
 from gxsim.report.capacity.names import join_names, join_nodes
 from gxsim.report.capacity.scale_down import AUTOSCALER_NAMES
 from gxsim.report.common.answer import Essential
-from gxsim.loader.nodes.prices import format_money
 from gxsim.report.text.formatting import counted, listed, plural
 from gxsim.report.text.grid import Grid, Heading, headings, row
 

@@ -14,7 +14,11 @@ from gxsim.commands.capacity.size.report.idle import autoscaler_facts
 from gxsim.commands.capacity.size.report.orders import describe_unsafe_plan, order_facts
 from gxsim.commands.capacity.size.report.size_changes import NO_USAGE
 from gxsim.commands.capacity.size.report.size_levels import limit_label
-from gxsim.commands.capacity.size.report.verification import describe_new_overloads, describe_other_harm, describe_problems
+from gxsim.commands.capacity.size.report.verification import (
+    describe_new_overloads,
+    describe_other_harm,
+    describe_problems,
+)
 from gxsim.report.capacity.large_pods import describe_preemption_saving
 from gxsim.report.capacity.load import describe_overload, name_bottleneck, shortfall_facts
 from gxsim.report.capacity.names import join_names
@@ -56,7 +60,8 @@ def _list_admission_problems(result: Sizing) -> Iterator[Problem]:
     if rejected := list(result.beginning.refused.typed_rows()):
         names, pods = [str(entry["workload"]) for entry in rejected], sum(entry["missing"] for entry in rejected)
         title = f"{_name(names)}: {counted(pods, 'pod')} {plural(pods, 'is', 'are')} rejected"
-        why = f"Admission rejects {plural(len(names), 'it', names[0])}: {describe_rejection(rejected[0]['why']).rstrip('.')}."
+        cause = describe_rejection(rejected[0]["why"]).rstrip(".")
+        why = f"Admission rejects {plural(len(names), 'it', names[0])}: {cause}."
         lead = f"Admission rejects {counted(pods, 'pod')} of {_name(names)}."
         yield Problem(tuple(names), Verdict.DEGRADED, title, why, lead)
     if pending := [name for name, is_pending in result.control_plane_workloads.items() if is_pending]:
@@ -86,7 +91,9 @@ def _list_plan_problems(result: Sizing) -> Iterator[Problem]:
         lead = next(describe_overload(overload))
         title = f"{_name([str(entry.workload) for entry in overload.workloads])}: overloaded despite this plan"
         why = f"The bottleneck is: {name_bottleneck(overload.workloads[0].bottleneck)}."
-        yield Problem((SizeConcern.OVERLOAD,), Verdict.AT_RISK, title, join_sentences([why, *shortfall_facts(overload)]), lead)
+        yield Problem(
+            (SizeConcern.OVERLOAD,), Verdict.AT_RISK, title, join_sentences([why, *shortfall_facts(overload)]), lead
+        )
     elif result.load_changes and (decisions := result.load_changes.decisions):
         title = f"{_name([str(relief.cause.subject) for relief in decisions])}: more replicas or nodes do not help"
         why = f"At this load, the bottleneck is: {name_bottleneck(decisions[0].cause.limited_by)}."
@@ -96,7 +103,13 @@ def _list_plan_problems(result: Sizing) -> Iterator[Problem]:
     keys = (SizeConcern.VERIFICATION,)
     if overloads := [] if result.overload or result.is_enough else list_new_overloads(verification):
         why = join_sentences(["The pods use more CPU than they request.", *describe_other_harm(verification)])
-        yield Problem(keys, Verdict.AT_RISK, "The plan: too little CPU for the usage", why, describe_new_overloads(result, overloads))
+        yield Problem(
+            keys,
+            Verdict.AT_RISK,
+            "The plan: too little CPU for the usage",
+            why,
+            describe_new_overloads(result, overloads),
+        )
     elif sentences := list(describe_problems(verification)):
         outcome = "is not known to be safe" if verification.verdict is Verdict.UNKNOWN else "is not safe"
         yield Problem(keys, verification.verdict, f"The plan: {outcome}", join_sentences(sentences), sentences[0])
@@ -123,7 +136,9 @@ def list_steps(result: Sizing, fixes: Sequence[Fix]) -> Iterator[Problem]:
     if result.requests:
         title = f"{_name(list(result.requests.columns['workload']))}: requests differ from usage"
         why = "The table has the new requests, and the plan for nodes assumes them."
-        yield Problem((SizeConcern.REQUESTS,), Verdict.OK, title, why if result.plans_nodes else "The table has the new requests.")
+        yield Problem(
+            (SizeConcern.REQUESTS,), Verdict.OK, title, why if result.plans_nodes else "The table has the new requests."
+        )
     if not result.plans_nodes:
         return
     if result.state is None:
@@ -180,7 +195,9 @@ def _describe_addition(result: Sizing) -> Problem:
     if result.order_check and not result.depends_on_order:
         why += order_facts(result.order_check)
     why += [describe_preemption_saving(result.preemption_saving)] if result.preemption_saving else []
-    return Problem((SizeConcern.ADDITION,), Verdict.AT_RISK if result.needs_nodes else Verdict.OK, title, join_sentences(why))
+    return Problem(
+        (SizeConcern.ADDITION,), Verdict.AT_RISK if result.needs_nodes else Verdict.OK, title, join_sentences(why)
+    )
 
 
 def explain_limit(result: Sizing) -> str:

@@ -8,9 +8,9 @@ from gxsim.analysis.capacity.sizing.result import Sizing
 from gxsim.model.k8s.metrics import MIN_P95_SAMPLES
 from gxsim.report.common.answer import Essential
 from gxsim.report.common.block import Foot
-from gxsim.util.sentences import Option, Sentence
 from gxsim.report.text.formatting import counted
 from gxsim.report.text.grid import Grid, Heading, row
+from gxsim.util.sentences import Option, Sentence
 from gxsim.util.units import human_bytes, human_cpu
 
 NO_USAGE = "Requests cannot be right-sized: no pod usage was measured."

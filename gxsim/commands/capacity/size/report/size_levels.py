@@ -71,7 +71,11 @@ def shape_plans_grid(plans: Table) -> Grid:
         cost = "–" if plan["nodes"] is None else format_money(plan["cost_per_month"], plan["currency"])
         proof = PROOFS[plan["proven"]]
         rows.append(row(plan["shape"], nodes, cost, proof, Cell(plan["why_not"], "bad") if plan["why_not"] else "–"))
-    columns = (Heading("With only this shape"), *headings(SHAPE_PLANS, "nodes", "cost_per_month", "proven"), Heading("Problem"))
+    columns = (
+        Heading("With only this shape"),
+        *headings(SHAPE_PLANS, "nodes", "cost_per_month", "proven"),
+        Heading("Problem"),
+    )
     return Grid(name=SHAPE_PLANS.name, title="Each shape alone", columns=columns, rows=tuple(rows))
 
 

@@ -46,7 +46,13 @@ def _amount_cells(entry: Mapping[str, Any]) -> tuple[str, ...]:
     sizes = human_cpu(entry["cpu_milli"]), human_bytes(entry["memory_bytes"])
     monthly, currency = entry["cost_per_month"], entry["currency"]
     hourly = "–" if monthly is None else f"{monthly / entry['nodes'] / HOURS_PER_MONTH:.4g} {currency}".strip()
-    return entry["zone"] or "–", str(entry["nodes"]), *sizes, hourly, "–" if monthly is None else format_money(monthly, currency)
+    return (
+        entry["zone"] or "–",
+        str(entry["nodes"]),
+        *sizes,
+        hourly,
+        "–" if monthly is None else format_money(monthly, currency),
+    )
 
 
 def pending_grid(shortage: PendingPods) -> Grid:
@@ -61,7 +67,11 @@ def pending_grid(shortage: PendingPods) -> Grid:
             else "no node is left"
         )
         rows.append(row(join_names([workload], 52, namespace), Cell(str(count), "bad"), cause))
-    columns = (Heading(title_with_namespace("Workload", namespace)), Heading("Pending pods", numeric=True), Heading("Cause"))
+    columns = (
+        Heading(title_with_namespace("Workload", namespace)),
+        Heading("Pending pods", numeric=True),
+        Heading("Cause"),
+    )
     return Grid(name="pending", title="Pending pods", columns=columns, rows=tuple(rows))
 
 

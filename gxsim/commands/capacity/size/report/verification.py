@@ -2,7 +2,9 @@
 
 from collections.abc import Iterator, Sequence
 
+from gxsim.analysis.base.assumed_load import Assumption
 from gxsim.analysis.base.verdict import Verdict
+from gxsim.analysis.capacity.sizing.result import Sizing
 from gxsim.analysis.capacity.sizing.verification import (
     Check,
     CheckDoubt,
@@ -12,15 +14,12 @@ from gxsim.analysis.capacity.sizing.verification import (
     list_new_overloads,
     shortage_of,
 )
-from gxsim.analysis.outage.effects import Effect, Overloaded
+from gxsim.analysis.outage.effects import Effect
 from gxsim.analysis.targets.judge import Status
 from gxsim.report.capacity.names import join_names
 from gxsim.report.common.answer import Essential
 from gxsim.report.common.assumed import mark_assumed
-from gxsim.analysis.base.assumed_load import Assumption
-from gxsim.analysis.capacity.sizing.result import Sizing
 from gxsim.simulation.reasons import brief_text
-from gxsim.simulation.results.overloads import Bottleneck, Shortage
 from gxsim.util.units import counted
 
 OCCASIONS = {
