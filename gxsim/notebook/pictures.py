@@ -22,8 +22,6 @@ from gxsim.report.text.printable import printable_line
 from gxsim.util.units import counted, listed
 
 if TYPE_CHECKING:
-    from datetime import date
-
     from matplotlib.axes import Axes
     from matplotlib.figure import Figure
 
@@ -36,12 +34,11 @@ def draw_figure(
     *,
     size: Size = "notebook",
     sides: tuple[Placed, Placed] | None = None,
-    first_day: date | None = None,
     ax: Axes | None = None,
 ) -> Figure:
     """Draw *result* under *title*. Raises ScenarioError if it has no figure.
 
-    *sides* are the two clusters of a diff, and *first_day* is the start of a forecast. With *ax*, a single panel
+    *sides* are the two clusters of a diff. With *ax*, a single panel
     is drawn there, and its figure is returned.
     """
     from gxsim.commands.report.result_charts import draw_change, draw_result
@@ -54,7 +51,7 @@ def draw_figure(
         raise ScenarioError(Argument("ax"), "this answer needs a figure of its own; call plot() without ax")
     if isinstance(result, GraphAnswer):
         return graph_plot.figure(graph_plot.build_drawing(result))
-    chart = partial(draw_change, *sides) if sides else partial(draw_result, result, first_day=first_day)
+    chart = partial(draw_change, *sides) if sides else partial(draw_result, result)
     return draw_chart(chart, totals_line(result) if isinstance(result, Placed) else title, size, ax)
 
 

@@ -139,8 +139,7 @@ class Reply(TableAttributes, Generic[ResultT]):
         from gxsim.notebook.pictures import draw_figure
 
         title = ": ".join(filter(None, (self._report.status_word, self._report.headline)))
-        first_day = self._render_options.get("first_day")
-        return draw_figure(self.answer, title, size=size, sides=self._sides, first_day=first_day, ax=ax)
+        return draw_figure(self.answer, title, size=size, sides=self._sides, ax=ax)
 
     @cached_property
     def _displayed(self) -> ResultT:

@@ -88,7 +88,7 @@ def forecast(
     """Plan which nodes to buy and what they cost, and find what fills up first.
 
     Shows what is full first and what to resize. With --growth, plans which nodes to add and which quotas, HPAs and pool
-    limits to raise, and when. With prices, it leads with the total cost until --horizon.
+    limits to raise, and when. With prices, it gives the total cost until --horizon.
     With --lead-time and --purchase-price, the plan is a budget with order dates and a total.
     A month dates a launch, a delivery or a retirement: --apply tenant.yaml@2027-07,
     --add-node like=w-01,count=2@2027-05 or --remove-node w-00@2027-06.
@@ -129,7 +129,7 @@ def forecast(
         assert question is not None
         with step(SIMULATE, "growth"):
             demand = forecast_demand(case.with_seed(seed), question, horizon_days=horizon, namespace=view.namespace)
-        show_capacity(demand, demand_forecast_answer(demand, first_day), case, out, view)
+        show_capacity(demand, demand_forecast_answer(demand), case, out, view)
         return
     with step(SIMULATE, "growth"):
         result = run_forecast(
@@ -152,11 +152,10 @@ def forecast(
             purchase_price=purchase_price or (),
             variables=variables,
         )
-    first_day = result.plan.start if result.plan else first_day
-    answer = forecast_answer(result, first_day)
+    answer = forecast_answer(result)
     if plot is not None:
         from gxsim.commands.capacity.forecast.report.forecast_plot import write_chart
         from gxsim.report.common.gaps import explain_gaps
 
-        write_chart(result, explain_gaps(answer).verdict_line, plot, first_day)
-    show_capacity(result, answer, case, out, view, first_day=first_day, holds_together=True)
+        write_chart(result, explain_gaps(answer).verdict_line, plot)
+    show_capacity(result, answer, case, out, view, holds_together=True)

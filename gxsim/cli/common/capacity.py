@@ -1,7 +1,6 @@
 """The options that the capacity commands share."""
 
 from collections.abc import Callable, Sequence
-from datetime import date
 from pathlib import Path
 from typing import TYPE_CHECKING, Annotated
 
@@ -38,7 +37,6 @@ def show_capacity(
     out: Path | None,
     view: View,
     write_more: Callable[[Path, list[Path]], Sequence[str]] | None = None,
-    first_day: date | None = None,
     beside: Sequence[Path] = (),
     *,
     holds_together: bool = False,
@@ -57,7 +55,7 @@ def show_capacity(
     from gxsim.report.page.files import summary
 
     # Write before printing, which a closed pipe may cut short.
-    written = [*write_capacity_page(result, answer, case, out, first_day=first_day), *beside]
+    written = [*write_capacity_page(result, answer, case, out), *beside]
     lines = write_more(out, written) if write_more else ()
     location, *instructions = lines or [f"Written: {summary(written, out)}"]
     instructions += write_plan(result, case, out, holds_together=holds_together)

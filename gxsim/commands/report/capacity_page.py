@@ -1,6 +1,5 @@
 """Write the files of ``--out`` for capacity questions: a page with verdict, chart and tables, JSON and CSV."""
 
-from datetime import date
 from functools import partial
 from pathlib import Path
 from typing import Any
@@ -31,12 +30,8 @@ def write_capacity_page(
     folder: Path,
     *,
     has_page: bool = True,
-    first_day: date | None = None,
 ) -> list[Path]:
-    """Write *result*, which *answer* reports, into *folder* and return the files. Raises ScenarioError.
-
-    *first_day* is the start of a forecast.
-    """
+    """Write *result*, which *answer* reports, into *folder* and return the files. Raises ScenarioError."""
     answer = explain_gaps(answer)
     plan = result.plan if isinstance(result, StorageForecast) else None
     context: dict[str, Any] = {}
@@ -49,7 +44,7 @@ def write_capacity_page(
                 title = "The present nodes"
         case StorageForecast() if plan:
             name, question, title = "Budget", "What do we change or buy, when, and at what cost?", ""
-            context = {"template": "plan.html.j2", **budget_context(plan, answer, case, first_day)}
+            context = {"template": "plan.html.j2", **budget_context(plan, answer, case, plan.start)}
         case StorageForecast():
             name, question, title = "Forecast", "When does capacity run out?", ""
         case DemandSummary() | DemandForecast():
@@ -62,7 +57,7 @@ def write_capacity_page(
     if has_page and isinstance(result, StorageForecast):
         from gxsim.commands.capacity.forecast.report.forecast_plot import render_page_charts
 
-        pictures = render_page_charts(result, first_day)
+        pictures = render_page_charts(result)
     elif has_page and title:
         from gxsim.commands.capacity.size.report.size_plot import draw_planned_nodes
         from gxsim.commands.report.result_charts import draw_result

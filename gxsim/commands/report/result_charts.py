@@ -1,7 +1,5 @@
 """Choose the chart of a result. Notebooks and pages show the same one."""
 
-from datetime import date
-
 from gxsim.analysis.base.result import CommandResult
 from gxsim.analysis.capacity.sizing.result import Sizing
 from gxsim.analysis.drain.drain_plan import DrainPlan
@@ -31,8 +29,8 @@ from gxsim.report.capacity.totals_plot import draw_totals
 from gxsim.report.charts.canvas import Canvas
 
 
-def draw_result(result: CommandResult, canvas: Canvas, first_day: date | None = None) -> None:
-    """Draw *result*. *first_day* is the start of a forecast. Raise ScenarioError if the result has no chart."""
+def draw_result(result: CommandResult, canvas: Canvas) -> None:
+    """Draw *result*. Raise ScenarioError if the result has no chart."""
     match result:
         case Placed():
             draw_nodes([collect_contents(result.state)], canvas)
@@ -41,7 +39,7 @@ def draw_result(result: CommandResult, canvas: Canvas, first_day: date | None = 
         case Headroom():
             draw_headroom(result, canvas)
         case StorageForecast():
-            draw_forecast(result, canvas, first_day)
+            draw_forecast(result, canvas)
         case LossAnswer():
             draw_course(course_of_loss(result), canvas)
         case Result():

@@ -24,13 +24,15 @@ SEARCH_PATHS = 500  # Monte Carlo draws for the search; the reported dates use a
 class ShorterRetention:
     """The proposal to keep ``keep`` copies of ``backup``, after which ``row`` is full in ``full_days``.
 
-    ``full_days`` holds the P10, P50 and P90, with inf beyond the horizon.
+    ``full_days`` holds the P10, P50 and P90, with inf beyond the horizon. ``full_probability`` is the share of the
+    samples in which it is full within the horizon.
     """
 
     row: StorageRow
     backup: BackupCopies
     keep: int
     full_days: NDArray
+    full_probability: float
 
 
 def find_shorter_retentions(
@@ -54,9 +56,18 @@ def find_shorter_retentions(
         if backup is None:
             continue
         keep = _find_keep(planned, backup, horizon_days, search_paths)
-        full_days = _forecast_full_days(exact.select_rows([index]), backup, keep, horizon_days, baseline.paths)
+        shorter = _forecast_with(exact.select_rows([index]), backup, keep, horizon_days, baseline.paths)
+        full_days, probability = shorter.dates[FULL, 0], float(shorter.reached[FULL, 0])
         if full_days[P50] > MIN_DELAY_FACTOR * old_days:
-            proposals.append(ShorterRetention(row=baseline.rows[index], backup=backup, keep=keep, full_days=full_days))
+            proposals.append(
+                ShorterRetention(
+                    row=baseline.rows[index],
+                    backup=backup,
+                    keep=keep,
+                    full_days=full_days,
+                    full_probability=probability,
+                )
+            )
     return proposals
 
 
@@ -77,7 +88,7 @@ def _find_keep(planned: StoragePlan, backup: BackupCopies, horizon_days: int, pa
     counts = range(MIN_KEEP, backup.keep)
 
     def is_filling(keep: int, quantile: int) -> bool:
-        return bool(np.isfinite(_forecast_full_days(planned, backup, keep, horizon_days, paths)[quantile]))
+        return bool(np.isfinite(_forecast_with(planned, backup, keep, horizon_days, paths).dates[FULL, 0, quantile]))
 
     for quantile in (P10, P50):
         if lasting := bisect_left(counts, True, key=partial(is_filling, quantile=quantile)):
@@ -85,15 +96,13 @@ def _find_keep(planned: StoragePlan, backup: BackupCopies, horizon_days: int, pa
     return MIN_KEEP
 
 
-def _forecast_full_days(
-    planned: StoragePlan, backup: BackupCopies, keep: int, horizon_days: int, paths: int
-) -> NDArray:
-    """Return the quantiles of the day on which the only row of *planned* is full, with *keep* copies of *backup*."""
+def _forecast_with(planned: StoragePlan, backup: BackupCopies, keep: int, horizon_days: int, paths: int) -> Forecast:
+    """Forecast the only row of *planned* with *keep* copies of *backup*."""
     drivers = tuple(
         replace(driver, keep=keep) if isinstance(driver, BackupCopies) and _is_same_schedule(driver, backup) else driver
         for driver in planned.drivers
     )
-    return forecast_plan(replace(planned, drivers=drivers), horizon_days, paths).dates[FULL, 0]
+    return forecast_plan(replace(planned, drivers=drivers), horizon_days, paths)
 
 
 def _is_same_schedule(first: BackupCopies, other: BackupCopies) -> bool:

@@ -8,6 +8,7 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
 from datetime import date
 
+from gxsim.analysis.base.fix_table import Fix, Label, tabulate_fixes
 from gxsim.analysis.base.result import CommandResult, tables_by_name
 from gxsim.analysis.base.verdict import Verdict
 from gxsim.analysis.capacity.changes import daemon_sets_first, keep_requested_replicas
@@ -21,6 +22,8 @@ from gxsim.analysis.placement.place import place_case
 from gxsim.analysis.placement.required_quotas import find_required_quotas
 from gxsim.analysis.targets.suite import resolve_suite
 from gxsim.commands.capacity.forecast.dates import ForecastStart, parse_horizon
+from gxsim.commands.capacity.forecast.fixes.plan import advise_without_trial, list_first_steps
+from gxsim.commands.capacity.forecast.fixes.subjects import Subject
 from gxsim.commands.capacity.forecast.forecast import without_storage
 from gxsim.commands.capacity.forecast.growth import AUTOSCALER_CAPS, MONTHS, forecast_pod_growth, launch_workloads
 from gxsim.commands.capacity.forecast.plan.cluster import PlannedCluster
@@ -48,6 +51,7 @@ from gxsim.loader.nodes.node_shape import EXAMPLE, split_shape
 from gxsim.model.base.table import Column, Table, TableSchema
 from gxsim.model.k8s.names import is_in_namespace
 from gxsim.simulation.results.scope import resolve_scope
+from gxsim.util.sentences import Option, Sentence, gxsim_command
 
 DEMAND_MONTHS = TableSchema(
     "demand_months",
@@ -126,7 +130,17 @@ class DemandForecast(CommandResult):
             step.row | {"demand": self.timeline.measure_demand(max(step.month, 0))} for step in self.steps
         )
         empty = (schema.table(()) for schema in (MONTHS, AUTOSCALER_CAPS, POOL_MONTHS))
-        return tables_by_name(DEMAND_MONTHS.table(rows), steps, *empty, *self.storage.tables.values())
+        return tables_by_name(DEMAND_MONTHS.table(rows), steps, *empty, *self.storage.tables.values(), self.fixes)
+
+    @property
+    def fixes(self) -> Table:
+        """The first raises of quotas and HPAs, and the node shape that a cost needs. Without nodes, none is tried."""
+        end, first_month = len(self.requests) - 1, self.timeline.first_month
+        fixes = [advise_without_trial(steps[0], self.start, end, first_month) for steps in list_first_steps(self.steps)]
+        if self.shapes and self.plan is None:
+            command = gxsim_command("size", *(Option("--shape", shape) for shape in self.shapes))
+            fixes.append(Fix(Label.TO_DO, Sentence("Run ", command, " to see why."), (Subject.NODE_SHAPE,)))
+        return tabulate_fixes(fixes)
 
 
 def forecast_demand(

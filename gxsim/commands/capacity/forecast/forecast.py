@@ -3,10 +3,12 @@
 from collections.abc import Mapping, Sequence
 from dataclasses import replace
 from datetime import date
+from functools import partial
 from pathlib import Path
 
 import numpy as np
 
+from gxsim.analysis.base.fix_table import defer_fixes
 from gxsim.analysis.capacity.changes import RequestedReplicas, keep_requested_replicas
 from gxsim.analysis.capacity.node_selection import without_unmatched_pods
 from gxsim.analysis.edits.revisions import Revision, apply_changes
@@ -18,6 +20,7 @@ from gxsim.analysis.placement.place import place_case
 from gxsim.analysis.targets.suite import SuiteInput, resolve_suite, with_suite
 from gxsim.commands.capacity.forecast.capacity_forecast import forecast_capacity
 from gxsim.commands.capacity.forecast.dates import ForecastStart, parse_horizon, parse_start
+from gxsim.commands.capacity.forecast.fixes.advise import advise_on_forecast
 from gxsim.commands.capacity.forecast.plan.storage import plan_storage
 from gxsim.commands.capacity.forecast.question import parse_plan_question, split_dated
 from gxsim.commands.capacity.forecast.result import StorageForecast
@@ -262,7 +265,7 @@ def forecast(
             answer = replace(
                 without_storage(beginning, whole_days), capacity=capacity, trends=trends, start=forecast_start
             )
-            return _add_steps(answer, placed.state.cluster)
+            return _add_advice(answer, case, placed.state.cluster)
         _check_usage_matches(placed.state.cluster.measured)
         if not case.cluster.nodes:  # Without nodes, there are no disks whose growth a Model could describe.
             raise ScenarioError("forecast", "no growth is given; add a rate, such as ", Argument("growth", "3%/month"))
@@ -273,7 +276,7 @@ def forecast(
     if capacity or trends or any(row.holds for row in answer.levels.rows):  # Otherwise it is UNKNOWN anyway.
         unmatched = find_unmatched_growth_notes(placed.state, case.model, scope.namespace)
         answer = replace(answer, beginning=answer.beginning.with_notes(unmatched))
-    return _add_steps(replace(answer, capacity=capacity, start=forecast_start), placed.state.cluster)
+    return _add_advice(replace(answer, capacity=capacity, start=forecast_start), case, placed.state.cluster)
 
 
 def _forecast_storage(
@@ -331,6 +334,11 @@ def _forecast_storage(
     return replace(
         answer, assumes={i: deciding_inputs(rows[i], state, model, from_traffic=from_traffic) for i in headline_rows}
     )
+
+
+def _add_advice(answer: StorageForecast, case: Case, cluster: Cluster) -> StorageForecast:
+    answer = _add_steps(answer, cluster)
+    return replace(answer, fixes=defer_fixes(partial(advise_on_forecast, answer, case, cluster)))
 
 
 def _add_steps(answer: StorageForecast, cluster: Cluster) -> StorageForecast:

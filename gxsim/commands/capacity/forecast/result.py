@@ -6,11 +6,10 @@ from datetime import date, timedelta
 
 import numpy as np
 
+from gxsim.analysis.base.fix_table import tabulate_fixes
 from gxsim.analysis.base.result import CommandResult, tables_by_name
 from gxsim.analysis.base.verdict import Verdict
 from gxsim.analysis.inputs.input_summary import InputSummary
-from gxsim.analysis.remediation.proposal import Proposal
-from gxsim.analysis.remediation.volume_growth import propose_larger_volume
 from gxsim.commands.capacity.forecast import storage_tables
 from gxsim.commands.capacity.forecast.capacity_forecast import CapacityForecast
 from gxsim.commands.capacity.forecast.dates import ForecastStart
@@ -84,6 +83,8 @@ class StorageForecast(CommandResult):
         The PVCs on Longhorn whose disks the input lacks, so that it is unknown whether they can take a resize.
     start : ForecastStart
         The given start and the date of the input. The days of disks and trends count from its ``origin``.
+    fixes : Table
+        The first steps of the plan, and what to do about each disk and trend that reaches its limit.
     """
 
     levels: Forecast
@@ -109,6 +110,7 @@ class StorageForecast(CommandResult):
     trends: TrendForecast | None = None
     trend_steps: Sequence[PlanStep] = ()
     start: ForecastStart = field(default_factory=ForecastStart)
+    fixes: Table = field(default_factory=lambda: tabulate_fixes(()), repr=False, compare=False)
 
     @property
     def pod_growth(self) -> PodGrowthForecast | None:
@@ -125,16 +127,15 @@ class StorageForecast(CommandResult):
         """The dated changes and purchases. It is None without a rate, and for load without usage."""
         return self.capacity.plan if self.capacity else None
 
-    def propose_expansion(self, purchase: Purchase) -> Proposal | None:
-        """Return how to enlarge the PVC of *purchase* if its StorageClass rejects a plain resize."""
-        disk = purchase.row
-        if disk.kind == "volume" and disk.expansion.is_rejected:
-            return propose_larger_volume(disk.name, disk.expansion)
-        return None
+    @property
+    def first_day(self) -> date | None:
+        """The day on which the report begins, or None if it has no calendar."""
+        return self.plan.start if self.plan else self.start.day
 
-    def find_origin(self, first_day: date | None) -> date | None:
-        """Return the date of day 0 of disks and trends, in a report that begins on *first_day*."""
-        return first_day - timedelta(self.start.lead_days) if first_day else None
+    @property
+    def origin(self) -> date | None:
+        """The date of day 0 of disks and trends, or None without a calendar."""
+        return self.first_day - timedelta(self.start.lead_days) if self.first_day else None
 
     @property
     def harm(self) -> Verdict:
@@ -220,4 +221,5 @@ class StorageForecast(CommandResult):
             storage_tables.growth_by_traffic_table(self.growth),
             storage_tables.failing_services_table(self.outages, self.levels),
             storage_tables.lost_standbys_table(self.lost_standbys),
+            self.fixes,
         )

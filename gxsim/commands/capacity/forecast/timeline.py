@@ -19,6 +19,7 @@ from gxsim.commands.capacity.forecast.dates import count_months_until, names_day
 from gxsim.commands.capacity.forecast.rates import GrowthRate, RateRange, format_growth, parse_rate_range
 from gxsim.errors import Argument, ScenarioError
 
+_MONTHS_AHEAD = re.compile(r"(\d{1,4})mo", re.ASCII)
 _LIKE_DATE = re.compile(r"[\w ,./-]*\b\d{4}\b[\w ,./-]*")
 
 
@@ -246,6 +247,9 @@ def _parse_changes(changes: Mapping[str, Sequence[str]], start: date) -> Iterato
             where, (value, _, when) = Argument(kind.value, text), text.rpartition("@")
             if ".." in when:
                 raise ScenarioError(where, "this change is permanent; expected one month, such as @2027-06")
+            if ahead := _MONTHS_AHEAD.fullmatch(when.strip()):
+                yield DatedChange(kind, value.strip(), int(ahead[1]))
+                continue
             day = _parse_day(where, when, start)
             month = count_months_until(start, day)
             if kind is EventKind.DELIVERY and day.day > 1 and day > start:  # Its nodes miss the beginning of the month.

@@ -14,7 +14,7 @@ from gxsim.analysis.edits.load import LoadScope
 from gxsim.analysis.placement.place import Placed
 from gxsim.analysis.remediation.proposal import Proposal
 from gxsim.analysis.remediation.propose import propose_for_overload
-from gxsim.analysis.remediation.volume_growth import propose_larger_volume
+from gxsim.analysis.remediation.volume_growth import describe_operator_resize, propose_larger_volume
 from gxsim.analysis.runs.reschedule import reschedule_stranded_pods
 from gxsim.analysis.runs.work_budget import WorkBudget
 from gxsim.analysis.utilisation.extrapolation import CapacityRange
@@ -29,6 +29,7 @@ from gxsim.commands.capacity.forecast.measured_load import (
 )
 from gxsim.commands.capacity.forecast.memory_series import list_container_memory, list_node_memory
 from gxsim.commands.capacity.forecast.plan.steps import Cause, CauseKind, PlanStep, StepKind
+from gxsim.commands.capacity.forecast.plan.storage import round_size
 from gxsim.commands.capacity.forecast.rates import GrowthRate
 from gxsim.commands.capacity.forecast.urgency import SOON_DAYS
 from gxsim.kube.datastores.store import DataLimits
@@ -39,6 +40,7 @@ from gxsim.loader.case import Case
 from gxsim.model.base.notes import Note
 from gxsim.model.base.object_ref import ObjectRef
 from gxsim.model.base.table import Column, Table, TableSchema
+from gxsim.model.catalogue.volume_size_fields import SizeField, find_size_field
 from gxsim.model.k8s.metrics import MetricSeries
 from gxsim.model.spec.model import Model
 from gxsim.simulation.results.overloads import Resource, Shortage
@@ -50,7 +52,7 @@ from gxsim.simulation.storage.replica_disks import ReplicaDisks, SmallDisk
 from gxsim.simulation.storage.volume_expansion import VolumeExpansion, find_expansion
 from gxsim.simulation.storage.volume_locations import find_volume_locations
 from gxsim.util.kernels.trend import Trend, fit_trend
-from gxsim.util.units import listed
+from gxsim.util.units import Quantity, listed
 
 # Assumed: data accumulates, but memory and load change with each release. A week of them tells about a quarter.
 REACH_PER_DAY = 13
@@ -124,6 +126,7 @@ class TrendLimit:
     capacity_range: CapacityRange | None = None
     fills_node: bool = False  # the limit of this container's memory is the size of a node
     expansion: VolumeExpansion | None = None  # of a PVC
+    size_field: SizeField | None = None  # of a PVC that an operator sizes
     small_disks: tuple[SmallDisk, ...] = ()  # those under its replicas that cannot take twice its size
     has_unchecked_disks: bool = False  # its replicas are on Longhorn's disks, which the input lacks
 
@@ -242,8 +245,14 @@ class TrendForecast:
         return [limit for limit in self.fullest if limit.peak_share >= NEAR_SHARE]
 
     @property
+    def warned(self) -> list[TrendLimit]:
+        """The limits that are reached, near or erratic, in that order."""
+        undated = [limit for limit in self.erratic if limit not in self.near]
+        return [*self.reached, *self.near, *undated]
+
+    @property
     def has_warnings(self) -> bool:
-        return bool(self.reached or self.near or self.erratic or self.unplanned)
+        return bool(self.warned or self.unplanned)
 
     @property
     def too_short(self) -> list[TrendLimit]:
@@ -279,8 +288,11 @@ class TrendForecast:
         return replace(levels, dates=np.minimum(dates, dates[FULL]))
 
 
-def describe_storage_fix(limit: TrendLimit) -> str:
-    """Return the fix for the storage *limit*, without a full stop. ``forecast`` and ``check`` both print it."""
+def describe_storage_fix(limit: TrendLimit, size: Quantity | None = None) -> str:
+    """Return the fix for the storage *limit*, without a full stop. ``forecast`` and ``check`` both print it.
+
+    The field of an operator gets the new *size*, or else twice today's.
+    """
     if limit.kind is LimitKind.QUOTA:
         return f"Compact and defragment {limit.object}, or raise its --quota-backend-bytes"
     alternative = "delete files" if limit.is_inodes else "delete data"
@@ -288,8 +300,11 @@ def describe_storage_fix(limit: TrendLimit) -> str:
         return f"Enlarge the disk of {limit.object}, or {alternative}"
     if limit.store_limits and min(limit.store_limits.retention_s, limit.store_limits.retention_bytes) < math.inf:
         alternative = "set --storage.tsdb.retention.size to 80% of the PVC"
+    nodes = listed([disk.node for disk in limit.small_disks], 3)
+    if limit.size_field:
+        resize = describe_operator_resize(limit.size_field, str(size or round_size(2 * limit.limit)), limit.expansion)
+        return f"{resize}. First enlarge Longhorn's disks on {nodes}" if limit.small_disks else resize
     if limit.small_disks:
-        nodes = listed([disk.node for disk in limit.small_disks], 3)
         return f"Enlarge Longhorn's disks on {nodes} before you double the PVC {limit.object}, or {alternative}"
     return str(propose_larger_volume(str(limit.object), limit.expansion, alternative))
 
@@ -387,7 +402,7 @@ def _find_volume_limits(state: ClusterState, model: Model, replica_disks: Replic
                 store = ObjectRef(*state.owners[location.store.members[0]].workload.full_key)
                 quota = replace(limit, kind=LimitKind.QUOTA, object=store, limit=location.limits.quota_bytes)
                 quotas.setdefault(store, []).append(quota)
-        yield limit
+        yield replace(limit, size_field=find_size_field(claim))
     for members in quotas.values():
         yield min(members, key=lambda limit: (limit.days[1], -limit.level))
 

@@ -1,5 +1,7 @@
 """Judge how urgent a storage forecast is."""
 
+from enum import StrEnum
+
 import numpy as np
 
 from gxsim.analysis.base.verdict import Verdict, derive_verdict
@@ -8,6 +10,15 @@ from gxsim.simulation.storage.forecast import FULL, P10, P50, Forecast, has_hard
 YEAR_DAYS = 365.25
 SOON_DAYS = 90.0
 REPORTED_KINDS = ("node", "volume", "copies", "etcd")
+
+
+class MissingInput(StrEnum):
+    """Why no disk or volume has a forecast, as a clause."""
+
+    GROWTH = "the input has no data growth"
+    DISK_SIZES = "the input has no disk sizes"
+    NODES = "the input has no nodes"
+    VOLUMES = "the data growth matches no volume in use"
 
 
 def has_date(levels: Forecast, index: int) -> bool:
@@ -29,6 +40,17 @@ def find_most_urgent(levels: Forecast) -> int | None:
 def has_any_date(levels: Forecast) -> bool:
     """Return True if any disk or volume with a hard limit has a forecast."""
     return any(has_date(levels, index) for index, disk in enumerate(levels.rows) if has_hard_limit(disk))
+
+
+def find_missing_input(levels: Forecast) -> MissingInput | None:
+    """Return why no hard limit of *levels* has a forecast, or None if one has."""
+    if has_any_date(levels):
+        return None
+    if not levels.rows:
+        return MissingInput.GROWTH
+    if any(disk.holds for disk in levels.rows):
+        return MissingInput.DISK_SIZES
+    return MissingInput.VOLUMES if any(disk.kind == "node" for disk in levels.rows) else MissingInput.NODES
 
 
 def find_filling(levels: Forecast) -> list[int]:

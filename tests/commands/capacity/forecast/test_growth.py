@@ -101,7 +101,7 @@ def test_disks_have_the_dates_of_the_forecast_without_growth(tmp_path: Path) -> 
         forecast([file, model], paths=100, growth=growth, horizon_days=92) for growth in (None, "100%/month")
     )
     assert list(grown.tables) == ["months", "autoscaler_caps", "plan_steps", "pool_months", *plain.tables]
-    assert any(fact.startswith(render(plain).headline) for fact in render(grown).facts)
+    assert any(render(plain).headline in fact for fact in [render(grown).headline, *render(grown).foot.checked])
 
 
 @pytest.mark.slow

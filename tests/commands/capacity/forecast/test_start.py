@@ -59,7 +59,7 @@ def test_manifests_and_times_near_1970_have_no_date(tmp_path):
     assert find_input_date(gxsim.load([path, write_usage(tmp_path, "1970-01-02T00:00Z", "1970-01-02T01:00Z")])) is None
     result = gxsim.forecast(path, growth="10%/month", start="2027-01", horizon_days="1mo")
     assert (result.plan.timeline.factor(0), result.plan.steps) == (1, ())
-    assert "The input has no date" in render(result).facts[0]
+    assert "The input has no date" in " ".join(render(result).foot.assumed)
 
 
 def test_a_later_start_reports_the_end_of_the_same_plan(dated):
@@ -75,8 +75,8 @@ def test_a_later_start_reports_the_end_of_the_same_plan(dated):
     [purchases], [pool] = list_spending(late.plan), list_pool_changes(late.plan)
     assert (purchases.total, purchases.before_start, pool.today, pool.added) == (200, 100, 3, 2)
     answer = render(late)
-    assert (late.verdict, grid_rows(answer.table)[0]["Needed"]) == (Verdict.AT_RISK, "due May 2026")
-    assert [fact for fact in answer.facts if "2026-01-05" in fact] == [answer.facts[0]]
+    assert (late.verdict, grid_rows(answer.table)[0]["Needed"]) == (Verdict.AT_RISK, "May 2026")
+    assert sum("2026-01-05" in sentence for sentence in answer.foot.assumed) == 1
 
 
 @pytest.mark.parametrize(("lead_time", "is_late"), [("12w", False), ("20w", True)])
@@ -105,7 +105,7 @@ def test_only_nodes_that_are_added_for_a_peak_stay_in_the_bill(tmp_path, peak, s
     nodes = [b.node(name, cpu=cpu, metadata=priced) for name, cpu in (("a", "4"), ("b", "4"), ("large", "8"))]
     path = b.write_list(tmp_path / "cluster.json", [*nodes, WEB])
     result = gxsim.forecast(path, growth=peak, start="2026-01", horizon_days="2mo")
-    assert any("stay in the bill" in fact for fact in render(result).facts) is stays
+    assert any("stay in the bill" in fact for fact in render(result).foot.assumed) is stays
 
 
 def test_a_change_may_be_dated_between_the_input_and_the_start(dated):
@@ -152,7 +152,7 @@ def test_a_disk_is_full_on_the_same_day_whatever_the_start(tmp_path):
     ]
     path = b.write_list(tmp_path / "cluster.json", objects)
     results = [gxsim.forecast(path, start=start, horizon_days="1y", paths=100) for start in ("2026-01-05", "2026-09")]
-    early, late = (grid_rows(render(result).table)[0]["Likely full"] for result in results)
+    early, late = (grid_rows(render(result).table)[0]["Likely full on"] for result in results)
     assert early == late
     assert early.startswith("2026-0")
 

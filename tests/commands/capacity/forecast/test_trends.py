@@ -7,7 +7,8 @@ import pytest
 
 import gxsim
 from gxsim.analysis.base.verdict import Verdict
-from tests.support.answers import screen
+from gxsim.commands.report.render import render
+from tests.support.answers import grid_rows, screen
 from tests.support.builders import container, document
 from tests.support.cases.load import END_S, load_cluster, usage_csv, web
 from tests.support.cases.usage import GI, answer, database
@@ -161,7 +162,7 @@ def test_an_ok_lists_the_fullest_objects_and_the_unmeasured_pvcs(tmp_path):
     logs = web(None, on=["a1"], pod_spec={"volumes": [{"name": "v", "persistentVolumeClaim": {"claimName": "logs"}}]})
     result = forecast(volume_case(tmp_path, *logs, now_gib=60, per_day_gib=0))
     assert (result.verdict, result.trends.unmeasured_pvcs) == (Verdict.OK, ["shop/logs"])
-    assert "PVC shop/data-db-0 60Gi 60% 100Gi" in " ".join(screen(result).split())
+    assert [*grid_rows(render(result).table)[0].values()][:4] == ["PVC shop/data-db-0", "60Gi", "100Gi", "60%"]
 
 
 def test_inodes_run_out_before_bytes(tmp_path):

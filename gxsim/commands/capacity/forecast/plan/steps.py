@@ -18,8 +18,6 @@ from gxsim.analysis.buying.offers import Offer
 from gxsim.analysis.capacity.changes import merge_changes
 from gxsim.analysis.placement.cost import summarise_cost
 from gxsim.analysis.placement.price_basis import PriceBasis
-from gxsim.analysis.remediation.proposal import Proposal
-from gxsim.analysis.remediation.propose import propose_for_unrelieved_overload
 from gxsim.commands.capacity.forecast.dates import first_day_of
 from gxsim.commands.capacity.forecast.plan.hourly_bill import HourlyBill
 from gxsim.commands.capacity.forecast.rates import GrowthRate, is_due_soon, is_soon
@@ -465,14 +463,6 @@ class CapacityPlan:
             if step.nodes > 0 and step.cause.resource:
                 nodes[step.subject, step.cause.resource] += step.nodes
         return dict(pair for pair, _ in reversed(nodes.most_common()))
-
-    @property
-    def proposal(self) -> Proposal | None:
-        """The fix for the first load limit that takes a decision."""
-        for step in self.steps:
-            if step.kind is StepKind.DECIDE and step.cause.shortage:
-                return propose_for_unrelieved_overload(step.cause.shortage)
-        return None
 
     @property
     def autoscaled_nodes(self) -> int:

@@ -7,48 +7,47 @@ from datetime import UTC, date, datetime
 from gxsim.commands.capacity.forecast.plan.bill_periods import BillPeriod, list_bill_periods
 from gxsim.commands.capacity.forecast.plan.spending import Spending, SpendingKind, list_spending
 from gxsim.commands.capacity.forecast.plan.steps import POOL_MONTHS, CapacityPlan
-from gxsim.commands.capacity.forecast.report.months import format_month, format_period
 from gxsim.commands.capacity.forecast.report.plan import MAX_ROWS
+from gxsim.commands.capacity.forecast.report.section import Section
+from gxsim.commands.capacity.forecast.wording.months import format_month, format_period
 from gxsim.loader.nodes.prices import format_money
 from gxsim.report.capacity.names import join_names
 from gxsim.report.capacity.prices import describe_list_prices, describe_missing_prices, describe_spot_fix
-from gxsim.report.common.answer import Answer, Detail, Essential
+from gxsim.report.common.answer import Detail, Essential
+from gxsim.report.common.block import Foot
 from gxsim.report.text.formatting import listed
 from gxsim.report.text.grid import Grid, Heading, Wrapping, row
+from gxsim.util.sentences import Option, gxsim_command, join_sentences
 from gxsim.util.units import counted
 
 PERIOD_MONTHS = (3, 12)  # The shortest that fits the screen is used.
 
 
 def describe_bill(spending: Spending, plan: CapacityPlan, start: date | None) -> str:
-    """Give the running cost *spending* of *plan*, as in "nodes cost 9,000 USD in 2027 (700 → 800 a month)"."""
+    """Give the *spending* of *plan*, as in "nodes cost 9,000 USD in 2027, from 700 to 800 a month"."""
     subject = "nodes" if spending.kind is SpendingKind.BILL else "new nodes"
     amounts = [amount for amount in spending.by_month if amount] or [0.0]
     first, last, highest = (format_money(amount, "") for amount in (amounts[0], amounts[-1], max(amounts)))
-    monthly = f"{first} a month" if first == last else f"{first} → {last} a month"
+    monthly = f"or {first} a month" if first == last else f"from {first} to {last} a month"
     if highest not in (first, last):
-        monthly += f", at most {highest}"
+        monthly += f" and at most {highest}"
     elif len(amounts) < len(spending.by_month):
-        monthly = f"up to {highest} a month"
-    # The table also has the steps that are due when the billed months end.
-    if spending.kind is SpendingKind.BILL and any(step.nodes and step.month == plan.months for step in plan.steps):
-        monthly += f", then {format_money(plan.bill_in(plan.months), '')}"
-    return (
-        f"{subject} cost {format_money(spending.total, spending.currency)} {describe_period(plan, start)} ({monthly})"
+        monthly = f"and up to {highest} a month"
+    return f"{subject} cost {format_money(spending.total, spending.currency)} {describe_period(plan, start)}, {monthly}"
+
+
+def add_bill(section: Section, plan: CapacityPlan, start: date | None) -> Section:
+    """Add the bill to the *section* on *plan*. Its table replaces that of the steps, unless somebody has to act."""
+    foot = Foot(
+        checked=[*_floor_facts(plan), *_describe_last_step(plan)],
+        assumed=[*_describe_spot_share(plan), *_describe_week(plan), *_peak_facts(plan), *_describe_price_basis(plan)],
+        not_checked=list(_describe_missing_prices(plan)),
     )
-
-
-def add_bill(answer: Answer, plan: CapacityPlan, start: date | None) -> Answer:
-    """Add the bill to the *answer* for *plan*. Its table replaces that of the steps, unless somebody has to act."""
-    answer = replace(answer, facts=[*answer.facts, *price_facts(plan), *_peak_facts(plan)])
+    section = replace(section, foot=section.foot + foot)
     if not plan.hourly_pools:
-        return answer
-    grid, details = bill_grid(plan, start), answer.details
-    if plan.actions:
-        answer = replace(answer, details=lambda: [*details(), grid])
-    else:
-        answer = replace(answer, table=grid)
-    return replace(answer, facts=[*answer.facts, *_floor_facts(plan)], caveats=[*_caveats(plan), *answer.caveats])
+        return section
+    grid, details = bill_grid(plan, start), section.details
+    return replace(section, details=lambda: [*details(), grid]) if plan.actions else replace(section, table=grid)
 
 
 def bill_grid(plan: CapacityPlan, start: date | None) -> Grid:
@@ -62,7 +61,7 @@ def bill_grid(plan: CapacityPlan, start: date | None) -> Grid:
     for period in periods:
         cost = [format_money(period.cost, plan.currency)] if has_prices else []
         rows.append(row(_name_period(period, start), period.pool, *_node_cells(period), *cost))
-    numbers = ["Floor", "Mean", "Peak", *(["Cost"] if has_prices else [])]
+    numbers = ["Fewest nodes", "Mean nodes", "Most nodes", *(["Cost of the period"] if has_prices else [])]
     columns = (
         Heading("When", keep_if_constant=True, wrapping=Wrapping.NEVER),
         Heading("Pool", keep_if_constant=True),
@@ -93,20 +92,30 @@ def _node_cells(period: BillPeriod) -> tuple[str, str, str]:
     return str(period.floor_nodes), f"{period.mean_nodes:.1f}", str(period.peak_nodes)
 
 
-def price_facts(plan: CapacityPlan) -> Iterator[str]:
-    """Yield which prices the total lacks, and how much of it is Spot capacity at on-demand prices."""
+def _describe_last_step(plan: CapacityPlan) -> Iterator[str]:
+    """Explain why the last row of the plan costs more than the last month of its total."""
+    if plan.budget.bill and any(step.nodes and step.month == plan.months for step in plan.steps):
+        cost = format_money(plan.bill_in(plan.months), plan.currency)
+        yield f"The last step is due as the period ends, so its {cost} a month are not in the total."
+
+
+def _describe_missing_prices(plan: CapacityPlan) -> Iterator[str]:
     kinds = {spending.kind for spending in list_spending(plan)}
     is_owned = SpendingKind.PURCHASES in kinds or (plan.purchase_currency and not plan.autoscaled_nodes)
-    if plan.cost_today is None:
-        for sentence in describe_missing_prices(plan.prices):
-            yield Detail(sentence) if is_owned else Essential(sentence)
-    if SpendingKind.BILL in kinds and plan.spot_bill and plan.budget.bill:
+    if plan.cost_today is None and (sentences := join_sentences(describe_missing_prices(plan.prices))):
+        yield Detail(sentences) if is_owned else Essential(sentences)
+
+
+def _describe_spot_share(plan: CapacityPlan) -> Iterator[str]:
+    is_billed = any(spending.kind is SpendingKind.BILL for spending in list_spending(plan))
+    if is_billed and plan.spot_bill and plan.budget.bill:
         share = f"{format_money(plan.spot_bill, plan.currency)} ({plan.spot_bill / plan.budget.bill:.0%})"
-        yield Essential(f"Spot nodes at on-demand prices make up {share} of the total.")
-        yield Essential(describe_spot_fix(plan.prices))
+        yield Essential(
+            f"Spot nodes at on-demand prices make up {share} of the total. ", describe_spot_fix(plan.prices)
+        )
 
 
-def price_caveats(plan: CapacityPlan) -> Iterator[str]:
+def _describe_price_basis(plan: CapacityPlan) -> Iterator[str]:
     """Yield what the running cost of *plan* leaves out."""
     if all(spending.kind is SpendingKind.PURCHASES for spending in list_spending(plan)):
         return
@@ -120,20 +129,21 @@ def _floor_facts(plan: CapacityPlan) -> Iterator[str]:
     floors = {period.pool: period.floor_nodes for period in list_bill_periods(plan, plan.months)}
     parts = [f"{counted(floor, 'node')} in {pool}" for pool in plan.hourly_pools if (floor := floors.get(pool))]
     if parts:
-        yield Essential(f"The floor of {listed(parts, 3)} runs around the clock, so you could reserve it.")
+        yield Essential(f"A floor of {listed(parts, 3)} runs around the clock, so you could reserve that much.")
 
 
 def _peak_facts(plan: CapacityPlan) -> Iterator[str]:
     """Say which costs are those of the peak, although HPAs may scale in."""
     priced = [entry for entry in plan.pool_months if entry.cost_per_month is not None]
     if plan.peak_pools:
-        cost = f"The cost of pool {join_names(plan.peak_pools, 30)} is that of its peak, around the clock."
-        yield Essential(f"{cost} A week of usage gives its mean.")
+        cost = f"Pool {join_names(plan.peak_pools, 30)} costs as much as at its peak, around the clock."
+        yield Essential(f"{cost} With a week of usage, gxsim bills it by the hour.")
     if workloads := sorted({key for entry in priced if entry.bill for key in entry.bill.unmeasured}):
         yield Essential(f"The cost counts {join_names(workloads, 40)} at the peak, for lack of a week of usage.")
 
 
-def _caveats(plan: CapacityPlan) -> Iterator[str]:
-    if plan.week_end_unix_s is not None:
+def _describe_week(plan: CapacityPlan) -> Iterator[str]:
+    if plan.hourly_pools and plan.week_end_unix_s is not None:
         day = datetime.fromtimestamp(plan.week_end_unix_s, UTC).date()
-        yield Essential(f"Assumed: weeks like the one before {day}, and idle nodes leave at once. Check: run --replay")
+        week = f"Each week is like the one before {day}, and idle nodes leave at once; "
+        yield Essential(week, gxsim_command("run", Option("--replay")), " simulates their delays.")

@@ -8,78 +8,65 @@ from gxsim.commands.capacity.forecast.dates import first_day_of
 from gxsim.commands.capacity.forecast.plan.spending import Spending, SpendingKind, list_spending
 from gxsim.commands.capacity.forecast.plan.steps import CapacityPlan, PlanBudget, PlanStep, StepKind
 from gxsim.commands.capacity.forecast.report.bill import describe_bill
-from gxsim.commands.capacity.forecast.report.months import by_month, describe_growth, describe_peak, in_month
-from gxsim.commands.capacity.forecast.report.plan import find_only_shape, name_action
 from gxsim.commands.capacity.forecast.timeline import EventKind
+from gxsim.commands.capacity.forecast.wording.months import by_month, describe_growth, describe_peak, in_month
+from gxsim.commands.capacity.forecast.wording.steps import name_action
 from gxsim.loader.nodes.prices import format_money
 from gxsim.report.capacity.names import join_names
 from gxsim.report.common.answer import Essential
+from gxsim.report.common.block import Foot
 from gxsim.report.text.formatting import listed
+from gxsim.util.sentences import Option
 from gxsim.util.units import counted
 
 NAMES_LENGTH, MAX_YEARS, MAX_PEAKS = 50, 6, 3
 
 
 def plan_headline(plan: CapacityPlan, start: date | None) -> str:
-    """Give the total cost, and then the nodes to add. Another step comes before those if it is due earlier."""
-    budget, totals, actions = plan.budget, [], []
+    """Say what to order and when, and then what the nodes cost. Another step comes first if it is due earlier."""
+    budget, bill, actions = plan.budget, _find_bill(plan), []
     for step in plan.actions[:1]:
         if not budget.orders or _is_due_before(step, budget.orders[0], start) or step.kind is StepKind.DECIDE:
             actions.append(f"{name_action(step)} {in_month(step.month, start, zero='now', end=plan.months)}")
-    if budget.purchase_cost is not None:
-        totals.append(_describe_orders(plan, start))
-    elif budget.orders:
+    if budget.orders:
         actions.append(_describe_orders(plan, start) if plan.has_terms else _describe_additions(plan, start))
-    if bill := _find_bill(plan):
-        totals.append(describe_bill(bill, plan, start))
     horizon = by_month(plan.months, start, plan.months)
     if plan.hourly_pools and bill:
-        actions = actions if plan.actions else ["no step is due"]
+        actions = actions or ["you need not order or change anything"]
     elif plan.autoscaled_nodes:
-        actions.append(f"{_describe_autoscaling(plan)} {horizon}")
+        actions.append(_describe_autoscaling(plan) + (" besides" if budget.orders else f" {horizon}"))
     elif not budget.orders:
         further = "further" if plan.timeline.select(EventKind.DELIVERY) else "new"
         actions.append(f"no {further} node is needed" if bill else f"no {further} node is needed {horizon}")
-    first, *others = ("; ".join(clauses) for clauses in (totals, actions) if clauses)
+    first, *others = [*actions, *([describe_bill(bill, plan, start)] if bill else [])]
     return " ".join(
         [f"{describe_growth(plan.timeline)}, {first}.", *(f"{text[0].upper()}{text[1:]}." for text in others)]
     )
 
 
-def leading_facts(plan: CapacityPlan, start: date | None) -> Iterator[str]:
-    """Yield what qualifies the total: late orders, missing prices, the range and the peaks."""
-    budget = plan.budget
-    late = [step for step in budget.orders if plan.is_late(step)]
-    if late and start and late[0].order_by:
-        arrival = (plan.today or start) + (first_day_of(late[0].month, start) - late[0].order_by)
-        needed = in_month(late[0].month, start, end=plan.months)
-        yield Essential(f"Pool {late[0].subject} needs nodes {needed}, but an order placed now arrives on {arrival}.")
-    if budget.purchase_cost is not None and budget.unpriced_pools:
-        pools = budget.unpriced_pools
-        yield Essential(f"The total leaves out pool {listed(pools, 3)}; add --purchase-price {pools[0]}=PRICE.")
+def budget_foot(plan: CapacityPlan, start: date | None) -> Foot:
+    """Say what qualifies the total of *plan*: its range, its optional spares, its events and missing prices."""
+    budget, checked, assumed, not_checked = plan.budget, list[str](), list(_peak_facts(plan, start)), list[str]()
     if plan.range_plans:
-        yield Essential(_describe_range(plan, start))
-        yield from _high_end_facts(plan, start)
-    yield from _peak_facts(plan, start)
-    if len(by_year := plan.purchase_costs_by_year) > 1:
-        parts = [f"{format_money(cost, budget.purchase_currency)} in {year}" for year, cost in by_year.items()]
-        yield f"The orders cost {listed(parts, MAX_YEARS)}."
-
-
-def closing_facts(plan: CapacityPlan, start: date | None) -> Iterator[str]:
-    """Yield the optional spares, and what the plan assumes."""
+        checked.append(Essential(" ".join([_describe_range(plan, start), *_high_end_facts(plan, start)])))
     if spares := sum(step.node_count for step in plan.steps if step.kind is StepKind.SPARE):
         nodes = "a spare node" if spares == 1 else f"{spares} spare nodes"
         nodes = "a spare node each" if 1 < spares == len(plan.spared) else nodes
-        yield Essential(f"Optional, not in the total: {nodes} for {join_names(plan.spared, NAMES_LENGTH)}.")
-    if plan.has_terms and (shape := find_only_shape(plan)):
-        yield f"New nodes {'have' if ' ' in shape else 'are'} {shape}."
+        names = join_names(plan.spared, NAMES_LENGTH)
+        checked.append(Essential(f"Optional, and not in the total: {nodes} would replace a failed replica of {names}."))
+    if len(by_year := plan.purchase_costs_by_year) > 1:
+        parts = [f"{format_money(cost, budget.purchase_currency)} in {year}" for year, cost in by_year.items()]
+        checked.append(f"The orders cost {listed(parts, MAX_YEARS)}.")
     peaked = {peak.name for peak in plan.timeline.peaks}
     if constant := [rate.name for rate in plan.timeline.rates if not rate.percent and rate.name not in {"", *peaked}]:
-        yield f"Demand in {listed(constant, 4)} does not grow."
-    yield from _event_facts(plan, start)
-    if plan.has_terms and plan.budget.orders:
-        yield "Demand is checked monthly, so a limit can be passed up to a month early."
+        assumed.append(f"Demand in {listed(constant, 4)} does not grow.")
+    assumed += _event_facts(plan, start)
+    if budget.purchase_cost is not None and (pools := budget.unpriced_pools):
+        price = Option("--purchase-price", f"{pools[0]}=PRICE")
+        not_checked.append(Essential(f"The total leaves out pool {listed(pools, 3)}; add ", price, "."))
+    if plan.has_terms and budget.orders:
+        not_checked.append("Demand is checked once a month, so a node may be needed up to a month earlier.")
+    return Foot(checked=checked, assumed=assumed, not_checked=not_checked)
 
 
 def name_range_ends(plan: CapacityPlan) -> tuple[str, str]:
@@ -155,8 +142,7 @@ def _describe_range(plan: CapacityPlan, start: date | None) -> str:
     """Say what the low and the high end of the range need."""
     low, high = plan.range_plans
     at_low, at_high = name_range_ends(plan)
-    is_brief = bool(low.budget.purchase_cost) and not (low.autoscaled_nodes or high.autoscaled_nodes)
-    return f"At {at_low}, {_describe_end(low, start)}; at {at_high}, {_describe_end(high, start, is_brief=is_brief)}."
+    return f"At {at_low}, {_describe_end(low, start)}. At {at_high}, {_describe_end(high, start)}."
 
 
 def _high_end_facts(plan: CapacityPlan, start: date | None) -> Iterator[str]:
@@ -165,16 +151,15 @@ def _high_end_facts(plan: CapacityPlan, start: date | None) -> Iterator[str]:
     for step in plan.range_plans[-1].actions:
         if step.kind is not StepKind.NODES and (step.kind, step.subject) not in planned:
             when = in_month(step.month, start, zero="now", end=plan.months)
-            yield Essential(f"At {name_range_ends(plan)[-1]}, you must also {name_action(step)} {when}.")
+            yield f"At {name_range_ends(plan)[-1]}, you must also {name_action(step)} {when}."
             return
 
 
-def _describe_end(plan: CapacityPlan, start: date | None, *, is_brief: bool = False) -> str:
+def _describe_end(plan: CapacityPlan, start: date | None) -> str:
     budget, clauses = plan.budget, []
     if budget.orders:
         verb = "order" if plan.has_terms else "add"
-        nodes = str(budget.nodes) if is_brief else f"{verb} {counted(budget.nodes, 'node')}"
-        clauses.append(nodes + _describe_total(budget))
+        clauses.append(f"{verb} {counted(budget.nodes, 'node')}" + _describe_total(budget))
     if bill := _find_bill(plan):
         total = format_money(bill.total, bill.currency)
         clauses.append(f"pay {total}" if bill.kind is SpendingKind.BILL else f"pay {total} for new nodes")

@@ -2,7 +2,7 @@
 
 from collections import defaultdict
 from collections.abc import Sequence, Sized
-from datetime import date, timedelta
+from datetime import date
 
 import numpy as np
 from numpy.typing import NDArray
@@ -10,8 +10,9 @@ from numpy.typing import NDArray
 from gxsim.commands.capacity.forecast.result import StorageForecast
 from gxsim.commands.capacity.forecast.storage_tables import EXPOSURES, MOVES, SECOND_LOSSES, STATEMENTS
 from gxsim.commands.capacity.forecast.urgency import SOON_DAYS, YEAR_DAYS
+from gxsim.commands.capacity.forecast.wording.days import describe_horizon, format_day
 from gxsim.model.base.notes import UNKNOWN
-from gxsim.report.text.formatting import approximate_duration, approximate_range, counted, listed
+from gxsim.report.text.formatting import approximate_duration, approximate_range, listed
 from gxsim.report.text.grid import Cell, Grid, Heading, Tone, heading, headings, row
 from gxsim.simulation.storage.byte_format import format_byte_range, format_bytes_like, format_decimal_bytes, format_size
 from gxsim.simulation.storage.forecast import (
@@ -24,7 +25,7 @@ from gxsim.simulation.storage.forecast import (
     VolumeMove,
     has_hard_limit,
 )
-from gxsim.simulation.storage.growth_drivers import DAY_S, MONTH_DAYS, TrafficGrowth
+from gxsim.simulation.storage.growth_drivers import DAY_S, TrafficGrowth
 from gxsim.simulation.storage.rpo_rto import STORAGE_FAILURES, WHICH_PAIRS, DoubleDiskFailure, Exposure
 from gxsim.simulation.storage.statements import StatementCheck
 
@@ -39,7 +40,7 @@ def storage_grids(result: StorageForecast, start: date | None) -> list[Grid]:
     disks = [group for group in groups if levels.rows[group[0]].kind in (*TOTALS, "etcd")]
     volumes = sorted((group for group in groups if group not in disks), key=lambda group: _urgency(levels, group[0]))
     grids = [
-        _levels_grid(levels, disks, start, name="disks", title=f"Disks over {describe_horizon(levels)}"),
+        _levels_grid(levels, disks, start, name="disks", title=f"Disks over {describe_horizon(levels.horizon_days)}"),
         _levels_grid(levels, volumes, start, name="volumes", title="PVCs"),
         _not_counted_grid(result.left_out),
         _resize_grid(result.purchases, start),
@@ -52,23 +53,6 @@ def storage_grids(result: StorageForecast, start: date | None) -> list[Grid]:
         _statements_grid(result.statements),
     ]
     return [grid for grid in grids if grid.rows]
-
-
-def describe_horizon(levels: Forecast) -> str:
-    """Say how far the forecast looks ahead."""
-    days = levels.horizon_days
-    return f"{days / YEAR_DAYS:.3g} years" if days >= 2 * YEAR_DAYS else counted(days, "day")
-
-
-def format_day(days: float, start: date | None) -> str:
-    """Format a day as a date, or without *start* as a time from now. A dash means never."""
-    if not np.isfinite(days):
-        return "–"
-    if start is not None:
-        return (start + timedelta(days=round(days))).isoformat()
-    if days < 2 * MONTH_DAYS:
-        return counted(round(days), "day") if round(days) else "now"
-    return f"{days / MONTH_DAYS:.0f} months" if days < 2 * YEAR_DAYS else f"{days / YEAR_DAYS:.1f} years"
 
 
 def urgency_tone(days: NDArray) -> Tone:
@@ -137,15 +121,17 @@ def _levels_grid(levels: Forecast, groups: Sequence[list[int]], start: date | No
     columns = (
         Heading("Name"),
         Heading("Size", True),
-        Heading("PVC total", True, 80),
-        Heading("Now", True, 150),
-        Heading("First month", True, 110),
-        Heading("At the end", True),
+        Heading("Size of its PVCs", True, 80),
+        Heading("Used now", True, 150),
+        Heading("Growth a month", True, 110),
+        Heading("Used at the end", True),
         Heading(f"{ALERT_SHARE:.0%} full", True, 130),
         Heading("Full", True),
         Heading("Holds", False, 150),
     )
-    return Grid(name=name, title=title, legend="Ranges are p10 to p90.", columns=columns, rows=tuple(rows))
+    return Grid(
+        name=name, title=title, legend="Ranges cover 8 of 10 samples (p10 to p90).", columns=columns, rows=tuple(rows)
+    )
 
 
 def _not_counted_grid(notes: Sequence[str]) -> Grid:
@@ -171,7 +157,7 @@ def _resize_grid(purchases: Sequence[Purchase], start: date | None) -> Grid:
         for purchase in group[:1]
     )
     amounts = (Heading(title, True) for title in ("Resize by", "Size now", "Size needed"))
-    columns = (Heading("Disk or PVC"), *amounts, Heading("Enforced"), Heading("Downtime", True))
+    columns = (Heading("Disk or PVC"), *amounts, Heading("Size is enforced"), Heading("Downtime", True))
     legend = f"These dates and sizes keep usage below {ALERT_SHARE:.0%} in 9 of 10 samples."
     return Grid(name="purchases", title="Resizing", legend=legend, columns=columns, rows=rows)
 
@@ -288,12 +274,12 @@ def _recovery_grid(exposures: Sequence[Exposure], without_store: Sequence[str]) 
     columns = (
         Heading("Workloads"),
         *headings(EXPOSURES, "variant", "loss"),
-        Heading("RPO"),
-        Heading("RTO"),
-        Heading("Under-replicated", min_terminal_width=110),
+        Heading("Writes lost (RPO)"),
+        Heading("Downtime (RTO)"),
+        Heading("Time under-replicated", min_terminal_width=110),
         heading(EXPOSURES["how"], 140),
     )
-    title, legend = "Data loss (RPO) and recovery time (RTO)", "Times are p50 (p90), with a year's data."
+    title, legend = "Data loss (RPO) and recovery time (RTO)", "Times are the median (p90), with a year's data."
     return Grid(name=EXPOSURES.name, title=title, legend=legend, columns=columns, rows=tuple(rows))
 
 

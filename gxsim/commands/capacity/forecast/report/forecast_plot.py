@@ -15,9 +15,10 @@ from gxsim.commands.capacity.forecast.report.plan_plot import (
     draw_spending,
     list_changing_spending,
 )
-from gxsim.commands.capacity.forecast.report.storage_screen import NOUNS, describe_day
 from gxsim.commands.capacity.forecast.report.trend_plot import choose_trends, draw_trends
 from gxsim.commands.capacity.forecast.result import StorageForecast
+from gxsim.commands.capacity.forecast.wording.days import describe_day
+from gxsim.commands.capacity.forecast.wording.steps import STORAGE_NOUNS
 from gxsim.errors import ScenarioError
 from gxsim.report.charts.canvas import Canvas, Chart, draw_chart, use_dates
 from gxsim.report.charts.figure_svg import render_svg
@@ -35,35 +36,35 @@ COLUMNS, MAX_PANELS, PANEL_LINES = 2, 4, 12
 DAYS_PER_YEAR = 365.25
 
 
-def write_chart(result: StorageForecast, title: str, file: Path, start: date | None = None) -> None:
+def write_chart(result: StorageForecast, title: str, file: Path) -> None:
     """Write the chart of *result* to *file*. Raises ScenarioError if there is nothing to draw."""
     if not (result.plan or result.is_trend_first or result.levels.rows):
         raise ScenarioError("plot", "there is no disk usage to draw; add growth to a Model")
-    write_picture(partial(draw_chart, partial(draw_forecast, result, start=start), title), file)
+    write_picture(partial(draw_chart, partial(draw_forecast, result), title), file)
 
 
-def render_page_charts(result: StorageForecast, start: date | None = None) -> dict[str, str]:
+def render_page_charts(result: StorageForecast) -> dict[str, str]:
     """Return the charts of the page of *result* as SVG elements, by subject. None of them is empty."""
     charts: dict[str, Chart] = {}
     if result.trends and result.is_trend_first and choose_trends(result.trends):
-        charts["Measured trends"] = partial(draw_trends, result.trends, start=result.find_origin(start))
+        charts["Measured trends"] = partial(draw_trends, result.trends, start=result.origin)
     if result.plan:
         if list_changing_spending(result.plan):
-            charts["Cost"] = partial(draw_spending, result.plan, start=start)
-        charts["Nodes"] = partial(draw_pools, result.plan, start=start)
+            charts["Cost"] = partial(draw_spending, result.plan, start=result.first_day)
+        charts["Nodes"] = partial(draw_pools, result.plan, start=result.first_day)
     elif not result.is_trend_first and _choose_panels(result.levels):
-        charts["Storage"] = partial(draw_levels, result.levels, start=result.find_origin(start))
+        charts["Storage"] = partial(draw_levels, result.levels, start=result.origin)
     return {subject: render_svg(partial(_draw_untitled, chart), subject) for subject, chart in charts.items()}
 
 
-def draw_forecast(result: StorageForecast, canvas: Canvas, start: date | None = None) -> None:
-    """Draw the measured trends if they lead, or else the plan, or else the disks. With *start*, times are dates."""
+def draw_forecast(result: StorageForecast, canvas: Canvas) -> None:
+    """Draw the measured trends if they lead, or else the plan, or else the disks."""
     if result.trends and result.is_trend_first:
-        draw_trends(result.trends, canvas, result.find_origin(start))
+        draw_trends(result.trends, canvas, result.origin)
     elif result.plan:
-        draw_plan(result.plan, canvas, start)
+        draw_plan(result.plan, canvas, result.first_day)
     else:
-        draw_levels(result.levels, canvas, result.find_origin(start))
+        draw_levels(result.levels, canvas, result.origin)
 
 
 def draw_levels(forecast: Forecast, canvas: Canvas, start: date | None = None) -> None:
@@ -121,7 +122,7 @@ def _panels(forecast: Forecast) -> list[tuple[int, str]]:
     for group in group_identical_volumes(forecast):
         row = forecast.rows[group[0]]
         if row.kind in ("volume", "copies", "etcd") and not np.isnan(forecast.dates[1, group[0], 1]):
-            panels.append((group[0], group_name(f"{NOUNS[row.kind]} {row.name}", group)))
+            panels.append((group[0], group_name(f"{STORAGE_NOUNS[row.kind]} {row.name}", group)))
     return panels
 
 

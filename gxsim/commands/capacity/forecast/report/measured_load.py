@@ -1,43 +1,43 @@
 """Report what a plan takes from measurements: the rate of the load, and usage that exceeds requests."""
 
+from collections.abc import Sequence
 from dataclasses import replace
 
+from gxsim.analysis.base.fix_table import Fix, select_fixes
 from gxsim.analysis.base.verdict import Verdict
+from gxsim.commands.capacity.forecast.fixes.subjects import Subject
 from gxsim.commands.capacity.forecast.growth import PodGrowthForecast
 from gxsim.commands.capacity.forecast.load_growth import LoadForecast
-from gxsim.commands.capacity.forecast.measured_load import ADVISED_HISTORY_DAYS, MeasuredRate, UnplannedGrowth
+from gxsim.commands.capacity.forecast.measured_load import MeasuredRate, UnplannedGrowth
 from gxsim.commands.capacity.forecast.plan.usage_floor import UsageExcess
-from gxsim.report.common.answer import Answer, Detail, Essential, FixLine
-from gxsim.util.units import counted, human_bytes
+from gxsim.commands.capacity.forecast.report.section import DatedBlock, Section
+from gxsim.report.common.answer import Detail, Essential
+from gxsim.report.common.block import Block, Foot
+from gxsim.util.units import counted, human_bytes, listed
 
-ADD_HISTORY = f"supply {ADVISED_HISTORY_DAYS} days of usage with --prometheus URL --since {ADVISED_HISTORY_DAYS}d"
 
-
-def add_measured_rate(answer: Answer, growth: LoadForecast) -> Answer:
-    """Say in the *answer* of ``--load measured`` what the history shows. Without clear growth, that leads."""
+def add_measured_rate(section: Section, growth: LoadForecast, fixes: Sequence[Fix]) -> Section:
+    """Say in the *section* on ``--load measured`` what the history shows. Without clear growth, that leads."""
     rate = growth.measured_rate
     if not growth.is_measured or growth.plan is None:
-        return answer
+        return section
     if rate and rate.percent:
-        fact = (
+        fitted = (
             f"{_name_load(rate)} grew by {rate.percent:g}% a month over {_format_history(rate)}; "
             f"{rate.min_percent:g}% to {rate.max_percent:g}% would also fit."
         )
-        return replace(answer, facts=[Essential(fact), *answer.facts])
-    doubt, example = "The history of the load is too short for a rate.", "3%/month"
+        return replace(section, foot=Foot(assumed=[Essential(fitted)]) + section.foot)
+    doubt, why = "The history of the load is too short for a rate.", "The plan therefore has no growth."
     if rate:
         doubt = f"{_name_load(rate)} shows no clear growth over {_format_history(rate)}."
     if rate and rate.max_percent > 0:
-        doubt, example = f"{doubt} It may still grow by {rate.max_percent:g}% a month.", f"{rate.max_percent:g}%/month"
-    fix = f"Give a rate, such as --load {_with_scope(rate.name if rate else '', example)}"
-    fix += f", or {ADD_HISTORY}." if rate is None or round(rate.history_days) < ADVISED_HISTORY_DAYS else "."
-    headline, fact = (doubt, answer.headline) if growth.verdict is Verdict.UNKNOWN else (answer.headline, doubt)
-    return replace(
-        answer,
-        headline=headline,
-        facts=[Essential(fact), *answer.facts],
-        fixes=[FixLine(Essential(fix)), *answer.fixes],
-    )
+        doubt += f" It may still grow by {rate.max_percent:g}% a month."
+    if growth.verdict is Verdict.UNKNOWN:
+        section = replace(section, headline=doubt, foot=Foot(checked=[Essential(section.headline)]) + section.foot)
+    else:
+        why = f"{doubt} {why}"
+    block = Block(title="The load: its growth is unknown", why=why, fixes=select_fixes(fixes, [Subject.LOAD_RATE]))
+    return replace(section, blocks=[DatedBlock(0, block), *section.blocks])
 
 
 def describe_unplanned(growth: UnplannedGrowth) -> str:
@@ -45,19 +45,19 @@ def describe_unplanned(growth: UnplannedGrowth) -> str:
     return f"{_name_load(rate)} grows by {rate.percent:g}% a month, but this plan assumes {growth.planned_percent:g}%."
 
 
-def measured_load_fix(rate: MeasuredRate) -> FixLine:
-    return FixLine(Essential(f"Plan for that growth with --load {_with_scope(rate.name, 'measured')}."))
-
-
-def add_usage_excess(answer: Answer, growth: PodGrowthForecast) -> Answer:
-    """Say in the *answer* of ``--growth`` where the plan counts usage. Where that adds nodes, requests must follow."""
+def add_usage_excess(section: Section, growth: PodGrowthForecast, fixes: Sequence[Fix]) -> Section:
+    """Say in the *section* on ``--growth`` where the plan counts usage. Where that adds nodes, requests must follow."""
     binding = growth.binding_excesses
     others = [Detail(_describe_excess(excess)) for excess in growth.usage_excesses if excess not in binding]
+    section = replace(section, foot=section.foot + Foot(assumed=others))
     if not binding:
-        return replace(answer, facts=[*answer.facts, *others])
-    first, *further = map(_describe_excess, binding)
-    fix = FixLine("Raise the requests with size --usage, because the scheduler and autoscalers ignore usage.")
-    return replace(answer, facts=[Essential(first), *answer.facts, *further, *others], fixes=[*answer.fixes, fix])
+        return section
+    block = Block(
+        title=f"Pool {listed(list(dict.fromkeys(excess.pool for excess in binding)))}: pods use more than they request",
+        why=" ".join([*map(_describe_excess, binding), "The scheduler and autoscalers go by requests alone."]),
+        fixes=select_fixes(fixes, [Subject.LOW_REQUESTS]),
+    )
+    return replace(section, blocks=[*section.blocks, DatedBlock(0, block)])
 
 
 def _describe_excess(excess: UsageExcess) -> str:
@@ -73,7 +73,3 @@ def _name_load(rate: MeasuredRate) -> str:
 
 def _format_history(rate: MeasuredRate) -> str:
     return counted(round(rate.history_days), "day")
-
-
-def _with_scope(name: str, value: str) -> str:
-    return f"{name}={value}" if name else value

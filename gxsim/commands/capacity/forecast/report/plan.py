@@ -2,25 +2,25 @@
 
 from collections import defaultdict
 from collections.abc import Mapping, Sequence
+from dataclasses import replace
 from datetime import date
 from itertools import product
 from pathlib import Path
 
-from gxsim.analysis.capacity.pool_limits import CLUSTER_RESOURCES
 from gxsim.analysis.placement.blocker_labels import constraint_label, resource_label
-from gxsim.commands.capacity.forecast.plan.limits import REPLICAS
+from gxsim.commands.capacity.forecast.dates import first_day_of
 from gxsim.commands.capacity.forecast.plan.steps import PLAN, CapacityPlan, Cause, CauseKind, PlanStep, StepKind
-from gxsim.commands.capacity.forecast.report.months import format_period
 from gxsim.commands.capacity.forecast.timeline import DatedChange, DemandPeak, EventKind
+from gxsim.commands.capacity.forecast.wording.months import format_period
+from gxsim.commands.capacity.forecast.wording.steps import describe_action, name_nodes
 from gxsim.loader.node_pools.node_sets import names_several_nodes
 from gxsim.loader.nodes.prices import format_money
-from gxsim.model.k8s.names import name_in, namespace_in
-from gxsim.model.k8s.node_pool import CLUSTER_LIMIT_FLAGS, NODE_COUNT
+from gxsim.model.k8s.names import name_in
+from gxsim.model.k8s.node_pool import NODE_COUNT
 from gxsim.report.capacity.load import name_bottleneck
 from gxsim.report.capacity.names import join_names
 from gxsim.report.text.formatting import counted, listed
 from gxsim.report.text.grid import Cell, Grid, Heading, Wrapping, row
-from gxsim.report.text.name_lists import current_name_lists
 from gxsim.simulation.storage.forecast import ALERT_SHARE
 
 MAX_ROWS = 12
@@ -28,46 +28,59 @@ MAX_ROWS = 12
 CALENDARS = ((1200, 1200), (18, 18), (12, 24), (12, 12), (6, 12), (3, 12), (3, 6), (3, 3), (0, 0))
 WHOLE_PLAN = (-1, -1)  # the last resort, with one row for each kind of step
 FAILURES = {"node": "with a node down", "nodes": "with nodes down", "zone": "with a zone down"}
-STORAGE_NOUNS = {"node": "the disk of ", "copies": "the backup space of ", "etcd": "the etcd quota of "}
-SETTINGS = {
-    StepKind.MAX_REPLICAS: "maxReplicas",
-    StepKind.MIN_REPLICAS: "minReplicas",
-    StepKind.CPU_LIMIT: "the CPU limit",
-    StepKind.MEMORY_LIMIT: "the memory limit",
-    StepKind.CPU_REQUEST: "the CPU request",
-}
+CONDITIONS = {"node": "if a node fails", "nodes": "if nodes fail", "zone": "if a zone fails"}
 OTHERS = {StepKind.QUOTA: "other quota", StepKind.STORAGE: "other volume", StepKind.POOL_LIMIT: "other pool"}
-LAST_RESORTS = {  # for the steps in which no amount of anything helps
-    CauseKind.RESOURCE: "find a node type for {name}",
-    CauseKind.RULE: "relax the scheduling rules of {name}",
-    CauseKind.RESERVE: "lower the reserve of {name}",
-    CauseKind.OBJECTIVE: "cut latency or relax {name}",
-    CauseKind.RETIREMENT: "plan the move of {name}",
+LIMIT_REASONS = {
+    StepKind.QUOTA: "the quota is used up",
+    StepKind.MAX_REPLICAS: "the HPA is at its maximum",
+    StepKind.POOL_LIMIT: "the pool is at its limit",
 }
 NODE_VERBS = {StepKind.NODES: "add", StepKind.AUTOSCALE: "autoscaler adds", StepKind.SPARE: "optionally add"}
 TUNING = {StepKind.CPU_LIMIT: "CPU", StepKind.CPU_REQUEST: "CPU", StepKind.MEMORY_LIMIT: "memory"}
 MIN_FOLDED_EDITS = 3
 STEP_HEADINGS = (
     Heading("Step", keep_if_constant=True),
-    Heading("Because of", keep_if_constant=True, wrapping=Wrapping.WORDS),
+    Heading("Reason", keep_if_constant=True, wrapping=Wrapping.WORDS),
 )
 NAME_LENGTH = 30
+DEMAND_TITLE = "Demand"
 
 
 def plan_grid(plan: CapacityPlan, start: date | None) -> Grid:
     """Tabulate the plan in about ``MAX_ROWS`` rows. Like steps share a row, over longer periods further ahead.
 
-    Many edits of requests and limits share the last row. No screen leaves out a row with a purchase, or with
-    the limit of a pool, which would hold back its new nodes.
+    Many edits of requests and limits share the last row.
     """
-    steps = [step for step in plan.steps if step.kind not in (StepKind.RETIRE, StepKind.SPARE)]
+    steps = _list_shown_steps(plan)
     tuning = [step for step in steps if step.kind in TUNING]
     if len(tuning) < MIN_FOLDED_EDITS:
         tuning = []
     groups = _fit_rows([step for step in steps if not (tuning and step.kind in TUNING)], plan, MAX_ROWS - bool(tuning))
+    if plan.has_terms:
+        groups.sort(key=lambda steps: _find_due_day(steps[0], start))
+    return _tabulate(plan, [*groups, *filter(None, [tuning])], start)
+
+
+def dated_plan_grid(plan: CapacityPlan, start: date | None) -> Grid:
+    """Tabulate the plan month by month, in the order in which its steps or their orders are due."""
+    groups = _fit_rows(_list_shown_steps(plan), plan, len(plan.steps))
+    return _tabulate(plan, sorted(groups, key=lambda steps: _find_due_day(steps[0], start)), start)
+
+
+def _list_shown_steps(plan: CapacityPlan) -> list[PlanStep]:
+    return [step for step in plan.steps if step.kind not in (StepKind.RETIRE, StepKind.SPARE)]
+
+
+def _find_due_day(step: PlanStep, start: date | None) -> int:
+    """Return a number that rises with the day on which somebody must act on *step*."""
+    return (step.order_by or first_day_of(step.month, start)).toordinal() if start else step.month
+
+
+def _tabulate(plan: CapacityPlan, groups: Sequence[Sequence[PlanStep]], start: date | None) -> Grid:
+    """Give each of *groups* a row. No screen leaves out a purchase, or the limit of a pool that would hold it back."""
     required = [index for index, (step, *_) in enumerate(groups) if step.nodes or step.kind is StepKind.POOL_LIMIT]
     build_row = _build_order_row if plan.has_terms else _build_row
-    rows = tuple(build_row(plan, group, start) for group in [*groups, *filter(None, [tuning])])
+    rows = tuple(build_row(plan, group, start) for group in groups)
     columns = _list_order_headings(plan) if plan.has_terms else _list_headings(plan)
     return Grid(name=PLAN.name, title="Plan", columns=columns, rows=rows, min_rows=max(required, default=-1) + 1)
 
@@ -128,10 +141,7 @@ def describe_steps(steps: Sequence[PlanStep], *, with_shape: bool = True) -> str
     if step.kind is StepKind.RETIRE:
         return f"retire {listed([step.cause.name for step in steps], 3)}"
     if nodes := sum(step.node_count for step in steps):
-        added = counted(abs(nodes), "node")
-        if with_shape:
-            is_machine_type = step.shape.isascii() and " " not in step.shape
-            added = f"{abs(nodes)} {step.shape}" if is_machine_type else f"{added} ({step.shape})"
+        added = name_nodes(abs(nodes), step.shape) if with_shape else counted(abs(nodes), "node")
         if nodes < 0:
             return f"autoscaler removes {added} from {step.subject}"
         return f"{NODE_VERBS[step.kind]} {added} to {step.subject}"
@@ -139,10 +149,12 @@ def describe_steps(steps: Sequence[PlanStep], *, with_shape: bool = True) -> str
         resources = " and ".join(sorted({TUNING[step.kind] for step in steps}))
         tuned = join_names(subjects, NAME_LENGTH) if len(subjects) == 1 else f"{len(subjects)} workloads"
         return f"tune the {resources} of {tuned} ({len(steps)} edits)"
-    amount = f" to {_format_amount(step, steps[0].cause.name)}" if step.amounts else ""
-    action = f"{name_action(step)}{amount}"
+    first_resource = steps[0].cause.name
+    action = describe_action(step, [first_resource] if first_resource in step.amounts else list(step.amounts)[:1])
+    if step.amounts and (raises := len({other.month for other in steps if other.subject == step.subject})) > 1:
+        action += f" in {raises} steps"  # A block gives the amount of the first.
     if subjects[1:]:
-        return f"{action}, and {counted(len(subjects) - 1, OTHERS.get(step.kind, 'other workload'))}"
+        return f"{action}; also {counted(len(subjects) - 1, OTHERS.get(step.kind, 'other workload'))}"
     return action
 
 
@@ -181,12 +193,12 @@ def _find_period(month: int, monthly: int, quarterly: int) -> int:
 
 
 def _list_headings(plan: CapacityPlan) -> tuple[Heading, ...]:
-    total = "Cost/month"
+    total = "Monthly bill"
     if plan.cost_today is None:
-        total = "Nodes" if plan.budget.monthly_cost is None else "Added/month"
+        total = "Nodes in all" if plan.budget.monthly_cost is None else "Adds to monthly bill"
     return (
         Heading("When", keep_if_constant=True, wrapping=Wrapping.NEVER),
-        Heading("Demand", numeric=True, keep_if_constant=True),
+        Heading(DEMAND_TITLE, numeric=True, keep_if_constant=True),
         *STEP_HEADINGS,
         Heading(total, numeric=True, keep_if_constant=True),
     )
@@ -211,9 +223,9 @@ def _list_order_headings(plan: CapacityPlan) -> tuple[Heading, ...]:
     headings = [Heading("Order by", keep_if_constant=True, wrapping=Wrapping.NEVER)] if has_dates else []
     headings += [Heading("Needed", keep_if_constant=True, wrapping=Wrapping.NEVER), *STEP_HEADINGS]
     if budget.purchase_cost is not None:
-        headings.append(Heading("Cost", numeric=True, keep_if_constant=True))
+        headings.append(Heading("Price", numeric=True, keep_if_constant=True))
     elif budget.monthly_cost is not None:
-        headings.append(Heading("Added/month", numeric=True, keep_if_constant=True))
+        headings.append(Heading("Adds to monthly bill", numeric=True, keep_if_constant=True))
     return tuple(headings)
 
 
@@ -234,7 +246,7 @@ def _build_order_row(plan: CapacityPlan, steps: Sequence[PlanStep], start: date 
 
 def _format_when(plan: CapacityPlan, steps: Sequence[PlanStep], start: date | None) -> Cell:
     when = format_period(steps[0].month, steps[-1].month, start, end=plan.months)
-    return Cell(f"due {when}" if steps[0].month < 0 else when, "warn" if plan.is_urgent(steps[0]) else "")
+    return Cell(when, "warn" if plan.is_urgent(steps[0]) else "")
 
 
 def _format_sum(amounts: Sequence[float | None], currency: str) -> str:
@@ -243,68 +255,45 @@ def _format_sum(amounts: Sequence[float | None], currency: str) -> str:
 
 
 def _explain(steps: Sequence[PlanStep]) -> str:
-    """Say why like *steps* are due: the cause of the first, and any events that contribute."""
-    cause = steps[0].cause
+    """Say why like *steps* are due: the events that contribute, or else the cause of the first."""
+    if events := describe_events(steps):
+        return events if all(step.events for step in steps) else f"growth; {events}"
+    step, cause = steps[0], steps[0].cause
+    if step.kind in LIMIT_REASONS:
+        return LIMIT_REASONS[step.kind]
+    if cause.kind is CauseKind.RESOURCE and cause.name != NODE_COUNT:
+        reason = f"{resource_label(cause.name)} runs out"
+    elif cause.kind is CauseKind.LOAD:
+        reason = f"overload ({name_bottleneck(cause.name)})"
+    elif cause.kind in (CauseKind.RESOURCE, CauseKind.RULE):
+        reason = describe_cause(replace(cause, failure=""))
+    else:
+        return describe_cause(cause)
+    return f"{reason} {CONDITIONS[cause.failure]}" if cause.failure else reason
+
+
+def describe_events(steps: Sequence[PlanStep]) -> str:
+    """Say which launches, peaks and retirements contribute to the need for the nodes of *steps*, if any."""
     events = list(dict.fromkeys(event for step in steps if step.nodes > 0 for event in step.events))
-    if not events:
-        resources = list(dict.fromkeys(resource for step in steps for resource in step.amounts))
-        if len(resources) < 2:
-            return describe_cause(cause)
-        if len(resources) <= current_name_lists().min_names:
-            return f"{listed(resources, len(resources))} run out"
-        return f"{len(resources)} of its limits run out"
     changes = [event for event in events if isinstance(event, DatedChange)]
+    peaks = [event for event in events if isinstance(event, DemandPeak)]
     demands = [Path(change.value).name for change in changes if change.kind is EventKind.LAUNCH]
-    demands += ["the peak"] if any(isinstance(event, DemandPeak) and event.last is not None for event in events) else []
-    demands += ["the rise"] if any(isinstance(event, DemandPeak) and event.last is None for event in events) else []
-    reasons = [] if all(step.events for step in steps) else ["growth"]
+    demands += dict.fromkeys("the rise" if peak.last is None else "the peak" for peak in peaks)
+    clauses = []
     if demands:
-        limit = resource_label(cause.resource) if cause.resource else describe_cause(cause)
-        reasons.append(f"{limit}, for {listed(demands, 3)}")
+        resource = steps[0].cause.resource
+        need = f"more {resource_label(resource)}" if resource else "more nodes"
+        clauses.append(f"{listed(demands, 3)} {'need' if demands[1:] else 'needs'} {need}")
     retired = [change.value for change in changes if change.kind is EventKind.RETIREMENT]
     if any(map(names_several_nodes, retired)):
-        reasons.append(f"{listed(retired, 2)} {'retire' if retired[1:] else 'retires'}")
+        clauses.append(f"{listed(retired, 2)} {'retire' if retired[1:] else 'retires'}")
     elif retired:
-        reasons.append(f"{len(retired)} nodes retire" if retired[1:] else "1 node retires")
-    return "; ".join(reasons)
+        clauses.append(f"{len(retired)} nodes retire" if retired[1:] else "1 node retires")
+    return ", and ".join(clauses)
 
 
 def format_demand(demand: float | None) -> str:
+    """Format a multiple of today's *demand* as its growth, such as "+55%"."""
     if demand is None:
         return ""
-    return f"{round(demand, 2 if demand < 1.5 else 1):g}x"
-
-
-def name_action(step: PlanStep) -> str:
-    """Say what to do to the subject of a *step* that adds no nodes, without the amount."""
-    name = join_names([step.subject], NAME_LENGTH)
-    match step.kind:
-        case StepKind.QUOTA:
-            is_namesake = namespace_in(step.subject) == name_in(step.subject)
-            return f"raise {name_in(step.subject)}'s quota" if is_namesake else f"raise quota {name}"
-        case StepKind.REPLICAS:
-            return f"scale {name}"
-        case kind if kind in SETTINGS:
-            return f"raise {SETTINGS[kind]} of {name}"
-        case StepKind.POOL_LIMIT if step.subject in CLUSTER_RESOURCES:
-            return f"raise {CLUSTER_LIMIT_FLAGS[CLUSTER_RESOURCES[step.subject]]}"
-        case StepKind.POOL_LIMIT:
-            return f"raise the limit of pool {name}"
-        case StepKind.STORAGE if step.small_disks:
-            return f"enlarge Longhorn's disks on {listed(step.small_disks, 3)}, then {name}"
-        case StepKind.STORAGE if step.needs_move:
-            return f"move {name} (not expandable)"
-        case StepKind.STORAGE:
-            return f"resize {STORAGE_NOUNS.get(step.shape, '')}{name}"
-    return LAST_RESORTS.get(step.cause.kind, "limit the growth of {name}").format(name=name or "the cluster")
-
-
-def _format_amount(step: PlanStep, preferred: str) -> str:
-    """Format the new value of the resource *preferred*, or else of the first, such as "27 CPU" or "114Gi"."""
-    resource = preferred if preferred in step.amounts else next(iter(step.amounts))
-    amount = step.amounts[resource]
-    if resource.endswith("cpu"):
-        return f"{float(amount.value):g} CPU"
-    if amount.family == "binary":
-        return str(amount)
-    return str(amount.value) if resource == REPLICAS else f"{amount.value} {resource}"
+    return f"{demand - 1:+,.0%}" if round(100 * demand) != 100 else "as today"

@@ -12,11 +12,11 @@ from gxsim.commands.capacity.forecast.plan.spending import Spending, SpendingKin
 from gxsim.commands.capacity.forecast.plan.steps import CapacityPlan
 from gxsim.commands.capacity.forecast.report.bill import bill_grid, describe_period
 from gxsim.commands.capacity.forecast.report.budget import name_range_ends
-from gxsim.commands.capacity.forecast.report.months import describe_growth, format_month, in_month
-from gxsim.commands.capacity.forecast.report.plan import plan_grid
+from gxsim.commands.capacity.forecast.report.plan import dated_plan_grid, plan_grid
+from gxsim.commands.capacity.forecast.wording.months import describe_growth, format_month, in_month
 from gxsim.loader.case import Case
 from gxsim.loader.nodes.prices import format_money
-from gxsim.report.common.answer import Answer, Detail
+from gxsim.report.common.answer import Answer
 from gxsim.report.page.input_name import describe_snapshot_date, name_cluster
 from gxsim.report.page.templating import Tile
 from gxsim.report.text.grid import Grid, Heading, Tone, row
@@ -32,7 +32,7 @@ SPENDING_TITLES = {
 
 def budget_context(plan: CapacityPlan, answer: Answer, case: Case, start: date | None) -> dict[str, Any]:
     """Return the variables of the template ``plan.html.j2``. The *answer* is that for *plan* and the input *case*."""
-    steps, pools = plan_grid(plan, start), pools_grid(plan, start)
+    steps, pools = dated_plan_grid(plan, start), pools_grid(plan, start)
     costs = [quarters_grid(spending, start) for spending in list_spending(plan)]
     if plan.hourly_pools:
         # With one pool and no orders, the table of the hourly bill has the same sums.
@@ -47,11 +47,9 @@ def budget_context(plan: CapacityPlan, answer: Answer, case: Case, start: date |
         "cluster": name_cluster(case),
         "subtitle": subtitle,
         "tiles": list(list_tiles(plan, start, is_uncertain=answer.verdict is Verdict.UNKNOWN)),
-        "other_table": None if answer.table in (steps, *costs) else answer.table,
+        "other_table": None if answer.table in (plan_grid(plan, start), *costs) else answer.table,
         # An hourly bill says more about an autoscaler than the steps of its peak do.
         "steps": steps if steps.rows and (plan.actions or not plan.hourly_pools) else None,
-        "facts": [fact for fact in answer.facts if not isinstance(fact, Detail)],
-        "minor_facts": [fact for fact in answer.facts if isinstance(fact, Detail)],
         "costs": costs,
         "pools": pools,
         "assumptions": list(list_assumptions(plan, start)),

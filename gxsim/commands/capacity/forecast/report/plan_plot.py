@@ -18,9 +18,9 @@ from gxsim.commands.capacity.forecast.plan.spending import (
     list_spending,
 )
 from gxsim.commands.capacity.forecast.plan.steps import CapacityPlan, CauseKind, PlanStep, PodGap, PoolMonth
-from gxsim.commands.capacity.forecast.report.months import by_month, format_month, in_month
 from gxsim.commands.capacity.forecast.report.plan import FAILURES, describe_cause
 from gxsim.commands.capacity.forecast.report.plan_page import describe_failure, format_total_range
+from gxsim.commands.capacity.forecast.wording.months import by_month, format_month, in_month
 from gxsim.loader.nodes.prices import format_money
 from gxsim.report.capacity.names import join_names
 from gxsim.report.charts.canvas import Canvas, get_colour

@@ -1,12 +1,14 @@
 """Report the plan for growing workloads or for growing load, and the first limits without it."""
 
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from dataclasses import replace
 from datetime import date
 
+from gxsim.analysis.base.fix_table import Fix, select_fixes
 from gxsim.analysis.base.verdict import Verdict
 from gxsim.analysis.capacity.load.load_result import LoadLimits
 from gxsim.commands.capacity.forecast.capacity_forecast import CapacityForecast
+from gxsim.commands.capacity.forecast.fixes.subjects import Subject
 from gxsim.commands.capacity.forecast.growth import (
     AUTOSCALER_CAPS,
     MONTHS,
@@ -14,12 +16,14 @@ from gxsim.commands.capacity.forecast.growth import (
     PodGrowthForecast,
 )
 from gxsim.commands.capacity.forecast.load_growth import LOAD_MONTHS, LoadForecast
-from gxsim.commands.capacity.forecast.plan.steps import CapacityPlan, CauseKind, PlanStep, StepKind
+from gxsim.commands.capacity.forecast.plan.steps import CapacityPlan, StepKind
 from gxsim.commands.capacity.forecast.report.bill import add_bill
-from gxsim.commands.capacity.forecast.report.budget import closing_facts, leading_facts, plan_headline
+from gxsim.commands.capacity.forecast.report.budget import budget_foot, plan_headline
 from gxsim.commands.capacity.forecast.report.measured_load import add_measured_rate, add_usage_excess
-from gxsim.commands.capacity.forecast.report.months import format_month, in_month
-from gxsim.commands.capacity.forecast.report.plan import all_steps_grid, describe_cause, plan_grid
+from gxsim.commands.capacity.forecast.report.plan import all_steps_grid, plan_grid
+from gxsim.commands.capacity.forecast.report.section import DatedBlock, Section
+from gxsim.commands.capacity.forecast.report.step_blocks import build_step_blocks
+from gxsim.commands.capacity.forecast.wording.months import format_month, in_month
 from gxsim.report.capacity.added_demand import describe_caps, describe_floors
 from gxsim.report.capacity.extrapolation import MEASURE_AGAIN
 from gxsim.report.capacity.large_pods import describe_preemption_saving
@@ -28,102 +32,99 @@ from gxsim.report.capacity.load import (
     bottleneck_cells,
     bottleneck_headings,
     coverage_fact,
-    describe_outage,
     describe_situation,
     describe_undecided_objectives,
     format_factor,
-    load_caveats,
-    outage_fixes,
+    list_load_gaps,
+    path_outage_block,
     unseen_facts,
 )
 from gxsim.report.capacity.names import join_names, join_nodes
-from gxsim.report.capacity.pinned_outages import with_pinned_outages
 from gxsim.report.capacity.spare_replicas import describe_redundancy_saving
-from gxsim.report.common.answer import Answer, Detail, Essential, FixLine
-from gxsim.report.common.assumed import mark_assumed
-from gxsim.report.common.document import tables_document
-from gxsim.report.common.gap_texts import ADD_USAGE
-from gxsim.report.common.proposals import proposal_fix
+from gxsim.report.common.answer import Detail, Essential
+from gxsim.report.common.assumed import assumed_caveats, mark_assumed
+from gxsim.report.common.block import Block, Foot
 from gxsim.report.common.scheduler_reasons import short_limits
 from gxsim.report.text.grid import Grid, Heading, headings, row
 from gxsim.simulation.reasons.pools import refusal_reason
+from gxsim.util.sentences import Option, Sentence, gxsim_command, join_sentences
 
 
-def plan_answer(capacity: CapacityForecast, start: date | None) -> Answer:
+def plan_section(capacity: CapacityForecast, start: date | None, fixes: Sequence[Fix]) -> Section:
     """Report the plan: with months from *start* if it is given, and otherwise with times from now."""
-    blank = Answer(
-        verdict=capacity.verdict,
-        document=lambda: tables_document("ForecastResult", capacity.tables.values()),
-        cluster_wide_parts="pod capacity",
-        has_own_rows=True,
-    )
     if isinstance(capacity.demand, LoadForecast):
-        answer = _report_load(capacity.demand, replace(blank, main_table=LOAD_MONTHS.name), start)
-        answer = add_measured_rate(answer, capacity.demand)
+        section = add_measured_rate(_report_load(capacity.demand, start, fixes), capacity.demand, fixes)
     else:
-        answer = _report_growth(capacity.demand, replace(blank, main_table=MONTHS.name), start)
-        answer = add_usage_excess(answer, capacity.demand)
-    sentences = [*describe_caps(capacity.replica_caps), answer.headline, *describe_floors(capacity.replica_floors)]
-    answer = replace(answer, headline=" ".join(sentences))
-    answer = with_pinned_outages(answer, capacity.pinned_outages, is_asked=capacity.is_survival_asked)
-    return add_bill(answer, capacity.plan, start) if capacity.plan else answer
+        section = add_usage_excess(_report_growth(capacity.demand, start, fixes), capacity.demand, fixes)
+    sentences = [*describe_caps(capacity.replica_caps), section.headline, *describe_floors(capacity.replica_floors)]
+    section = replace(section, headline=join_sentences(sentences))
+    return add_bill(section, capacity.plan, start) if capacity.plan else section
 
 
-def _report_growth(growth: PodGrowthForecast, blank: Answer, start: date | None) -> Answer:
-    plan, facts = growth.plan, [*_plan_facts(growth.plan, start)]
-    if growth.redundancy_saving:
-        facts.insert(0, describe_redundancy_saving(growth.redundancy_saving))
-    if growth.preemption_saving:
-        facts.insert(0, describe_preemption_saving(growth.preemption_saving))
-    if (month := growth.shortages[NOW].month) is not None:
-        outcome = "pods lack capacity" if growth.binding_excesses else "pods are Pending or rejected"
-        when = in_month(month, start, end=plan.months)
-        facts.append(Essential(f"Without this plan, {outcome} {when}, even with all nodes up."))
-    facts += closing_facts(plan, start)
-    if growth.has_usage and (plan.rate.percent or plan.timeline.peaks):
-        facts.insert(0, Essential("For more traffic on today's workloads, use --load instead of --growth."))
-    if plan.timeline.shares:
-        values = " ".join(f"--growth {text}" for text in plan.timeline.growth_until(plan.months))
-        facts.append(Detail(f"For size, the demand {in_month(plan.months, start, end=plan.months)} is: {values}"))
-    headline = plan_headline(plan, start)
+def _report_plan(plan: CapacityPlan, start: date | None, fixes: Sequence[Fix]) -> Section:
+    """Report what the plans for workloads and for load have in common."""
+    not_checked: list[str] = []
+    if plan.is_cut_short:
+        demand = f"{plan.timeline.measure_demand(plan.months):.3g} times today's demand"
+        end = in_month(plan.months, start)
+        not_checked.append(Essential(f"The plan ends {end}, at {demand}; more is too large to simulate."))
+    if not any(plan.survive):
+        not_checked.append(
+            Sentence("The plan keeps no capacity for a failure; ", Option("--survive", "node"), " does.")
+        )
+    return Section(
+        headline=plan_headline(plan, start),
+        blocks=list(build_step_blocks(plan.actions, plan.timeline, start, plan.months, fixes)),
+        table=plan_grid(plan, start),
+        foot=Foot(not_checked=not_checked) + budget_foot(plan, start),
+    )
+
+
+def _lead_with_doubt(section: Section, doubt: str) -> Section:
+    """Give the headline to a *doubt* that leaves the plan undecided."""
+    foot = Foot(checked=[Essential("Ignoring that: ", section.headline)])
+    return replace(section, headline=doubt, foot=foot + section.foot)
+
+
+def _report_growth(growth: PodGrowthForecast, start: date | None, fixes: Sequence[Fix]) -> Section:
+    plan = growth.plan
+    section = _report_plan(plan, start, fixes)
     doubts = [f"The plan cannot check {note.subject}: {note.reason}." for note in plan.doubts]
     of_autoscalers = [] if doubts else list(dict.fromkeys(_autoscaler_doubts(growth)))
-    if (doubts or of_autoscalers) and growth.verdict is Verdict.UNKNOWN:
-        facts = [Essential(f"Ignoring that: {headline}"), *facts]
-        headline = (doubts or of_autoscalers).pop(0)
-    return replace(
-        blank,
-        headline=headline,
-        table=plan_grid(plan, start),
-        facts=facts,
-        caveats=[*of_autoscalers, *_growth_caveats(growth)],
+    leading = (doubts or of_autoscalers)[:1] if growth.verdict is Verdict.UNKNOWN else []
+    foot = Foot(
+        checked=list(_list_alternatives(growth, start)),
+        not_checked=[*(doubt for doubt in of_autoscalers if doubt not in leading), *_growth_caveats(growth)],
+        more=list(_point_to_other_questions(growth, start)),
+    )
+    section = replace(
+        section,
+        foot=foot + section.foot,
         details=lambda: [all_steps_grid(plan.steps, start, plan.months), _shortages_grid(growth, start)],
     )
+    return _lead_with_doubt(section, leading[0]) if leading else section
 
 
-def _plan_facts(plan: CapacityPlan, start: date | None) -> Iterator[str]:
-    if plan.is_cut_short:
-        demand = f"{plan.timeline.measure_demand(plan.months):.3g}x"
-        yield Essential(f"The plan ends {in_month(plan.months, start)}, at {demand}; more is too large to simulate.")
-    yield from leading_facts(plan, start)
-    if first := next((step for step in plan.steps if step.cause.kind is CauseKind.OBJECTIVE), None):
-        when = in_month(first.month, start, zero="now", end=plan.months)
-        yield Essential(f"{describe_cause(first.cause)} is at risk {when}, because of {first.subject}.")
-    for step in plan.steps:
-        if step.kind is StepKind.DECIDE and step.cause.kind in (CauseKind.RESOURCE, CauseKind.RULE, CauseKind.RESERVE):
-            lacking = "keeps the reserve of" if step.cause.kind is CauseKind.RESERVE else "takes the pods of"
-            yield f"No new node {lacking} {step.subject or 'the cluster'} ({describe_cause(step.cause)})."
-        elif step.kind is StepKind.DECIDE and step.cause.kind is CauseKind.RETIREMENT:
-            yield _describe_retirement(step)
-    if not any(plan.survive):
-        yield "The plan keeps no capacity for a failure; --survive node does."
+def _list_alternatives(growth: PodGrowthForecast, start: date | None) -> Iterator[str]:
+    """Say what happens without the plan, and what would make it smaller."""
+    if (month := growth.shortages[NOW].month) is not None:
+        outcome = "pods lack capacity" if growth.binding_excesses else "pods are Pending or rejected"
+        when = in_month(month, start, end=growth.months)
+        yield Essential(f"Without this plan, {outcome} {when}, even with all nodes up.")
+    if growth.preemption_saving:
+        yield describe_preemption_saving(growth.preemption_saving)
+    if growth.redundancy_saving:
+        yield describe_redundancy_saving(growth.redundancy_saving)
 
 
-def _describe_retirement(decision: PlanStep) -> str:
-    node = decision.cause.name
-    if decision.subject == node:
-        return f"{node} is a control-plane node. The plan does not buy its replacement."
-    return f"{decision.subject} cannot leave {node} by itself. Move it first; the plan keeps capacity for it."
+def _point_to_other_questions(growth: PodGrowthForecast, start: date | None) -> Iterator[str]:
+    plan = growth.plan
+    if growth.has_usage and (plan.rate.percent or plan.timeline.peaks):
+        load = Sentence("For more traffic on today's workloads, use ", Option("--load"), " instead of ")
+        yield Essential(load, Option("--growth"), ".")
+    if plan.timeline.shares:
+        command = gxsim_command("size", *(Option("--growth", text) for text in plan.timeline.growth_until(plan.months)))
+        yield Detail(f"To size the cluster for the demand {in_month(plan.months, start, end=plan.months)}: ", command)
 
 
 def _autoscaler_doubts(growth: PodGrowthForecast) -> Iterator[str]:
@@ -138,54 +139,47 @@ def _growth_caveats(growth: PodGrowthForecast) -> Iterator[str]:
         yield "A node failure can take down an admission webhook; then no pod can start."
 
 
-def _report_load(growth: LoadForecast, blank: Answer, start: date | None) -> Answer:
+def _report_load(growth: LoadForecast, start: date | None, fixes: Sequence[Fix]) -> Section:
     load, plan = growth.limits, growth.plan
     if load is None or plan is None:
-        return replace(
-            blank, headline="Load cannot be forecast without CPU usage.", fixes=[FixLine(ADD_USAGE)], explains_gaps=True
-        )
-    headline, facts = mark_assumed(plan_headline(plan, start), load.assumption), [*_plan_facts(plan, start)]
-    if any(step.kind is StepKind.DECIDE and step.cause.shortage for step in plan.steps):
-        facts.insert(
-            0, Essential('Each "decide" step needs a fix of your own, which may take more nodes than planned.')
-        )
-    facts += [
-        *_first_overload_facts(growth, start),
-        *_range_facts(growth, load, start),
-        *closing_facts(plan, start),
-        coverage_fact(load),
-    ]
-    fixes = [*_decision_fixes(plan), *outage_fixes(load)]
-    undecided = [*describe_undecided_objectives(load)]
-    if growth.first_months.get(NOW) == growth.timeline.first_month:
-        headline, facts = mark_assumed("The load is too high today.", load.assumption), [Essential(headline), *facts]
-    elif growth.verdict is Verdict.UNKNOWN and not load.is_representative:
-        headline, facts, fixes = (
-            coverage_fact(load),
-            [f"Ignoring the rest: {headline}", *facts[:-1]],
-            [FixLine(ADD_USAGE)],
-        )
-    elif growth.verdict is Verdict.UNKNOWN and undecided:
-        headline, facts = undecided.pop(0), [Essential(f"Ignoring the objective: {headline}"), *facts]
-    return replace(
-        blank,
-        headline=headline,
-        table=plan_grid(plan, start),
-        facts=[*map(describe_outage, load.outages[:1]), *undecided, *facts, *unseen_facts(load)],
-        fixes=fixes,
-        caveats=[*load_caveats(load)],
+        usage = _build_usage_block("The input has no CPU usage, and requests say nothing about load.", fixes)
+        return Section(headline="Load cannot be forecast without CPU usage.", blocks=[usage])
+    section, undecided = _report_plan(plan, start, fixes), list(describe_undecided_objectives(load))
+    foot = Foot(
+        checked=list(_first_overload_facts(growth, start)),
+        assumed=[*assumed_caveats(load.assumption), *_range_facts(growth, load, start)],
+        not_checked=[*_list_open_decisions(plan), *undecided, *unseen_facts(load), *list_load_gaps(load)],
+    )
+    outage = path_outage_block(load, fixes)
+    section = replace(
+        section,
+        headline=mark_assumed(section.headline, load.assumption),
+        blocks=[*section.blocks, *([DatedBlock(0, outage)] if outage and outage.fixes else [])],
+        foot=foot + section.foot + Foot(checked=[coverage_fact(load)]),
         details=lambda: [
             all_steps_grid(plan.steps, start, plan.months),
             _overloads_grid(growth, load, start),
             _caps_grid(growth, start),
         ],
     )
+    if growth.first_months.get(NOW) == growth.timeline.first_month:
+        return replace(section, headline=f"The load is too high today. {section.headline}")
+    if growth.verdict is Verdict.UNKNOWN and not load.is_representative:
+        usage = _build_usage_block("Workloads without usage may be overloaded sooner than the plan says.", fixes)
+        foot = section.foot.without(Foot(checked=[coverage_fact(load)]))
+        return _lead_with_doubt(replace(section, blocks=[usage, *section.blocks], foot=foot), coverage_fact(load))
+    if growth.verdict is Verdict.UNKNOWN and undecided:
+        return _lead_with_doubt(replace(section, foot=section.foot.without(Foot(checked=undecided[:1]))), undecided[0])
+    return section
 
 
-def _decision_fixes(plan: CapacityPlan) -> Iterator[FixLine]:
-    """Say what the first decision on a load limit is about."""
-    if proposal := plan.proposal:
-        yield proposal_fix(proposal)
+def _build_usage_block(why: str, fixes: Sequence[Fix]) -> DatedBlock:
+    return DatedBlock(0, Block(title="The load: not measured", why=why, fixes=select_fixes(fixes, [Subject.USAGE])))
+
+
+def _list_open_decisions(plan: CapacityPlan) -> Iterator[str]:
+    if any(step.kind is StepKind.DECIDE and step.cause.shortage for step in plan.steps):
+        yield Essential("The plan buys nothing for the workloads whose growth it limits, so they may need more nodes.")
 
 
 def _overloads_grid(growth: LoadForecast, load: LoadLimits, start: date | None) -> Grid:
@@ -197,7 +191,7 @@ def _overloads_grid(growth: LoadForecast, load: LoadLimits, start: date | None) 
     columns = (
         Heading("Nodes"),
         Heading("When", keep_if_constant=True),
-        Heading("Max load", numeric=True, keep_if_constant=True),
+        Heading("Load that fits", numeric=True, keep_if_constant=True),
         *bottleneck_headings(),
     )
     return Grid(name=LOAD_MONTHS.name, title="First overloads without the plan", columns=columns, rows=tuple(rows))
@@ -215,7 +209,7 @@ def _first_overload_facts(growth: LoadForecast, start: date | None) -> Iterator[
         yield "No workload is overloaded within the horizon."
     elif first != NOW:
         with_failure = f"{when[first]} with {FAILURES[first]} down"
-        yield f"Without this plan, load is too high {with_failure}, and {when.get(NOW, beyond)} with all up."
+        yield f"Without this plan, load is too high {with_failure}, and {when.get(NOW, beyond)} with all nodes up."
     elif months[NOW] > growth.timeline.first_month:
         yield f"Without this plan, load is too high {when[NOW]}."
 
@@ -224,7 +218,7 @@ def _range_facts(growth: LoadForecast, load: LoadLimits, start: date | None) -> 
     """Give the range of today's capacity, and say if the load reaches it within the horizon."""
     if load.range is None:
         return
-    capacity = f"Today's capacity is about {load.range.estimate:g}x ({load.range.describe()}x) the load"
+    capacity = f"Today's cluster carries about {load.range.estimate:g} ({load.range.describe()}) times the load"
     month = growth.timeline.find_month_above(load.range.low, growth.months)
     if month is None:
         yield f"{capacity}."
@@ -263,5 +257,5 @@ def _caps_grid(growth: LoadForecast, start: date | None) -> Grid:
         )
         for cap in growth.caps.rows()
     )
-    columns = (*headings(AUTOSCALER_CAPS, "workload", "replicas", "max_replicas"), Heading("Capped"))
+    columns = (*headings(AUTOSCALER_CAPS, "workload", "replicas", "max_replicas"), Heading("Reaches its maximum"))
     return Grid(name=AUTOSCALER_CAPS.name, title="HPAs that cap growth", columns=columns, rows=rows)

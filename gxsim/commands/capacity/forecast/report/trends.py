@@ -1,16 +1,17 @@
 """Report when measured storage, memory and load reach their limits."""
 
 import math
-from collections.abc import Iterator
-from dataclasses import replace
+from collections.abc import Iterator, Sequence
 from datetime import date
 
 import numpy as np
 
-from gxsim.analysis.base.verdict import Verdict
+from gxsim.analysis.base.fix_table import Fix, select_fixes
+from gxsim.commands.capacity.forecast.fixes.subjects import Subject, trend_key
 from gxsim.commands.capacity.forecast.measured_load import ADVISED_HISTORY_DAYS
-from gxsim.commands.capacity.forecast.report.forecast import format_day, urgency_tone
-from gxsim.commands.capacity.forecast.report.measured_load import describe_unplanned, measured_load_fix
+from gxsim.commands.capacity.forecast.report.forecast import urgency_tone
+from gxsim.commands.capacity.forecast.report.measured_load import describe_unplanned
+from gxsim.commands.capacity.forecast.report.section import DatedBlock, Section
 from gxsim.commands.capacity.forecast.report.storage_screen import UNCHECKED_DISKS
 from gxsim.commands.capacity.forecast.trends import (
     NEAR_SHARE,
@@ -18,16 +19,20 @@ from gxsim.commands.capacity.forecast.trends import (
     LimitKind,
     TrendForecast,
     TrendLimit,
-    describe_storage_fix,
 )
+from gxsim.commands.capacity.forecast.urgency import SOON_DAYS
+from gxsim.commands.capacity.forecast.wording.days import format_day
 from gxsim.report.capacity.extrapolation import MEASURE_AGAIN
+from gxsim.report.capacity.load import name_bottleneck
 from gxsim.report.capacity.names import join_names
-from gxsim.report.common.answer import Answer, Detail, Essential, FixLine
+from gxsim.report.common.answer import Detail, Essential
+from gxsim.report.common.block import Block, Foot
 from gxsim.report.text.formatting import listed
 from gxsim.report.text.grid import Cell, Grid, Heading, row
 from gxsim.simulation.storage.growth_drivers import MONTH_DAYS
-from gxsim.util.kernels.trend import DAY_S, MIN_DAYS, WEEKLY_DAYS
-from gxsim.util.units import counted, human_bytes
+from gxsim.util.kernels.trend import DAY_S, WEEKLY_DAYS
+from gxsim.util.sentences import Option, Sentence
+from gxsim.util.units import counted, human_bytes, plural
 
 # The row label and the event of each kind of limit.
 TEXTS = {
@@ -39,54 +44,91 @@ TEXTS = {
     LimitKind.MEMORY: ("memory of {}", "{} runs out of memory"),
     LimitKind.NODE_MEMORY: ("memory of node {}", "Node {} runs out of memory"),
     LimitKind.LOAD: ("load on {}", "{} is overloaded"),
-    LimitKind.LOAD_N_MINUS_1: ("load on {} at N-1", "With a node down, {} is overloaded"),
+    LimitKind.LOAD_N_MINUS_1: ("load on {} with a node down", "With a node down, {} is overloaded"),
 }
-STORAGE_NOUNS = {LimitKind.VOLUME: "PVCs", LimitKind.NODE_DISK: "node disks"}
+OUTCOMES = {
+    LimitKind.VOLUME: "full",
+    LimitKind.QUOTA: "full",
+    LimitKind.NODE_DISK: "at its eviction threshold",
+    LimitKind.LOAD: "too high",
+    LimitKind.LOAD_N_MINUS_1: "too high",
+}
+UNMEASURED_NOUNS = {LimitKind.VOLUME: "PVCs", LimitKind.NODE_DISK: "node disks"}
 MIN_ROWS = 5  # The fullest objects fill the table up to these.
 
 
-def trend_answer(trends: TrendForecast, base: Answer, start: date | None) -> Answer:
-    """Return *base* led by the earliest measured limit, with dates from *start* if it is given."""
-    columns = tuple(map(Heading, ("Trend", "Now", "Peak", "Limit", "Per day", "Reached", "Range")))
+def trend_section(trends: TrendForecast, start: date | None, fixes: Sequence[Fix]) -> Section:
+    """Report the measured limits, earliest first, with dates from *start* if it is given."""
     undated = trends.fullest[: max(len(trends.near), MIN_ROWS - len(trends.reached))]
     rows = [row(*_level_cells(limit), *_date_cells(limit, start)) for limit in trends.reached]
     rows += [row(*_level_cells(limit), "–", "–") for limit in undated]
-    return replace(
-        base,
+    reached = "Limit reached on" if start else "Limit reached in"
+    titles = ("Measured", "Now", "Limit", "Fullest so far", "Growth a day", reached, "Earliest to latest")
+    return Section(
         headline=trend_headline(trends, start),
-        table=Grid(name=TRENDS.name, title="Measured trends", columns=columns, rows=tuple(rows)),
-        facts=[*_facts(trends), *_hidden_growth_facts(trends), *_range_facts(trends, [*trends.reached, *undated])],
-        fixes=list(dict.fromkeys(_fixes(trends))),
-        caveats=list(_caveats(trends)),
+        blocks=[*_build_limit_blocks(trends, start, fixes), *_build_input_blocks(trends, start, fixes)],
+        table=Grid(name=TRENDS.name, title="Measured trends", columns=tuple(map(Heading, titles)), rows=tuple(rows)),
+        foot=Foot(
+            checked=list(_describe_fit(trends)),
+            assumed=list(_range_facts(trends, [*trends.reached, *undated])),
+            not_checked=[*_list_gaps(trends), *_hidden_growth_facts(trends)],
+        ),
     )
 
 
-def add_trends(
-    configured: Answer, trends: TrendForecast, start: date | None, *, plan_verdict: Verdict | None
-) -> Answer:
-    """Add the gist of *trends* to an answer that *configured* growth leads. *plan_verdict* is None without a plan.
-
-    Load that outgrows the plan takes the headline if it is more urgent than the plan.
-    """
-    warnings = [trend_headline(trends, start)] if trends.reached or trends.near or trends.erratic else []
-    fullest = []
+def describe_fullest(trends: TrendForecast) -> Iterator[str]:
+    """Name the series without a date that came closest to their limits."""
     if shares := [f"{_label(limit)} ({_format_share(limit)})" for limit in trends.fullest[:3]]:
-        sentence = f"Fullest at their measured peaks: {listed(shares)}."
-        fullest.append(sentence if plan_verdict is None else Detail(sentence))
-    if plan_verdict is None or not trends.unplanned:
-        return replace(configured, facts=[*configured.facts, *warnings, *fullest])
-    first = trends.unplanned[0]
-    outgrown = " ".join([describe_unplanned(first), *warnings])
-    others = [describe_unplanned(growth) for growth in trends.unplanned[1:]]
-    headline, fact = configured.headline, outgrown
-    if trends.verdict > plan_verdict:
-        headline, fact = fact, headline
-    return replace(
-        configured,
-        headline=headline,
-        facts=[Essential(fact), *configured.facts, *others, *fullest],
-        fixes=[measured_load_fix(first.measured), *configured.fixes],
-    )
+        yield f"At their measured peaks, these came closest to their limits: {listed(shares)}."
+
+
+def _build_limit_blocks(trends: TrendForecast, start: date | None, fixes: Sequence[Fix]) -> Iterator[DatedBlock]:
+    """Yield a block on each limit that has a fix. The PVCs that share one are named in the block of the first."""
+    for limit in trends.warned:
+        if not (own_fixes := select_fixes(fixes, [trend_key(limit)])):
+            continue
+        label, why = _label(limit), _describe_level(limit)
+        if limit in trends.reached:
+            outcome = f"{OUTCOMES.get(limit.kind, 'exhausted')} {_describe_time(limit, start)}"
+        elif limit in trends.near:
+            outcome = f"reached {_format_share(limit)} of its limit"
+        else:
+            outcome, why = "may be full within two weeks", f"{why} Its usage varies too much for a date."
+        alike = [other for other in trends.warned if other is not limit and trend_key(other) in own_fixes[0].subjects]
+        if alike:
+            why += f" {listed([str(other.object) for other in alike], 3)} {plural(len(alike), 'fills', 'fill')} up too."
+        block = Block(title=f"{label[0].upper()}{label[1:]}: {outcome}", why=why, fixes=own_fixes)
+        yield DatedBlock(limit.days[0] if limit in trends.reached else SOON_DAYS, block)
+
+
+def _describe_time(limit: TrendLimit, start: date | None) -> str:
+    days = limit.days[1]
+    if not days:
+        return "now"
+    return f"on about {format_day(days, start)}" if start and days >= 1 else f"in about {_format_time(days)}"
+
+
+def _describe_level(limit: TrendLimit) -> str:
+    """Say how far *limit* is from today's level, and how fast that grows."""
+    level, bound, growth = _format_amounts(limit)
+    grows = f", and grows by {growth} a day" if growth else ""
+    if limit.cause:
+        bottleneck = name_bottleneck(limit.cause.limited_by)
+        return f"The load reaches a limit ({bottleneck}) at {limit.limit:g} times today's{grows}."
+    peak = "" if growth else f" Its highest value was {_format_share(limit)} of that."
+    return f"It uses {level} of {bound}{grows}.{peak}"
+
+
+def _build_input_blocks(trends: TrendForecast, start: date | None, fixes: Sequence[Fix]) -> Iterator[DatedBlock]:
+    """Yield blocks on load that outgrows a plan, and on too short a history."""
+    if trends.unplanned:
+        loads = [limit for limit in trends.reached if limit.cause]
+        facts = [*map(describe_unplanned, trends.unplanned), *(_describe_reached(limit, start) for limit in loads[:1])]
+        to_do = select_fixes(fixes, [Subject.UNPLANNED_GROWTH])
+        yield DatedBlock(0, Block(title="The load: grows faster than this plan", why=" ".join(facts), fixes=to_do))
+    if trends.is_undecided:
+        title, why = f"{_names(trends.too_short)}: no date", "The history is too short to show any growth."
+        yield DatedBlock(SOON_DAYS, Block(title=title, why=why, fixes=select_fixes(fixes, [Subject.SHORT_HISTORY])))
 
 
 def trend_headline(trends: TrendForecast, start: date | None) -> str:
@@ -159,16 +201,22 @@ def _label(limit: TrendLimit) -> str:
     return TEXTS[limit.kind][0].format(join_names([str(limit.object)], 36))
 
 
-def _level_cells(limit: TrendLimit) -> tuple[str | Cell, ...]:
+def _format_amounts(limit: TrendLimit) -> tuple[str, str, str]:
+    """Format the level of *limit*, its bound and its daily growth, which is empty if there is none."""
     rate = limit.trend.per_day[1] if limit.trend else 0.0
     if limit.cause:
-        level, bound, growth = "1x", f"{limit.limit:g}x", f"+{rate:.1%}"
+        level, bound, growth = "today's", f"{limit.limit:g} times", f"{rate:.1%}"
     elif limit.is_inodes:
-        level, bound, growth = f"{limit.level:,.0f}", f"{limit.limit:,.0f}", f"+{rate:,.0f}"
+        level, bound, growth = f"{limit.level:,.0f}", f"{limit.limit:,.0f}", f"{rate:,.0f}"
     else:
-        level, bound, growth = human_bytes(limit.level), human_bytes(limit.limit), f"+{human_bytes(max(rate, 0))}"
+        level, bound, growth = human_bytes(limit.level), human_bytes(limit.limit), human_bytes(max(rate, 0))
+    return level, bound, growth if rate > 0 else ""
+
+
+def _level_cells(limit: TrendLimit) -> tuple[str | Cell, ...]:
+    level, bound, growth = _format_amounts(limit)
     peak = Cell(_format_share(limit), "warn" if limit.peak_share >= NEAR_SHARE else "")
-    return _label(limit), level, peak, bound, growth if rate > 0 else "–"
+    return _label(limit), level, bound, peak, growth or "–"
 
 
 def _date_cells(limit: TrendLimit, start: date | None) -> tuple[Cell, str]:
@@ -186,23 +234,18 @@ def _is_bounded_by_retention(limit: TrendLimit) -> bool:
     return limit.levels_off and not has_quota and limit.trend is not None and limit.trend.is_growing
 
 
-def _facts(trends: TrendForecast) -> Iterator[str]:
-    for growth in trends.unplanned[:1]:
-        yield Essential(describe_unplanned(growth))
+def _describe_fit(trends: TrendForecast) -> Iterator[str]:
     fitted = [limit.trend for limit in trends.reached[:1] or trends.limits if limit.trend]
     if trends.reached and fitted and fitted[0].rise_s:
         period = _format_time(fitted[0].rise_s / DAY_S)
-        yield f"It is at a new high, and the rate is that of the last {period}. Times count from the last sample."
+        subject = f"The {_label(trends.reached[0])} is at a new high"
+        yield f"{subject}, so its growth is that of the last {period}. Times count from the last sample."
     elif fitted:
         period = _format_time(max(trend.history_days for trend in fitted))
-        yield f"Fitted to the peaks of {period}. Times count from the last sample."
+        yield f"The trends follow the peaks of {period}. Times count from the last sample."
     if retained := list(filter(_is_bounded_by_retention, trends.limits)):
         ceiling = human_bytes(max(limit.ceiling_bytes for limit in retained))
         yield f"Retention ends the growth of {_names(retained)} at about {ceiling}, at today's ingestion."
-    if trends.near and trends.reached:
-        yield _describe_near(trends.near[0])
-    if trends.erratic and (trends.reached or trends.near or trends.is_undecided):
-        yield _describe_erratic(trends)
 
 
 def _hidden_growth_facts(trends: TrendForecast) -> Iterator[str]:
@@ -234,48 +277,24 @@ def _range_facts(trends: TrendForecast, shown: list[TrendLimit]) -> Iterator[str
     uncertain = [limit for limit in trends.limits if limit.enters_range_within(trends.horizon_days)]
     for limit in uncertain or shown:
         if extent := limit.capacity_range:
-            capacity = f"{limit.object} carries about {extent.estimate:g}x ({extent.describe()}x) today's load"
+            capacity = f"{limit.object} carries about {extent.estimate:g} ({extent.describe()}) times today's load"
             yield Essential(f"{capacity}, so its date is uncertain. {MEASURE_AGAIN}") if uncertain else f"{capacity}."
             return
 
 
-def _describe_fix(limit: TrendLimit, *, is_growing: bool) -> str:
-    container = f" (container {limit.container})" if limit.container else ""
-    if proposal := limit.proposal:
-        return f"{proposal}."
-    if limit.is_storage:
-        return f"{describe_storage_fix(limit)}."
-    if limit.kind is LimitKind.NODE_MEMORY:
-        return "Raise memory requests to what pods use, and add nodes for the pods that no longer fit."
-    name, size = f"{limit.object}{container}", human_bytes(limit.limit)
-    more = f"run it on a node with more than {size}" if limit.fills_node else f"raise its memory limit above {size}"
-    if is_growing:
-        return f"Find out why the memory of {name} grows, or {more}."
-    return f"For {name}, {more}."
-
-
-def _fixes(trends: TrendForecast) -> Iterator[FixLine]:
-    for limit in trends.reached:
-        yield FixLine(_describe_fix(limit, is_growing=True))
-    for limit in (*trends.near, *trends.erratic):
-        yield FixLine(_describe_fix(limit, is_growing=False))
-    if trends.is_undecided:
-        yield FixLine(f"Supply at least {MIN_DAYS} days of history, for example with --prometheus URL --since 14d.")
-
-
-def _caveats(trends: TrendForecast) -> Iterator[str]:
-    if any(limit.has_unchecked_disks for limit in (*trends.reached, *trends.near, *trends.erratic)):
+def _list_gaps(trends: TrendForecast) -> Iterator[str]:
+    if any(limit.has_unchecked_disks for limit in trends.warned):
         yield Essential(UNCHECKED_DISKS)
-    if trends.too_short and (trends.reached or trends.near or not trends.is_undecided):
-        yield f"No date for {_names(trends.too_short)}: the history is too short."
+    if trends.too_short and not trends.is_undecided:
+        yield f"The history of {_names(trends.too_short)} is too short for a date."
     if any(limit.cause and limit.trend and not limit.trend.covers_weekly_cycle for limit in trends.limits):
-        fix = f"use --since {ADVISED_HISTORY_DAYS}d"
-        yield f"Load growth is hard to tell from the weekly cycle in under {WEEKLY_DAYS} days; {fix}."
+        doubt = f"Load growth is hard to tell from the weekly cycle in under {WEEKLY_DAYS} days; use "
+        yield Sentence(doubt, Option("--since", f"{ADVISED_HISTORY_DAYS}d"), ".")
     if any(limit.kind is LimitKind.QUOTA for limit in trends.reached):
         yield "A PVC also holds etcd's WAL, so the database may reach its quota later."
     kinds = {limit.kind for limit in trends.limits}
-    missing = [noun for kind, noun in STORAGE_NOUNS.items() if kind not in kinds]
+    missing = [noun for kind, noun in UNMEASURED_NOUNS.items() if kind not in kinds]
     if LimitKind.VOLUME in kinds and trends.unmeasured_pvcs:
         missing.insert(0, f"PVC {join_names(trends.unmeasured_pvcs, 40)}")
     if missing:
-        yield f"Not measured: {listed(missing)}."
+        yield f"The usage has no series for {listed(missing, conjunction='or')}, which may fill up sooner."

@@ -13,7 +13,7 @@ from gxsim.commands.capacity.forecast.plan.cluster import PlannedCluster
 from gxsim.commands.capacity.forecast.plan.events import remove_node
 from gxsim.commands.capacity.forecast.plan.steps import CauseKind, StepKind
 from gxsim.commands.capacity.forecast.question import parse_plan_question
-from gxsim.commands.capacity.forecast.report.budget import closing_facts, leading_facts
+from gxsim.commands.capacity.forecast.report.budget import budget_foot
 from gxsim.commands.capacity.forecast.report.plan import plan_grid
 from gxsim.commands.report.render import render
 from gxsim.errors import ScenarioError
@@ -83,7 +83,7 @@ def test_a_peak_ends_but_its_nodes_and_its_quota_stay(write):
 )
 def test_the_answer_says_whether_a_rise_ends(write, months, fact):
     plan = forecast(write(*NODES, WEB), f"shop=10%@{months}", months=2).plan
-    assert [*leading_facts(plan, plan.start), *closing_facts(plan, plan.start)] == [f"The plan includes {fact}"]
+    assert budget_foot(plan, plan.start).assumed == [f"The plan includes {fact}"]
 
 
 @pytest.mark.slow
@@ -192,15 +192,15 @@ def test_each_end_of_a_range_has_the_plan_of_its_rate(write):
 def test_a_limit_that_only_the_high_rate_reaches_is_named(write):
     quota = b.resource("ResourceQuota", "shop/team", spec={"hard": {"requests.cpu": "7"}})
     plan = forecast(write(*NODES, WEB, quota), "0..1..10%/month", months=2).plan
-    *_, fact = leading_facts(plan, plan.start)
+    [fact] = budget_foot(plan, plan.start).checked
     assert not plan.actions
-    assert fact == "At 10%, you must also raise quota shop/team at the end of February 2027."
+    assert fact.endswith("At 10%, you must also raise quota shop/team at the end of February 2027.")
 
 
 def test_new_nodes_have_a_cost_although_the_owned_ones_have_none(write):
     result = forecast(write(*NODES, WEB), "10%/month", months=6, shapes="cpu=4,memory=16Gi,price=$0.50")
     assert (result.plan.cost_today, result.plan.budget.monthly_cost) == (None, 365)
-    assert "new nodes cost 730 USD in Jan–Jun 2027" in render(result).headline
+    assert "New nodes cost 730 USD in Jan–Jun 2027" in render(result).headline
     assert result.tables["pool_months"].columns["billed_cost"] == [0, 0, 0, 0, 365, 365, 0]
 
 

@@ -1,7 +1,6 @@
 """The bill of an autoscaled pool by the hour, against arithmetic."""
 
 import math
-from datetime import date
 from itertools import cycle
 from statistics import fmean
 
@@ -61,9 +60,9 @@ def test_each_hour_has_the_nodes_of_its_pods(tmp_path, option):
     assert apps_by_month(result) == [(1, 2, 4), (2, 4, 8), (4, 8, 16)]
     assert (result.plan.bill_in(1), result.plan.cost_in(1)) == (4.5 * NODE_COST, 8.5 * NODE_COST)
     assert result.plan.budget.bill == (2.5 + 4.5) * NODE_COST
-    answer = forecast_answer(result, date(2027, 1, 1))
+    answer = forecast_answer(result)
     assert "511 EUR" in answer.headline
-    assert [*grid_rows(answer.table)[0].values()] == ["Jan–Feb 2027", "apps", "1", "3.0", "8", "438 EUR"]
+    assert [*grid_rows(answer.table)[0].values()] == ["months 1–2", "apps", "1", "3.0", "8", "438 EUR"]
 
 
 def test_weekends_count(tmp_path):

@@ -8,10 +8,9 @@ import gxsim
 from gxsim.analysis.edits.revisions import apply_changes
 from gxsim.commands.capacity.forecast.plan.steps import PodGap
 from gxsim.commands.capacity.forecast.question import parse_plan_question
-from gxsim.commands.report.render import render
 from gxsim.errors import ScenarioError
 from tests.support import builders as b
-from tests.support.answers import screen
+from tests.support.answers import outline, screen
 from tests.support.node_pools import app, karpenter_node, node_pool
 
 TYPE, NODE_COST = "node.kubernetes.io/instance-type", 73
@@ -36,7 +35,7 @@ def test_the_billed_rows_add_up_to_the_total_of_the_headline(write):
     months, total = reply.pool_months, (4 * 3 + 4 * 4) * NODE_COST
     assert reply.plan.budget.bill == months.billed_cost.sum() == months[months.is_billed].cost_per_month.sum() == total
     assert list(months.is_billed) == [True] * 8 + [False]
-    assert "With 10% more workloads a month, nodes cost 2,044 EUR in May–Dec 2027" in repr(reply)
+    assert "Nodes cost 2,044 EUR in May–Dec 2027" in repr(reply)
     assert (reply.plan.steps[-1].month, "2028" in screen(reply.answer)) == (8, False)
 
 
@@ -82,7 +81,7 @@ def test_a_peak_cannot_end_before_its_first_day():
 def follow_hint(path):
     """Return the plan for *path*, and the plan with the ``--set`` that its screen gives."""
     before = gxsim.forecast(path, growth="0", horizon_days="2mo")
-    [hint] = [fact for fact in render(before).facts if "--set" in fact]
+    [hint] = [fact for fact in outline(before).foot.sentences if "--set" in fact]
     priced = apply_changes(gxsim.load(path), {"set": shlex.split(hint.partition("--set")[2])[:1]})
     return before.plan, gxsim.forecast(priced, growth="0", horizon_days="2mo").plan
 

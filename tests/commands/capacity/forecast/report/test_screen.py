@@ -10,7 +10,7 @@ import gxsim
 from gxsim.analysis.base.verdict import Verdict
 from gxsim.commands.capacity.forecast.result import StorageForecast
 from gxsim.commands.report.render import render
-from tests.support.answers import assert_transcript, grid_rows, screen
+from tests.support.answers import advice, assert_transcript, grid_rows, screen
 from tests.support.cases.capacity import FOUR, constrained_deployment, write_apps
 
 CLUSTER = """
@@ -62,22 +62,23 @@ def forecast(folder: Path, days: int) -> StorageForecast:
 def test_the_disk_is_resized_before_a_claim_that_nothing_enforces(request, tmp_path: Path) -> None:
     result = forecast(tmp_path, 90)
     assert [purchase.row.name for purchase in result.purchases] == ["box", "default/data-queue-0"]
-    assert grid_rows(render(result, first_day=date(2027, 1, 1)).table)[0]["Likely full"] == "2027-02-20"
+    dated = gxsim.forecast([tmp_path / "cluster.yaml"], horizon_days=90, paths=100, start=date(2027, 1, 1))
+    assert grid_rows(render(dated).table)[0]["Likely full on"] == "2027-02-20"
     assert_transcript(request, "forecast-disk", screen(result))
 
 
 def test_an_outgrown_claim_is_no_full_disk(tmp_path: Path) -> None:
     answer = render(forecast(tmp_path, 30))
     assert answer.verdict is Verdict.WARNING
-    assert [(row["Likely full"], row["When full"]) for row in grid_rows(answer.table)] == [
-        ("5 days", "grows past its size")
+    assert [(row["Likely full in"], row["Effect"]) for row in grid_rows(answer.table)] == [
+        ("5 days", "none; size not enforced")
     ]
 
 
 def test_without_a_disk_size_the_verdict_is_unknown(tmp_path: Path) -> None:
     (tmp_path / "cluster.yaml").write_text(CLUSTER.replace(", ephemeral-storage: 100Gi", ""))
     answer = render(gxsim.forecast([tmp_path / "cluster.yaml"], paths=100))
-    assert (answer.verdict, "ephemeral-storage" in answer.fixes[-1].text) == (Verdict.UNKNOWN, True)
+    assert (answer.verdict, "ephemeral-storage" in advice(answer, "Needs")[-1]) == (Verdict.UNKNOWN, True)
 
 
 @pytest.mark.parametrize(
@@ -141,7 +142,7 @@ def test_the_earliest_limit_leads(per_day, growth, is_storage_first, verdict, tm
 def test_a_disk_that_never_fills_gets_no_fix(tmp_path: Path) -> None:
     (tmp_path / "cluster.yaml").write_text(CLUSTER)
     result = gxsim.forecast([tmp_path / "cluster.yaml"], paths=100, horizon_days=46)  # 85% full on day 43
-    assert (len(result.purchases) > 0, render(result).fixes) == (True, [])
+    assert (len(result.purchases) > 0, advice(result)) == (True, [])
 
 
 def forecast_with_backups(folder: Path, data: str, backup: str = "") -> StorageForecast:

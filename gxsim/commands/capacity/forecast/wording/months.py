@@ -4,7 +4,7 @@ from datetime import date, timedelta
 
 from gxsim.commands.capacity.forecast.dates import MONTH_NAMES, first_day_of
 from gxsim.commands.capacity.forecast.timeline import DemandPeak, DemandTimeline
-from gxsim.report.text.formatting import counted
+from gxsim.util.units import counted
 
 
 def describe_growth(timeline: DemandTimeline) -> str:

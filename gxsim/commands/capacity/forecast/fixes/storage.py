@@ -1,0 +1,219 @@
+"""Advise on the disks, volumes and etcd quotas that the growth in the Model fills, and try that advice."""
+
+from collections import defaultdict
+from collections.abc import Container, Iterator, Sequence
+from dataclasses import replace
+from datetime import date
+
+import numpy as np
+
+from gxsim.analysis.advice.candidate import Candidate, Finding
+from gxsim.analysis.advice.question import ChangedCluster, Question, Reply
+from gxsim.analysis.base.change import Change
+from gxsim.analysis.base.fix_table import (
+    Fix,
+    Label,
+    Measure,
+    MeasuredFinding,
+)
+from gxsim.analysis.remediation.volume_growth import describe_operator_resize, propose_larger_volume
+from gxsim.commands.capacity.forecast.fixes.subjects import Subject, disk_key
+from gxsim.commands.capacity.forecast.plan.storage import plan_storage, round_size
+from gxsim.commands.capacity.forecast.result import StorageForecast
+from gxsim.commands.capacity.forecast.storage_tables import DISKS
+from gxsim.commands.capacity.forecast.urgency import MissingInput, find_missing_input
+from gxsim.commands.capacity.forecast.wording.days import describe_day, describe_horizon
+from gxsim.commands.capacity.forecast.wording.steps import name_storage
+from gxsim.loader.case import Case
+from gxsim.model.catalogue.store_settings import MAX_ADVISED_QUOTA_BYTES
+from gxsim.model.catalogue.volume_size_fields import SizeField, find_size_field
+from gxsim.model.k8s.cluster import Cluster
+from gxsim.simulation.storage.byte_format import format_bytes_like, format_size
+from gxsim.simulation.storage.forecast import (
+    ALERT_SHARE,
+    FULL,
+    P10,
+    P50,
+    Forecast,
+    Purchase,
+    forecast_plan,
+    has_hard_limit,
+)
+from gxsim.simulation.storage.growth_drivers import DAY_S, RandomDraws
+from gxsim.simulation.storage.plan import StorageRow, build_storage_plan
+from gxsim.simulation.storage.replica_disks import SmallDisk
+from gxsim.simulation.storage.retention import ShorterRetention
+from gxsim.util.rng import Streams
+from gxsim.util.sentences import Command, Option, Sentence
+from gxsim.util.units import human_duration, listed, plural
+
+ROUNDING_MARGIN = 1.005  # A size that is rounded to three digits must still be enough.
+NEEDED_INPUT = {
+    MissingInput.GROWTH: Sentence(
+        "The growth of your data, under growth in a Model. For pods, add a rate such as ",
+        Option("--growth", "3%/month"),
+        ".",
+    ),
+    MissingInput.DISK_SIZES: "The size of each disk, in status.capacity.ephemeral-storage of its Node.",
+    MissingInput.NODES: Sentence("A snapshot, or nodes such as ", Option("--node-shape", "m6i.xlarge,count=3"), "."),
+    MissingInput.VOLUMES: "A workload that runs and has a PVC under growth in the Model, or hostGrowth for node disks.",
+}
+
+
+class StorageAdviser:
+    """Advises on the storage of *result*, which is the forecast for *case* with the objects of *cluster*."""
+
+    def __init__(self, result: StorageForecast, case: Case, cluster: Cluster):
+        self._result, self._levels, self._case, self._cluster = result, result.levels, case, cluster
+        self._start: date | None = result.origin
+
+    def advise(self, advised: Container[str]) -> Iterator[Fix]:
+        """Yield the advice on each hard limit that fills up, except those whose keys are *advised* already."""
+        groups = defaultdict[object, list[Purchase]](list)
+        fields = {claim.key: find_size_field(claim) for claim in self._cluster.claims}
+        for purchase in self._list_due_purchases():
+            if disk_key(purchase.row) not in advised:
+                field = fields.get(purchase.row.name) if purchase.row.kind == "volume" else None
+                groups[field or disk_key(purchase.row)].append(purchase)
+        retentions = {disk_key(retention.row): retention for retention in self._result.retentions}
+        resizes, delays = [], []
+        for key, purchases in groups.items():
+            resize = self._plan_resize(purchases, key if isinstance(key, SizeField) else None)
+            retention = retentions.get(resize.subjects[0])
+            if retention and np.isinf(retention.full_days[P50]):
+                yield from self._shorten_retention(retention, resize)
+                continue
+            resizes.append(resize)
+            if retention:
+                delays.append(_delay_resize(retention, resize))
+        yield from self._try(resizes) if resizes else ()
+        yield from delays
+        if self._result.contradicted_growth:
+            text = Sentence("Correct one of the two in the Model, or add ", Option("--traffic"), " to use the rate.")
+            yield Fix(Label.TO_DO, text, (Subject.WRITE_RATE,))
+        is_left_to_trends = self._result.has_only_trends and bool(self._result.trends or not self._levels.rows)
+        is_asked = not (self._result.capacity or is_left_to_trends)
+        if is_asked and (missing := find_missing_input(self._levels)):
+            yield Fix(Label.NEEDS, NEEDED_INPUT[missing], (Subject.STORAGE_INPUT,))
+
+    def _list_due_purchases(self) -> list[Purchase]:
+        """Return the purchases for the hard limits that fill up, earliest first, or else for the first that may."""
+        levels = self._levels
+        purchases = {disk_key(entry.row): entry for entry in self._result.purchases if has_hard_limit(entry.row)}
+        full = [disk_key(levels.rows[index]) for index in levels.first_full()]
+        at_risk = {disk_key(disk) for i, disk in enumerate(levels.rows) if np.isfinite(levels.dates[FULL, i, P10])}
+        due = [purchases[key] for key in full if key in purchases]
+        return due or [purchase for key, purchase in purchases.items() if key in at_risk][:1]
+
+    def _plan_resize(self, purchases: Sequence[Purchase], field: SizeField | None) -> Finding:
+        """Return the resize to try. Several *purchases* share the *field* of their size."""
+        largest = replace(purchases[0], needed_bytes=max(purchase.needed_bytes for purchase in purchases))
+        text, changes = self._describe_resize(largest, field)
+        subjects = tuple(disk_key(purchase.row) for purchase in purchases)
+        return Finding(subjects, (_measure_disk(largest.row),), [Candidate(text, tuple(changes))], self._describe_gain)
+
+    def _shorten_retention(self, retention: ShorterRetention, resize: Finding) -> Iterator[Fix]:
+        """Yield a *retention* that lasts the horizon, as its search has shown, and the *resize* as an alternative."""
+        [measure], [alternative] = resize.measures, resize.candidates
+        before, after = _read_chances(self._levels)[measure], retention.full_probability
+        action, drawback = _describe_retention(retention)
+        text = f"{action} ({self._describe_gain(before, after)}). {drawback}"
+        findings = (MeasuredFinding(measure, before, after),)
+        yield Fix(Label.FIX, text, resize.subjects, changes=_change_retention(retention), findings=findings)
+        text = Sentence("If you must keep all copies: ", alternative.text, ".")
+        yield Fix(Label.TO_DO, text, resize.subjects, changes=alternative.changes)
+
+    def _describe_gain(self, before: float, after: float) -> str:
+        horizon = describe_horizon(self._levels.horizon_days)
+        return f"the chance that it fills within {horizon} falls from {before:.0%} to {after:.0%}"
+
+    def _describe_resize(self, purchase: Purchase, field: SizeField | None) -> tuple[str, Sequence[Change]]:
+        """Say what size the disk of *purchase* needs by when. Also return the changes, if they suffice."""
+        disk, size = purchase.row, round_size(purchase.needed_bytes)
+        deadline = describe_day(purchase.by_days, self._start, is_deadline=True)
+        if disk.unused_images and disk.unused_images.limit == ALERT_SHARE:  # Reaching 85% only removes images.
+            deadline = "before it is full"
+        needed, name = f"{size} {deadline}", name_storage(disk)
+        if disk.kind == "etcd" and disk.workload and purchase.needed_bytes > MAX_ADVISED_QUOTA_BYTES:
+            maximum = f"the advised maximum of --quota-backend-bytes, {format_size(MAX_ADVISED_QUOTA_BYTES)}"
+            return f"Compact and defragment {disk.name} {deadline}. It outgrows even {maximum}", ()
+        if disk.kind == "etcd":
+            return f"Compact and defragment {disk.workload or 'etcd'}, or raise --quota-backend-bytes to {needed}", ()
+        if purchase.small_disks:
+            resize = (
+                describe_operator_resize(field, needed, disk.expansion) if field else f"Resize the {name} to {needed}"
+            )
+            return f"{resize}. Its replicas would not fit, so {_describe_small_disks(purchase.small_disks)}", ()
+        if field:
+            return f"{describe_operator_resize(field, needed, disk.expansion)}", ()
+        if volumes := self._result.find_oversized_volumes(disk):
+            check = f" which disk holds {listed(volumes, 2)}. If it is the {name}, resize that to {needed}"
+            return Sentence("Check with ", Command("df"), check), ()
+        if disk.kind == "volume" and disk.expansion.is_rejected:
+            return f"{propose_larger_volume(disk.name, disk.expansion)}. It needs {needed}", ()
+        [step] = plan_storage([purchase], self._cluster)
+        return f"Resize the {name} to {needed}", step.changes
+
+    def _try(self, resizes: Sequence[Finding]) -> list[Fix]:
+        from gxsim.analysis.advice.try_fix import try_fix  # start-up time
+
+        today = Reply({}, measured=_read_chances(self._levels))
+        return try_fix(Question(self._case, today, self._forecast_again, checks_cluster=False), resizes)
+
+    def _forecast_again(self, changed: ChangedCluster) -> Reply:
+        """Forecast the disks that the changes are for."""
+        case, levels = changed.case, self._levels
+        draws = RandomDraws(Streams(case.scenario.seed), levels.paths)
+        planned = build_storage_plan(changed.start.state, case.model, draws, from_traffic=self._result.from_traffic)
+        measures = {finding.measures[0] for finding in changed.findings}
+        rows = [index for index, disk in enumerate(planned.rows) if _measure_disk(disk) in measures]
+        before = _read_chances(levels)
+        after = (
+            _read_chances(forecast_plan(planned.select_rows(rows), levels.horizon_days, levels.paths)) if rows else {}
+        )
+        # A size that was measured stays as it is, whatever the manifest says. That leaves a resize undecided.
+        measured = {key: after[key] if after.get(key, before[key]) != before[key] else None for key in measures}
+        return Reply({}, measured=measured)
+
+
+def _measure_disk(disk: StorageRow) -> Measure:
+    return Measure(DISKS.name, "full_probability", (("name", disk.name), ("kind", disk.kind)))
+
+
+def _read_chances(levels: Forecast) -> dict[Measure, float]:
+    return {_measure_disk(disk): float(levels.reached[FULL, index]) for index, disk in enumerate(levels.rows)}
+
+
+def _delay_resize(retention: ShorterRetention, resize: Finding) -> Fix:
+    """Offer a *retention* that does not last the horizon."""
+    action, drawback = _describe_retention(retention)
+    text = f"If the resize must wait: {action}. {drawback}"
+    return Fix(Label.TO_DO, text, resize.subjects, changes=_change_retention(retention))
+
+
+def _change_retention(retention: ShorterRetention) -> tuple[Change]:
+    return (Change("set", f"model:backups[{retention.backup.name}].keep={retention.keep}"),)
+
+
+def _describe_retention(retention: ShorterRetention) -> tuple[str, str]:
+    """Say how many backups to keep, without a full stop, and how far back they then reach."""
+    backup = retention.backup
+    new_reach, old_reach = (_format_reach(keep * backup.every_days) for keep in (retention.keep, backup.keep))
+    return (
+        f"Keep {retention.keep} copies of {backup.name} instead of {backup.keep}",
+        f"The copies then cover {new_reach} instead of {old_reach}; store older ones elsewhere.",
+    )
+
+
+def _format_reach(days: float) -> str:
+    return f"{days:.4g} days" if days > 1 else human_duration(days * DAY_S)
+
+
+def _describe_small_disks(disks: Sequence[SmallDisk]) -> str:
+    """Say which of Longhorn's disks must grow, and to what size."""
+    nodes_by_size = dict[str, list[str]]()
+    for disk in disks:
+        needed = format_bytes_like(disk.needed_bytes * ROUNDING_MARGIN, disk.size_bytes)
+        nodes_by_size.setdefault(needed, []).append(disk.node)
+    parts = [f"on {listed(nodes)} to {needed}" for needed, nodes in nodes_by_size.items()]
+    return f"first enlarge Longhorn's {plural(len(disks), 'disk', 'disks')} {', and '.join(parts)}"

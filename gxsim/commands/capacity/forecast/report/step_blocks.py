@@ -1,0 +1,107 @@
+"""Build the blocks on the first steps of a plan: what runs out, when, and why."""
+
+from collections.abc import Iterable, Iterator, Sequence
+from datetime import date
+
+from gxsim.analysis.base.fix_table import Fix, select_fixes
+from gxsim.analysis.placement.blocker_labels import constraint_label, resource_label
+from gxsim.commands.capacity.forecast.dates import first_day_of
+from gxsim.commands.capacity.forecast.fixes.plan import list_first_steps
+from gxsim.commands.capacity.forecast.fixes.subjects import step_key
+from gxsim.commands.capacity.forecast.plan.steps import Cause, CauseKind, PlanStep, StepKind
+from gxsim.commands.capacity.forecast.report.plan import CONDITIONS, describe_events
+from gxsim.commands.capacity.forecast.report.section import DatedBlock
+from gxsim.commands.capacity.forecast.timeline import DemandTimeline
+from gxsim.commands.capacity.forecast.wording.months import in_month
+from gxsim.report.capacity.load import name_bottleneck
+from gxsim.report.common.block import Block
+from gxsim.simulation.storage.growth_drivers import MONTH_DAYS
+from gxsim.util.units import counted, human_bytes, listed
+
+LIMIT_EFFECTS = {  # the title and the consequence of each configured limit
+    StepKind.QUOTA: ("Quota {}: used up", "so it rejects new pods"),
+    StepKind.MAX_REPLICAS: ("{}: its HPA reaches maxReplicas", "so the HPA cannot add the replicas that are needed"),
+    StepKind.POOL_LIMIT: ("Pool {}: reaches its limit", "so its autoscaler cannot add the nodes that are needed"),
+}
+
+
+def build_step_blocks(
+    steps: Iterable[PlanStep], timeline: DemandTimeline, start: date | None, end: int, fixes: Sequence[Fix]
+) -> Iterator[DatedBlock]:
+    """Yield a block on each of the first *steps*, which follow *timeline*. The month *end* begins at the horizon."""
+    for group in list_first_steps(steps):
+        step = group[0]
+        when = in_month(step.month, start, zero="now", end=end)
+        block = Block(
+            title=f"{_describe_problem(group)} {when}",
+            why=_explain_step(group, timeline.measure_demand(step.month)),
+            fixes=select_fixes(fixes, [step_key(step)]),
+        )
+        days = (step.month - timeline.first_month) * MONTH_DAYS
+        if step.order_by and start:
+            days -= (first_day_of(step.month, start) - step.order_by).days
+        yield DatedBlock(days, block)
+
+
+def _describe_problem(steps: Sequence[PlanStep]) -> str:
+    step, cause = steps[0], steps[0].cause
+    name = step.subject or "The cluster"
+    if step.kind is StepKind.NODES:
+        return f"Pool {name}: {counted(sum(step.nodes for step in steps), 'node')} too few"
+    if step.kind in LIMIT_EFFECTS:
+        return LIMIT_EFFECTS[step.kind][0].format(name)
+    match cause.kind:
+        case CauseKind.OBJECTIVE:
+            return f"Objective {cause.name}: at risk"
+        case CauseKind.LOAD:
+            return f"{name}: overloaded"
+        case CauseKind.RETIREMENT if name == cause.name:
+            return f"Node {name}: retires"
+        case CauseKind.RETIREMENT:
+            return f"{name}: loses its node"
+        case CauseKind.RESERVE:
+            return f"{name}: no new node keeps the reserve"
+    return f"{name}: no new node takes its pods"
+
+
+def _explain_step(steps: Sequence[PlanStep], demand: float) -> str:
+    """Say what runs out at *demand* times today's, and what the events of that month contribute."""
+    step, cause = steps[0], steps[0].cause
+    if cause.kind is CauseKind.RETIREMENT and step.kind is StepKind.DECIDE:
+        is_node = step.subject == cause.name
+        return "It is a control-plane node." if is_node else f"It cannot leave {cause.name} by itself."
+    conditions = [f"with {demand - 1:,.0%} more demand than today"] if round(100 * demand) > 100 else []
+    conditions += [CONDITIONS[cause.failure]] if cause.failure else []
+    sentence = ", ".join([*conditions, _describe_shortage(step)])
+    sentences = [f"{sentence[0].upper()}{sentence[1:]}." if conditions or not cause.workload else f"{sentence}."]
+    if events := describe_events(steps):
+        sentences.append(f"In that month, {events}.")
+    return " ".join(sentences)
+
+
+def _describe_shortage(step: PlanStep) -> str:
+    cause = step.cause
+    if step.kind is StepKind.QUOTA:
+        return f"the pods need more {cause.name} than it allows, {LIMIT_EFFECTS[step.kind][1]}"
+    if step.kind in LIMIT_EFFECTS:
+        return f"the limit is too low, {LIMIT_EFFECTS[step.kind][1]}"
+    if cause.kind is CauseKind.RESERVE:
+        return f"the pool falls below its reserve ({cause.name})"
+    if cause.shortage:
+        return f"the bottleneck of {step.subject} is its {name_bottleneck(cause.shortage.limited_by)}"
+    if cause.kind is CauseKind.OBJECTIVE:
+        return "it is missed, and no limit that gxsim can raise is the cause"
+    return f"{cause.workload or 'a pod'} fits on no node{_describe_obstacle(cause)}"
+
+
+def _describe_obstacle(cause: Cause) -> str:
+    if cause.gap and cause.gap.request > cause.gap.max_free:
+        request, free = (_format_amount(amount, cause.resource) for amount in cause.gap)
+        return f". Its pod requests {request}, and no node has more than {free} free"
+    obstacles = [constraint_label(cause.violation)] if cause.violation else []
+    obstacles += [resource_label(cause.resource)] if cause.resource else []
+    return f", because of {listed(obstacles)}" if obstacles else ""
+
+
+def _format_amount(amount: int, resource: str) -> str:
+    return f"{amount / 1000:g} CPU" if resource == "cpu" else f"{human_bytes(amount)} of memory"
