@@ -2,10 +2,12 @@
 
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
+from functools import partial
 from typing import TYPE_CHECKING
 
 import numpy as np
 
+from gxsim.analysis.base.fix_table import defer_fixes
 from gxsim.analysis.base.result import CommandResult, tables_by_name
 from gxsim.analysis.base.verdict import Verdict, derive_verdict
 from gxsim.analysis.gaps.gaps import workload_refs
@@ -79,7 +81,14 @@ class Placed(CommandResult):
     @property
     def tables(self) -> Mapping[str, Table]:
         devices = build_device_table(self.state)
-        return tables_by_name(self.pods(), self.nodes(), self.refused(), *([devices] if devices else []))
+        return tables_by_name(self.pods(), self.nodes(), self.refused(), *([devices] if devices else []), self.fixes)
+
+    @property
+    def fixes(self) -> Table:
+        """What to do about the pods of ``namespace`` that have no node or no volume."""
+        from gxsim.analysis.placement.placement_fixes import advise_on_placement  # start-up time
+
+        return defer_fixes(partial(advise_on_placement, self, self.namespace))
 
     @property
     def waiting(self) -> int:

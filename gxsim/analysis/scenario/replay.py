@@ -11,6 +11,7 @@ from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, field, replace
 from typing import Any
 
+from gxsim.analysis.base.fix_table import tabulate_fixes
 from gxsim.analysis.base.result import CommandResult, tables_by_name
 from gxsim.analysis.base.verdict import Verdict, derive_verdict
 from gxsim.analysis.inputs.case import Input, load
@@ -25,13 +26,14 @@ from gxsim.analysis.outage.out_of_memory import detect_out_of_memory
 from gxsim.analysis.outage.overloads import judge_overload, with_process_gap
 from gxsim.analysis.placement.cost import is_spot_at_list_price
 from gxsim.analysis.scenario.expectations import ExpectationResult, evaluate_expectations
+from gxsim.analysis.scenario.replay_fixes import advise_on_replay
 from gxsim.analysis.scenario.simulate import LazyRun
 from gxsim.kube.node_pools.scale_up import PROVISION_TIMEOUT_S
 from gxsim.loader.case import Case
 from gxsim.model.base.notes import Action
 from gxsim.model.base.table import SOONEST_S, Table
 from gxsim.simulation.dependencies.outages import find_outages
-from gxsim.simulation.results.node_pools import pool_tables
+from gxsim.simulation.results.node_pools import POOL_REFUSALS, pool_tables
 from gxsim.simulation.results.replay import ReplayResults
 from gxsim.simulation.results.scope import resolve_scope
 
@@ -43,8 +45,8 @@ class Replay(CommandResult):
     Attributes
     ----------
     tables : mapping
-        ``summary``, ``limits``, ``history``, ``replicas``, ``replica_errors``, ``usage_gaps``, ``impacts``, and those
-        of node pools.
+        ``summary``, ``limits``, ``history``, ``replicas``, ``replica_errors``, ``usage_gaps``, ``impacts``,
+        ``fixes``, and those of node pools.
     verdicts : tuple
         The outcome of each expectation of the Scenario.
     unfollowed_hpas : tuple of str
@@ -103,9 +105,11 @@ def replay(case: Input, *, seed: int | None = None, namespace: str = "") -> Repl
     observed = [*judge_preexisting(outage_impacts(outages, health), summary.services, case.cluster, SOONEST_S)]
     observed += detect_out_of_memory(ObservedRun(run.start, health, 0.0))
     impacts = find_impacts([*observed, *_find_capacity_impacts(results)], ImpactClassifier(case, state), namespace)
+    pools = tables_by_name(*pool_tables(state))
+    fixes = tabulate_fixes(advise_on_replay(impacts, pools.get(POOL_REFUSALS.name)))
     return Replay(
         case=case,
-        tables=results.tables | tables_by_name(impacts_table(impacts), *pool_tables(state)),
+        tables=results.tables | tables_by_name(impacts_table(impacts), *pools.values(), fixes),
         impacts=impacts,
         verdicts=verdicts,
         beginning=with_process_gap(summary.touching(Action.MEASURE), impacts),

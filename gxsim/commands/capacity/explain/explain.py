@@ -5,6 +5,7 @@ from dataclasses import dataclass, replace
 
 import numpy as np
 
+from gxsim.analysis.base.fix_table import tabulate_fixes
 from gxsim.analysis.base.result import CommandResult
 from gxsim.analysis.base.verdict import Verdict, derive_verdict
 from gxsim.analysis.gaps.gaps import workload_refs
@@ -20,6 +21,7 @@ from gxsim.analysis.remediation.unready_pods import propose_for_unready
 from gxsim.analysis.runs.reschedule import pending_reason
 from gxsim.analysis.state.unready_pods import explain_unready, find_reported_pod
 from gxsim.commands.capacity.explain.explain_failure import ExplainedFailure, explain_failure, is_podless_object
+from gxsim.commands.capacity.explain.fixes import advise_on_pod
 from gxsim.kube.node_pools.scale_up import can_trigger_scale_up, plan_scale_up
 from gxsim.kube.scheduler import Framework
 from gxsim.kube.state import PENDING, ClusterState
@@ -70,7 +72,7 @@ class Explained(CommandResult):
     fix: Proposal | None = None  # if no node fits
     unready_reason: str = ""
     unready_cause: Reason | None = None  # what lies behind that status, if the snapshot shows it
-    repair: Proposal | None = None  # for the pod that is not Ready
+    fixes: Table
 
     @property
     def harm(self) -> Verdict:
@@ -145,6 +147,7 @@ def explain(
     if decision.fit_error:
         unblocker = WorkloadUnblocker(Unblocker(state, placed.case.model, framework.profile))
         fix = unblocker.propose(Unschedulable.of_pod(state, row, decision.fit_error), state.pending_pods())
+    repair = propose_for_unready(placed.state, placed.case, pod) if reported else None
     return Explained(
         pod=key,
         runs_on=state.node_name(node_before),
@@ -157,7 +160,7 @@ def explain(
         fix=fix,
         unready_reason=unready.get(pod, ""),
         unready_cause=explain_unready(placed.state, reported) if reported else None,
-        repair=propose_for_unready(placed.state, placed.case, pod) if reported else None,
+        fixes=tabulate_fixes(advise_on_pod(refusals, None if new_nodes else fix, repair)),
     )
 
 

@@ -7,6 +7,7 @@ from typing import Any
 
 from gxsim.analysis.advice.pending_fixes import unrecovered_with_fixes
 from gxsim.analysis.base.arguments import parse_seconds
+from gxsim.analysis.base.fix_table import tabulate_fixes
 from gxsim.analysis.base.result import CommandResult
 from gxsim.analysis.base.verdict import Verdict, derive_verdict
 from gxsim.analysis.gaps.gaps import touches_of_run, workload_refs
@@ -14,6 +15,7 @@ from gxsim.analysis.inputs.input_summary import InputSummary, summarise_input
 from gxsim.analysis.outage.outage_reasons import summarise_unready_pods
 from gxsim.analysis.runs.runner import RunSpec, SimulationStart, simulate_failures
 from gxsim.analysis.runs.tables import RunTables
+from gxsim.commands.capacity.explain.fixes import advise_on_unavailable
 from gxsim.errors import Argument, ScenarioError
 from gxsim.loader.case import Case
 from gxsim.loader.files.fields import suggest_name
@@ -79,6 +81,7 @@ class ExplainedFailure(CommandResult):
     causes: Table
     intervals: Table
     pods: Table
+    fixes: Table
     beginning: InputSummary
     unknown: tuple[str, ...] = ()
 
@@ -140,6 +143,7 @@ def explain_failure(case: Case, name: str, at: str | float = "") -> ExplainedFai
         causes=CAUSES.table(_build_cause_rows(health, chain, at_s, pods)),
         intervals=health_table(health, [vertex]),
         pods=UNRECOVERED.table(pods),
+        fixes=tabulate_fixes(advise_on_unavailable(UNRECOVERED.table(pods))),
         beginning=beginning,
         unknown=tuple(other.key for other in needed if health.graph.known.get(other) == UNKNOWN),
     )

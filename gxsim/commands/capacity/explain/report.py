@@ -4,20 +4,22 @@ from collections import defaultdict
 from collections.abc import Iterator, Mapping, Sequence
 from typing import Any
 
-from gxsim.analysis.remediation.proposal import Proposal
+from gxsim.analysis.base.fix_table import list_fixes, select_fixes
 from gxsim.commands.capacity.explain.explain import EXPLAIN, NOT_READY, Explained
 from gxsim.commands.capacity.explain.explain_failure import CAUSES, ExplainedFailure
+from gxsim.commands.capacity.explain.fixes import NO_NODE, NOT_SERVING
 from gxsim.model.base.notes import ABOUT_OUTAGES
-from gxsim.report.capacity.names import first_that_fits, join_names, join_nodes
-from gxsim.report.common.answer import Answer, FixLine
+from gxsim.report.capacity.names import join_names, join_nodes
+from gxsim.report.common.answer import Answer
+from gxsim.report.common.block import Block, Foot
 from gxsim.report.common.document import tables_document
-from gxsim.report.common.proposals import proposal_fix
 from gxsim.report.failures.mechanisms import describe_reason
-from gxsim.report.sections.node_pools import describe_refusal, pool_facts, pool_fixes, pool_grids
+from gxsim.report.sections.node_pools import describe_refusal, pool_facts, pool_grids
 from gxsim.report.text.formatting import counted, time_of_day
 from gxsim.report.text.grid import Cell, Grid, Heading, headings, row
 from gxsim.simulation.reasons.causes import format_cause
 from gxsim.simulation.results.health import HEALTH
+from gxsim.util.sentences import join_sentences
 
 Row = Mapping[str, Any]
 MAX_PLUGINS = 2  # named per node; -v has all
@@ -34,20 +36,15 @@ def _scheduling_answer(result: Explained) -> Answer:
     nodes = sorted(result.nodes.rows(), key=lambda node: (not node["fits"], -(node["total"] or 0)))
     fitting = [node for node in nodes if node["fits"]]
     plugins = list(result.nodes.columns)[len(EXPLAIN.columns) - 1 :]
-    gets_node = bool(result.chosen or result.new_nodes)
-    fixes = pool_fixes(result.pool_refusals)
-    if result.fix and not (fixes or gets_node):
-        fixes = [proposal_fix(result.fix)]
-    if result.repair:
-        fixes = [*fixes, proposal_fix(result.repair)]
-    cause = [describe_reason(result.unready_cause)] if result.unready_cause else []
+    checked = [*_scheduling_facts(result, fitting, plugins), *pool_facts(result.new_nodes, None)]
+    checked += [] if any(NO_NODE in fix.subjects for fix in list_fixes(result.fixes)) else _list_refusals(result)
     return Answer(
         verdict=result.verdict,
         status="" if result.runs_on else "PENDING",
         headline=_scheduling_headline(result, nodes),
         table=_decision_grid(nodes, plugins),
-        facts=[*cause, *_scheduling_facts(result, fitting, plugins), *_pool_facts(result)],
-        fixes=fixes,
+        blocks=list(_build_pod_blocks(result)),
+        foot=Foot(checked=checked),
         details=lambda: [_scores_grid(nodes, plugins), *pool_grids(result.new_nodes, result.pool_refusals)],
         document=lambda: tables_document("ExplainResult", result.tables.values(), pod=result.pod, chosen=result.chosen),
         is_namespace_filtered=True,
@@ -77,9 +74,23 @@ def _scheduling_headline(result: Explained, nodes: Sequence[Row]) -> str:
     return f"{current}." if result.chosen else f"{current}, {conjunction} {again}."
 
 
-def _pool_facts(result: Explained) -> Iterator[str]:
-    """Yield the node that a pool would add for the pod, and why pools add none for it or for other replicas."""
-    yield from pool_facts(result.new_nodes, None)
+def _build_pod_blocks(result: Explained) -> Iterator[Block]:
+    """Yield a block on why the pod is not Ready, and one on why it or another replica gets no node."""
+    fixes = list_fixes(result.fixes)
+    if repairs := select_fixes(fixes, [NOT_SERVING]):
+        why = describe_reason(result.unready_cause) if result.unready_cause else "The snapshot shows no cause."
+        yield Block(title=f"{result.pod}: {_describe_unready(result)}", why=why, fixes=repairs)
+    if unblocking := select_fixes(fixes, [NO_NODE]):
+        title = f"{result.pod}: {'would stay Pending if it restarts' if result.runs_on else 'stays Pending'}"
+        if result.new_nodes:
+            title = f"Other replicas of {result.pod}: stay Pending"
+        yield Block(title=title, why=join_sentences(_list_refusals(result)), fixes=unblocking)
+
+
+def _list_refusals(result: Explained) -> Iterator[str]:
+    """Yield the scheduler's message if no node fits, and why pools add no node for the pod or for other replicas."""
+    if not result.chosen:
+        yield f"The scheduler reports: {result.message}"
     if not result.pool_refusals:
         return
     first = next(iter(result.pool_refusals.rows()))
@@ -90,15 +101,16 @@ def _pool_facts(result: Explained) -> Iterator[str]:
     reasons = [*dict.fromkeys(result.pool_refusals.columns["why"])]
     yield from (f"{reason[0].upper()}{reason[1:]}." for reason in reasons[1:MAX_POOLS])
     if len(reasons) > MAX_POOLS:
-        yield f"Use -v for {counted(len(reasons) - MAX_POOLS, 'more pool')}."
+        yield f"{counted(len(reasons) - MAX_POOLS, 'other pool')} cannot add one either."
 
 
 def _scheduling_facts(result: Explained, fitting: Sequence[Row], plugins: Sequence[str]) -> Iterator[str]:
-    """Yield which node the scheduler would choose or why none fits, then its lead over the runner-up or any tie.
+    """Yield which node the scheduler would choose, and then its lead over the runner-up or any tie.
 
     *fitting* are the nodes that pass the filters, best score first. *plugins* are the names of the score plugins.
     """
-    yield f"The scheduler would choose {result.chosen} now." if result.chosen else result.message
+    if result.chosen:
+        yield f"The scheduler would choose {result.chosen} now."
     if len(fitting) < 2:
         return
     best, runner_up = fitting[:2]
@@ -106,7 +118,7 @@ def _scheduling_facts(result: Explained, fitting: Sequence[Row], plugins: Sequen
         yield f"{ties} nodes have the top score. kube-scheduler picks one of them at random."
         return
     lead = counted(best["total"] - runner_up["total"], "point")
-    yield f"It leads by {lead}: {_score_differences(best, runner_up, plugins)}."
+    yield f"It leads {runner_up['node']} by {lead}, mostly from {_score_differences(best, runner_up, plugins)}."
 
 
 def _score_differences(node: Row, other: Row, plugins: Sequence[str]) -> str:
@@ -128,8 +140,13 @@ def _decision_grid(nodes: Sequence[Row], plugins: Sequence[str]) -> Grid:
             groups[str(node["total"]), Cell(reason)].append(node["node"])
         else:
             groups["–", Cell(node["reasons"], "bad")].append(node["node"])
+    title = "Points against the best node, or rejection" if nodes and nodes[0]["fits"] else "Why it rejects the pod"
     rows = tuple(row(join_nodes(names, 32), score, reason) for (score, reason), names in groups.items())
-    columns = (Heading("Node"), Heading("Score", numeric=True), Heading("Reason"))
+    columns = (
+        Heading("Node"),
+        Heading("Score", numeric=True),
+        Heading(title),
+    )
     return Grid(name=EXPLAIN.name, title="Nodes", columns=columns, rows=rows)
 
 
@@ -162,15 +179,13 @@ def _failure_answer(result: ExplainedFailure) -> Answer:
     }
     when = f"at {time_of_day(result.at_s, result.clock_s)}" if len(result.intervals) else "throughout the run"
     state = f"{result.object[0].upper()}{result.object[1:]} is {STATE_WORDS[result.state]} {when}."
-    root_cause = list(_root_cause(result))
-    headline = first_that_fits(" ".join([state, *root_cause[:1]]), state)
+    unknown = f"The dependencies of {join_names(result.unknown, 60)} are unknown"
     return Answer(
         verdict=result.verdict,
-        headline=headline,
+        headline=" ".join([state, *_root_cause(result)]),
         table=_causes_grid(result),
-        facts=root_cause if headline == state else root_cause[1:],
-        fixes=_pod_fixes(result),
-        caveats=[f"The dependencies of {join_names(result.unknown, 60)} are unknown."] if result.is_uncertain else [],
+        blocks=list(_build_outage_blocks(result)),
+        foot=Foot(not_checked=[f"{unknown}, so it may be down all the same."] if result.is_uncertain else []),
         details=lambda: [_unready_pods_grid(result), _history_grid(result)],
         document=lambda: tables_document("ExplainResult", result.tables.values(), **fields),
         beginning=result.beginning,
@@ -195,19 +210,12 @@ def _root_cause(result: ExplainedFailure) -> Iterator[str]:
         yield f"It now waits for {current['object']}."
 
 
-def _pod_fixes(result: ExplainedFailure) -> list[FixLine]:
-    """Return one fix per distinct remedy for the unavailable pods, naming the workloads that need it."""
-    workloads = defaultdict(list)
-    for pod in result.pods.typed_rows():
-        if pod["remedy"]:
-            workloads[pod["remedy"]].append(pod["workload"])
-    fixes = []
-    for remedy, names in workloads.items():
-        if isinstance(remedy, Proposal):
-            fixes.append(proposal_fix(remedy))
-        else:
-            fixes.append(FixLine(f"{join_names(names, 36)}: {remedy.rstrip('.')}."))
-    return fixes
+def _build_outage_blocks(result: ExplainedFailure) -> Iterator[Block]:
+    """Yield a block for each fix, on the unavailable pods that need it."""
+    for fix in list_fixes(result.fixes):
+        pod = next(pod for pod in result.pods.rows() if pod["workload"] in fix.subjects and pod["remedy"])
+        title = f"{join_names(fix.subjects, 44)}: pods are unavailable ({format_cause(pod['cause'])})"
+        yield Block(title=title, why=f"{pod['pod'] or pod['workload']}: {pod['why'].rstrip('.')}.", fixes=[fix])
 
 
 def _causes_grid(result: ExplainedFailure) -> Grid:

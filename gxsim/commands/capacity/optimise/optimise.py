@@ -10,7 +10,8 @@ from typing import Any, NamedTuple
 
 import numpy as np
 
-from gxsim.analysis.base.result import CommandResult
+from gxsim.analysis.base.fix_table import tabulate_fixes
+from gxsim.analysis.base.result import CommandResult, tables_by_name
 from gxsim.analysis.base.verdict import Verdict, derive_verdict
 from gxsim.analysis.binpacking.layout import GOALS, LOAD, NODES, PENDING_PODS, PodLayout
 from gxsim.analysis.binpacking.patterns import Ints
@@ -24,6 +25,7 @@ from gxsim.analysis.runs.failures import BEGIN_S
 from gxsim.analysis.runs.reschedule import choose_single_nodes, simulate_rescheduling
 from gxsim.analysis.runs.runner import SimulationStart
 from gxsim.commands.capacity.optimise.affinity_patches import AffinityPatches, build_affinity_patches
+from gxsim.commands.capacity.optimise.fixes import advise_on_moves
 from gxsim.commands.capacity.optimise.mover import MovePlan, Mover
 from gxsim.commands.capacity.optimise.optimum import Optimum
 from gxsim.commands.capacity.optimise.safe_optimum import find_safe_optimum
@@ -54,11 +56,11 @@ GOALS_TABLE = TableSchema(
             "Goal",
         ),
         Column("now", int, "Value of the current placement", "Now"),
-        Column("reached", int, "Value after the moves", "After"),
+        Column("reached", int, "Value after the moves", "After the moves"),
         Column("moves", int, "How many moves these are", "Moves"),
         Column("fewest_moves", int, "Lower bound on the moves to reach that value", "At least"),
-        Column("best", int, "Best value found if all pods may move at once", "Best"),
-        Column("bound", int, "Lower bound on the value of any placement", "Bound"),
+        Column("best", int, "Best value found if all pods may move at once", "If all pods move"),
+        Column("bound", int, "Lower bound on the value of any placement", "Lower bound"),
         Column("covers_rules", bool, "Whether the bound covers all affinity, spread and host port rules"),
     ),
     given_by=GIVEN_BY,
@@ -72,11 +74,14 @@ PLANNED_MOVES = TableSchema(
             "pod", str, "Namespace and name of the pod at the start; in a later step this means its replacement", "Pod"
         ),
         Column("workload", str, "Namespace and name of its workload"),
-        Column("from_node", str, "The node that it leaves", "From"),
-        Column("to_node", str, "The node of its replacement", "To"),
+        Column("from_node", str, "The node that it leaves", "From node"),
+        Column("to_node", str, "The node of its replacement", "To node"),
         Column("evicted_s", float, "When it is evicted; empty: the move was not simulated", "Evicted"),
         Column(
-            "without_s", float, "Time until its replacement is Ready; empty: not simulated, or not Ready before", "Gap"
+            "without_s",
+            float,
+            "Time until its replacement is Ready; empty: not simulated, or not Ready before",
+            "Time until Ready",
         ),
         Column("loses_files", bool, "Whether it leaves an emptyDir or a hostPath behind"),
     ),
@@ -88,9 +93,9 @@ NODE_LOADS = TableSchema(
     (
         Column("node", str, "Name of the node", "Node"),
         Column("is_emptied", bool, "Whether it ends up empty and can be removed", "Emptied"),
-        Column("cpu_percent", float, "Share of its CPU that is requested now", "CPU"),
+        Column("cpu_percent", float, "Share of its CPU that is requested now", "CPU requested"),
         Column("new_cpu_percent", float, "The same after the moves", "CPU after"),
-        Column("memory_percent", float, "Share of its memory that is requested now", "Memory"),
+        Column("memory_percent", float, "Share of its memory that is requested now", "Memory requested"),
         Column("new_memory_percent", float, "The same after the moves", "Memory after"),
         COST["cost_per_month"],
         COST["currency"],
@@ -165,6 +170,19 @@ class Optimised(CommandResult):
     def withholds_moves(self) -> bool:
         """True if the moves would empty nodes that pods outside the input may need."""
         return self.goal == NODES and self.beginning.has_uncounted_demand
+
+    @property
+    def tables(self) -> Mapping[str, Table]:
+        moves = (self.goals, self.planned_moves, self.disrupted, self.node_loads, self.staying, self.best_placement)
+        return tables_by_name(*moves, self.fixes)
+
+    @property
+    def fixes(self) -> Table:
+        """How to carry out the moves, if there are any to make."""
+        if self.withholds_moves or not len(self.planned_moves):
+            return tabulate_fixes(())
+        emptied = [node["node"] for node in self.node_loads.rows() if node["is_emptied"] and self.goal == NODES]
+        return tabulate_fixes(advise_on_moves(emptied, are_steered=self.are_steered))
 
     @property
     def harm(self) -> Verdict:

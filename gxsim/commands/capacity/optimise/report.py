@@ -1,23 +1,26 @@
 """Report how far the placement is from the best one, and the moves that lead there."""
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace
 from math import inf
 from typing import Any
 
 import msgspec
 
+from gxsim.analysis.base.fix_table import list_fixes
 from gxsim.analysis.binpacking.layout import LOAD, NODES, PENDING_PODS
 from gxsim.commands.capacity.optimise.optimise import GOALS_TABLE, NODE_LOADS, PLANNED_MOVES, STAYING, Optimised
 from gxsim.commands.capacity.optimise.simulate_moves import DISRUPTED
 from gxsim.loader.nodes.prices import format_money
 from gxsim.model.base.notes import ABOUT_OUTAGES
 from gxsim.report.capacity.names import join_names, join_nodes, shared_namespace, title_with_namespace
-from gxsim.report.common.answer import Answer, Essential, FixLine
+from gxsim.report.common.answer import Answer, Essential
+from gxsim.report.common.block import Block, Foot, NextStep
 from gxsim.report.common.document import tables_document
 from gxsim.report.common.scheduler_reasons import overuse_sentences
 from gxsim.report.text.formatting import approximate_duration, counted, plural
 from gxsim.report.text.grid import Grid, Heading, headings, row
+from gxsim.util.sentences import Option, gxsim_command
 
 Row = Mapping[str, Any]
 METRICS = {NODES: "nodes in use", PENDING_PODS: "Pending pods", LOAD: "% requested on the fullest node"}
@@ -36,10 +39,17 @@ def optimise_answer(result: Optimised) -> Answer:
         headline=bound or _headline(result, goal),
         bound=bound,
         table=_moves_grid(result) if len(result.planned_moves) else _goals_grid(result),
-        facts=[*map(Essential, risks), *_patch_facts(result, goal), _optimality(result, goal)],
-        fixes=list(_steps(result)),
-        next_command=("optimise", "--goal", better_goals[0]) if better_goals else (),
-        caveats=list(_caveats(result)),
+        blocks=[_build_block(result, goal, risks)] if len(result.fixes) else (),
+        foot=Foot(
+            checked=[
+                *([] if len(result.fixes) else map(Essential, risks)),
+                *_patch_facts(result, goal),
+                _optimality(result, goal),
+            ],
+            assumed=list(_list_assumptions(result)),
+            not_checked=list(_list_gaps(result)),
+            next_step=_suggest_goal(better_goals[0]) if better_goals else None,
+        ),
         details=lambda: _details(result),
         document=lambda: tables_document(
             "OptimiseResult", result.tables.values(), goal=result.goal, areSteered=result.are_steered
@@ -49,7 +59,7 @@ def optimise_answer(result: Optimised) -> Answer:
         about=ABOUT_OUTAGES if len(result.planned_moves) else (),
     )
     if result.withholds_moves:
-        return replace(answer, table=None, facts=(), fixes=(), caveats=(), details=tuple)
+        return replace(answer, table=None, foot=Foot(), details=tuple)
     return answer
 
 
@@ -80,14 +90,18 @@ def _headline(result: Optimised, goal: Row) -> str:
     return f"{len(emptied)} of {counted(len(result.node_loads), 'node')} {state}{saving}."
 
 
+def _format_value(value: int | None, goal: str) -> str:
+    return f"{value}{'' if goal == LOAD else ' '}{METRICS[goal]}"
+
+
 def _optimality(result: Optimised, goal: Row) -> str:
     """Say how long the moves take, and whether a better placement for *goal* exists."""
     duration = f"The moves take {approximate_duration(result.took_s)}. " if goal["moves"] else ""
     if goal["reached"] == goal["bound"]:
         return f"{duration}No placement is better (proven)."
     if goal["best"] == goal["reached"]:
-        return f"{duration}No better placement was found (lower bound: {goal['bound']})."
-    return f"{duration}Moving all pods at once could reach {goal['best']} ({METRICS[result.goal]})."
+        return f"{duration}No better placement was found, and none can be below {goal['bound']}."
+    return f"{duration}Moving all pods at once could reach {_format_value(goal['best'], result.goal)}."
 
 
 def _risks(result: Optimised) -> Iterator[str]:
@@ -128,7 +142,8 @@ def _patch_facts(result: Optimised, goal: Row) -> Iterator[str]:
         return
     if patches.patches:
         count = f"{len(patches.patches)} node affinity {plural(len(patches.patches), 'patch', 'patches')}"
-        yield Essential(f"With {count} instead of moves: {goal['now']} → {patches.figure} ({METRICS[result.goal]}).")
+        reached = f"{_format_value(patches.figure, result.goal)} instead of {goal['now']}"
+        yield Essential(f"With {count} instead of moves, the result is {reached}.")
         if patches.confine:
             yield Essential("The patches pin pods to their nodes, even after a node failure.")
     elif goal["best"] >= goal["now"]:
@@ -139,32 +154,36 @@ def _patch_facts(result: Optimised, goal: Row) -> Iterator[str]:
         yield "No patches: those that were tried do not improve the placement."
 
 
-def _steps(result: Optimised) -> Iterator[FixLine]:
-    """Yield the instructions for carrying out the moves."""
-    if not len(result.planned_moves):
-        return
-    if result.goal == NODES:
-        emptied = [node["node"] for node in result.node_loads.rows() if node["is_emptied"]]
-        yield FixLine(f"Cordon {join_nodes(emptied, 80)}.")
-    yield FixLine(
-        Essential("Evict the pods in this order. Wait for each replacement to be Ready and the old pod to go.")
+def _build_block(result: Optimised, goal: Row, risks: Sequence[str]) -> Block:
+    """Build the block on the moves, which has their *risks*."""
+    now, reached = (_format_value(goal[name], result.goal) for name in ("now", "reached"))
+    return Block(
+        title=f"The placement: {counted(len(result.planned_moves), 'move')} would improve it",
+        why=f"The scheduler never moves a running pod. The moves lead from {now} to {reached}.",
+        breaks=" ".join(risks),
+        fixes=list_fixes(result.fixes),
     )
-    if result.are_steered:
-        yield FixLine(Essential("During each move, cordon all nodes except its target; the scheduler prefers others."))
 
 
-def _caveats(result: Optimised) -> Iterator[str]:
-    simulated = sum(move["evicted_s"] is not None for move in result.planned_moves.rows())
-    if simulated < len(result.planned_moves):
-        yield f"Only the first {simulated} moves were simulated."
+def _suggest_goal(goal: str) -> NextStep:
+    return NextStep("See the moves for another goal", gxsim_command("optimise", Option("--goal", goal)))
+
+
+def _list_assumptions(result: Optimised) -> Iterator[str]:
     if len(result.staying):
         yield f"{counted(len(result.staying), 'pod')} cannot be moved."
-    if any(goal["best"] > goal["bound"] and not goal["covers_rules"] for goal in result.goals.rows()):
-        yield "The lower bound ignores some pod affinity and spread rules."
     if result.has_affinity:
         yield "Pods stay beside those that their affinity requires."
     if result.has_spread_over_nodes:
         yield "An emptied node counts as a topology spread domain until it is deleted."
+
+
+def _list_gaps(result: Optimised) -> Iterator[str]:
+    simulated = sum(move["evicted_s"] is not None for move in result.planned_moves.rows())
+    if simulated < len(result.planned_moves):
+        yield f"Only the first {simulated} moves were simulated, so later ones may cause downtime."
+    if any(goal["best"] > goal["bound"] and not goal["covers_rules"] for goal in result.goals.rows()):
+        yield "The lower bound ignores some pod affinity and spread rules, so it may be out of reach."
 
 
 def _goals_grid(result: Optimised) -> Grid:
@@ -172,7 +191,7 @@ def _goals_grid(result: Optimised) -> Grid:
     rows = tuple(
         row(goal["goal"], METRICS[goal["goal"]], *(str(goal[name]) for name in names)) for goal in result.goals.rows()
     )
-    columns = (Heading("Goal"), Heading("Metric"), *headings(GOALS_TABLE, *names))
+    columns = (Heading("Goal"), Heading("What it lowers"), *headings(GOALS_TABLE, *names))
     return Grid(name=GOALS_TABLE.name, title="Goals", columns=columns, rows=rows)
 
 

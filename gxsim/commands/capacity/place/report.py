@@ -2,20 +2,23 @@
 
 from collections import Counter, defaultdict
 from collections.abc import Callable, Container, Iterator, Mapping, Sequence
+from dataclasses import replace
 from operator import itemgetter
 from typing import Any
 
+from gxsim.analysis.base.fix_table import Fix, list_fixes, select_fixes
 from gxsim.analysis.inputs.input_summary import REJECTED_PODS
 from gxsim.analysis.placement.devices import build_device_table
-from gxsim.analysis.placement.job_fit import describe_job_fit, describe_job_fix
+from gxsim.analysis.placement.job_fit import JobFit, describe_job_fit
 from gxsim.analysis.placement.place import NODE_REQUESTS, PODS_PLACED, Placed
-from gxsim.analysis.placement.required_quotas import find_required_quotas
+from gxsim.analysis.placement.placement_fixes import PlacementProblem
 from gxsim.kube.state import NO_OWNER
 from gxsim.model.k8s.names import is_in_namespace, namespace_in
 from gxsim.report.capacity.devices import device_facts, device_grids
 from gxsim.report.capacity.names import first_that_fits, join_names, join_nodes, shared_namespace, title_with_namespace
-from gxsim.report.capacity.rejections import describe_rejection, rejection_fixes
-from gxsim.report.common.answer import Answer, FixLine
+from gxsim.report.capacity.rejections import describe_rejection
+from gxsim.report.common.answer import Answer
+from gxsim.report.common.block import Block, Foot
 from gxsim.report.common.document import tables_document
 from gxsim.report.common.scheduler_reasons import short_refusal
 from gxsim.report.text.formatting import counted, listed, percent, plural
@@ -33,30 +36,32 @@ def place_answer(
     """Report the placement, with the *changed* workloads before the others. With a *namespace*, only its pods count."""
     pods = [pod for pod in placed.pods().typed_rows() if is_in_namespace(pod["pod"], namespace)]
     rejected = [entry for entry in placed.refused().typed_rows() if is_in_namespace(entry["workload"], namespace)]
-    pending = [pod["pod"] for pod in pods if not pod["node"]]
     problems = list(_problems(placed, pods, rejected, namespace))
     jobs = [counted(count, kind) for kind, count in placed.unplaced(namespace).items()]
-    devices = build_device_table(placed.state)
-    job_fits = placed.find_oversized_jobs(namespace)
-    oversized = [f"Job {fit.job.key}: {describe_job_fit(fit)}." for fit in job_fits]
-    sentences = [f"{'; '.join(problems)}.", *oversized] if problems else [*oversized, _all_placed(pods, namespace)]
+    devices, job_fits = build_device_table(placed.state), placed.find_oversized_jobs(namespace)
+    headline = f"{'; '.join(problems)}." if problems else _all_placed(pods, namespace)
+    checked = [*_fullest_node(placed), *device_facts(devices)]
+    if job_fits and not problems:
+        headline, checked = f"Job {job_fits[0].job.key}: {describe_job_fit(job_fits[0])}.", [headline, *checked]
+    assumed = []
     if has_scheduler_config and any(pod.node_name for pod in placed.state.cluster.pods):
-        sentences.append("Running pods stay on their nodes. The scheduler configuration places only new pods.")
+        assumed.append("Running pods stay on their nodes. The scheduler configuration places only new pods.")
+    not_checked = [f"The future pods of {listed(jobs)} are not placed, and may not fit."] if jobs else []
+    fixes = replace(placed, namespace=namespace).fixes
+    has_problems = bool(problems or job_fits)
     return Answer(
         verdict=placed.verdict_in(namespace),
-        headline=sentences[0],
+        headline=headline,
+        blocks=list(_build_blocks(placed, pods, rejected, job_fits, list_fixes(fixes))) if has_problems else (),
         table=_workloads_grid(pods, _with_top_owners(placed, rejected), changed),
-        facts=[*sentences[1:], *_fullest_node(placed), *device_facts(devices)],
-        fixes=[*_fixes(placed, rejected, namespace), *(FixLine(f"{describe_job_fix(fit)}.") for fit in job_fits)],
-        next_command=("explain", pending[0]) if pending else (),
-        caveats=[f"Not placed: the future pods of {listed(jobs)}."] if jobs else [],
+        foot=Foot(checked=checked, assumed=assumed, not_checked=not_checked),
         details=lambda: [
             _pods_grid(placed),
             _rejected_grid(placed),
             _node_requests_grid(placed),
             *device_grids(devices),
         ],
-        document=lambda: tables_document("PlaceResult", placed.tables.values()),
+        document=lambda: tables_document("PlaceResult", {**placed.tables, fixes.name: fixes}.values()),
         main_table="placement",
         known_tables=("placement",),
         cluster_wide_parts="node totals",
@@ -138,17 +143,42 @@ def _fullest_node(placed: Placed) -> Iterator[str]:
     ]
     if shares:
         share, node, resource = max(shares, key=itemgetter(0))
-        yield f"Fullest node: {node} ({percent(100 * share)} of {resource} requested)."
+        yield f"The fullest node is {node}, where pods request {percent(100 * share)} of the {resource}."
 
 
-def _fixes(placed: Placed, rejected: Rows, namespace: str) -> Iterator[FixLine]:
-    if moves := placed.find_pod_moves(namespace):
-        yield FixLine(f"{moves}.")
-    yield from rejection_fixes(rejected, find_required_quotas(placed.state))
-    if placed.unattached_in(namespace):
-        yield FixLine("Run pods that share a ReadWriteOnce volume on one node, or give each its own PVC.")
-    if overfull := list(placed.overfull):
-        yield FixLine(f"Move pods off {join_nodes(overfull, 50)}; the kubelet would reject them.")
+def _build_blocks(
+    placed: Placed, pods: Rows, rejected: Rows, job_fits: Sequence[JobFit], fixes: Sequence[Fix]
+) -> Iterator[Block]:
+    """Yield a block on the Pending pods, on each cause of rejections, and on each other problem."""
+    if pending := [pod for pod in pods if not pod["node"]]:
+        names = join_names([pod["workload"] for pod in pending], NAMES_WIDTH)
+        yield Block(
+            title=f"{names}: {counted(len(pending), 'pod')} Pending",
+            why=f"For {pending[0]['pod']}, {short_refusal(pending[0]['why'])}.",
+            fixes=select_fixes(fixes, [PlacementProblem.PENDING]),
+        )
+    for fix in fixes:
+        if entries := [entry for entry in rejected if str(entry["workload"]) in fix.subjects]:
+            names = join_names([entry["workload"] for entry in _with_top_owners(placed, entries)], NAMES_WIDTH)
+            yield Block(
+                title=f"{names}: {counted(sum(entry['missing'] for entry in entries), 'pod')} rejected by admission",
+                why=f"The API server answers: {describe_rejection(entries[0]['why']).rstrip('.')}.",
+                fixes=[fix],
+            )
+    if unattached := select_fixes(fixes, [PlacementProblem.UNATTACHED]):
+        why = "A ReadWriteOnce volume attaches to one node, and its pods are on several."
+        yield Block(title="Pods that share a volume: some cannot start", why=why, fixes=unattached)
+    if overfull := placed.overfull:
+        node, lacking = next(iter(overfull.items()))
+        yield Block(
+            title=f"{join_nodes(list(overfull), 50)}: too small for the pods that the Placement assigns",
+            why=f"{node} lacks {lacking}, so the kubelet would reject pods.",
+            fixes=select_fixes(fixes, [PlacementProblem.OVERFULL]),
+        )
+    for fit in job_fits:
+        job, why = f"Job {fit.job.key}", describe_job_fit(fit)
+        title = f"{job}: cannot start" if fit.cannot_start else f"{job}: cannot run all its pods at once"
+        yield Block(title=title, why=f"{why[0].upper()}{why[1:]}.", fixes=select_fixes(fixes, [job]))
 
 
 def _pods_grid(placed: Placed) -> Grid:

@@ -12,7 +12,7 @@ from gxsim.analysis.edits.revisions import apply_changes
 from gxsim.cli import app
 from gxsim.commands.report.render import render
 from tests.support import builders
-from tests.support.answers import assert_transcript, grid_rows, screen
+from tests.support.answers import advice, assert_transcript, grid_rows, screen
 from tests.support.cases.capacity import FOUR, QUOTA, constrained_deployment, write_apps
 
 
@@ -84,7 +84,7 @@ def quota(name, hard):
 
 def follow_quota_fix(answer):
     """Return the values of ``--set`` that the first fix of *answer* advises."""
-    fix = answer.risks[0].fix if answer.risks else answer.fixes[0].text
+    fix = advice(answer)[0]
     return [
         f"default/resourcequota/{clause.split()[0]}:spec.hard[{resource}]={amount}"
         for clause in fix.split("ResourceQuota default/")[1:]

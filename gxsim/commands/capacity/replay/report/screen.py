@@ -2,32 +2,40 @@
 
 from collections.abc import Iterator
 
+from gxsim.analysis.base.fix_table import FIXES, list_fixes, select_fixes
 from gxsim.analysis.base.verdict import Verdict
 from gxsim.analysis.outage.effects import Effect, MemoryKills
+from gxsim.analysis.outage.impact import Impact
 from gxsim.analysis.scenario.replay import Replay
-from gxsim.loader.nodes.prices import format_money
+from gxsim.analysis.scenario.replay_fixes import impact_key
+from gxsim.loader.nodes.prices import PRICE, format_money
 from gxsim.model.base.input_limits import LIMIT_FACTOR, OPTION
 from gxsim.model.base.notes import ABOUT_SERVICES
 from gxsim.model.k8s.node_pool import Scaler
-from gxsim.report.common.answer import Answer
+from gxsim.report.common.advice import as_sentence
+from gxsim.report.common.answer import Answer, Essential
+from gxsim.report.common.block import Block, Foot
 from gxsim.report.common.cost import SPOT_ON_DEMAND
 from gxsim.report.common.document import tables_document
 from gxsim.report.failures.impacts import full_title
 from gxsim.report.text.formatting import listed
 from gxsim.report.text.grid import Grid, Heading, headings, row
 from gxsim.simulation.results.replay import LIMITS, REPLICA_ERRORS
+from gxsim.util.sentences import Code, Sentence
 from gxsim.util.units import counted, human_duration, plural
 
 
 def replay_answer(result: Replay) -> Answer:
     """Report whether the cluster held, and what it cost."""
-    unknowns, caveats, limits = list(_describe_unknowns(result)), list(_caveats(result)), _limits_grid(result)
+    unknowns, limits = list(_describe_unknowns(result)), _limits_grid(result)
+    caveats = _price_foot(result).sentences
     return Answer(
         verdict=result.verdict,
         headline=f"{_describe_outcome(result)} {_describe_cost(result)}",
         table=limits if limits.rows else None,
-        facts=[*unknowns, *_facts(result)],
-        caveats=caveats,
+        blocks=list(_build_blocks(result)),
+        foot=Foot(checked=list(_describe_totals(result)), not_checked=[*map(Essential, unknowns)])
+        + _price_foot(result),
         details=lambda: [
             grid for grid in (_impacts_grid(result), _errors_grid(result), _gaps_grid(result)) if grid.rows
         ],
@@ -72,20 +80,60 @@ def _describe_cost(result: Replay) -> str:
     return f"{usage} and costs {cost} ({monthly} a month)."
 
 
-def _facts(result: Replay) -> Iterator[str]:
+def _build_blocks(result: Replay) -> Iterator[Block]:
+    """Yield a block for each fix, on the worst of the impacts that it is for."""
+    worst_first = sorted(result.impacts, key=lambda impact: impact.verdict, reverse=True)
+    fixes, blocks = list_fixes(result.tables[FIXES.name]), set[str]()
+    for impact in worst_first:
+        key = impact_key(impact)
+        if impact.verdict is Verdict.OK or key in blocks:
+            continue
+        blocks.add(key)
+        alike = [other for other in worst_first if other is not impact and other.is_felt and impact_key(other) == key]
+        yield Block(
+            title=f"{full_title(impact)}: {_describe_effect(impact)}",
+            why=_explain_impact(impact, result),
+            breaks=f"Also down at some time: {listed([*map(full_title, alike)], 3)}." if alike else "",
+            fixes=select_fixes(fixes, [key]),
+        )
+
+
+def _describe_effect(impact: Impact) -> str:
+    length = human_duration(impact.observed_s or impact.downtime_s or 0.0)
+    if impact.effect is Effect.OVERLOADED:
+        return f"overloaded for {length}"
+    if impact.effect is Effect.OUT_OF_MEMORY:
+        return "runs out of memory"
+    if impact.effect is Effect.PENDING:
+        return f"pods are Pending for up to {length}"
+    return f"{'down' if impact.effect is Effect.DOWN else 'may be down'} for {length} in all"
+
+
+def _explain_impact(impact: Impact, result: Replay) -> str:
+    if impact.effect is Effect.OUT_OF_MEMORY:
+        kills = (other for other in result.impacts if impact_key(other) == impact_key(impact))
+        nodes = listed(sorted({kill.payload_as(MemoryKills).node for kill in kills}), 3)
+        return f"Its pods are OOMKilled or evicted for memory on {nodes}."
+    return as_sentence(str(impact.reason).rstrip(".") or "the replay recorded no cause")
+
+
+def _describe_totals(result: Replay) -> Iterator[str]:
     totals = result.totals
     if failed := [verdict for verdict in result.verdicts if not verdict.holds]:
         texts = [f"{verdict.expectation.text} (observed: {verdict.observed_text})" for verdict in failed]
-        yield f"Failed expectations: {listed(texts, 2)}."
-    if outages := [impact for impact in result.impacts if impact.is_felt]:
-        yield f"Down at some time: {listed([full_title(impact) for impact in outages], 2)}. Causes: -v"
-    if killed := [impact for impact in result.impacts if impact.effect is Effect.OUT_OF_MEMORY]:
-        workloads = listed(sorted({impact.name for impact in killed}), 2)
-        full_nodes = listed(sorted({impact.payload_as(MemoryKills).node for impact in killed}), 3)
-        yield f"Pods of {workloads} are OOMKilled or evicted for memory on {full_nodes}."
-    nodes = " to ".join(dict.fromkeys(str(totals[name]) for name in ("min_nodes", "max_nodes")))
-    overload, pending = (_minutes(totals[name]) for name in ("overload_minutes", "pending_minutes"))
-    yield f"Nodes: {nodes}. Overload: {overload}. Pending pods: {pending}. Evictions: {totals['evictions']}."
+        yield Essential(f"These expectations fail: {listed(texts, 2)}.")
+    nodes = counted(totals["max_nodes"], "node")
+    if totals["min_nodes"] < totals["max_nodes"]:
+        nodes = f"{totals['min_nodes']} to {nodes}"
+    evictions = f", and its autoscalers evict {counted(totals['evictions'], 'pod')}" if totals["evictions"] else ""
+    yield f"The cluster has {nodes}{evictions}."
+    overload, pending = totals["overload_minutes"], totals["pending_minutes"]
+    yield " ".join(
+        [
+            f"Some workload is overloaded for {_minutes(overload)} in all." if overload else "Nothing is overloaded.",
+            f"Pods are Pending for {_minutes(pending)} in all." if pending else "No pod is Pending.",
+        ]
+    )
     if errors := list(result.tables["replica_errors"].rows()):
         mean_error, recorded = (sum(error[name] for error in errors) for name in ("mean_error", "recorded"))
         yield f"Simulated replicas differ from the {recorded:.1f} recorded ones by {mean_error:.1f} on average."
@@ -104,17 +152,18 @@ def _describe_unknowns(result: Replay) -> Iterator[str]:
     if result.is_throttled:
         yield "The autoscaler is too busy to simulate in full. Real cost and evictions may differ."
         if any(pool.scaler is Scaler.KARPENTER for pool in result.case.cluster.node_pools):
-            yield f"Replay a shorter period, or set {OPTION}={10 * LIMIT_FACTOR} to allow ten times the work."
+            more_work = Code(f"{OPTION}={10 * LIMIT_FACTOR}")
+            yield Sentence("Replay a shorter period, or set ", more_work, " to allow ten times the work.")
     if faults := result.missed_faults:
         subject = f"{plural(len(faults), 'Fault', 'Faults')} {listed(faults, 2)}"
         yield f"{subject} hit no node. Autoscalers remove nodes in a replay, so select them by label or with mode: one."
 
 
-def _caveats(result: Replay) -> Iterator[str]:
+def _price_foot(result: Replay) -> Foot:
     if result.totals["cost"] is None:
-        yield "The cost is unknown. Give each node a price in one currency, with the annotation gxsim/price."
-    elif result.has_spot_nodes:
-        yield SPOT_ON_DEMAND
+        unknown = "The cost is unknown. Give each node a price in one currency, with the annotation "
+        return Foot(not_checked=[Sentence(unknown, Code(PRICE), ".")])
+    return Foot(assumed=[SPOT_ON_DEMAND] if result.has_spot_nodes else [])
 
 
 def _minutes(minutes: float) -> str:

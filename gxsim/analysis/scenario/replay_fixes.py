@@ -1,0 +1,42 @@
+"""Advise on the harm that a replay finds. Nothing here is tried, because each trial would be another replay."""
+
+from collections.abc import Iterable, Iterator
+
+from gxsim.analysis.base.fix_table import Fix, Label
+from gxsim.analysis.base.verdict import Verdict
+from gxsim.analysis.outage.effects import Effect, Overloaded
+from gxsim.analysis.outage.impact import Impact
+from gxsim.analysis.placement.refusal_fixes import advise_on_pool_refusals
+from gxsim.analysis.remediation.propose import propose_for_overload
+from gxsim.model.base.table import Table
+from gxsim.util.sentences import Option, Sentence, gxsim_command
+
+
+def impact_key(impact: Impact) -> str:
+    """Return the subject of the fix for *impact*. All outages share one."""
+    is_about_capacity = impact.effect in (Effect.OVERLOADED, Effect.OUT_OF_MEMORY, Effect.PENDING)
+    return f"{impact.effect.name} {impact.object}" if is_about_capacity else "outage"
+
+
+def advise_on_replay(impacts: Iterable[Impact], pool_refusals: Table | None) -> Iterator[Fix]:
+    """Yield one piece of advice for each ``impact_key`` of the harmful *impacts*."""
+    harmful = {impact_key(impact): impact for impact in impacts if impact.verdict is not Verdict.OK}
+    on_pools = list(advise_on_pool_refusals(pool_refusals))
+    for key, impact in harmful.items():
+        on_pool = next((fix for fix in on_pools if str(impact.object) in fix.subjects), None)
+        if impact.effect is Effect.PENDING and on_pool:
+            yield Fix(on_pool.label, on_pool.text, (key,))
+        else:
+            yield Fix(Label.TO_DO, _describe_action(impact), (key,))
+
+
+def _describe_action(impact: Impact) -> str:
+    if impact.effect is Effect.OVERLOADED:
+        overload = impact.payload_as(Overloaded).overload
+        return Sentence(str(propose_for_overload(overload.cause, overload.peak_saturation)), ".")
+    if impact.effect is Effect.OUT_OF_MEMORY:
+        values = gxsim_command("size", Option("--usage"))
+        return Sentence(f"Raise the memory of {impact.object} to its measured peak; ", values, " gives the values.")
+    if impact.effect is Effect.PENDING:
+        return Sentence("Add nodes for the peak; ", gxsim_command("size"), " finds how many.")
+    return Sentence("Run ", gxsim_command("survive"), ", which tries a fix for each outage.")

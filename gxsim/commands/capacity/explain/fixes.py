@@ -1,0 +1,42 @@
+"""Advise on the pod or the outage that ``explain`` is asked about. Nothing here is tried."""
+
+from collections import defaultdict
+from collections.abc import Iterator
+
+from gxsim.analysis.advice.candidate import ASKS_FOR_INPUT
+from gxsim.analysis.base.fix_table import Fix, Label
+from gxsim.analysis.placement.refusal_fixes import advise_on_pool_refusals
+from gxsim.analysis.remediation.proposal import Proposal
+from gxsim.model.base.table import Table
+from gxsim.util.sentences import Sentence
+from gxsim.util.units import listed
+
+NO_NODE, NOT_SERVING = "no node", "not serving"  # the subjects of the advice on a pod
+
+
+def advise_on_pod(refusals: Table | None, unblocking: Proposal | None, repair: Proposal | None) -> Iterator[Fix]:
+    """Yield the *repair* of a pod that is not Ready, and how it gets a node: from its pool, or else by *unblocking*."""
+    if repair:
+        yield _build_fix(repair, (NOT_SERVING,))
+    on_pools = [Fix(fix.label, fix.text, (NO_NODE,)) for fix in advise_on_pool_refusals(refusals)]
+    yield from on_pools
+    if unblocking and not on_pools:
+        yield _build_fix(unblocking, (NO_NODE,))
+
+
+def advise_on_unavailable(pods: Table) -> Iterator[Fix]:
+    """Yield one fix for each remedy in the table *pods*. Its subjects are the workloads that need it."""
+    workloads = defaultdict[Proposal | str, dict[str, None]](dict)
+    for pod in pods.typed_rows():
+        if pod["remedy"]:
+            workloads[pod["remedy"]][str(pod["workload"])] = None
+    for remedy, names in workloads.items():
+        if isinstance(remedy, Proposal):
+            yield _build_fix(remedy, tuple(names))
+        else:
+            yield Fix(Label.TO_DO, f"For {listed([*names], 2)}: {str(remedy).rstrip('.')}.", tuple(names))
+
+
+def _build_fix(proposal: Proposal, subjects: tuple[str, ...]) -> Fix:
+    label = Label.NEEDS if proposal.remedy in ASKS_FOR_INPUT else Label.TO_DO
+    return Fix(label, Sentence(str(proposal), "."), subjects)
