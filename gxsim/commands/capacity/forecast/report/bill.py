@@ -4,6 +4,7 @@ from collections.abc import Iterator
 from dataclasses import replace
 from datetime import UTC, date, datetime
 
+from gxsim.analysis.placement.price_basis import describe_spot_fix
 from gxsim.commands.capacity.forecast.plan.bill_periods import BillPeriod, list_bill_periods
 from gxsim.commands.capacity.forecast.plan.spending import Spending, SpendingKind, list_spending
 from gxsim.commands.capacity.forecast.plan.steps import POOL_MONTHS, CapacityPlan
@@ -12,7 +13,7 @@ from gxsim.commands.capacity.forecast.report.section import Section
 from gxsim.commands.capacity.forecast.wording.months import format_month, format_period
 from gxsim.loader.nodes.prices import format_money
 from gxsim.report.capacity.names import join_names
-from gxsim.report.capacity.prices import describe_list_prices, describe_missing_prices, describe_spot_fix
+from gxsim.report.capacity.prices import describe_list_prices, describe_missing_prices
 from gxsim.report.common.answer import Detail, Essential
 from gxsim.report.common.block import Foot
 from gxsim.report.text.formatting import listed
