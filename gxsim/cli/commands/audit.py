@@ -76,5 +76,5 @@ def audit(
         from gxsim.commands.studies.audit.report.page import write_audit  # start-up time
         from gxsim.report.page.files import summary
 
-        echo(summary(write_audit(result, out), out), err=not view.is_terminal)
+        echo(f"Written: {summary(write_audit(result, out), out)}", err=not view.is_terminal)
     raise typer.Exit(1 if result.fails else 0)

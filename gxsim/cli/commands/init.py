@@ -1,12 +1,11 @@
 """``gxsim init``: create a starter Model, Scenario and Suite for a cluster."""
 
-import shlex
 from pathlib import Path
 from typing import Annotated
 
 import typer
 
-from gxsim.cli.common.output import MoreFiles, Scheduler, Shapes, Strict, Variables, echo, variables_of
+from gxsim.cli.common.output import MoreFiles, Scheduler, Shapes, Strict, Variables, variables_of
 from gxsim.errors import ScenarioError
 
 
@@ -29,17 +28,13 @@ def init(
     The Model has commented examples for what manifests lack, such as usage and growth. The Scenario simulates a node
     failure. The Suite has commented recovery targets. JSON Schemas give editors completion and validation.
     """
+    from gxsim.cli.common.answers import show_summary
     from gxsim.commands.inputs.init.report.examples import write_examples
     from gxsim.commands.inputs.init.report.scaffold import init as write_starter
-    from gxsim.model.base.notes import LEFT_OUT, NO_EFFECT
-    from gxsim.report.common.caveats import note_caveats
+    from gxsim.commands.inputs.init.report.screen import examples_answer, starter_answer
 
     if examples and not filename:
-        folder = write_examples(out, force=force)
-        echo(
-            f"Created {folder}/ with example/, four more examples and notebooks/.",
-            f"Next: cd {shlex.quote(str(folder / 'example'))} && gxsim survive -f shop.yaml",
-        )
+        show_summary(examples_answer(write_examples(out, force=force)))
         return
     if examples or not filename:
         raise ScenarioError("", "pass either a cluster with -f, or --examples")
@@ -52,11 +47,4 @@ def init(
         variables=variables_of(set_var),
         strict=strict,
     )
-    files = ", ".join(str(file) for file in (starter.model, starter.scenario, starter.suite) if file)
-    echo(
-        f"Created {files} and {starter.schemas}/.",
-        f"The Scenario takes {starter.node} down for 1h. {starter.reason}",
-        *(f"Not copied: the settings in {file}." for file in starter.not_taken),
-        *note_caveats([note for note in starter.notes if note.gap or note.category in (LEFT_OUT, NO_EFFECT)]),
-        f"Next: {shlex.join(starter.command)}",
-    )
+    show_summary(starter_answer(starter))

@@ -128,7 +128,8 @@ def _save(
     *inputs* are the files that the objects come from, if any. Credentials are redacted unless *keep_values* is set.
     With *anonymise*, the mapping file *names* is read and updated.
     """
-    from gxsim.commands.inputs.snapshot.report import ANONYMISED, VALUES_KEPT, format_redactions, summary
+    from gxsim.cli.common.answers import show_summary
+    from gxsim.commands.inputs.snapshot.report import snapshot_answer
     from gxsim.commands.inputs.snapshot.same_answers import build_snapshot
     from gxsim.commands.inputs.snapshot.snapshot_file import read_names, write_file, write_names, write_stream
 
@@ -137,16 +138,13 @@ def _save(
     objects, header = built.objects, built.header
     if names:
         write_names(built.replacements, names)
-    if anonymise:
-        notice = ANONYMISED
-    else:
-        notice = VALUES_KEPT if keep_values else format_redactions(built.redactions)
     if path:
         write_file(objects, header, path, private=not anonymise)
     else:
         with without_progress():
             write_stream(objects, header, sys.stdout.fileno())
-    echo(
-        *summary(objects, replace(origin, gaps=header.gaps), str(path or ""), notice),
-        err=True,
+    origin, file = replace(origin, gaps=header.gaps), str(path or "")
+    answer = snapshot_answer(
+        objects, origin, file, redactions=built.redactions, anonymise=anonymise, keep_values=keep_values
     )
+    show_summary(answer, err=True)

@@ -48,6 +48,12 @@ def show_answer(answer: Answer, view: View, *, reserved_lines: int = 0) -> None:
         _show_report(answer, view, row_filter, reserved_lines)
 
 
+def show_summary(answer: Answer, *, err: bool = False) -> None:
+    """Print all of *answer*, for a command that writes files and has no options for its output."""
+    width, _ = get_terminal_size((DEFAULT_WIDTH, 0))
+    echo(*terminal_lines(answer, Screen(width=width, verbose=True)), err=err)
+
+
 def wants_preview(view: View) -> bool:
     """Return True if a person may be waiting for a full report."""
     return can_preview() and not (view.quiet or view.is_data)

@@ -20,11 +20,12 @@ from gxsim.analysis.runs.runner import SimulationStart
 from gxsim.commands.inputs.snapshot import running_cluster
 from gxsim.commands.inputs.snapshot.anonymise import anonymise_snapshot
 from gxsim.commands.inputs.snapshot.kubectl import Connection, Kubectl
-from gxsim.commands.inputs.snapshot.report import SKIP_HEADINGS, summary
+from gxsim.commands.inputs.snapshot.report import snapshot_answer
 from gxsim.commands.inputs.snapshot.snapshot_file import write_file
 from gxsim.errors import ScenarioError
 from gxsim.model.k8s.export_command import EXPORTED_KINDS, KINDS
 from gxsim.model.k8s.snapshot_header import FORBIDDEN, LIST_FAILED, UNKNOWN_KIND, SnapshotHeader
+from tests.support.answers import advice
 from tests.support.api_server import OBJECTS, RECORDING, Serve, listed, refused
 from tests.support.builders import Object
 from tests.support.cases.dependencies import deployment, obj, service
@@ -110,8 +111,10 @@ def test_the_command_writes_a_file_and_says_what_to_ask(serve: Serve) -> None:
     kube_system = next(obj for obj in OBJECTS if obj["metadata"]["name"] == "kube-system")
     assert done.stderr.splitlines() == [
         f"Saved {len(document['items'])} objects from context prod to cluster.json.",
-        "Redacted 0 credentials (best effort). To share a snapshot, use --anonymise.",
-        "Next: gxsim lose srv1117946 -f cluster.json",
+        "",
+        "Checked:     Redacted 0 credentials (best effort). To share a snapshot, use --anonymise.",
+        "Next:        Fail the node with the most pods:",
+        "             gxsim lose srv1117946 -f cluster.json",
     ]
     assert len(lines) == len(document["items"]) + 2  # one object in each line
     assert (about["context"], about["cluster"]) == ("prod", kube_system["metadata"]["uid"])
@@ -126,7 +129,8 @@ def test_standard_output_takes_the_snapshot_where_it_is_redirected(serve: Serve)
     with open("out.json", "wb") as file:
         done = subprocess.run(COMMAND, stdout=file, stderr=subprocess.PIPE, text=True, check=True)
     items = json.loads(Path("out.json").read_text())["items"]
-    assert done.stderr.splitlines()[:-1] == [f"Saved {len(items)} objects from context prod to standard output."]
+    assert done.stderr.splitlines()[0] == f"Saved {len(items)} objects from context prod to standard output."
+    assert "Next:" not in done.stderr
 
 
 @pytest.mark.slow
@@ -174,9 +178,10 @@ def test_kinds_that_cannot_be_listed_are_named(serve: Serve) -> None:
     serve(unknown=["csistoragecapacities"], refused=refused("poddisruptionbudgets"))
     objects, origin = listed()
     assert origin.not_listed == {"PodDisruptionBudget": FORBIDDEN, "CSIStorageCapacity": UNKNOWN_KIND}
-    heading, forbidden, unknown = [*summary(objects, origin, "c.json")][1:-1]
-    assert heading == SKIP_HEADINGS[FORBIDDEN]
-    assert forbidden.startswith("  PodDisruptionBudgets: ")
+    answer = snapshot_answer(objects, origin, "c.json")
+    [forbidden], [unknown] = answer.blocks, answer.foot.not_checked
+    assert forbidden.title == "PodDisruptionBudgets: skipped, because listing is forbidden"
+    assert forbidden.why.startswith("PodDisruptionBudgets: ")
     assert "CSIStorageCapacities" in unknown
 
 
@@ -184,7 +189,7 @@ def test_kinds_that_cannot_be_listed_are_named(serve: Serve) -> None:
 @pytest.mark.usefixtures("few_kinds")
 def test_without_the_right_to_list_all_pods_a_namespace_is_proposed(serve: Serve) -> None:
     serve(refused=refused("pods"))
-    assert "gxsim snapshot -n NAMESPACE" in "\n".join(summary(*listed(), ""))
+    assert "gxsim snapshot -n NAMESPACE" in advice(snapshot_answer(*listed(), ""), "Needs")[0]
     serve(refused=refused("pods", "nodes"))
     with pytest.raises(ScenarioError, match="-n NAMESPACE"):
         listed()

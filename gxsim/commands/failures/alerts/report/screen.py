@@ -50,8 +50,8 @@ def alerts_answer(result: Alerting) -> Answer:
     statements = [*_expectations(result), *_missing_prometheus(result), *_coverage(result, failures), *_lags(result)]
     statements = statements or [_no_failures(result)]
     statements += _side_findings(result)
-    verdicts = {None: Verdict.OK, **result.concerns}
-    statements = sorted(dict.fromkeys(statements), key=lambda statement: -verdicts[statement.concern])
+    concerns = result.concerns
+    statements = sorted(dict.fromkeys(statements), key=lambda item: -concerns[item.concern] if item.concern else 0)
     grids = [coverage_grid(result), firing_grid(result), rules_grid(result)]
     if len(failures) <= 1 and any(result.alerts.columns["failure"]):
         grids.insert(0, grids.pop(1))

@@ -170,7 +170,8 @@ def test_each_example_is_valid_alone_and_all_run_together(folder):
 def test_names_stay_text_in_yaml_and_in_the_printed_command(folder):
     (folder / (name := "it's: #1 ${IMAGE}\u2028.yaml")).write_text(APP)
     words = ["init", "-f", name, "--out=-a b", "--node-shape", f"{SHAPE},name=1e3,zone=on", "--set-var", "IMAGE=a;b"]
-    command = CliRunner().invoke(app, words, catch_exceptions=False).stdout.partition("Next: gxsim ")[2]
+    next_step = CliRunner().invoke(app, words, catch_exceptions=False).stdout.partition("Next: ")[2]
+    command = next_step.partition("gxsim ")[2].replace("\\\n", "")
     printed = (
         CliRunner().invoke(app, [*shlex.split(command), "-o", "json", "--no-advise"], catch_exceptions=False).stdout
     )
