@@ -82,7 +82,7 @@ def test_no_planted_secret_is_saved_and_nothing_else_changes(tmp_path: Path) -> 
 def test_keep_values_saves_everything_and_warns(tmp_path: Path) -> None:
     text, output = save(tmp_path, "--keep-values")
     assert json.loads(text)["items"] == cluster()
-    assert "Warning" in output
+    assert "1. The snapshot holds secrets" in output
 
 
 @pytest.mark.slow

@@ -25,7 +25,7 @@ from gxsim.commands.inputs.snapshot.snapshot_file import write_file
 from gxsim.errors import ScenarioError
 from gxsim.model.k8s.export_command import EXPORTED_KINDS, KINDS
 from gxsim.model.k8s.snapshot_header import FORBIDDEN, LIST_FAILED, UNKNOWN_KIND, SnapshotHeader
-from tests.support.answers import advice
+from tests.support.answers import advice, foot_of
 from tests.support.api_server import OBJECTS, RECORDING, Serve, listed, refused
 from tests.support.builders import Object
 from tests.support.cases.dependencies import deployment, obj, service
@@ -109,13 +109,11 @@ def test_the_command_writes_a_file_and_says_what_to_ask(serve: Serve) -> None:
     document = json.loads("\n".join(lines))
     about = document["metadata"]["gxsim"]
     kube_system = next(obj for obj in OBJECTS if obj["metadata"]["name"] == "kube-system")
-    assert done.stderr.splitlines() == [
-        f"Saved {len(document['items'])} objects from context prod to cluster.json.",
-        "",
-        "Checked:     Redacted 0 credentials (best effort). To share a snapshot, use --anonymise.",
-        "Next:        Fail the node with the most pods:",
-        "             gxsim lose srv1117946 -f cluster.json",
-    ]
+    assert done.stderr.splitlines()[0] == f"Saved {len(document['items'])} objects from context prod to cluster.json."
+    assert foot_of(done.stderr) == {
+        "Checked": "Redacted 0 credentials (best effort). To share a snapshot, use --anonymise.",
+        "Next": "Fail the node with the most pods: gxsim lose srv1117946 -f cluster.json",
+    }
     assert len(lines) == len(document["items"]) + 2  # one object in each line
     assert (about["context"], about["cluster"]) == ("prod", kube_system["metadata"]["uid"])
     assert set(about["kinds"]) == {kind.name for kind in EXPORTED_KINDS}

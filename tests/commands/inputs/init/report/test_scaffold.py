@@ -73,6 +73,7 @@ def test_the_files_of_the_repository_pass_their_schemas():
         for name in ("scenarios", "docs", "benchmarks", "gxsim/loader/operators/profiles")
         for file in (ROOT / name).rglob("*.yaml")
     ]
+    files += (ROOT / "tests" / "released").rglob("plan.yaml")
     patches = ROOT / "scenarios" / "gx" / "overlays"  # no whole documents; loading their scenarios checks them
     files = [file for file in files if patches not in file.parents]
     read = read_documents([file for file in files if kinds.search(file.read_text())])
