@@ -1,7 +1,5 @@
 """``gxsim advise``: rank small changes by their benefit."""
 
-from collections.abc import Sequence
-from dataclasses import replace
 from typing import Annotated
 
 import typer
@@ -19,8 +17,8 @@ from gxsim.cli.common.output import (
     echo,
     variables_of,
 )
-from gxsim.cli.common.view import Format, View, with_view
-from gxsim.util.shell_command import command_words
+from gxsim.cli.common.view import View, with_view
+from gxsim.util.sentences import Option
 
 
 @with_view()
@@ -55,11 +53,11 @@ def advise(
 
     Never exits with 1.
     """
+    from gxsim.analysis.base.fix_table import list_fixes
     from gxsim.analysis.inputs.case import resolve_case
     from gxsim.cli.common.answers import show_answer
     from gxsim.commands.changes.advise.advise import advise as rank_changes
     from gxsim.commands.changes.advise.report import advise_answer
-    from gxsim.report.common.advice import in_documents
 
     variables = variables_of(set_var)
     case = resolve_case(
@@ -67,19 +65,11 @@ def advise(
     )
     case = edits.made_to(case, view, variables, strict=strict)
     result = rank_changes(case, shape or (), usage=usage, namespace=view.namespace, most=most, tries=tries)
-    input_options = in_documents(view.input_options, case) if view.output == Format.markdown else view.input_options
-    answer = advise_answer(result, input_options=input_options)
-    if out is not None:
-        answer = replace(answer, next_command=())
-    elif answer.next_command:
-        options: dict[str, Sequence[object] | None] = {
-            "--most": [most or None],
-            "--tries": [tries or None],
-            "-n": [] if "-n" in view.input_options else [view.namespace],
-        }
-        words = command_words([*answer.next_command, "--usage" if usage else ""], options)
-        answer = replace(answer, next_command=words[1:])
-    instructions = write_patches(result.patches, out, case, result.plan) if out else []
+    given = {"--most": most, "--tries": tries, "-n": "" if "-n" in view.input_options else view.namespace}
+    options = [Option(name, str(value)) for name, value in given.items() if value]
+    options += [Option("--usage")] if usage else []
+    answer = advise_answer(result, out_options=None if out else options)
+    instructions = write_patches(result.patches, out, case, result.plan, fixes=list_fixes(result.fixes)) if out else []
     show_answer(answer, view, reserved_lines=len(instructions))
     for line in instructions:
         echo(line, err=True)

@@ -58,7 +58,7 @@ PatchFolder = Annotated[
     typer.Option(
         "--out",
         metavar="FOLDER",
-        help="Write the fixes to FOLDER: all as plan.yaml for --apply, and the safe ones as patches and source changes.",
+        help="Write the fixes to FOLDER: all as plan.yaml, and the safe ones as patches and changes of their source.",
         callback=check_out_folder,
     ),
 ]

@@ -5,11 +5,11 @@ The fixes for outages are planned together. Each other change is simulated alone
 
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
-from typing import Any
 
 from gxsim.analysis.advice.cluster_plan import plan_failures
 from gxsim.analysis.advice.scopes import AllFailures
 from gxsim.analysis.base.arguments import check_namespace
+from gxsim.analysis.base.fix_table import tabulate_fixes
 from gxsim.analysis.base.result import CommandResult
 from gxsim.analysis.base.verdict import Verdict, derive_verdict
 from gxsim.analysis.buying.offers import build_offers
@@ -22,21 +22,23 @@ from gxsim.analysis.inputs.edit import Patch
 from gxsim.analysis.inputs.input_summary import InputSummary
 from gxsim.analysis.inputs.missing_kinds import add_missing_kind_notes
 from gxsim.analysis.placement.reserves import ReserveCheck
-from gxsim.analysis.remediation.chooser import Choice, classify_proposal
+from gxsim.analysis.remediation.chooser import Choice
 from gxsim.analysis.remediation.gains import GAINS
 from gxsim.analysis.remediation.outcomes import Outcomes
 from gxsim.analysis.remediation.plan import Plan
-from gxsim.analysis.remediation.recommendation import Recommendations, RiskFix
 from gxsim.analysis.runs.reschedule import reschedule_stranded_pods
 from gxsim.analysis.runs.work_budget import SWEEP_WORK, WorkBudget
+from gxsim.analysis.targets.assessment import Assessment
+from gxsim.analysis.targets.root_causes import RootCause
 from gxsim.analysis.targets.suite import resolve_suite
 from gxsim.commands.changes.advise.cost_changes import find_similar_machine_types, try_cost_changes, worker_nodes
+from gxsim.commands.changes.advise.fixes import advise_on_too_few_nodes, advise_on_unready_nodes, list_gain_fixes
 from gxsim.commands.changes.advise.outage_fixes import (
+    fix_unpatched_causes,
     list_background_pauses,
     list_gaining_patches,
     list_outage_trials,
     list_settled_outages,
-    recommend_unpatched,
 )
 from gxsim.commands.changes.advise.request_changes import try_lower_requests
 from gxsim.commands.changes.advise.trials import HEADROOM, NO_ADVICE, OUTAGE, PRICE, NoAdvice, Recommendation, Trial
@@ -61,6 +63,8 @@ class Improvements(CommandResult):
     ----------
     gains, no_advice
         The changes that help, and those that were rejected or not tried.
+    fixes
+        What to do. Where ``gains`` has a standby, this says how the workload really gets one.
     nodes, played_nodes, zones, played_zones
         How many nodes and zones exist, and how many of them were failed in a simulation.
     tries
@@ -81,10 +85,10 @@ class Improvements(CommandResult):
         The patches for the changes that edit a manifest.
     plan
         The fixes for outages, as they were simulated together.
-    worst_remedy, worst_fix
-        What ends the worst root cause, if no patch in ``gains`` does, and the same with its place and its gain.
-    failover_fixes
-        How each workload that has a standby in ``gains`` really gets one, by its key.
+    worst_remedy
+        What ends the worst root cause, if no patch in ``gains`` does.
+    assessment, unpatched_causes
+        What the failures do, and the root causes whose rows in ``fixes`` are no patches, worst first.
     needs_nodes
         Whether the nodes are too few for a node failure, or for a reserve of the Suite.
     reserves
@@ -93,6 +97,8 @@ class Improvements(CommandResult):
 
     gains: Table
     no_advice: Table
+    fixes: Table
+    assessment: Assessment = field(repr=False, compare=False)
     beginning: InputSummary
     nodes: int
     played_nodes: int
@@ -110,8 +116,7 @@ class Improvements(CommandResult):
     patches: tuple[Patch, ...] = ()
     plan: Plan | None = field(default=None, repr=False, compare=False)
     worst_remedy: Choice | None = field(default=None, repr=False)
-    worst_fix: Recommendations = field(default_factory=Recommendations, repr=False)
-    failover_fixes: Mapping[str, RiskFix] = field(default_factory=dict, repr=False, compare=False, kw_only=True)
+    unpatched_causes: tuple[RootCause, ...] = field(default=(), repr=False, compare=False)
     needs_nodes: bool = False
     reserves: ReserveCheck = field(default=ReserveCheck(), repr=False, compare=False)
 
@@ -171,7 +176,8 @@ def advise(
     Returns
     -------
     Improvements
-        The table ``gains`` ranks the changes that help. ``no_advice`` explains the others.
+        The table ``gains`` ranks the changes that help. ``no_advice`` explains the others, and ``fixes`` says what
+        to do.
 
     Raises
     ------
@@ -219,9 +225,18 @@ def advise(
     summary = summary.with_external_controllers(state, workloads_on_nodes(state, range(len(state.nodes))))
     summary = summary.measuring_capacity()
     prices = map(checked_price, (*state.nodes, *(offer.node for offer in offers)))
-    for_worst, failovers = recommend_unpatched(plan, scope)
+    assessment = before.assess(namespace) if namespace else scope.assessment
+    unpatched, gains = fix_unpatched_causes(plan, assessment, before.start), list(_rank_gains(trials))
+    reserves = verifier.reserves.check(reschedule_stranded_pods(state, case.profile))
+    fixes = [*unpatched.fixes, *list_gain_fixes(gains)]
+    if reserves.missed or (on_cost.needs_nodes and not fixes):
+        fixes.append(advise_on_too_few_nodes(misses_reserve=bool(reserves.missed)))
+    if unready := tuple(node.name for node in state.nodes if not node.ready):
+        fixes.append(advise_on_unready_nodes(unready))
     return Improvements(
-        gains=GAINS.table(_ranked_rows(trials)),
+        gains=GAINS.table(gain.row for gain in gains),
+        fixes=tabulate_fixes(fixes),
+        assessment=assessment,
         no_advice=NO_ADVICE.table(trial._asdict() for trial in trials if isinstance(trial, NoAdvice)),
         beginning=add_missing_kind_notes(summary.with_node_failures(state, namespace), state, interrupts=True),
         nodes=len(before.nodes),
@@ -236,23 +251,22 @@ def advise(
         price_dates=tuple(sorted({price.listed for price in prices if price} - {""})),
         background=list_background_pauses(plan),
         settled=list_settled_outages(plan) if suite else frozenset(),
-        unready=tuple(node.name for node in state.nodes if not node.ready),
+        unready=unready,
         patches=(
             *list_gaining_patches(plan),
             *(patch for gain in trials if isinstance(gain, Recommendation) for patch in gain.patches),
         ),
         plan=plan,
-        worst_remedy=classify_proposal(for_worst.fixes[0].proposal) if for_worst.fixes else None,
-        worst_fix=for_worst,
-        failover_fixes=failovers,
+        worst_remedy=unpatched.worst_remedy,
+        unpatched_causes=unpatched.causes,
         needs_nodes=on_cost.needs_nodes,
-        reserves=verifier.reserves.check(reschedule_stranded_pods(state, case.profile)),
+        reserves=reserves,
     )
 
 
-def _ranked_rows(trials: Sequence[Trial]) -> Iterator[dict[str, Any]]:
-    """Yield the rows of the table ``gains`` by goal, best first, with their ranks."""
+def _rank_gains(trials: Sequence[Trial]) -> Iterator[Recommendation]:
+    """Yield the changes that help by goal, best first, with their ranks."""
     for goal in (OUTAGE, HEADROOM, PRICE):
         gains = (trial for trial in trials if isinstance(trial, Recommendation) and trial.row["goal"] == goal)
         for rank, gain in enumerate(sorted(gains, key=lambda gain: gain.merit, reverse=True), 1):
-            yield gain.row | {"rank": rank}
+            yield gain._replace(row=gain.row | {"rank": rank})

@@ -9,6 +9,7 @@ from contextlib import contextmanager
 from functools import partial
 from typing import NamedTuple
 
+from gxsim.analysis.base.change import Change
 from gxsim.analysis.binpacking.kinds import FailureTolerance
 from gxsim.analysis.capacity.changes import change_input
 from gxsim.analysis.capacity.feasibility import find_shortage
@@ -201,10 +202,9 @@ def _try_removing_nodes(
         if not names:
             return
         description = _describe_removal(names)
-        swap = NodeReplacement(
-            original, original.apply_edits([join_edits(description, parse_edits({"remove_node": names}))]), later
-        )
-        yield (trial := _evaluate_replacement(verifier, swap, description, survive=survive, shown=command))
+        changes = [Change("remove_node", name) for name in names]
+        swap = NodeReplacement(original, original.apply_edits([join_edits(description, parse_edits(changes))]), later)
+        yield (trial := _evaluate_replacement(verifier, swap, description, changes, survive=survive, shown=command))
         if isinstance(trial, Recommendation) or trial.verdict != HARMS:
             return
         undrainable = swap.undrainable_nodes()
@@ -271,10 +271,12 @@ def _try_shape(
     description = (
         f"replace {counted(len(workers), 'worker')} with {sum(row['nodes'] for row in rows)} of {rows[0]['shape']}"
     )
+    added = [Change("add_node", row["option"].partition(" ")[2]) for row in rows]
+    removed = [Change("remove_node", node.name) for node in workers]
     steps = [
-        *parse_edits({"add_node": [row["option"].partition(" ")[2] for row in rows]}),
+        *parse_edits(added),
         Edit(name="taints", apply=partial(traits.with_taints, old=nodes)),
-        *parse_edits({"remove_node": [node.name for node in workers]}),
+        *parse_edits(removed),
     ]
     taints = listed(sorted({taint.key for taint in traits.taints}))
     caveats = [f"give them the workers' taint {taints}"] if traits.taints else []
@@ -285,7 +287,9 @@ def _try_shape(
     if max_replicas:
         shown.append("--max-replicas")
     swap = NodeReplacement(original, original.apply_edits([join_edits(description, steps)]), later)
-    yield (trial := _evaluate_replacement(verifier, swap, description, survive=survive, shown=shown, caveats=caveats))
+    changes = [] if traits.taints else [*added, *removed]  # no option taints a new node
+    trial = _evaluate_replacement(verifier, swap, description, changes, survive=survive, shown=shown, caveats=caveats)
+    yield trial
     is_harm = isinstance(trial, NoAdvice) and trial.verdict == HARMS
     if is_harm and not max_replicas and later.describe_capped_hpas(swap.changed_later):
         yield from _try_shape(verifier, original, shape, survive=survive, later=later, max_replicas=True)
@@ -311,6 +315,7 @@ def _evaluate_replacement(
     verifier: SavingsVerifier,
     swap: NodeReplacement,
     description: str,
+    changes: Sequence[Change],
     *,
     survive: FailureTolerance,
     shown: Sequence[str],
@@ -341,6 +346,7 @@ def _evaluate_replacement(
     return build_recommendation(
         PRICE,
         (amount is not None, amount or 0.0),
+        changes=changes,
         change=description,
         **saved,
         checked=verification.scope,

@@ -2,25 +2,28 @@
 
 import shlex
 from collections.abc import Iterator, Sequence
-from dataclasses import replace
 from typing import Any, NamedTuple
 
 from gxsim.analysis.advice.advice_tables import advice_row
 from gxsim.analysis.advice.adviser import Adviser
+from gxsim.analysis.advice.cause_fixes import fix_root_causes
 from gxsim.analysis.advice.problems import OVERLOAD
 from gxsim.analysis.advice.scopes import AllFailures
+from gxsim.analysis.advice.try_fix import TrialBudget
+from gxsim.analysis.base.fix_table import Fix
 from gxsim.analysis.inputs.edit import Patch
 from gxsim.analysis.outage.comparison import DOWNTIME_NOISE_S
 from gxsim.analysis.outage.impact import ImpactClass
 from gxsim.analysis.outage.outages import API, QUORUM, OutageSubject
 from gxsim.analysis.outage.simulated_failure import PERMANENT_FAILURE_HORIZON_S
-from gxsim.analysis.remediation.chooser import choose_for_entry
-from gxsim.analysis.remediation.fixes import ObjectionCode, Shorthands
+from gxsim.analysis.remediation.chooser import Choice, choose_for_entry, classify_proposal
+from gxsim.analysis.remediation.fixes import ObjectionCode, Shorthands, list_fix_changes
 from gxsim.analysis.remediation.outcomes import Outcomes
 from gxsim.analysis.remediation.plan import Advice, Plan
 from gxsim.analysis.remediation.proposal import Proposal
-from gxsim.analysis.remediation.recommendation import Recommendations, RiskFix
 from gxsim.analysis.remediation.remedy import Remedy
+from gxsim.analysis.runs.runner import SimulationStart
+from gxsim.analysis.targets.assessment import Assessment
 from gxsim.analysis.targets.root_causes import Harm, RootCause
 from gxsim.commands.changes.advise.trials import (
     HARMS,
@@ -36,6 +39,7 @@ from gxsim.commands.changes.advise.trials import (
     saving_cells,
 )
 from gxsim.loader.nodes.cloned_nodes import with_cloned_nodes
+from gxsim.model.base.object_ref import ObjectRef
 from gxsim.simulation.dependencies.graph import ENTRY
 
 
@@ -100,39 +104,30 @@ def _explain_without_gain(advice: Advice) -> NoAdvice:
 
 
 class UnpatchedFixes(NamedTuple):
-    """The fixes that ``survive`` gives where no patch helps.
+    """The root *causes* that no patch ends, worst first, and their *fixes*. *worst_remedy* ends the worst of all."""
 
-    *worst* is that of the worst root cause, unless a patch ends it. *failovers* are by the key of the workload.
-    """
-
-    worst: Recommendations
-    failovers: dict[str, RiskFix]
+    causes: tuple[RootCause, ...]
+    fixes: list[Fix]
+    worst_remedy: Choice | None
 
 
-def recommend_unpatched(plan: Plan, scope: AllFailures) -> UnpatchedFixes:
-    """Try the fixes for the worst root cause and for the workloads to which *plan* gives a standby, in one rollout."""
-    assessment = scope.before.assess(scope.namespace) if scope.namespace else scope.assessment
+def fix_unpatched_causes(plan: Plan, assessment: Assessment, start: SimulationStart) -> UnpatchedFixes:
+    """Try the fixes of ``survive`` for the worst root cause and for the workloads to which *plan* gives a standby."""
     patched = (advice for advice in plan.advice if advice.fixes and not advice.change.grounds and _has_gain(advice))
     helped = {advice.target.key for advice in patched if advice.target}
-    adviser = Adviser(assessment.judge, start=scope.before.start)
-    worst = []
+    with_standby = {advice.target.key for advice in plan.advice if advice.target and advice.change.grounds}
+    causes, worst_remedy = dict[ObjectRef, RootCause](), None
     for cause in assessment.open_causes[:1]:
-        proposal = adviser.propose(cause)[0]
+        proposal = Adviser(assessment.judge, start=start).propose(cause)[0]
         is_helped = str(cause.object) in helped and cause.harm is not Harm.DATA_LOSS
         if not (is_helped or proposal.changes or proposal.remedy in (Remedy.ACCEPT, Remedy.REDESIGN, Remedy.UNKNOWN)):
-            worst.append(cause)
-    with_standby = {advice.target.key for advice in plan.advice if advice.target and advice.change.grounds}
-    failovers: dict[str, RootCause] = {}
+            causes[cause.object], worst_remedy = cause, classify_proposal(proposal)
     for cause in assessment.open_causes:
         if cause.harm is Harm.OUTAGE and str(cause.object) in with_standby:
-            failovers.setdefault(str(cause.object), cause)
-    causes = [*worst, *(cause for cause in failovers.values() if not (worst and cause is worst[0]))]
-    recommended = adviser.recommend([[cause] for cause in causes], assessment.open_causes[1:])
-    fixes = {id(cause): fix for cause, fix in zip(causes, recommended.fixes, strict=True)}
-    return UnpatchedFixes(
-        replace(recommended, fixes=recommended.fixes[: len(worst)]),
-        {key: fixes[id(cause)] for key, cause in failovers.items()},
-    )
+            causes.setdefault(cause.object, cause)
+    chosen = tuple(causes.values())
+    fixes = fix_root_causes(assessment, start, causes=chosen, budget=TrialBudget.unlimited())
+    return UnpatchedFixes(chosen, fixes, worst_remedy)
 
 
 def _recommend(scope: AllFailures, group: Sequence[Advice], dependents: Sequence[Advice], rank: int) -> Recommendation:
@@ -142,6 +137,7 @@ def _recommend(scope: AllFailures, group: Sequence[Advice], dependents: Sequence
     return build_recommendation(
         OUTAGE,
         (-rank,),
+        changes=list_fix_changes(advice.fixes, scope.before.start.case.cluster),
         **{name: row[name] for name in ("workload", "change", "caveat", "options", "none_s", "none_with_change_s")},
         **_cost_cells(scope.before, advice.fixes),
         object=_display_name(advice.subject),

@@ -1,26 +1,33 @@
 """The report of ``gxsim advise``."""
 
-import shlex
 from collections import Counter
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import replace
+from itertools import islice
 from typing import Any
 
+from gxsim.analysis.base.fix_table import Fix, Label, list_fixes, select_fixes
 from gxsim.analysis.remediation.gains import GAINS
-from gxsim.analysis.remediation.recommendation import Recommendations, RiskFix
-from gxsim.analysis.remediation.second_replica import STANDBY_CONDITION
 from gxsim.commands.changes.advise.advise import Improvements
+from gxsim.commands.changes.advise.fixes import (
+    NOT_READY,
+    TOO_FEW_NODES,
+    describe_benefit,
+    describe_change,
+    is_standby,
+    list_conditions,
+)
 from gxsim.commands.changes.advise.trials import HEADROOM, NO_ADVICE, NOT_TRIED, OUTAGE, PRICE, UNKNOWN
 from gxsim.commands.failures.lose.report.table import ABOUT_LOSSES
-from gxsim.loader.nodes.prices import format_money
 from gxsim.model.k8s.names import name_in
 from gxsim.report.capacity.reserves import describe_reserve_problems
-from gxsim.report.common.advice import as_sentence, describe_benefit, instruction, short_instruction
-from gxsim.report.common.answer import Answer, Detail, Essential, FixLine
+from gxsim.report.common.answer import Answer, Detail, Essential
+from gxsim.report.common.block import Block, Foot, NextStep
 from gxsim.report.common.document import tables_document
-from gxsim.report.failures.fix_texts import describe_fixes, summarise_fix
+from gxsim.report.failures.cause_risks import CauseRisks
 from gxsim.report.text.formatting import counted, listed, plural
 from gxsim.report.text.grid import Cell, Grid, Heading, RowNote, headings, row
+from gxsim.util.sentences import Option, Sentence, gxsim_command
 
 Row = Mapping[str, Any]
 EFFECTS = {
@@ -30,35 +37,34 @@ EFFECTS = {
 }
 
 
-def advise_answer(result: Improvements, *, input_options: Sequence[str] = ()) -> Answer:
+def advise_answer(result: Improvements, *, out_options: Sequence[Option] | None = ()) -> Answer:
     """Report the recommended changes, ordered by benefit.
 
-    *input_options* are the CLI words that load the input, such as ``-f DIR``. If they are given, each fix includes a
-    command that simulates it.
+    The next step writes them, and repeats the *out_options*. With None, they are written already.
     """
-    gains = list(result.gains.typed_rows())
-    fixes = [_fix(gain, input_options, _find_failover(result, gain)) for gain in gains]
-    fixes[1:] = (replace(fix, text=Detail(fix.text)) for fix in fixes[1:])  # the table has them
-    table = _change_grid(result, gains, spelt_out=0 if result.worst_remedy else 1)
-    for fix, text in zip(result.worst_fix.fixes, describe_fixes(result.worst_fix).blocks, strict=True):
-        where = f" Where: {text.where}." if text.where else ""
-        fixes[:1] = (replace(first, text=Detail(first.text)) for first in fixes[:1])
-        fixes.insert(0, FixLine(f"Start with {fix.proposal.name}. {text.fix}{where}"))
-    headline, of_reserves = _headline(result, gains), list(describe_reserve_problems(result.reserves))
-    if result.reserves.missed:
-        fixes.append(FixLine("Run gxsim size for the nodes that keep the reserve."))
-        if not result.outages:
-            headline, of_reserves = of_reserves[0], [*of_reserves[1:], headline]
-    elif result.needs_nodes and not fixes:
-        fixes.append(FixLine("Run gxsim size --survive node, because the nodes lack capacity."))
+    gains, fixes = list(result.gains.typed_rows()), list_fixes(result.fixes)
+    blocks = list(_list_blocks(result, gains, fixes))
+    in_blocks = {subject for block in blocks for fix in block.fixes for subject in fix.subjects}
+    headline = _headline(result, gains)
+    if result.reserves.missed and not result.outages:
+        headline = f"The nodes miss {counted(len(result.reserves.missed), 'reserve')} of the suite."
+    next_step = None
+    if out_options is not None and any(fix.label is Label.FIX for fix in fixes):
+        next_step = NextStep(
+            "Write the plan and its patches", gxsim_command("advise", Option("--out", "plan"), *out_options)
+        )
     return Answer(
         verdict=result.verdict,
         headline=headline,
-        table=table,
-        facts=[*map(Essential, of_reserves), *_facts(result)],
-        fixes=fixes,
-        next_command=["advise", "--out", "fixes"] if result.patches else (),
-        caveats=list(_caveats(result)),
+        blocks=blocks,
+        table=_change_grid([gain for gain in gains if not (is_standby(gain) or _is_in_block(gain, in_blocks))]),
+        foot=Foot(
+            checked=list(_list_checks(result)),
+            assumed=list(_list_assumptions(result)),
+            not_checked=list(_list_gaps(result)),
+            more=list(_list_options(result)),
+            next_step=next_step,
+        ),
         details=lambda: [_outage_grid(gains), _rejected_grid(result)],
         document=lambda: tables_document(
             "AdviseResult",
@@ -104,27 +110,50 @@ def _outages_without_fix(result: Improvements) -> list[str]:
     )
 
 
-def _find_failover(result: Improvements, gain: Row) -> RiskFix | None:
-    """Return the fix of ``survive`` for the workload of *gain*, if its change is a standby and so has no patch."""
-    is_standby = gain["goal"] == OUTAGE and gain["change"].grounds
-    return result.failover_fixes.get(gain["workload"]) if is_standby else None
+def _list_blocks(result: Improvements, gains: Sequence[Row], fixes: Sequence[Fix]) -> Iterator[Block]:
+    """Yield the worst outage that has a fix, the best change for each other goal, and then the other failovers."""
+    words, outages = CauseRisks(result.assessment, result.beginning), list[Block]()
+    patched = (cause for cause in result.assessment.open_causes if select_fixes(fixes, [str(cause.object)]))
+    for cause in result.unpatched_causes or islice(patched, 1):
+        outages.append(replace(words.describe(cause), fixes=select_fixes(fixes, [str(cause.object)])).block)
+    yield from outages[:1]
+    if for_nodes := select_fixes(fixes, [TOO_FEW_NODES]):
+        why = " ".join(describe_reserve_problems(result.reserves)) if result.reserves.missed else ""
+        why = why or "The other nodes lack the capacity for the pods of a failed node."
+        yield Block(title="Nodes: too few", why=why, fixes=for_nodes)
+    best = {gain["goal"]: gain for gain in gains if gain["rank"] == 1}
+    if gain := best.get(HEADROOM):
+        why = "Its measured usage is well below its requests, so it blocks capacity that other pods could use."
+        yield Block(title=f"{gain['workload']}: requests too much", why=why, fixes=select_fixes(fixes, [HEADROOM])[:1])
+    if gain := best.get(PRICE):
+        why = f"The pods fit on fewer or cheaper nodes, with no new outage or overload in {gain['checked']}."
+        yield Block(title="Nodes: cost more than necessary", why=why, fixes=select_fixes(fixes, [PRICE]))
+    yield from outages[1:]
+    if result.unready:
+        names = listed(result.unready, 2)
+        why = "Its capacity is missing, and the cluster has less to spare for the next failure."
+        yield Block(
+            title=f"{plural(len(result.unready), 'Node', 'Nodes')} {names}: NotReady",
+            why=why,
+            fixes=select_fixes(fixes, [NOT_READY]),
+        )
 
 
-def _change_grid(result: Improvements, gains: Sequence[Row], spelt_out: int) -> Grid:
-    """Tabulate *gains* with their conditions, except those of the first so many that are *spelt_out* below."""
+def _is_in_block(gain: Row, subjects: Collection[str]) -> bool:
+    """Return True if a block has the change *gain*. *subjects* are those of the fixes in all blocks."""
+    return (gain["workload"] or gain["object"]) in subjects if gain["goal"] == OUTAGE else gain["rank"] == 1
+
+
+def _change_grid(gains: Sequence[Row]) -> Grid:
+    """Tabulate *gains* with their conditions."""
     rows, notes = [], {}
-    for position, gain in enumerate(gains):
-        conditions = _list_conditions(gain)
-        if failover := _find_failover(result, gain):
-            change, benefit, conditions = summarise_fix(failover)
-        else:
-            change = short_instruction(gain["change"]) if gain["goal"] == OUTAGE else gain["change"]
-            benefit = _benefit(gain)
-        rows.append(row(_target(gain), change, Cell(benefit, "good")))
-        is_worst = failover is not None and failover in result.worst_fix.fixes
-        if conditions and position >= spelt_out and not is_worst:
+    for gain in gains:
+        change = describe_change(gain, with_name=False)
+        change = f"instead, {change}" if gain["goal"] == PRICE else change  # the best saving has a block
+        rows.append(row(_target(gain), change, Cell(describe_benefit(gain), "good")))
+        if conditions := list_conditions(gain):
             notes[rows[-1]] = (RowNote(" ".join(conditions), column=1),)
-    columns = (Heading("Target"), Heading("Change"), Heading("Benefit"))
+    columns = (Heading("For"), Heading("Change"), Heading("Simulated benefit"))
     return Grid(name=GAINS.name, title="Changes by benefit", columns=columns, rows=tuple(rows), notes=notes)
 
 
@@ -133,85 +162,57 @@ def _target(gain: Row) -> str:
     return str(gain["change"].short_name(key)) if gain["goal"] == OUTAGE else name_in(key) or "nodes"
 
 
-def _benefit(gain: Row) -> str:
-    """Format what a change achieves: a monthly saving, more headroom, or the downtime before and after."""
-    if gain["goal"] == PRICE:
-        return (
-            "saving unknown" if gain["saved_per_month"] is None else f"saves {_monthly(gain['saved_per_month'], gain)}"
-        )
-    if gain["goal"] == HEADROOM:
-        more, with_node_down = gain["room_with_change"] - gain["room"], gain["room_n1_with_change"] - gain["room_n1"]
-        return f"{more:+d} pods ({with_node_down:+d} at N-1)"
-    return describe_benefit([gain])
-
-
-def _monthly(amount: float, gain: Row) -> str:
-    """Format *amount* as a price per month, in the currency of the recommended change *gain*."""
-    return f"{format_money(amount, gain['currency'])}/month"
-
-
-def _fix(gain: Row, input_options: Sequence[str], failover: RiskFix | None) -> FixLine:
-    """Turn the recommended change *gain* into an instruction with its caveats and any extra monthly cost.
-
-    The fix includes a command that simulates it if *input_options*, the CLI words that load the input, are given.
-    """
-    if failover:
-        [text] = describe_fixes(Recommendations((replace(failover, same_as=None),))).blocks
-        command = f"gxsim {gain['command']} {shlex.join(input_options)} {text.options}"
-        return FixLine(f"{gain['workload']}: {text.fix}", [command] if input_options and text.options else [])
-    step = gain["change"]
-    if gain["goal"] == OUTAGE:
-        step = instruction(gain["change"], gain["change"].short_name(gain["workload"]))
-    elif gain["workload"]:
-        step = f"for {name_in(gain['workload'])}, {step}"
-    command = f"gxsim {gain['command']} {shlex.join(input_options)} {gain['options']}"
-    conditions = _list_conditions(gain)
-    return FixLine(" ".join([as_sentence(step), *conditions]), [command] if input_options else [])
-
-
-def _list_conditions(gain: Row) -> list[str]:
-    """Return a sentence on each caveat of the change *gain*, and on any extra monthly cost."""
-    clauses = list(gain["caveat"].items)
-    if gain["goal"] == OUTAGE and gain["change"].grounds:
-        clauses = [clause for clause in clauses if clause != STANDBY_CONDITION]
-    if gain["goal"] != PRICE and gain["saved_per_month"]:
-        clauses.append(f"it costs {_monthly(-gain['saved_per_month'], gain)}")
-    return [as_sentence(clause) for clause in clauses]
-
-
-def _facts(result: Improvements) -> Iterator[str]:
+def _list_checks(result: Improvements) -> Iterator[str]:
     if (unfixed := _outages_without_fix(result)) and len(result.gains):
-        yield f"No fix yet for {counted(len(unfixed), 'outage')}: {listed([*map(name_in, unfixed)], 2)}."
+        yield f"No change that was tried prevents the outage of {listed([*map(name_in, unfixed)], 3)}."
     if result.background and result.outages:
-        yield f"Only paused (background): {listed(sorted(map(name_in, result.background)), 2)}."
-    if checked := [gain["checked"] for gain in result.gains.rows() if gain["goal"] == PRICE]:
-        yield f"The best saving adds no outage or overload in {checked[0]}."
+        yield f"Failures only pause the background work of {listed(sorted(map(name_in, result.background)), 2)}."
     if result.is_by_usage and result.too_low:
-        yield f"Usage exceeds the requests of {listed(result.too_low, 2)}; see gxsim headroom --usage."
-    if result.unready:
-        yield f"Repair or remove {listed(result.unready, 2)} (NotReady)."
+        names = listed(result.too_low, 2)
+        yield Sentence(
+            f"Usage exceeds the requests of {names}; ",
+            gxsim_command("headroom", Option("--usage")),
+            " says by how much.",
+        )
 
 
-def _caveats(result: Improvements) -> Iterator[str]:
-    if len(result.gains) > 1 and set(result.gains.columns["goal"]) != {OUTAGE}:
-        yield "Changes for headroom and cost were simulated alone; benefits do not add up."
-    if untried := result.no_advice.columns["verdict"].count(NOT_TRIED):
-        yield f"{counted(untried, 'change')} not tried; raise --tries above {result.tries}."
-    if result.played_nodes < result.nodes or result.played_zones < result.zones:
-        zones = f" and {result.played_zones} of {result.zones} zones" if result.zones else ""
-        yield f"Simulated the failure of {result.played_nodes} of {result.nodes} nodes{zones} (--most)."
-    if not result.usage.known:
-        yield "To right-size requests, add --usage and a day of usage, as from --prometheus."
-    elif not result.is_by_usage:
-        yield "Use --usage to right-size requests."
-    elif result.usage.is_partial:
-        yield f"Usage is known for {result.usage.known} of {counted(result.usage.pods, 'pod')}."
-    if not result.shapes:
-        yield Detail("Use --shape to compare other node types.")
-    if UNKNOWN in result.no_advice.columns["verdict"]:
-        yield "Other node types would fit, but their saving is unknown."
+def _list_assumptions(result: Improvements) -> Iterator[str]:
     if result.price_dates:
         yield f"Prices are on-demand list prices of {listed(result.price_dates)}, without disks and traffic."
+
+
+def _list_gaps(result: Improvements) -> Iterator[str]:
+    if not result.reserves.missed:
+        yield from map(Essential, describe_reserve_problems(result.reserves))
+    if len(result.gains) > 1 and set(result.gains.columns["goal"]) != {OUTAGE}:
+        yield "Each change for headroom or cost was simulated alone, so it may not fit with the others."
+    if untried := result.no_advice.columns["verdict"].count(NOT_TRIED):
+        subject = f"{counted(untried, 'more change')} might help. To try more than {result.tries}, raise "
+        yield Sentence(subject, Option("--tries"), ".")
+    if result.played_nodes < result.nodes or result.played_zones < result.zones:
+        zones = f" and {result.played_zones} of {result.zones} zones" if result.zones else ""
+        subject = f"Only the failures of {result.played_nodes} of {result.nodes} nodes{zones} were simulated"
+        yield Sentence(f"{subject}, so more may go down. To simulate more, raise ", Option("--most"), ".")
+    if result.is_by_usage and result.usage.is_partial:
+        known = f"{result.usage.known} of {counted(result.usage.pods, 'pod')}"
+        yield f"Usage is known for only {known}, so the others keep their requests."
+    if UNKNOWN in result.no_advice.columns["verdict"]:
+        yield "Other node types would fit, but their saving is unknown."
+
+
+def _list_options(result: Improvements) -> Iterator[str]:
+    if not result.usage.known:
+        yield Sentence(
+            "To right-size requests, add ",
+            Option("--usage"),
+            " and a day of usage, as from ",
+            Option("--prometheus"),
+            ".",
+        )
+    elif not result.is_by_usage:
+        yield Sentence("Add ", Option("--usage"), " to right-size requests.")
+    if not result.shapes:
+        yield Detail("Add ", Option("--shape"), " to compare other node types.")
 
 
 def _outage_grid(gains: Sequence[Row]) -> Grid:

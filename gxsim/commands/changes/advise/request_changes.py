@@ -4,6 +4,7 @@ import shlex
 from collections.abc import Iterator
 from functools import partial
 
+from gxsim.analysis.base.change import Change
 from gxsim.analysis.capacity.copies.quality import measure_quality
 from gxsim.analysis.capacity.copies.requested_increment import median_pod
 from gxsim.analysis.capacity.requests.container_requests import Requests
@@ -155,6 +156,7 @@ def _evaluate_requests(
         HEADROOM,
         (headroom_n1 - room[1], headroom - room[0]),
         [requests_patch(workload, requests, (f"Fix: {description}", *(f"Note: {text}" for text in caveats)))],
+        changes=(Change("set", text) for text in assignments),
         object=workload.key,
         workload=workload.key,
         change=description,

@@ -1,8 +1,9 @@
 """The result tables of ``advise``, and the outcome of trying one change."""
 
-from collections.abc import Sequence
+from collections.abc import Iterable, Sequence
 from typing import Any, NamedTuple
 
+from gxsim.analysis.base.change import Change
 from gxsim.analysis.inputs.edit import Patch
 from gxsim.analysis.placement.cost import ADDED, REMOVED, cost_table
 from gxsim.analysis.remediation.gains import GAINS, GIVEN_BY, GOAL, OBJECT
@@ -31,12 +32,14 @@ TRY_LIMIT_HINT = "raise --tries to include it"
 class Recommendation(NamedTuple):
     """A change that helps.
 
-    *row* is its row of ``gains`` without the rank; within a goal, higher *merit* ranks first.
+    *row* is its row of ``gains`` without the rank; within a goal, higher *merit* ranks first. The *changes* make it,
+    unless no options do.
     """
 
     row: dict[str, Any]
     merit: tuple[float, ...]
     patches: Sequence[Patch] = ()
+    changes: tuple[Change, ...] = ()
 
 
 class NoAdvice(NamedTuple):
@@ -54,14 +57,15 @@ Trial = Recommendation | NoAdvice
 
 
 def build_recommendation(
-    goal: str, merit: tuple[float, ...], patches: Sequence[Patch] = (), **cells: Any
+    goal: str, merit: tuple[float, ...], patches: Sequence[Patch] = (), changes: Iterable[Change] = (), **cells: Any
 ) -> Recommendation:
     """Build a Recommendation from the *cells* of its row in ``gains``, with defaults for the other columns.
 
     *merit* is its sort key among the recommendations for the same *goal*; higher ranks first.
     """
     empty = {column.name: "" if column.type is str else None for column in GAINS.columns}
-    return Recommendation({**empty, "goal": goal, "also_helps": (), "saved_per_month": 0.0, **cells}, merit, patches)
+    row = {**empty, "goal": goal, "also_helps": (), "saved_per_month": 0.0, **cells}
+    return Recommendation(row, merit, patches, tuple(changes))
 
 
 def saving_cells(old: Sequence[Node], new: Sequence[Node]) -> dict[str, Any]:
