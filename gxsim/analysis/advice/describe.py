@@ -207,7 +207,11 @@ class FixDescriber:
     def list_decisions(self, problems: Sequence[Problem], plan: Plan) -> tuple[Decision, ...]:
         """Group by workload the root causes that *plan* leaves and that users notice, each with its grounds."""
         helped = {advice for step in plan.steps for advice in step.outages}
-        with_setting = {key for setting in plan.settings for key in setting.outages}
+        with_setting = {
+            key
+            for setting in plan.settings
+            for key in (*setting.victims, *(item.key for item in setting.known.workloads))
+        }
         groups: dict[tuple[str, str], list[Problem]] = {}
         for problem in problems:
             advice = problem.advice

@@ -1,8 +1,10 @@
 """Decide from the judged impacts which outages a plan has to fix, how short is short enough, and what remains."""
 
 from collections.abc import Iterable, Sequence
+from math import inf
 
 from gxsim.analysis.base.verdict import Verdict
+from gxsim.analysis.edits.plans import count_totals
 from gxsim.analysis.outage.damage import Damage
 from gxsim.analysis.outage.impact import Impact
 from gxsim.analysis.remediation.fixes import Objection, ObjectionCode
@@ -12,6 +14,7 @@ from gxsim.analysis.targets.applications import ApplicationKind
 from gxsim.analysis.targets.assessment import Assessment
 from gxsim.analysis.targets.judge import Judgement, Status
 from gxsim.analysis.targets.suite import Target
+from gxsim.model.spec.suite import Disruption
 from gxsim.simulation.dependencies.graph import Vertex
 
 
@@ -66,6 +69,7 @@ def summarise_standing(assessment: Assessment, damages: Sequence[Damage]) -> Sta
     down = {impact.name for impact in services if impact.is_felt}
     open_ones, label = list(filter(needs_fix, assessment.judgements)), assessment.judge.applications.label
     failing = {label(item.application) for item in open_ones if item.status is not Status.UNDECIDED}
+    permanent = {item.application for item in assessment.judgements if _is_permanent_outage(item)}
     return Standing(
         unsafe_nodes=list_unsafe(nodes),
         unsafe_zones=list_unsafe(zones),
@@ -80,4 +84,12 @@ def summarise_standing(assessment: Assessment, damages: Sequence[Damage]) -> Sta
         has_targets=assessment.has_targets,
         lucky_applications=tuple(sorted(set(map(label, assessment.lucky_applications)) - failing)),
         users=tuple(sorted(label(item) for item in assessment.applications if item.kind is ApplicationKind.USERS)),
+        down_until_repair=tuple(sorted(label(item) for item in permanent if item.kind is not ApplicationKind.USERS)),
+        totals=count_totals(assessment.judge.classifier.state),
     )
+
+
+def _is_permanent_outage(judgement: Judgement) -> bool:
+    """Return True if a node failure takes something down until repair, somebody notices, and that is not accepted."""
+    is_counted = judgement.failure not in (Disruption.ZONE, Disruption.DRAIN) and not judgement.is_settled
+    return is_counted and judgement.impact.is_felt and judgement.downtime_s == inf

@@ -1,76 +1,64 @@
-"""Choose the known remedies that ``--out`` writes: those that are settings, help, and do no harm.
+"""Pick from the tried fixes the settings of operators and charts that ``--out`` writes as patches and Helm values.
 
-Start with ``plan_settings``. A migration is never among them, because applying its keys would lose data.
+Start with ``select_settings``. A migration is never among them, because applying its keys would lose data.
 """
 
-from collections import defaultdict
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable
 from dataclasses import replace
 from typing import Any
 
-from gxsim.analysis.advice.advice_tables import AdviceTables
-from gxsim.analysis.advice.adviser import Adviser
-from gxsim.analysis.advice.risk_trials import RiskTrials, find_replay
-from gxsim.analysis.advice.scopes import AllFailures
+from gxsim.analysis.advice.whole_plan import build_whole_plan, list_steps
+from gxsim.analysis.base.change import WITH
 from gxsim.analysis.base.fix_locations import find_fix_location
+from gxsim.analysis.base.fix_table import Effort, Fix, Label
 from gxsim.analysis.overlay.resource_edits import build_resource
-from gxsim.analysis.remediation.causes import Unavailability
+from gxsim.analysis.remediation.fixes import parse_fixes
 from gxsim.analysis.remediation.known_remedies import KnownRemedy
 from gxsim.analysis.remediation.outcomes import Outcomes
-from gxsim.analysis.remediation.plan import Gain, PlannedSetting
+from gxsim.analysis.remediation.plan import PlannedSetting
+from gxsim.analysis.remediation.remedy import Remedy
 from gxsim.analysis.remediation.remedy_edits import build_remedy_patch
-from gxsim.analysis.targets.assessment import Assessment
-from gxsim.analysis.targets.judge import Judge
-from gxsim.analysis.targets.root_causes import RootCause
+from gxsim.analysis.remediation.remedy_finder import RemedyFinder
+from gxsim.analysis.runs.runner import SimulationStart
+from gxsim.errors import Argument
 from gxsim.loader.case import Case
-from gxsim.model.base.object_ref import ObjectRef
-from gxsim.model.base.table import Table
 
 
-def plan_settings(
-    before: Outcomes, judge: Judge, causes: Iterable[RootCause], event: Unavailability | None = None
-) -> tuple[PlannedSetting, ...]:
-    """Try the settings for *causes* together, and return those that make none of the failures in *before* worse.
+def select_settings(fixes: Iterable[Fix], before: Outcomes) -> tuple[PlannedSetting, ...]:
+    """Return the settings among *fixes* that a file can make, and that make none of the failures in *before* worse.
 
-    One that a quota rejects is left out, as a second replica is. *event* is the failure, if all causes stem from one.
+    One that needs a higher quota is left out, as a second replica is.
     """
-    adviser, wanted = Adviser(judge, start=before.start, event=event), []
-    for cause in causes:
-        proposal = adviser.propose(cause)[0]
-        if proposal.known and proposal.has_patches:
-            wanted.append((cause, proposal))
-    if not wanted:
-        return ()
-    outcomes = RiskTrials(before.start, judge, event, guard=AllFailures(before)).run(wanted)
-    gains: dict[KnownRemedy, dict[ObjectRef, Gain]] = {}
-    outages = defaultdict[KnownRemedy, set[str]](set)
-    for (cause, proposal), outcome in zip(wanted, outcomes, strict=True):
-        if proposal.known and isinstance(outcome, Gain) and not outcome.quota_limits:
-            gains.setdefault(proposal.known, {}).setdefault(cause.object, outcome)
-            outages[proposal.known].update([str(cause.object)], (item.impact.name for item in cause.own))
-    return tuple(_describe_setting(before.start.case, known, gains[known], outages[known]) for known in gains)
+    settings = [setting for fix in fixes for setting in _read_settings(fix, before.start)]
+    checked = build_whole_plan(list_steps(dict.fromkeys(setting.fix for setting in settings)), before)
+    left_out = {step.changes for step, _ in checked.left_out}
+    return tuple(setting for setting in settings if setting.fix.changes not in left_out)
 
 
-def plan_loss_settings(
-    assessment: Assessment, advice: Mapping[str, Table], event: Unavailability
-) -> tuple[PlannedSetting, ...]:
-    """Return the settings for the failure of one node or zone, unless the user has turned its *advice* off."""
-    if not (isinstance(advice, AdviceTables) and advice.start) or advice.advise is False or find_replay(event, advice):
-        return ()
-    return plan_settings(Outcomes(advice.start, advice.suite), assessment.judge, assessment.open_causes, event)
-
-
-def _describe_setting(
-    case: Case, known: KnownRemedy, gains: Mapping[ObjectRef, Gain], outages: Iterable[str]
-) -> PlannedSetting:
-    values = build_remedy_patch(known) if known.chart else None
-    is_only_in_chart = bool(known.chart) and known.chart not in known.entry.chart_keys
-    manifest = None
-    if not is_only_in_chart:
-        manifest = _build_header(case, known) | (build_remedy_patch(replace(known, chart="")) or {})
-    return PlannedSetting(
-        known, gains, manifest, values, find_fix_location(case, known.defined_with), frozenset(outages)
-    )
+def _read_settings(fix: Fix, start: SimulationStart) -> list[PlannedSetting]:
+    """Return the settings that *fix* consists of, apart from its new nodes. Return none if it does anything else."""
+    if fix.label is not Label.FIX or fix.effort is Effort.MIGRATION:
+        return []
+    if any(change.option != WITH for change in fix.changes):
+        return []
+    case = start.case
+    shorthands = parse_fixes([change.value for change in fix.changes], case.cluster)
+    nodes = tuple(item for item in shorthands if item.kind is Remedy.ADD_NODE)
+    named = [item for item in shorthands if item.kind is Remedy.KNOWN]
+    if len(nodes) + len(named) < len(shorthands):
+        return []
+    finder, settings = RemedyFinder(start.state, case.objects), []
+    for shorthand in named:
+        known = finder.parse(shorthand.target.name, Argument(WITH, shorthand.target.name))
+        if not known.is_patch:
+            return []
+        manifest = None
+        if not known.chart or known.chart in known.entry.chart_keys:  # otherwise only the chart has the key
+            manifest = _build_header(case, known) | (build_remedy_patch(replace(known, chart="")) or {})
+        values = build_remedy_patch(known) if known.chart else None
+        location = find_fix_location(case, known.defined_with)
+        settings.append(PlannedSetting(known, fix, (*nodes, shorthand), manifest, values, location))
+    return settings
 
 
 def _build_header(case: Case, known: KnownRemedy) -> dict[str, Any]:

@@ -20,16 +20,13 @@ from gxsim.analysis.advice.trial_checks import ClusterBefore, ClusterChecks, Set
 from gxsim.analysis.advice.try_fix import join_changes
 from gxsim.analysis.base.change import Change
 from gxsim.analysis.base.fix_table import Effort, Fix, Label
-from gxsim.analysis.gaps.assumed_cluster import has_assumed_nodes, lacks_nodes
 from gxsim.analysis.placement.admission_denials import describe_quota_limits
 from gxsim.analysis.remediation.causes import Unavailability
 from gxsim.analysis.remediation.fixes import Objection, ObjectionCode, find_copied_node, list_new_nodes
 from gxsim.analysis.remediation.outcomes import Outcomes, list_harm
+from gxsim.analysis.remediation.plan import Standing
 from gxsim.analysis.remediation.proposal import count_nodes
-from gxsim.analysis.runs.runner import SimulationStart
-from gxsim.analysis.targets.suite import resolve_suite
 from gxsim.errors import ScenarioError
-from gxsim.loader.case import Case
 from gxsim.util.progress import SIMULATE, step
 from gxsim.util.units import listed
 
@@ -54,16 +51,26 @@ class LeftOutStep(NamedTuple):
     objection: Objection
 
 
+class Standings(NamedTuple):
+    """How a cluster copes with single failures *now*, *with_patches* alone, and *with_plan* as a whole."""
+
+    now: Standing
+    with_patches: Standing
+    with_plan: Standing
+
+
 @dataclass(frozen=True, slots=True)
 class WholePlan:
     """*steps* that hold together, most important first. No two have the same change.
 
     *outcomes* are those of all node and zone failures with the plan, unless it is empty or was not checked.
+    *standings* compare it with today, if they are known.
     """
 
     steps: tuple[Step, ...] = ()
     left_out: tuple[LeftOutStep, ...] = ()
     outcomes: Outcomes | None = field(default=None, repr=False, compare=False)
+    standings: Standings | None = None
 
     @property
     def changes(self) -> tuple[Change, ...]:
@@ -77,13 +84,6 @@ class WholePlan:
 def list_steps(fixes: Iterable[Fix]) -> list[Step]:
     """Return a step for each of *fixes* that was tried, and helps."""
     return [Step(str(fix.text), fix.changes, fix.effort, fix.assumes) for fix in fixes if fix.label is Label.FIX]
-
-
-def prepare_outcomes(case: Case) -> Outcomes | None:
-    """Return the failures of *case* that a plan must not make worse, or None if the input has no nodes to fail."""
-    if lacks_nodes(case) or has_assumed_nodes(case.cluster):
-        return None
-    return Outcomes(SimulationStart(case), resolve_suite(case))
 
 
 def build_whole_plan(steps: Sequence[Step], before: Outcomes | None) -> WholePlan:
@@ -104,6 +104,17 @@ def build_whole_plan(steps: Sequence[Step], before: Outcomes | None) -> WholePla
             )
             del kept[harmful.position : end]
     return replace(result, left_out=tuple(left_out))
+
+
+def simulate_steps(steps: Sequence[Step], before: Outcomes) -> Outcomes:
+    """Return the outcomes of the failures in *before* after *steps*, unchecked. Raises ScenarioError."""
+    changes = join_changes(item.changes for item in steps)
+    return before.after_change(_ask_nothing(before).apply_changes(changes).checked_start) if changes else before
+
+
+def _ask_nothing(before: Outcomes) -> Question:
+    """Return a question that only applies changes to the cluster of *before*, together with the user's."""
+    return Question(before.start.case, Reply({}), lambda _: Reply({}), start=before.start)
 
 
 class _HarmfulStep(NamedTuple):
@@ -131,7 +142,7 @@ class _Checker:
 
     def __init__(self, before: Outcomes):
         self._before = before
-        self._question = Question(before.start.case, Reply({}), lambda _: Reply({}), start=before.start)
+        self._question = _ask_nothing(before)
         self._cluster = ClusterBefore(self._question)
 
     def check(self, changes: tuple[Change, ...]) -> Outcomes | Setback:

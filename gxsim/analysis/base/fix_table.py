@@ -131,6 +131,12 @@ def list_fixes(table: Table) -> list[Fix]:
     return list({row["fix"]: row["text"] for row in table.typed_rows()}.values())
 
 
+def list_measured_objects(fix: Fix) -> list[str]:
+    """Return the keys of the objects for which the trial of *fix* has shown a gain."""
+    selections = (dict(finding.measure.where) for finding in fix.findings)
+    return list(dict.fromkeys(where["object"] for where in selections if "object" in where))
+
+
 def select_fixes(fixes: Iterable[Fix], keys: Collection[str]) -> tuple[Fix, ...]:
     """Return those of *fixes* that are for one of the findings *keys*."""
     return tuple(fix for fix in fixes if any(subject in keys for subject in fix.subjects))

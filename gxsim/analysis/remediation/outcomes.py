@@ -86,6 +86,11 @@ class Outcomes:
         """Return the outcomes of the same failures in the changed cluster at *start*."""
         return Outcomes(start, self.suite, self.most, self, horizon_s=self._horizon_s, measure=self._measure)
 
+    @property
+    def origin(self) -> Outcomes:
+        """The outcomes before any change."""
+        return self._before.origin if self._before else self
+
     def lend_runs(self, sweep: FailureSweep) -> None:
         """Let *sweep* use the runs that these outcomes need anyway, if they are computed with a *measure* for it."""
         if self._measure:

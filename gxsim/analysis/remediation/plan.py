@@ -6,6 +6,7 @@ from enum import IntEnum, auto
 from typing import TYPE_CHECKING, Any, NamedTuple
 
 from gxsim.analysis.base.fix_locations import FixLocation
+from gxsim.analysis.base.fix_table import Fix, list_measured_objects
 from gxsim.analysis.inputs.edit import Patch
 from gxsim.analysis.outage.impact import ImpactClass
 from gxsim.analysis.outage.outages import OutageSubject
@@ -21,6 +22,7 @@ from gxsim.kube.apiserver.pod_requests import Quantities
 from gxsim.kube.controllers.admission.sidecar_injection import inject_sidecars
 from gxsim.loader.case import Case
 from gxsim.loader.scenario.targets import ObjectTarget
+from gxsim.model.base.applied_change import ClusterTotals
 from gxsim.model.base.object_ref import ObjectRef
 from gxsim.model.base.table import TypedCell
 from gxsim.model.k8s.names import name_in
@@ -147,28 +149,28 @@ class Gain:
 
 
 class PlannedSetting(NamedTuple):
-    """A *known* remedy that is a setting, with its *gains* by root cause and the *location* at which it is made.
+    """A *known* remedy that is a setting, the tried *fix* that has it, and the *location* at which it is made.
 
-    *manifest* is a JSON merge patch for its target, and *values* are those of its chart. It has at least one of them.
-    *outages* are the keys of the workloads and Services that it helps.
+    *shorthands* are the remedy and the nodes that it needs. *manifest* is a JSON merge patch for its target, and
+    *values* are those of its chart. It has at least one of them.
     """
 
     known: "KnownRemedy"
-    gains: Mapping[ObjectRef, Gain]
+    fix: Fix
+    shorthands: Shorthands
     manifest: Mapping[str, Any] | None
     values: Mapping[str, Any] | None
     location: FixLocation | None
-    outages: frozenset[str]
 
     @property
-    def victims(self) -> list[ObjectRef]:
-        """The workloads that it helps."""
-        return list(dict.fromkeys(gain.victim for gain in self.gains.values()))
+    def victims(self) -> list[str]:
+        """The keys of the objects that it helps."""
+        return list_measured_objects(self.fix)
 
     @property
     def fixes(self) -> Shorthands:
-        """The remedy and the nodes that it needs. A plan counts only what it can patch, so values alone give none."""
-        return next(iter(self.gains.values())).fixes if self.manifest else ()
+        """The ``shorthands`` that count for the patches. Values alone give none."""
+        return self.shorthands if self.manifest else ()
 
 
 class WorkloadFixes(NamedTuple):
@@ -231,6 +233,8 @@ class Standing(NamedTuple):
     has_targets: bool = False
     lucky_applications: tuple[str, ...] = ()  # those that meet their target only by luck
     users: tuple[str, ...] = ()  # those of the applications that stand for users
+    down_until_repair: tuple[str, ...] = ()  # the applications proper that a node failure takes down permanently
+    totals: ClusterTotals | None = None
 
     def without_users(self) -> "Standing":
         """Return the standing of the applications proper."""

@@ -37,14 +37,15 @@ from gxsim.util.shell_command import command_words
 from gxsim.util.units import counted
 
 if TYPE_CHECKING:
+    from gxsim.analysis.advice.whole_plan import WholePlan
     from gxsim.commands.failures.survive.result import Survival
     from gxsim.commands.failures.survive.written_plan import WrittenPlan
     from gxsim.loader.case import Case
 
 CLUSTERS_HELP = "One file or folder per cluster, to compare several. Files given with -f are added to each."
 SCORE_HELP = "Compute the score (default: unless the cluster is large)."
-ADVISE_HELP = "Plan all safe fixes together (default: with --out; otherwise only for the worst node)."
-OUT_HELP = "Write report.html to share, the tables, and one plan of all safe fixes, also at their source."
+ADVISE_HELP = "Try the fixes of all risks, and simulate them as one plan (default: with --out)."
+OUT_HELP = "Write report.html to share, the tables, all fixes as plan.yaml, and the safe ones as patches."
 
 
 @with_view()
@@ -163,14 +164,18 @@ def survive(
         from gxsim.commands.failures.survive.report.score import badge_svg
 
         write_file(badge, [badge_svg(result.score).encode()])
-    written = None
+    written, whole = None, None
     if out and result.planning:
         from gxsim.commands.failures.survive.written_plan import write_plan
 
         written = write_plan(result, horizon_s=horizon, most=max_losses, jobs=jobs)
+    elif advise and result.planning and not (view.quiet or view.is_data):
+        from gxsim.commands.failures.survive.written_plan import compare_plan
+
+        whole = compare_plan(result, horizon_s=horizon, most=max_losses, jobs=jobs)
     if is_brief:
         result = result.for_default_screen()
-    _show_cluster(result, view, options=options, out=out, with_plan=bool(advise or out), written=written)
+    _show_cluster(result, view, options=options, out=out, whole=whole, written=written)
     if out:
         _write_report(result, written, out, case)
         if written and not _shows_instructions(view):
@@ -211,7 +216,7 @@ def _show_cluster(
     *,
     options: Sequence[str],
     out: Path | None,
-    with_plan: bool,
+    whole: "WholePlan | None",
     written: "WrittenPlan | None",
 ) -> None:
     """Print the report on one cluster. With quiet or machine-readable output, warnings go to standard error."""
@@ -221,19 +226,17 @@ def _show_cluster(
     from gxsim.commands.failures.survive.report.screen import survive_answer
     from gxsim.report.common.block import Foot
 
-    with_fixes = not (view.quiet or view.is_data)
-    plan = result.plan if with_plan and with_fixes else None
-    answer = survive_answer(result, options=options, with_fixes=with_fixes and not plan)
+    answer = survive_answer(result, options=options, with_fixes=not (view.quiet or view.is_data))
     drift = [*drift_caveats(result.drift)]
     if written and out:
         from gxsim.commands.failures.survive.report.written_plan import with_instructions, with_written_plan
 
-        answer = with_written_plan(answer, result, written, options, out)
+        answer = with_written_plan(answer, written, options, out)
         if _shows_instructions(view):
             answer = with_instructions(answer, written, out)
-    elif plan:
-        answer = with_plan_summary(answer, result, plan, options)
-    if plan:
+    elif whole and result.plan:
+        answer = with_plan_summary(answer, result.plan, whole, options)
+    if written or whole:
         answer = replace(answer, foot=Foot(assumed=drift) + answer.foot)
     show_answer(answer, view, reserved_lines=1 if out else 0)
     if view.is_data or view.quiet:  # otherwise the report has them
@@ -244,11 +247,13 @@ def _show_cluster(
 def _write_report(result: "Survival", written: "WrittenPlan | None", folder: Path, case: "Case") -> None:
     from gxsim.commands.failures.survive.report.page import survive_files
     from gxsim.commands.failures.survive.report.written_plan import plan_files
+    from gxsim.loader.files.reader import PLAN
     from gxsim.report.page import files
 
     texts = survive_files(result, written) | (plan_files(result, written) if written else {})
     paths = files.write_texts(texts, folder, case)
-    echo(f"Written: {folder / 'report.html'} and {counted(len(paths) - 1, 'other file')}", err=True)
+    named = [str(path) for path in (folder / files.PAGE, folder / PLAN) if path in paths]
+    echo(f"Written: {', '.join(named)} and {counted(len(paths) - len(named), 'other file')}", err=True)
 
 
 def _shows_instructions(view: View) -> bool:

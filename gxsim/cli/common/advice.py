@@ -11,7 +11,7 @@ from gxsim.cli.common.output import echo
 from gxsim.util.atomic_write import check_folder
 
 if TYPE_CHECKING:
-    from gxsim.analysis.advice.whole_plan import WholePlan
+    from gxsim.analysis.base.fix_table import Fix
     from gxsim.analysis.base.result import CommandResult
     from gxsim.analysis.edits.at_source import SourceChange
     from gxsim.analysis.inputs.edit import Patch
@@ -72,15 +72,19 @@ def write_patches(
     *,
     beside: Sequence[Path] = (),
     risks: "Sequence[Risk]" = (),
+    fixes: "Sequence[Fix]" = (),
 ) -> list[str]:
     """Write *patches* and their edits of the source in place of those of an earlier run.
 
     With the *plan* that they come from, the edited source is simulated. Returns lines on how to use the files.
     The first also names the files *beside* them, which the command has written already. The summary for a pull
-    request quotes the *risks*.
+    request quotes the *risks*. If there are tried *fixes*, they and the patches become ``plan.yaml``.
     """
+    from gxsim.analysis.advice.cluster_plan import join_plan, prepare_outcomes, with_standings
+    from gxsim.analysis.advice.whole_plan import WholePlan, list_steps
     from gxsim.analysis.edits.at_source import write_at_source
     from gxsim.loader.files.reader import PATCHES
+    from gxsim.report.common.plan_file import describe_written_plan
     from gxsim.report.failures.pull_request import fix_files
     from gxsim.report.failures.source import source_instructions, with_location
     from gxsim.report.page.files import summary, write_texts
@@ -89,16 +93,19 @@ def write_patches(
     change = write_at_source(plan.case if plan else case, patches, plan)
     if plan and change.verification:
         plan = replace(plan, after=change.verification.standing)
-    written = write_texts(fix_files(patches, change, plan, risks=risks), folder, case, replaces_run=False)
+    whole = WholePlan()
+    if list_steps(fixes):
+        whole = with_standings(join_plan(fixes, prepare_outcomes(case, plan), plan), plan)
+    written = write_texts(fix_files(patches, change, plan, risks=risks, whole=whole), folder, case, replaces_run=False)
     patch_files = [path for path in written if path.parent == folder / PATCHES]
     instructions = list(source_instructions(change, folder))
-    if not written:
+    if not patch_files:
         instructions = ["No patches written: none of the fixes is a manifest change."]
     if beside:
-        return with_location(instructions, folder, summary([*beside, *patch_files], folder))
-    if written:
-        return [f"Written: {folder / PATCHES}/ ({counted(len(patch_files), 'file')})", *instructions]
-    return instructions
+        instructions = with_location(instructions, folder, summary([*beside, *patch_files], folder))
+    elif patch_files:
+        instructions.insert(0, f"Written: {folder / PATCHES}/ ({counted(len(patch_files), 'file')})")
+    return [*instructions, *describe_written_plan(whole, folder)]
 
 
 def write_plan(result: "CommandResult", case: "Case", folder: Path, *, holds_together: bool = False) -> list[str]:
@@ -106,24 +113,18 @@ def write_plan(result: "CommandResult", case: "Case", folder: Path, *, holds_tog
 
     They are checked against all failures first, unless the command has shown that its plan *holds_together*.
     """
-    from gxsim.analysis.advice.whole_plan import build_whole_plan, list_steps, prepare_outcomes
+    from gxsim.analysis.advice.cluster_plan import prepare_outcomes
+    from gxsim.analysis.advice.whole_plan import build_whole_plan, list_steps
     from gxsim.analysis.base.fix_table import FIXES, list_fixes
+    from gxsim.report.common.plan_file import describe_written_plan, plan_file
+    from gxsim.report.page.files import write_texts
 
     fixes = result.tables.get(FIXES.name)
     steps = [] if fixes is None else list_steps(list_fixes(fixes))
-    before = prepare_outcomes(case) if steps and not holds_together else None
-    return write_whole_plan(build_whole_plan(steps, before), case, folder)
-
-
-def write_whole_plan(plan: "WholePlan", case: "Case", folder: Path) -> list[str]:
-    """Write *plan* to ``plan.yaml``, unless it is empty. Return lines on how to use it, and on what it lacks."""
-    from gxsim.report.common.plan_file import describe_left_out, describe_plan_file, plan_file
-    from gxsim.report.page.files import write_texts
-
-    if not plan.steps:
-        return list(describe_left_out(plan))
-    write_texts(plan_file(plan), folder, case, replaces_run=False, replaces_patches=False)
-    return [f"Written: {describe_plan_file(plan, folder)}", *describe_left_out(plan)]
+    plan = build_whole_plan(steps, prepare_outcomes(case) if steps and not holds_together else None)
+    if plan.steps:
+        write_texts(plan_file(plan), folder, case, replaces_run=False, replaces_patches=False)
+    return describe_written_plan(plan, folder)
 
 
 def echo_source_instructions(change: "SourceChange", folder: Path) -> None:

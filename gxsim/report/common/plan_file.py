@@ -4,13 +4,15 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
 
-from gxsim.analysis.advice.whole_plan import Step, WholePlan
+from gxsim.analysis.advice.whole_plan import Standings, Step, WholePlan
 from gxsim.loader.files.reader import PLAN
+from gxsim.loader.nodes.prices import format_money
 from gxsim.loader.write_back.yaml_text import dump_yaml
 from gxsim.model.spec.plan import KIND
 from gxsim.report.common.document import API_VERSION
 from gxsim.report.common.patch_files import format_suggestion
-from gxsim.util.sentences import Option, Sentence
+from gxsim.report.text.grid import Grid, Heading, row
+from gxsim.util.sentences import Option
 from gxsim.util.units import counted
 
 USAGE = (
@@ -28,10 +30,27 @@ def plan_file(plan: WholePlan) -> dict[str, str]:
     return {PLAN: format_suggestion([*USAGE, *describe_left_out(plan)], dump_yaml(document))}
 
 
-def describe_plan_file(plan: WholePlan, folder: Path) -> Sentence:
-    """Name the file of *plan* in the output *folder*, and say how to use it."""
-    steps = counted(len(plan.steps), "step")
-    return Sentence(f"{folder / PLAN} ({steps}). To simulate it, add ", Option("--apply", str(folder)))
+def describe_written_plan(plan: WholePlan, folder: Path) -> list[str]:
+    """Return lines that name the file of *plan* in the output *folder*, say how to use it, and what it lacks."""
+    lines = list(describe_left_out(plan))
+    if plan.steps:
+        option = Option("--apply", str(folder))
+        lines.insert(0, f"Written: {folder / PLAN} ({counted(len(plan.steps), 'step')}). To simulate it, add {option}")
+    return lines
+
+
+def tabulate_standings(standings: Standings) -> Grid:
+    """Compare the permanent outages and the cost now, with the patches alone, and with the whole plan."""
+    rows = []
+    for title, standing in zip(("now", "with the patches alone", "with the whole plan"), standings, strict=True):
+        assert standing.totals is not None
+        totals, applications = standing.totals, standing.without_users()
+        counts = len(standing.down_until_repair), len(applications.failing_applications), totals.nodes
+        rows.append(row(title, *map(str, counts), format_money(totals.cost_per_month, totals.currency)))
+    disrupted = "Applications that miss a target" if standings.now.has_targets else "Applications disrupted"
+    titles = ("Applications down until repair", disrupted, "Nodes", "Cost a month")
+    columns = (Heading("If a node fails"), *(Heading(title, numeric=True, keep_if_constant=True) for title in titles))
+    return Grid(name="plan", title="Before and after", columns=columns, rows=tuple(rows))
 
 
 def describe_left_out(plan: WholePlan) -> Iterator[str]:

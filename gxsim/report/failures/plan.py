@@ -17,30 +17,15 @@ from gxsim.model.k8s.names import name_in
 from gxsim.model.k8s.node_names import shorten_node_names
 from gxsim.model.k8s.node_pool import find_pool
 from gxsim.report.common.advice import as_sentence
-from gxsim.report.common.answer import Detail, Essential, FixLine
+from gxsim.report.common.answer import Essential
 from gxsim.report.common.locations import describe_location
 from gxsim.report.common.risk import Risk, split_risks
 from gxsim.report.text.formatting import counted, listed, plural
-from gxsim.report.text.grid import Grid, Heading, row
 from gxsim.report.text.short_names import list_whole_names
+from gxsim.util.sentences import Option, Sentence
 from gxsim.util.units import human_bytes, human_cpu
 
-MAX_NAMES_WIDTH = 48
-
-
-def change_grid(plan: Plan) -> Grid:
-    """Tabulate each kind of change in *plan* with its workloads, most critical first."""
-    groups: dict[str, list[str]] = {}
-    for step in plan.steps:
-        groups.setdefault(describe_step(step), []).append(_short_name(plan, step.target.key))
-    rows = [row(change, str(len(names)), list_whole_names(names, MAX_NAMES_WIDTH)) for change, names in groups.items()]
-    if models := list_models(plan):
-        like = list_whole_names(name_models(plan), MAX_NAMES_WIDTH - len("like "))
-        rows.insert(0, row("first add nodes (no patch)", str(len(models)), f"like {like}"))
-    columns = tuple(
-        Heading(title, numeric=title == "Count", keep_if_constant=True) for title in ("Plan", "Count", "For")
-    )
-    return Grid(name="plan", title="Plan", columns=columns, rows=tuple(rows))
+MAX_NAMES_WIDTH = 60
 
 
 def list_models(plan: Plan) -> list[str]:
@@ -69,18 +54,13 @@ def select_risks(risks: Iterable[Risk], keys: Collection[str]) -> list[Risk]:
     return [risk for risk in split_risks(risks) if not (risk.keys.isdisjoint(keys) or risk.stake.loses_data)]
 
 
-def plan_facts(plan: Plan) -> Iterator[str]:
-    """Yield sentences on the cluster before and after *plan*, on its cost, and on what remains."""
-    for number, sentence in enumerate(compare_standings(plan)):
-        yield Detail(sentence) if number else Essential(sentence)
-    yield from map(Essential, describe_priorities(plan))
-    if plan.new_nodes:
-        models = list_whole_names(name_models(plan), MAX_NAMES_WIDTH)
-        yield Essential(f"First add {counted(len(plan.new_nodes), 'node')} like {models}.")
-        yield describe_nodes(plan)
-    if plan.steps:
-        yield describe_requests(plan)
-    yield _describe_rest(plan)
+def describe_patches(plan: Plan) -> str:
+    """Name what the patches of *plan* change."""
+    keys = [*(key for setting in plan.settings for key in setting.victims), *(step.target.key for step in plan.steps)]
+    if not keys:
+        return "None of it is safe to apply as a patch."
+    names = list(dict.fromkeys(_short_name(plan, key) for key in keys))
+    return f"The patches hold what is safe to apply: the changes for {list_whole_names(names, MAX_NAMES_WIDTH)}."
 
 
 def describe_priorities(plan: Plan) -> Iterator[str]:
@@ -88,12 +68,12 @@ def describe_priorities(plan: Plan) -> Iterator[str]:
     major, minor = split_minor_steps(plan)
     count, others = (sum(len(step.patches) for step in steps) for steps in (major, minor))
     if plan.settings and plan.steps:
-        victims = dict.fromkeys(_short_name(plan, str(ref)) for setting in plan.settings for ref in setting.victims)
+        victims = dict.fromkeys(_short_name(plan, key) for setting in plan.settings for key in setting.victims)
         yield f"Start with the plan's {counted(len(plan.settings), 'setting')}, for {listed(list(victims), 4)}."
     if plan.settings or not others:
         return
     if not count:
-        yield "The plan patches only tools or what is not production."
+        yield "The patches are only for tools or for what is not production."
         return
     names = listed([_short_name(plan, step.target.key) for step in major], 4)
     yield (
@@ -128,21 +108,21 @@ def describe_requests(plan: Plan) -> str:
     """Say how much CPU and memory the new pods of *plan* request."""
     added = plan.added_requests
     if plan.settings:  # only the operator knows what its pods request
-        others = f" Its patches for workloads add {counted(added.pods, 'pod')}." if added.pods else ""
-        return f"The plan changes {counted(len(plan.settings), 'setting')} of operators or charts.{others}"
+        others = f" Those for workloads add {counted(added.pods, 'pod')}." if added.pods else ""
+        return f"The patches change {counted(len(plan.settings), 'setting')} of operators or charts.{others}"
     if not added.pods:
-        return "The plan adds no pods, CPU or memory."
+        return "The patches add no pods, CPU or memory."
     pods = counted(added.pods, "pod")
     if any(fix.kind == Remedy.MAX_REPLICAS for fix in plan.fixes):
         pods = f"up to {pods}"
     if not (added.cpu_milli or added.memory_bytes):
-        return f"The plan adds {pods} without CPU or memory requests."
+        return f"The patches add {pods} without CPU or memory requests."
     amounts = []
     if added.cpu_milli:
         amounts.append(f"{human_cpu(added.cpu_milli)} CPU")
     if added.memory_bytes:
         amounts.append(f"{human_bytes(added.memory_bytes)} of memory")
-    return f"The plan adds {pods}, which {plural(added.pods, 'requests', 'request')} {' and '.join(amounts)}."
+    return f"The patches add {pods}, which {plural(added.pods, 'requests', 'request')} {' and '.join(amounts)}."
 
 
 def compare_standings(plan: Plan) -> Iterator[str]:
@@ -155,7 +135,7 @@ def compare_standings(plan: Plan) -> Iterator[str]:
     if before.has_targets:
         outcome = f"{counted(failing, 'application')} {plural(failing, 'misses its', 'miss their')} target"
     nodes = f" and {counted(len(plan.new_nodes), 'new node')}" if plan.new_nodes else ""
-    text = f"With the plan{nodes}, {outcome} {_compare_with_today(failing, were_failing)}"
+    text = f"With the patches{nodes}, {outcome} {_compare_with_today(failing, were_failing)}"
     were_undecided, undecided = len(before.undecided_applications), len(after.undecided_applications)
     if undecided or were_undecided:
         comparison = _compare_with_today(undecided, were_undecided)
@@ -177,7 +157,7 @@ def _compare_with_today(count: int, count_today: int) -> str:
 
 
 def plan_caveats(plan: Plan) -> Iterator[str]:
-    """Yield the conditions of the steps, each once, and the limits of the simulation."""
+    """Yield the conditions of the patches, each once."""
     by_caveat: dict[str, list[str]] = {}
     for step in plan.steps:
         for caveat in dict.fromkeys(text for advice in step.outages for text in advice.caveats):
@@ -193,7 +173,6 @@ def plan_caveats(plan: Plan) -> Iterator[str]:
     for step in plan.steps:
         if step.rejected_replica:
             yield f"{_short_name(plan, step.target.key)} gets no second replica: {step.rejected_replica}."
-    yield from describe_coverage(plan)
 
 
 def describe_coverage(plan: Plan) -> Iterator[str]:
@@ -203,51 +182,34 @@ def describe_coverage(plan: Plan) -> Iterator[str]:
         yield f"The plan was simulated for {simulated}, and checked on the dependency graph for the rest."
 
 
-def decision_fixes(plan: Plan) -> list[FixLine]:
+def describe_decisions(plan: Plan) -> list[str]:
     """Word the decisions of *plan*, those with the same grounds together."""
     groups: dict[tuple[bool, str], list[Decision]] = {}
     for decision in plan.decisions:
         groups.setdefault((is_zonal(decision), str(decision.grounds)), []).append(decision)
-    fixes = []
+    texts = []
     for (only_zonal, _), decisions in sorted(groups.items(), key=lambda group: group[0][0]):
         names = listed([_short_name(plan, decision.name) for decision in decisions], 3)
         text = f"{describe_decision(decisions[0].grounds, names)}."
-        fixes.append(FixLine(f"{text} This matters only if a zone fails." if only_zonal else text, is_decision=True))
-    if plan.optional_replicas:
-        fixes.append(replica_decision(plan))
-    return fixes
+        texts.append(f"{text} This matters only if a zone fails." if only_zonal else text)
+    return [*texts, *describe_optional_replicas(plan)]
 
 
-def replica_decision(plan: Plan) -> FixLine:
-    """Word the second replicas that *plan* leaves to the user, with the option that confirms the first."""
-    keys = [target.key for target in plan.optional_replicas]
-    names = listed([_short_name(plan, key) for key in keys], 3)
-    subject, condition = ("they", "For each that can, add an option such as") if keys[1:] else ("it", "If it can, add")
-    return FixLine(
-        f"Run a second replica of {names} if {subject} can run as two pods, which nothing shows. "
-        f"{condition} {CONFIRM_FLAG} {keys[0]}.",
-        is_decision=True,
-    )
+def describe_optional_replicas(plan: Plan) -> Iterator[str]:
+    """Yield sentences on the second replicas that get a patch only on the user's word."""
+    if keys := [target.key for target in plan.optional_replicas]:
+        names, subject = listed([_short_name(plan, key) for key in keys], 3), "they" if keys[1:] else "it"
+        yield Sentence(
+            f"No patch gives {names} a second replica, because nothing shows that {subject} can run as two pods. ",
+            "For each that can, add an option such as " if keys[1:] else "If it can, add ",
+            Option(CONFIRM_FLAG, keys[0]),
+            ".",
+        )
 
 
 def is_zonal(decision: Decision) -> bool:
     """Return True if *decision* matters only when a whole zone fails."""
     return {advice.failure.kind for advice in decision.outages} == {FailureKind.ZONE}
-
-
-def _describe_rest(plan: Plan) -> str:
-    """Say whether the plan is all that there is to do."""
-    count = len(plan.decisions)
-    if not count and plan.after and (names := [*plan.after.failing_applications, *plan.after.undecided_applications]):
-        return f"No safe change is enough for {listed(names, 3)}."
-    if not count and plan.optional_replicas:
-        return "Nothing else needs a fix, but a second replica would avoid the downtime that remains."
-    if not count:
-        return "Nothing else needs a fix." if plan.fixes else "Nothing needs a fix."
-    subject = f"{counted(count, 'decision')} {plural(count, 'remains', 'remain')}"
-    if zonal := sum(map(is_zonal, plan.decisions)):
-        subject += f" ({zonal} only for a zone failure)"
-    return f"After that, {subject}." if plan.fixes else f"No safe patch is left; {subject}."
 
 
 def describe_nodes(plan: Plan) -> str:

@@ -3,17 +3,19 @@
 from collections.abc import Collection, Iterable, Iterator, Sequence
 from dataclasses import replace
 
+from gxsim.analysis.advice.whole_plan import WholePlan
 from gxsim.analysis.edits.at_source import SourceChange, WorkloadEdit
 from gxsim.analysis.inputs.edit import Patch
 from gxsim.analysis.remediation.owner_plans import OwnerPlan, split_by_owner
 from gxsim.analysis.remediation.plan import Plan, PlannedSetting, WorkloadFixes
-from gxsim.loader.files.reader import PATCHES
+from gxsim.loader.files.reader import PATCHES, PLAN
 from gxsim.report.common.patch_files import SUMMARY, SUMMARY_HEADER, patch_files, source_files
+from gxsim.report.common.plan_file import describe_left_out, plan_file, tabulate_standings
 from gxsim.report.common.risk import Risk
 from gxsim.report.failures.plan import (
     compare_standings,
-    decision_fixes,
     describe_coverage,
+    describe_decisions,
     describe_nodes,
     describe_owner,
     describe_priorities,
@@ -39,15 +41,17 @@ def fix_files(
     previews: Sequence[WorkloadFixes] = (),
     risks: Sequence[Risk] = (),
     settings: Sequence[PlannedSetting] = (),
+    whole: WholePlan | None = None,
 ) -> dict[str, str]:
     """Return the text of all files with fixes by their paths in the output folder.
 
     The standings of *plan* must be those of the edited source. *previews* are further steps, which they do not count.
-    The summary quotes those of the *risks* that its edits are for.
+    The summary quotes those of the *risks* that its edits are for, and lists the steps of the *whole* plan.
     """
-    files = patch_files(patches) | source_files(change) | setting_files(settings)
-    if settings or any(edit.places or (edit.lacks_source and edit.release) for edit in change.edits):
-        files[SUMMARY] = _write_summary(change, plan, previews, risks, settings)
+    files = patch_files(patches) | source_files(change) | setting_files(settings) | plan_file(whole or WholePlan())
+    has_source = any(edit.places or (edit.lacks_source and edit.release) for edit in change.edits)
+    if settings or has_source or (whole and whole.steps):
+        files[SUMMARY] = _write_summary(change, plan, previews, risks, settings, whole or WholePlan())
     return files
 
 
@@ -57,13 +61,17 @@ def _write_summary(
     previews: Sequence[WorkloadFixes],
     risks: Sequence[Risk],
     settings: Sequence[PlannedSetting],
+    whole_plan: WholePlan,
 ) -> str:
     shown = (edit for edit in change.edits if edit.places or edit.lacks_source)
     edits = {(edit.workload.kind, str(edit.workload)): edit for edit in shown}
-    helped = {key for _, key in edits} | {str(subject) for setting in settings for subject in setting.victims}
-    blocks = [f"{SUMMARY_HEADER}\n## Fixes for {counted(len(helped), 'workload')}"]
+    helped = {key for _, key in edits} | {victim for setting in settings for victim in setting.victims}
+    title = f"Fixes for {counted(len(helped), 'workload')}" if helped else "A plan without patches"
+    blocks = [f"{SUMMARY_HEADER}\n## {title}"]
     whole = plan and replace(plan, steps=(*plan.steps, *previews))
     blocks += map(escape_markdown, _introduce(change, plan, whole))
+    if whole_plan.standings:
+        blocks.append(table_markdown(tabulate_standings(whole_plan.standings)))
     checks = [*source_caveats(change)]
     if plan and plan.new_nodes:
         checks.insert(0, f"Add {counted(len(plan.new_nodes), 'node')} first. {describe_nodes(plan)}")
@@ -72,19 +80,27 @@ def _write_summary(
         blocks += ["Before merging:", _list_items(checks)]
     if settings:
         blocks += ["### Settings of operators and charts", _list_items(map(summarise_setting, settings))]
-        blocks += _quote_risks({str(victim) for setting in settings for victim in setting.victims}, risks)
+        blocks += _quote_risks({victim for setting in settings for victim in setting.victims}, risks)
     for owner in split_by_owner(whole) if whole else ():
         paired = [(edits.pop(_identify(step)), step) for step in owner.plan.steps if _identify(step) in edits]
         if paired or owner.plan.decisions:
             blocks += _write_section(owner, paired, risks)
     for title, group in _group_unplanned(edits.values()).items():
         blocks += [f"### {escape_markdown(title)}", _tabulate([(edit, None) for edit in group])]
-    return "\n\n".join(blocks) + "\n"
+    return "\n\n".join([*blocks, *_write_whole_plan(whole_plan)]) + "\n"
+
+
+def _write_whole_plan(plan: WholePlan) -> Iterator[str]:
+    if plan.steps:
+        yield "### The whole plan"
+        yield f"`{PLAN}` has all steps. Those that the changes above lack, such as migrations, need a person."
+        yield "\n".join(f"{number}. {escape_markdown(step.text)}" for number, step in enumerate(plan.steps, 1))
+    yield from map(escape_markdown, describe_left_out(plan))
 
 
 def _introduce(change: SourceChange, plan: Plan | None, whole: Plan | None) -> Iterator[str]:
     """Yield the first paragraphs. *whole* is *plan* with the steps that its standings do not count."""
-    if plan and plan.before and plan.after:
+    if plan and plan.before and plan.after and (plan.fixes or plan.settings):
         method = "gxsim rendered this change and simulated it." if change.written else "gxsim simulated these changes."
         yield " ".join([method, *compare_standings(plan), describe_requests(plan)])
     if whole:
@@ -105,7 +121,7 @@ def _write_section(
         yield _tabulate(edits)
         yield from _quote_risks({step.target.key for _, step in edits}, risks)
     plan = replace(owner.plan, steps=tuple(step for _, step in edits))
-    if items := [*(fix.text for fix in decision_fixes(plan)), *plan_caveats(plan)]:
+    if items := [*describe_decisions(plan), *plan_caveats(plan)]:
         yield _list_items(items)
 
 

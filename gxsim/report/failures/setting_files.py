@@ -9,7 +9,6 @@ from gxsim.loader.files.reader import PATCHES
 from gxsim.loader.write_back.yaml_text import dump_yaml
 from gxsim.report.common.locations import describe_location
 from gxsim.report.common.patch_files import VALUES, format_suggestion, safe_stem
-from gxsim.report.failures.fix_texts import describe_setting
 from gxsim.report.text.formatting import listed
 
 
@@ -48,8 +47,7 @@ def summarise_setting(setting: PlannedSetting) -> str:
 
 
 def _describe(setting: PlannedSetting) -> str:
-    victims = [str(victim) for victim in setting.victims]
-    return f"{describe_setting(setting, next(iter(setting.gains))).fix} It helps {listed(victims, len(victims))}."
+    return f"{setting.fix.text} It helps {listed(setting.victims, len(setting.victims))}."
 
 
 def _name_file(setting: PlannedSetting) -> str:

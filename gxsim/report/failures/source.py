@@ -19,6 +19,7 @@ from gxsim.report.common.patch_files import (
 from gxsim.report.text.formatting import listed
 from gxsim.report.text.short_names import list_whole_names
 from gxsim.report.text.wrapping import DEFAULT_WIDTH
+from gxsim.util.sentences import Code, Sentence
 from gxsim.util.units import counted, plural
 
 MAX_FILES_WIDTH = 52  # keeps the sentence on one line
@@ -56,7 +57,7 @@ def apply_instructions(change: SourceChange, folder: Path) -> Iterator[str]:
         if root != Path.cwd().resolve():  # git would look for a file argument in the root, but the shell looks here
             command = f"git -C {shlex.quote(min(str(root), os.path.relpath(root), key=len))} {apply} < {diff}"
         files = sum(repository_of(file) == root for file in change.texts)
-        yield f"Change {counted(files, 'file')} of the source: {command}"
+        yield Sentence(f"Change {counted(files, 'file')} of the source: ", Code(command))
     if charts := [*change.chart_values]:
         first = folder / values_file(charts[0])
         values = f"the files in {first.parent}/" if charts[1:] else str(first)

@@ -4,6 +4,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from typing import Any, NamedTuple
 
+from gxsim.analysis.base.fix_table import Fix
 from gxsim.analysis.targets.applications import Application
 from gxsim.analysis.targets.assessment import Assessment
 from gxsim.analysis.targets.root_causes import Harm, RootCause
@@ -11,7 +12,7 @@ from gxsim.analysis.targets.stakes import rank_causes
 from gxsim.model.base.table import Table
 from gxsim.report.capacity.node_contents import UNUSABLE, NodeContents, collect_contents
 from gxsim.report.common import document
-from gxsim.report.common.answer import Answer, FixLine
+from gxsim.report.common.answer import Answer
 from gxsim.report.common.caveats import has_assumed_nodes
 from gxsim.report.common.input_summary import answer_document
 from gxsim.report.failures.applications import exceptions_grid
@@ -49,7 +50,7 @@ class ApplicationRow:
     planned: Sequence[Cell] = ()
     cause: str = ""
     findings: Sequence[Finding] = ()
-    fixes: Sequence[FixLine] = ()
+    fixes: Sequence[Fix] = ()
     target: Cell = Cell("")
     owners: Sequence[str] = ()
     loses_data: bool = False

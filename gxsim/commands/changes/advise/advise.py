@@ -226,7 +226,7 @@ def advise(
     summary = summary.measuring_capacity()
     prices = map(checked_price, (*state.nodes, *(offer.node for offer in offers)))
     assessment = before.assess(namespace) if namespace else scope.assessment
-    unpatched, gains = fix_unpatched_causes(plan, assessment, before.start), list(_rank_gains(trials))
+    unpatched, gains = fix_unpatched_causes(plan, assessment, before), list(_rank_gains(trials))
     reserves = verifier.reserves.check(reschedule_stranded_pods(state, case.profile))
     fixes = [*unpatched.fixes, *list_gain_fixes(gains)]
     if reserves.missed or (on_cost.needs_nodes and not fixes):

@@ -5,13 +5,12 @@ from collections.abc import Iterator, Mapping, Sequence
 from math import inf
 from typing import Any
 
-from gxsim.analysis.advice.cause_fixes import WITHOUT_OUTAGE
 from gxsim.analysis.advice.fix_sentences import describe_downtime
 from gxsim.analysis.base.fix_table import Effort, Fix, Label, Measure, MeasuredFinding
 from gxsim.analysis.remediation.changes import format_changes
 from gxsim.analysis.remediation.fixes import NOT_SIMULATED
 from gxsim.analysis.remediation.gains import GAINS
-from gxsim.analysis.remediation.plan import FixCell
+from gxsim.analysis.remediation.plan import FixCell, RemainingErrors
 from gxsim.analysis.remediation.remedy import Remedy
 from gxsim.commands.changes.advise.trials import HEADROOM, OUTAGE, PRICE, Recommendation
 from gxsim.loader.nodes.prices import format_money
@@ -28,12 +27,17 @@ CLUSTER_INSTRUCTIONS = {
     Remedy.CONTROL_PLANE: "run {label}",
     Remedy.ZONAL_CONTROL_PLANE: "run {label}",
 }
+WITHOUT_OUTAGE = {  # in place of a downtime of 0
+    RemainingErrors.NONE: "none",
+    RemainingErrors.UNPROBED_START: "none, if it also gets a readiness probe",
+    RemainingErrors.DEAD_ENDPOINTS: "brief errors",
+}
 
 
 def list_gain_fixes(gains: Sequence[Recommendation]) -> Iterator[Fix]:
     """Yield a fix for each of *gains*, which are ranked.
 
-    A standby has none, because the application has to fail over too. Nor have the lesser savings, which exclude the best.
+    A standby has none, because the application has to fail over too. Nor has a saving that excludes the best one.
     """
     savings = [gain for gain in gains if gain.row["goal"] == PRICE]
     for gain in gains:

@@ -8,6 +8,7 @@ from typing import Any
 
 from gxsim.analysis.base.fix_table import Fix, Label, list_fixes, select_fixes
 from gxsim.analysis.remediation.gains import GAINS
+from gxsim.analysis.targets.risk_records import record_cause
 from gxsim.commands.changes.advise.advise import Improvements
 from gxsim.commands.changes.advise.fixes import (
     NOT_READY,
@@ -115,7 +116,8 @@ def _list_blocks(result: Improvements, gains: Sequence[Row], fixes: Sequence[Fix
     words, outages = CauseRisks(result.assessment, result.beginning), list[Block]()
     patched = (cause for cause in result.assessment.open_causes if select_fixes(fixes, [str(cause.object)]))
     for cause in result.unpatched_causes or islice(patched, 1):
-        outages.append(replace(words.describe(cause), fixes=select_fixes(fixes, [str(cause.object)])).block)
+        keys = record_cause(result.assessment, cause).key, str(cause.object)
+        outages.append(replace(words.describe(cause), fixes=select_fixes(fixes, keys)).block)
     yield from outages[:1]
     if for_nodes := select_fixes(fixes, [TOO_FEW_NODES]):
         why = " ".join(describe_reserve_problems(result.reserves)) if result.reserves.missed else ""

@@ -1,11 +1,14 @@
-"""Write the plan at the source, and ask ``survive`` again about exactly what was written."""
+"""Write the patches at the source, and ask ``survive`` again about exactly those, and about the whole plan."""
 
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, replace
 
+from gxsim.analysis.advice.cluster_plan import join_plan
 from gxsim.analysis.advice.goals import summarise_standing
 from gxsim.analysis.advice.planner import REDUNDANCY_FIXES
+from gxsim.analysis.advice.whole_plan import Standings, WholePlan
 from gxsim.analysis.base.arguments import parse_seconds
+from gxsim.analysis.base.fix_table import list_fixes
 from gxsim.analysis.base.verdict import Verdict
 from gxsim.analysis.edits.at_source import SourceChange, WorkloadEdit, is_deployed, write_at_source
 from gxsim.analysis.edits.revisions import apply_changes
@@ -39,8 +42,8 @@ class WrittenPlan:
         The plan behind ``patches/``, and its edits of the source.
     plan
         The part of it that the source takes, with the standing before and after. Without a source, that is all of it.
-    assessment
-        The outcome for each application with ``plan``.
+    whole, assessment
+        The plan behind ``plan.yaml``, which also has what is not safe to apply, and the outcomes with it.
     by_hand
         The workloads and resources with a safe fix that only ``patches/`` has. No exception accepts what it ends.
     withdrawn
@@ -52,6 +55,7 @@ class WrittenPlan:
     full: Plan
     change: SourceChange
     plan: Plan
+    whole: WholePlan
     assessment: Assessment
     by_hand: tuple[ObjectTarget, ...]
     withdrawn: tuple[WorkloadEdit, ...]
@@ -76,18 +80,7 @@ def write_plan(result: Survival, *, horizon_s: float | str = HORIZON_S, most: in
     if unscalable:
         full = result.planning.search(unscalable)
         change = write_at_source(full.case, full.patches, full)
-    options = AssessOptions(
-        label=result.region_label,
-        with_zones=True,
-        horizon_s=parse_seconds("horizon_s", horizon_s),
-        duration_s=result.duration_s,
-        most=most,
-        jobs=jobs,
-        namespace=result.namespace,
-        has_drift=True,
-        has_estimates=True,
-    )
-    suite = result.judge.suite
+    options, suite = _repeat_options(result, horizon_s, most, jobs), result.judge.suite
     measured = _find_measured_trial(full, change)
     nodes = [fix for fix in full.fixes if fix.target.kind == "Node"]
     unwritten = [step for step, edit in _pair(full, change) if not (edit.places or edit.is_harmful)]
@@ -109,6 +102,8 @@ def write_plan(result: Survival, *, horizon_s: float | str = HORIZON_S, most: in
     )
     if has_source and previews:  # what a patch fixes is not to be accepted
         rerun = _prepare_rerun(merged, nodes + previews, suite, options, measured)
+        after = rerun(suite)
+    whole, assessment = _compare_whole_plan(result, full, after, options)
     other_seeds = (_prepare_rerun(case, nodes + previews, suite, options) for case in _list_other_seeds(after, merged))
     exceptions, verdict = propose_for_plan([rerun, *other_seeds], suite, plan)
     edited = (setting.known.target for setting in full.settings if setting.manifest)
@@ -118,12 +113,52 @@ def write_plan(result: Survival, *, horizon_s: float | str = HORIZON_S, most: in
         full=full,
         change=change,
         plan=with_design_decisions(plan, result.cause_groups),
-        assessment=after.assessment,
+        whole=whole,
+        assessment=assessment,
         by_hand=by_hand,
         withdrawn=withdrawn,
         exceptions=exceptions,
         verdict=verdict,
     )
+
+
+def compare_plan(result: Survival, *, horizon_s: float | str = HORIZON_S, most: int = 0, jobs: int = 0) -> WholePlan:
+    """Return the whole plan of *result* without writing anything. The options are as for ``write_plan``."""
+    assert result.planning is not None
+    patches, options, suite = result.planning.plan, _repeat_options(result, horizon_s, most, jobs), result.judge.suite
+    patched = result
+    if patches.fixes:
+        patched = _prepare_rerun(patches.case, patches.fixes, suite, options, patches.measured)(suite)
+    return _compare_whole_plan(result, patches, patched, options)[0]
+
+
+def _repeat_options(result: Survival, horizon_s: float | str, most: int, jobs: int) -> AssessOptions:
+    return AssessOptions(
+        label=result.region_label,
+        with_zones=True,
+        horizon_s=parse_seconds("horizon_s", horizon_s),
+        duration_s=result.duration_s,
+        most=most,
+        jobs=jobs,
+        namespace=result.namespace,
+        has_drift=True,
+        has_estimates=True,
+    )
+
+
+def _compare_whole_plan(
+    result: Survival, patches: Plan, patched: Survival, options: AssessOptions
+) -> tuple[WholePlan, Assessment]:
+    """Return the whole plan, and what ``survive`` says with it. *patched* is what it says with the *patches* alone."""
+    assert result.planning is not None
+    whole = join_plan(list_fixes(result.fixes), result.planning.outcomes, patches)
+    if whole.outcomes is None:
+        return whole, result.assessment
+    suite, measured = result.judge.suite, MeasuredTrial((), whole.outcomes)
+    options = replace(options, drops_unmatched_targets=True)  # a migration may replace what a target names
+    planned = _prepare_rerun(patches.case, (), suite, options, measured)(suite)
+    standings = (summarise_standing(item.assessment, item.damages) for item in (result, patched, planned))
+    return replace(whole, standings=Standings(*standings)), planned.assessment
 
 
 def _find_measured_trial(plan: Plan, change: SourceChange) -> MeasuredTrial | None:

@@ -3,38 +3,37 @@
 from collections import defaultdict
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace
+from itertools import islice
 from pathlib import Path
 from typing import NamedTuple
 
 from gxsim.analysis.advice.describe import TOLERATION_CAVEAT
+from gxsim.analysis.advice.whole_plan import Standings
+from gxsim.analysis.base.fix_table import Fix, Label
 from gxsim.analysis.outage.effects import Effect
 from gxsim.analysis.outage.outages import API
-from gxsim.analysis.remediation.actions import describe_decision
-from gxsim.analysis.remediation.fixes import NOT_SIMULATED
 from gxsim.analysis.remediation.owner_plans import OwnerPlan, sort_plan, split_by_owner
-from gxsim.analysis.remediation.plan import Advice, Plan, WorkloadFixes
+from gxsim.analysis.remediation.plan import Plan, WorkloadFixes
 from gxsim.analysis.remediation.second_replica import CONFIRM_HINT
 from gxsim.analysis.targets.applications import Application
 from gxsim.analysis.targets.assessment import Assessment
 from gxsim.analysis.targets.judge import Judgement
 from gxsim.analysis.targets.stakes import rank_applications
-from gxsim.commands.failures.survive.cause_groups import DESIGN_REMEDIES
 from gxsim.commands.failures.survive.report.cluster_map import map_context
-from gxsim.commands.failures.survive.report.risks import list_planned_risks
 from gxsim.commands.failures.survive.report.screen import survive_answer
 from gxsim.commands.failures.survive.report.user_outages import list_harm_bars
 from gxsim.commands.failures.survive.report.written_plan import with_written_plan
 from gxsim.commands.failures.survive.result import Survival
 from gxsim.commands.failures.survive.written_plan import WrittenPlan
 from gxsim.loader.files.file_names import portable_text
-from gxsim.model.k8s.names import name_in
 from gxsim.model.spec.suite import Disruption
-from gxsim.report.common.advice import as_sentence, instruction
-from gxsim.report.common.answer import Answer, FixLine
+from gxsim.report.common.advice import as_sentence
+from gxsim.report.common.answer import Answer
 from gxsim.report.common.gaps import explain_gaps
+from gxsim.report.common.outline import build_outline
 from gxsim.report.common.patch_files import patch_files, source_files
-from gxsim.report.common.risk_list import RiskList
-from gxsim.report.common.short_node_names import with_short_risks
+from gxsim.report.common.plan_file import describe_left_out, tabulate_standings
+from gxsim.report.common.risk import Risk
 from gxsim.report.failures.applications import (
     TITLES,
     describe_cause,
@@ -49,29 +48,29 @@ from gxsim.report.failures.applications import (
 )
 from gxsim.report.failures.luck import describe_downtime
 from gxsim.report.failures.plan import (
-    compare_standings,
+    describe_coverage,
     describe_nodes,
+    describe_optional_replicas,
     describe_owner,
     describe_priorities,
     describe_requests,
-    describe_step,
     is_zonal,
     name_models,
     name_owner,
     plan_caveats,
-    replica_decision,
     select_risks,
-    shorten_nodes,
 )
 from gxsim.report.failures.source import describe_place, describe_previews, source_caveats
 from gxsim.report.page.cause_picture import draw_causes
 from gxsim.report.page.cluster_report import ApplicationRow, Finding, render_report, report_files
-from gxsim.report.page.templating import Tile, with_portable_paths
+from gxsim.report.page.templating import with_portable_paths
 from gxsim.report.text.formatting import counted, duration, listed
 from gxsim.report.text.grid import Cell
 from gxsim.report.text.name_lists import use_name_lists
 from gxsim.simulation.dependencies.graph import CONTROL_PLANE
 from gxsim.simulation.reasons import brief_text
+
+MAX_FIRST_STEPS = 3
 
 
 class PlanRow(NamedTuple):
@@ -105,28 +104,24 @@ class OwnerSection(NamedTuple):
 
     @property
     def replica_decision(self) -> str:
-        return replica_decision(self.owner.plan).text if self.owner.plan.optional_replicas else ""
+        return next(describe_optional_replicas(self.owner.plan), "")
 
 
 @use_name_lists(None)
 def survive_files(survival: Survival, written: WrittenPlan | None = None) -> dict[str, str]:
     """Return the page, result.json and the tables by file name."""
-    today = survive_answer(survival, with_fixes=written is None, with_causes=False)
+    today = survive_answer(survival, with_causes=False)
     answer, sections = explain_gaps(with_portable_paths(today)), _list_sections(written) if written else []
-    risks = answer.risks
-    if written:
-        risks = with_short_risks(list_planned_risks(survival, written.plan), survival.judge.classifier.state)
-        risks = with_portable_paths(replace(today, risks=risks)).risks
     page = render_report(
         "survive.html.j2",
         answer,
         survival.assessment,
-        [*application_rows(survival, written)],
+        [*application_rows(survival, written, answer.risks)],
         draw_causes(survival.assessment),
         harm_bars=list_harm_bars(survival),
-        risks=risks,
+        risks=answer.risks,
         outcome_titles=[TITLES[kind] for kind in survival.assessment.kinds],
-        first_steps=[*_first_steps(survival, replace(answer, risks=risks), written, sections)],
+        first_steps=[*islice(_first_steps(answer), MAX_FIRST_STEPS)],
         repaired_after="" if survival.duration_s is None else duration(survival.duration_s),
         written=written,
         sections=sections,
@@ -135,15 +130,17 @@ def survive_files(survival: Survival, written: WrittenPlan | None = None) -> dic
         **_plan_context(written) if written else {},
         **map_context(survival),
     )
-    stored = explain_gaps(with_written_plan(today, survival, written, (), Path()) if written else today)
+    stored = explain_gaps(with_written_plan(today, written, (), Path()) if written else today)
     return report_files(page, stored, survival.tables)
 
 
-def application_rows(survival: Survival, written: WrittenPlan | None) -> Iterator[ApplicationRow]:
-    """Yield a row for each application, worst first."""
+def application_rows(
+    survival: Survival, written: WrittenPlan | None, risks: Sequence[Risk] = ()
+) -> Iterator[ApplicationRow]:
+    """Yield a row for each application, worst first, with the fixes of those *risks* that concern it."""
     today = survival.assessment
-    after = written.assessment if written and written.plan.fixes else None
-    fixes = _index_fixes(written) if written else {}
+    after = written.assessment if written and written.whole.steps else None
+    fixes = _index_fixes(risks)
     failures = {id(item): failure.name for failure in today.failures for item in failure.judgements}
     for application in rank_applications(today):
         outcomes = today.outcomes.get(application, {})
@@ -204,36 +201,20 @@ def _list_findings(
 
 
 def _list_related_names(assessment: Assessment, judgement: Judgement) -> Iterator[str]:
-    """Yield the names under which a plan may have a fix for *judgement*, or for its dependency."""
+    """Yield the names under which a risk may have a fix for *judgement*, or for its dependency."""
     for ref in filter(None, (judgement.impact.object, judgement.impact.dependency)):
         yield API.name if ref.kind == CONTROL_PLANE.kind else str(ref)
         yield from (workload.key for workload in assessment.judge.applications.workloads(ref))
     yield judgement.application.selector
 
 
-def _index_fixes(written: WrittenPlan) -> dict[str, list[FixLine]]:
-    """Word the steps, decisions and proposals of the plan, by the name of each object that they concern."""
-    plan, fixes, covered = written.plan, defaultdict[str, list[FixLine]](list), set[Advice]()
-
-    def add(fix: FixLine, workload: str, outages: Sequence[Advice]) -> None:
-        covered.update(outages)
-        for name in {workload, *(advice.subject.name for advice in outages)}:
-            fixes[name].append(fix)
-
-    for row in _list_steps(written):
-        text = f"Change {row.step.target.name}: {describe_step(row.step)}."
-        add(FixLine(" ".join([text, *row.conditions])), row.step.target.key, row.step.outages)
-    for decision in plan.decisions:
-        add(
-            FixLine(f"{describe_decision(decision.grounds, decision.name)}.", is_decision=True),
-            decision.name,
-            decision.outages,
-        )
-    for advice in plan.advice:
-        if advice.change and advice not in covered and (advice.is_proposed or {*advice.fixes} <= {*plan.fixes}):
-            name = advice.target.key if advice.target else advice.subject.name
-            remark = f" ({NOT_SIMULATED})" if advice.is_proposed else ""
-            add(FixLine(as_sentence(instruction(advice.change, name) + remark)), name, [advice])
+def _index_fixes(risks: Sequence[Risk]) -> dict[str, list[Fix]]:
+    """Return the fixes of *risks* by each name under which those are known."""
+    fixes = defaultdict[str, list[Fix]](list)
+    for risk in risks:
+        for part in risk.parts or (risk,):
+            for name in (*part.keys, str(part.subject)):
+                fixes[name] += risk.fixes
     return fixes
 
 
@@ -258,20 +239,31 @@ def _list_sections(written: WrittenPlan) -> list[OwnerSection]:
 
 
 def _plan_context(written: WrittenPlan) -> dict[str, object]:
-    plan, change = written.plan, written.change
+    plan, change, whole = written.plan, written.change, written.whole
     conditions = [*plan_caveats(sort_plan(plan)), *source_caveats(change), *describe_previews(change)]
+    conditions += (*describe_left_out(whole), *describe_coverage(plan))
     outages = [advice for row in _list_steps(written) for advice in row.step.outages]
     if any(TOLERATION_CAVEAT in advice.caveats for advice in outages):  # also of a step that is applied by hand
         conditions.insert(0, as_sentence(TOLERATION_CAVEAT))
     return {
         "node_step": _describe_node_step(plan) if plan.new_nodes else "",
-        "effect": next(compare_standings(plan), "") if plan.fixes else "",
+        "effect": _describe_effect(whole.standings) if whole.standings else "",
         "requests": describe_requests(plan) if plan.steps else "",
         "priorities": [*describe_priorities(replace(plan, steps=(*plan.steps, *written.previews)))],
-        "standings": [*_standing_tiles(plan)] if plan.fixes else [],
+        "standings": tabulate_standings(whole.standings) if whole.standings else None,
         "source_files": [*source_files(change)],
         "conditions": [*dict.fromkeys(conditions)],
     }
+
+
+def _describe_effect(standings: Standings) -> str:
+    now, planned = standings.now.without_users(), standings.with_plan.without_users()
+    if now.down_until_repair:
+        counts, outcome = (len(planned.down_until_repair), len(now.down_until_repair)), "takes down {} until repair"
+    else:
+        counts, outcome = (len(planned.failing_applications), len(now.failing_applications)), "disrupts {}"
+    comparison = "as it does now" if counts[0] == counts[1] else f"instead of {counts[1]}"
+    return f"With the whole plan, a node failure {outcome.format(counted(counts[0], 'application'))}, {comparison}."
 
 
 def _describe_node_step(plan: Plan) -> str:
@@ -280,62 +272,8 @@ def _describe_node_step(plan: Plan) -> str:
     return f"Add {nodes} like {models}, so that the pods fit after a failure. {describe_nodes(plan)}"
 
 
-def _standing_tiles(plan: Plan) -> Iterator[Tile]:
-    """Yield the counts before and after *plan*."""
-    if not (plan.before and plan.after):
-        return
-    before, after = plan.before.without_users(), plan.after.without_users()
-    subject = "miss their target" if before.has_targets else "a node failure disrupts"
-    yield _compare(
-        f"Applications that {subject}",
-        before.failing_applications,
-        after.failing_applications,
-        after.undecided_applications,
-    )
-    if not before.has_targets:
-        unsafe_nodes = shorten_nodes(plan, after.unsafe_nodes)
-        yield _compare("Nodes that are single points of failure", before.unsafe_nodes, unsafe_nodes)
-        if before.zones:
-            yield _compare("Zones that are single points of failure", before.unsafe_zones, after.unsafe_zones)
-
-
-def _compare(title: str, before: Sequence[str], after: Sequence[str], undecided: Sequence[str] = ()) -> Tile:
-    notes = [f"{label}: {listed(names)}." for label, names in (("Left", after), ("Undecided", undecided)) if names]
-    return Tile(title, f"{len(before)} → {len(after)}", " ".join(notes), "warn" if notes else "good")
-
-
-def _first_steps(
-    survival: Survival, answer: Answer, written: WrittenPlan | None, sections: Sequence[OwnerSection]
-) -> Iterator[str]:
-    """Yield what to do: end ongoing outages and complete the input, then fix or decide in the order of *sections*."""
-    if down := [*survival.already_down]:
-        yield f"Restore {listed(down, 3)}. {down[0]} is down now: {survival.already_down[down[0]]}."
-    yield from (fix.text for fix in answer.fixes if not fix.is_contingency)
-    if written is None:
-        return
-    # Tools and what is not production are left to the plan, unless there is nothing else.
-    leading = [section for section in sections if not section.owner.rating.is_minor] or sections
-    steps = [row for section in leading for row in section.rows]
-    decisions = [decision for section in leading for decision in section.owner.plan.decisions if decision.outages]
-    changes, choices = [], []
-    if written.plan.new_nodes:
-        changes.append(_describe_node_step(written.plan))
-    if steps:
-        first = steps[0]
-        changes.append(" ".join([f"Change {first.step.target.name}: {describe_step(first.step)}.", *first.conditions]))
-    if steps[1:]:
-        changes.append(f"Apply the plan's changes to {listed([row.step.target.name for row in steps[1:]], 3)}.")
-    blocks = RiskList.of(answer.risks).blocks
-    design = [risk.fix for risk in blocks if risk.proposal and risk.proposal.remedy in DESIGN_REMEDIES]
-    unpatched = [decision.name for decision in decisions]
-    for risk in blocks:
-        if risk.fix and risk.fix not in design and not risk.keys.isdisjoint(unpatched):
-            choices.append(f"Protect {risk.short_name}. {risk.fix}")
-            unpatched = [name for name in unpatched if name not in risk.keys]
-            break  # the others follow below, as blocks
-    if unpatched:
-        choices.append(f"No patch is safe for {listed([*map(name_in, unpatched)], 3)}; see the risks and the plan.")
-    top = leading[0].owner if leading else None
-    planned = [*choices, *changes] if top and top.begins_with_decision else [*changes, *choices]
-    is_outage_first = top and top.rating.is_key and top.first.outages
-    yield from [*planned, *design] if is_outage_first else [*design, *planned]
+def _first_steps(answer: Answer) -> Iterator[str]:
+    """Yield the first action of each leading block, in the order of the blocks."""
+    for block in build_outline(answer).blocks:
+        if fix := next((fix for fix in block.fixes if fix.label is not Label.NO_FIX), None):
+            yield f"{block.title}. {fix.label}: {fix.text}"

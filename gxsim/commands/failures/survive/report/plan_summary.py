@@ -1,100 +1,100 @@
 """The plan on the screen of ``survive``."""
 
-from collections import Counter
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 from dataclasses import replace
 from pathlib import Path
 
+from gxsim.analysis.advice.whole_plan import WholePlan
 from gxsim.analysis.remediation.owner_plans import sort_plan
 from gxsim.analysis.remediation.plan import Plan
 from gxsim.analysis.remediation.second_replica import CONFIRM_FLAG
-from gxsim.commands.failures.survive.cause_groups import find_step
-from gxsim.commands.failures.survive.report.risks import list_planned_risks
-from gxsim.commands.failures.survive.result import Survival
-from gxsim.loader.files.reader import PATCHES
-from gxsim.report.common.answer import Answer, Essential
-from gxsim.report.common.risk import Risk, split_risks
-from gxsim.report.common.risk_list import RiskList
-from gxsim.report.common.short_node_names import with_short_risks
+from gxsim.report.common.answer import Answer, Detail, Essential
+from gxsim.report.common.block import Foot, NextStep
+from gxsim.report.common.plan_file import describe_left_out, tabulate_standings
 from gxsim.report.failures.plan import (
-    MAX_NAMES_WIDTH,
-    _describe_rest,
-    _short_name,
-    change_grid,
-    decision_fixes,
+    compare_standings,
+    describe_coverage,
+    describe_nodes,
+    describe_optional_replicas,
+    describe_patches,
+    describe_priorities,
+    describe_requests,
     describe_step,
-    list_models,
+    name_models,
     plan_caveats,
-    plan_facts,
 )
-from gxsim.report.text.formatting import listed
+from gxsim.report.text.formatting import counted, listed, plural
 from gxsim.report.text.grid import Grid, Heading, row
-from gxsim.report.text.short_names import list_whole_names
+from gxsim.util.sentences import Option, gxsim_command
 
 
 def with_plan_summary(
-    answer: Answer, result: Survival, plan: Plan, options: Sequence[str] = (), folder: Path | None = None
+    answer: Answer, patches: Plan, whole: WholePlan, options: Sequence[str] = (), folder: Path | None = None
 ) -> Answer:
-    """Return *answer* about the *result* for the present cluster, with *plan* in place of its fixes.
+    """Return *answer* about the present cluster, with what its *patches* and the *whole* plan achieve.
 
-    *options* are those of this ``survive``, and *folder* is where the patches are written, if anywhere.
+    *options* are those of this ``survive``, and *folder* is where the plan is written, if anywhere.
     """
-    plan = sort_plan(plan)
-    risks = with_short_risks(list_planned_risks(result, plan), result.judge.classifier.state)
-    # A risk says itself what its workload needs.
-    keys = {key for risk in split_risks(risks) for key in (*risk.keys, risk.application.selector)}
-    undecided = replace(
-        plan,
-        decisions=tuple(decision for decision in plan.decisions if decision.name not in keys),
-        advice=tuple(advice for advice in plan.advice if not (advice.target and advice.target.key in keys)),
-    )
-    decisions = [*decision_fixes(undecided), *(fix for fix in answer.fixes if isinstance(fix.text, Essential))]
-    details = answer.details
-    if not (plan.fixes or plan.settings):
-        facts = [_describe_rest(plan), *answer.facts]
-        next_command = () if folder and "--out" in answer.next_command else answer.next_command
+    patches, details = sort_plan(patches), answer.details
+    if not whole.steps:
+        checked = [Essential("No tried fix helps, so there is no plan.")] if answer.risks else []
+        foot = Foot(checked=checked, not_checked=[*describe_left_out(whole)]) + answer.foot
         return replace(
             answer,
-            risks=risks,
-            facts=facts,
-            fixes=decisions,
-            next_command=next_command,
-            details=lambda: [_decision_grid(plan), *details()],
+            foot=replace(foot, next_step=None) if folder else foot,
+            details=lambda: [_decision_grid(patches), *details()],
         )
-    next_command = ["survive", *options, "--out", "plan"]
+    next_step = NextStep("Write the plan and its patches", gxsim_command("survive", *options, Option("--out", "plan")))
     if folder:
-        counts = Counter(list_models(plan))
-        shapes = (f"like={name},count={count}".removesuffix(",count=1") for name, count in counts.items())
-        added = [word for shape in shapes for word in ("--add-node", shape)]
-        next_command = ["survive", *options, *(["--apply", str(folder / PATCHES)] if plan.has_patches else []), *added]
+        command = gxsim_command("survive", *options, Option("--apply", str(folder)))
+        next_step = NextStep("See what remains with the whole plan", command)
+    foot = Foot(
+        checked=[Essential(describe_steps(whole)), *_describe_patches(patches)],
+        assumed=list(plan_caveats(patches)),
+        not_checked=[*describe_left_out(whole), *describe_coverage(patches)],
+        more=list(describe_optional_replicas(patches)),
+        next_step=next_step,
+    )
     replaced = answer.table
     return replace(
         answer,
-        risks=risks,
-        table=None if risks else change_grid(plan),
-        facts=[
-            *plan_facts(plan),
-            *_describe_other_changes(plan, risks),
-            *(fact for fact in answer.facts if isinstance(fact, Essential)),
+        table=tabulate_standings(whole.standings) if whole.standings else None,
+        foot=foot + answer.foot,
+        details=lambda: [
+            _whole_plan_grid(whole),
+            _patch_grid(patches),
+            _decision_grid(patches),
+            *filter(None, [replaced]),
+            *details(),
         ],
-        fixes=decisions,
-        next_command=next_command,
-        caveats=[*plan_caveats(plan), *answer.caveats],
-        details=lambda: [_step_grid(plan), _decision_grid(plan), *filter(None, [replaced]), *details()],
     )
 
 
-def _describe_other_changes(plan: Plan, risks: Sequence[Risk]) -> list[str]:
-    """Name the workloads that *plan* changes, and that no block among *risks* shows."""
-    causes = [risk.root_cause for risk in split_risks(RiskList.of(risks).blocks) if risk.root_cause]
-    shown = [find_step(plan, cause) for cause in causes]
-    names = [_short_name(plan, step.target.key) for step in plan.steps if step not in shown]
-    if not (risks and names):
-        return []
-    return [Essential(f"The plan {'also ' if any(shown) else ''}patches {list_whole_names(names, MAX_NAMES_WIDTH)}.")]
+def describe_steps(whole: WholePlan) -> str:
+    """Count the steps of the *whole* plan, and say how they were checked."""
+    text = f"The whole plan has {counted(len(whole.steps), 'step')}"
+    if whole.migrations:
+        text += f", of which {whole.migrations} {plural(whole.migrations, 'is a migration', 'are migrations')}"
+    return f"{text}. It makes no node or zone failure worse."
 
 
-def _step_grid(plan: Plan) -> Grid:
+def _describe_patches(patches: Plan) -> Iterator[str]:
+    yield Essential(describe_patches(patches))
+    if patches.new_nodes:
+        nodes = f"{counted(len(patches.new_nodes), 'node')} like {listed(name_models(patches), 3)}"
+        yield Essential(f"The patches need {nodes} first. {describe_nodes(patches)}")
+    if patches.fixes or patches.settings:
+        yield from describe_priorities(patches)
+        yield from map(Detail, [*compare_standings(patches), describe_requests(patches)])
+
+
+def _whole_plan_grid(whole: WholePlan) -> Grid:
+    rows = tuple(row(str(number), str(step.effort), step.text) for number, step in enumerate(whole.steps, 1))
+    columns = tuple(Heading(title, keep_if_constant=True) for title in ("Step", "Effort", "What to do"))
+    return Grid(name="plan", title="The whole plan", columns=columns, rows=rows)
+
+
+def _patch_grid(plan: Plan) -> Grid:
     rows = tuple(
         row(
             step.target.key,
@@ -104,8 +104,8 @@ def _step_grid(plan: Plan) -> Grid:
         )
         for step in plan.steps
     )
-    columns = tuple(Heading(title, keep_if_constant=True) for title in ("Workload", "Change", "Patches", "Helps"))
-    return Grid(name="plan", title="Steps, most critical first", columns=columns, rows=rows)
+    columns = tuple(Heading(title, keep_if_constant=True) for title in ("Workload", "Change", "Patched kinds", "Helps"))
+    return Grid(name="plan", title="Patches, most critical first", columns=columns, rows=rows)
 
 
 def _decision_grid(plan: Plan) -> Grid:
@@ -118,4 +118,4 @@ def _decision_grid(plan: Plan) -> Grid:
     for target in plan.optional_replicas:
         rows += (row(target.key, "its node", f"a second replica needs {CONFIRM_FLAG} {target.key}"),)
     columns = tuple(Heading(title, keep_if_constant=True) for title in ("Workload", "Failure", "Why it has no patch"))
-    return Grid(name="plan", title="Decisions", columns=columns, rows=rows)
+    return Grid(name="plan", title="Outages without a patch", columns=columns, rows=rows)

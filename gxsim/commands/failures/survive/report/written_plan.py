@@ -5,62 +5,52 @@ from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
-from gxsim.analysis.remediation.owner_plans import sort_plan
+from gxsim.analysis.advice.whole_plan import Step
+from gxsim.analysis.base.change import format_options
 from gxsim.analysis.remediation.plan import Standing
 from gxsim.commands.failures.survive.report.plan_summary import with_plan_summary
 from gxsim.commands.failures.survive.report.risks import list_risks
 from gxsim.commands.failures.survive.result import Survival
 from gxsim.commands.failures.survive.written_plan import WrittenPlan
 from gxsim.loader.files.reader import PATCHES
-from gxsim.report.common.answer import STATUS_WORDS, Answer, Detail, Essential, FixLine
+from gxsim.report.common.answer import STATUS_WORDS, Answer, Detail, Essential
+from gxsim.report.common.block import Foot
 from gxsim.report.common.document import to_json_types
 from gxsim.report.common.exception_entries import exception_fields
 from gxsim.report.common.patch_files import EXCEPTIONS, format_proposed_suite
-from gxsim.report.failures.connection_errors import error_fixes
-from gxsim.report.failures.plan import plan_caveats
 from gxsim.report.failures.pull_request import fix_files
 from gxsim.report.failures.setting_files import setting_instructions
 from gxsim.report.failures.source import apply_instructions, describe_previews, source_caveats
-from gxsim.report.failures.unseen import unseen_fixes
 from gxsim.report.text.formatting import listed
 from gxsim.util.units import counted
 
 
-def with_written_plan(
-    answer: Answer, result: Survival, written: WrittenPlan, options: Sequence[str], folder: Path
-) -> Answer:
-    """Return *answer* with the plan in place of its fixes, and with the key ``plan`` in its JSON document."""
+def with_written_plan(answer: Answer, written: WrittenPlan, options: Sequence[str], folder: Path) -> Answer:
+    """Return *answer* with the summary of the plan, and with the key ``plan`` in its JSON document."""
 
     def document() -> dict[str, Any]:
         content = answer.document()
         tables = content.pop("tables")
         return content | {"plan": to_json_types(_plan_document(written)), "tables": tables}
 
-    summary = with_plan_summary(answer, result, written.plan, options, folder)
-    further = [*error_fixes(written.assessment), *unseen_fixes(written.assessment)]
-    summary = replace(summary, fixes=[*summary.fixes, *(fix for fix in further if fix not in summary.fixes)])
-    return replace(summary, document=document, next_command=() if written.change.written else summary.next_command)
+    patches = replace(written.plan, steps=(*written.plan.steps, *written.previews))
+    return replace(with_plan_summary(answer, patches, written.whole, options, folder), document=document)
 
 
 def with_instructions(answer: Answer, written: WrittenPlan, folder: Path) -> Answer:
     """Return *answer* with the steps that put the files in *folder* to use, and with what those files lack."""
-    steps = [FixLine(Essential(text)) for text in apply_instructions(written.change, folder)]
+    steps = list(apply_instructions(written.change, folder))
     if written.full.has_patches and not steps:
-        steps.append(
-            FixLine(f"Review the patches in {folder / PATCHES}/. Each starts with the command that applies it.")
-        )
-    steps += (FixLine(Essential(text)) for text in setting_instructions(written.full.settings, folder))
-    facts = list(answer.facts)
+        steps.append(f"Review the patches in {folder / PATCHES}/. Each starts with the command that applies it.")
+    steps += setting_instructions(written.full.settings, folder)
     if written.exceptions:
-        acceptance = f"To accept what remains, review {folder / EXCEPTIONS}."
-        facts.insert(1, Essential(acceptance))
-        facts += map(Detail, exception_instructions(written, folder))
-    omissions = [*source_caveats(written.change), *describe_previews(written.change)]
-    conditions = [*plan_caveats(sort_plan(written.plan))]
-    conditions = conditions[: 1 + sum(isinstance(text, Essential) for text in conditions)]
-    others = [caveat for caveat in answer.caveats if caveat not in conditions]
-    caveats = [*map(Essential, (*omissions[:1], *conditions)), *omissions[1:], *_explain_fallbacks(written), *others]
-    return replace(answer, facts=facts, fixes=[*steps, *answer.fixes], caveats=caveats)
+        steps.append(f"To accept what the patches leave, review {folder / EXCEPTIONS}.")
+    omissions = [*source_caveats(written.change), *describe_previews(written.change), *_explain_fallbacks(written)]
+    foot = Foot(
+        not_checked=[*map(Essential, omissions[:1]), *omissions[1:]],
+        more=[*map(Essential, steps), *map(Detail, exception_instructions(written, folder))],
+    )
+    return replace(answer, foot=foot + answer.foot)
 
 
 def _explain_fallbacks(written: WrittenPlan) -> Iterator[str]:
@@ -70,13 +60,14 @@ def _explain_fallbacks(written: WrittenPlan) -> Iterator[str]:
         if edit.omissions and not edit.places and edit.workload in written.change.written:
             names.setdefault(str(edit.omissions[0]), []).append(edit.workload.name)
     for reason, workloads in names.items():
-        yield f"The plan adds no redundancy to {listed(workloads, 3)}: {reason}."
+        yield f"The patches add no redundancy to {listed(workloads, 3)}: {reason}."
 
 
 def plan_files(result: Survival, written: WrittenPlan) -> dict[str, str]:
-    """Return the text of the patches, source edits and proposed exceptions by their paths in the output folder."""
+    """Return the text of the plan, its patches, source edits and proposed exceptions by their paths."""
     full = written.full
-    files = fix_files(full.patches, written.change, written.plan, written.previews, list_risks(result), full.settings)
+    risks = list_risks(result)
+    files = fix_files(full.patches, written.change, written.plan, written.previews, risks, full.settings, written.whole)
     if written.exceptions:
         files[EXCEPTIONS] = format_proposed_suite(written.exceptions)
     return files
@@ -97,16 +88,19 @@ def exception_instructions(written: WrittenPlan, folder: Path) -> Iterator[str]:
 
 
 def _plan_document(written: WrittenPlan) -> dict[str, Any]:
-    plan = written.plan
+    plan, compared = written.plan, written.whole.standings
     standings: dict[str, Standing | None] = {
         "before": plan.before,
         "after": plan.after,
-        "with_patches": plan.after if plan.steps == written.full.steps else written.full.after,
+        "with_patches": compared.with_patches if compared else plan.after,
+        "with_plan": compared.with_plan if compared else plan.after,
         "with_source": plan.after if written.change.written else None,
     }
     changes = (change for step in plan.steps for change in step.changes)
     return {
         **{name: standing._asdict() if standing else None for name, standing in standings.items()},
+        "steps": [_step_document(step) for step in written.whole.steps],
+        "left_out": [_step_document(step) | {"why": str(objection)} for step, objection in written.whole.left_out],
         "new_nodes": len(plan.new_nodes),
         "added_requests": plan.added_requests._asdict(),
         "optional_replicas": [target.key for target in plan.optional_replicas],
@@ -115,7 +109,7 @@ def _plan_document(written: WrittenPlan) -> dict[str, Any]:
             for ref, field, current, new, _ in changes
         ],
         "settings": [
-            {"remedy": item.known.argument, "values": dict(item.known.values), "helps": [*map(str, item.victims)]}
+            {"remedy": item.known.argument, "values": dict(item.known.values), "helps": item.victims}
             for item in written.full.settings
         ],
         "decisions": [
@@ -125,3 +119,8 @@ def _plan_document(written: WrittenPlan) -> dict[str, Any]:
         "by_hand": [target.key for target in written.by_hand],
         "verdict_with_exceptions": str(written.verdict),
     }
+
+
+def _step_document(step: Step) -> dict[str, Any]:
+    options = format_options(step.changes)
+    return {"text": step.text, "effort": str(step.effort), "assumes": list(step.assumes), "options": options}
