@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Callable, Collection, Iterator, Mapping
+from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
 from dataclasses import replace
 from functools import cached_property
 from math import inf
@@ -196,11 +196,23 @@ def list_harm(before: Outcomes, after: Outcomes, fixed: Collection[str] = ()) ->
             is_lesser = impact.effect is not Effect.DOWN and (impact.is_downtime or impact.dependency is not None)
             was_hidden = is_lesser and (impact.name in fixed or impact.object in was_down)
             is_new = impact.object.kind == SERVICE and impact.name not in services  # as after a migration
-            if is_harmful and not (is_new or was_hidden or is_route(impact) or impact.object in unmeasured):
+            if not is_harmful or is_new or was_hidden or is_route(impact) or impact.object in unmeasured:
+                continue
+            # A failover ends a long outage of one Service, and may briefly stop the others of its application.
+            longest_s, was_longest_s = _find_longest_s(after, new, impact), _find_longest_s(before, old, impact)
+            if not (impact.is_down and longest_s < was_longest_s / 2):
                 yield _describe(regression, new[impact])
         pending_before, (pending, label) = before.count_pending(kind, fixed)[0], after.count_pending(kind, fixed)
         if pending.total() > pending_before.total():  # which pods stay Pending is random, but not how many
             yield f"pods of {listed(sorted(pending - pending_before), 2)} stay Pending if {label} fails"
+
+
+def _find_longest_s(outcomes: Outcomes, impacts: Iterable[Impact], like: Impact) -> float:
+    """Return the longest outage among the *impacts* of *outcomes* in the application that *like* is about."""
+    find_application = outcomes.judge.applications.of
+    application = find_application(like.object)
+    outages = (impact for impact in impacts if impact.is_down and find_application(impact.object) == application)
+    return max((impact.downtime_s or 0.0 for impact in outages), default=0.0)
 
 
 def _compare_baselines(before: Outcomes, after: Outcomes) -> Iterator[str]:

@@ -148,7 +148,8 @@ def survive(
 
     case = load(*names)
     is_brief = view.is_default_screen and not (advise or out)
-    result = _simulate_with_preview(partial(simulate, case, brief=is_brief, with_plan=bool(out or advise)), view)
+    has_plan = bool(out or advise) and advise is not False
+    result = _simulate_with_preview(partial(simulate, case, brief=is_brief, with_plan=has_plan), view)
     namespace = "" if "-n" in view.input_options else view.namespace
     options = command_words(
         [],

@@ -1,7 +1,6 @@
 """The options that search for fixes, apply them and write them as patches."""
 
 from collections.abc import Sequence
-from dataclasses import replace
 from pathlib import Path
 from typing import TYPE_CHECKING, Annotated
 
@@ -80,9 +79,7 @@ def write_patches(
     The first also names the files *beside* them, which the command has written already. The summary for a pull
     request quotes the *risks*. If there are tried *fixes*, they and the patches become ``plan.yaml``.
     """
-    from gxsim.analysis.advice.cluster_plan import join_plan, prepare_outcomes, with_standings
-    from gxsim.analysis.advice.whole_plan import WholePlan, list_steps
-    from gxsim.analysis.edits.at_source import write_at_source
+    from gxsim.analysis.advice.written_fixes import collect_fixes
     from gxsim.loader.files.reader import PATCHES
     from gxsim.report.common.plan_file import describe_written_plan
     from gxsim.report.failures.pull_request import fix_files
@@ -90,22 +87,17 @@ def write_patches(
     from gxsim.report.page.files import summary, write_texts
     from gxsim.util.units import counted
 
-    change = write_at_source(plan.case if plan else case, patches, plan)
-    if plan and change.verification:
-        plan = replace(plan, after=change.verification.standing)
-    whole = WholePlan()
-    if list_steps(fixes):
-        whole = with_standings(join_plan(fixes, prepare_outcomes(case, plan), plan), plan)
-    written = write_texts(fix_files(patches, change, plan, risks=risks, whole=whole), folder, case, replaces_run=False)
+    collected = collect_fixes(case, patches, plan, fixes)
+    written = write_texts(fix_files(collected, risks), folder, case, replaces_run=False)
     patch_files = [path for path in written if path.parent == folder / PATCHES]
-    instructions = list(source_instructions(change, folder))
+    instructions = list(source_instructions(collected.change, folder))
     if not patch_files:
         instructions = ["No patches written: none of the fixes is a manifest change."]
     if beside:
         instructions = with_location(instructions, folder, summary([*beside, *patch_files], folder))
     elif patch_files:
         instructions.insert(0, f"Written: {folder / PATCHES}/ ({counted(len(patch_files), 'file')})")
-    return [*instructions, *describe_written_plan(whole, folder)]
+    return [*instructions, *describe_written_plan(collected.whole, folder)]
 
 
 def write_plan(result: "CommandResult", case: "Case", folder: Path, *, holds_together: bool = False) -> list[str]:

@@ -7,9 +7,9 @@ from dataclasses import replace
 from pathlib import Path
 from typing import TYPE_CHECKING
 
-from gxsim.analysis.advice.advice_tables import advised_patches, advised_plan
-from gxsim.analysis.advice.settings import plan_loss_settings
-from gxsim.analysis.edits.at_source import write_at_source
+from gxsim.analysis.advice.advice_tables import AdviceTables, advised_patches, advised_plan
+from gxsim.analysis.advice.written_fixes import collect_fixes
+from gxsim.analysis.base.fix_table import list_fixes
 from gxsim.analysis.outage.impact import IMPACTS
 from gxsim.analysis.scenario.result import Result
 from gxsim.analysis.targets.root_causes import ROOT_CAUSES
@@ -37,7 +37,8 @@ def write(result: Result | LossAnswer, folder: str | Path, *, page: bool = True)
     result
         The result of ``run`` or ``lose``.
     folder
-        Receives ``result.json``, ``tables/*.csv`` and, for fixes that change a manifest, ``patches/*.yaml``.
+        Receives ``result.json``, ``tables/*.csv``, the tried fixes as ``plan.yaml`` and the safe ones as
+        ``patches/*.yaml``.
     page
         Also write ``report.html``.
 
@@ -100,8 +101,9 @@ def _write_run(result: Result, folder: str | Path, *, page: bool, loss: LossAnsw
         from gxsim.commands.failures.run.report.page.html import render
 
         texts[PAGE] = render(result, loss)
-    patches, plan = advised_patches(result.advice), advised_plan(result.advice)
-    change = write_at_source(plan.case if plan else result.case, patches, plan)
-    settings = plan_loss_settings(loss.judged, loss.advice, loss.unavailability) if loss and loss.judged else ()
-    texts |= fix_files(patches, change, plan, risks=answer.risks, settings=settings)
+    advice, fixes = result.advice, list_fixes(result.fixes)
+    is_thorough = isinstance(advice, AdviceTables) and advice.advise is True
+    patches, plan = advised_patches(advice), advised_plan(advice)
+    written = collect_fixes(result.case, patches, plan, fixes, checks_all_failures=is_thorough)
+    texts |= fix_files(written, answer.risks)
     return write_texts(texts, Path(folder), result.case)

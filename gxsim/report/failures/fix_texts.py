@@ -9,12 +9,11 @@ from typing import NamedTuple
 from gxsim.analysis.base.fix_locations import FixLocation
 from gxsim.analysis.placement.admission_denials import describe_quota_limits
 from gxsim.analysis.remediation.fixes import NOT_SIMULATED, Objection, ObjectionCode, format_options
-from gxsim.analysis.remediation.plan import Gain, PlannedSetting
+from gxsim.analysis.remediation.plan import Gain
 from gxsim.analysis.remediation.proposal import Proposal
 from gxsim.analysis.remediation.recommendation import Recommendations, RiskFix, Stopgap, Untried
 from gxsim.analysis.remediation.recovery_actions import taint_command
 from gxsim.analysis.remediation.remedy import Remedy
-from gxsim.model.base.object_ref import ObjectRef
 from gxsim.model.k8s.node_names import shorten_node_names
 from gxsim.report.common.advice import WITHOUT_OUTAGE, as_sentence
 from gxsim.report.common.locations import describe_location
@@ -68,13 +67,6 @@ def describe_fixes(recommendations: Recommendations, *, are_numbered: bool = Tru
         blocks.append(FixText(" ".join(as_sentence(sentence) for sentence in sentences if sentence), where, options))
     stopgap = recommendations.stopgap
     return FixTexts(tuple(blocks), (_describe_stopgap(stopgap),) if stopgap else ())
-
-
-def describe_setting(setting: PlannedSetting, subject: ObjectRef) -> FixText:
-    """Word the *setting* of a plan as the fix for the root cause *subject*."""
-    places = (setting.location,) if setting.location else ()
-    fix = RiskFix(Proposal.from_known(setting.known, str(subject)), places, setting.gains[subject])
-    return describe_fixes(Recommendations((fix,))).blocks[0]
 
 
 def summarise_fix(fix: RiskFix) -> tuple[str, str, list[str]]:

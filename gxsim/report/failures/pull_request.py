@@ -4,10 +4,10 @@ from collections.abc import Collection, Iterable, Iterator, Sequence
 from dataclasses import replace
 
 from gxsim.analysis.advice.whole_plan import WholePlan
+from gxsim.analysis.advice.written_fixes import WrittenFixes
 from gxsim.analysis.edits.at_source import SourceChange, WorkloadEdit
-from gxsim.analysis.inputs.edit import Patch
 from gxsim.analysis.remediation.owner_plans import OwnerPlan, split_by_owner
-from gxsim.analysis.remediation.plan import Plan, PlannedSetting, WorkloadFixes
+from gxsim.analysis.remediation.plan import Plan, WorkloadFixes
 from gxsim.loader.files.reader import PATCHES, PLAN
 from gxsim.report.common.patch_files import SUMMARY, SUMMARY_HEADER, patch_files, source_files
 from gxsim.report.common.plan_file import describe_left_out, plan_file, tabulate_standings
@@ -35,34 +35,23 @@ PREVIEW = "Make each change that is marked as a preview at its source: an upgrad
 
 
 def fix_files(
-    patches: Sequence[Patch],
-    change: SourceChange,
-    plan: Plan | None,
-    previews: Sequence[WorkloadFixes] = (),
-    risks: Sequence[Risk] = (),
-    settings: Sequence[PlannedSetting] = (),
-    whole: WholePlan | None = None,
+    written: WrittenFixes, risks: Sequence[Risk] = (), previews: Sequence[WorkloadFixes] = ()
 ) -> dict[str, str]:
     """Return the text of all files with fixes by their paths in the output folder.
 
-    The standings of *plan* must be those of the edited source. *previews* are further steps, which they do not count.
-    The summary quotes those of the *risks* that its edits are for, and lists the steps of the *whole* plan.
+    The summary quotes those of the *risks* that its edits are for. *previews* are further steps, which the standings of
+    the written plan do not count.
     """
-    files = patch_files(patches) | source_files(change) | setting_files(settings) | plan_file(whole or WholePlan())
+    change, settings = written.change, written.settings
+    files = patch_files(written.patches) | source_files(change) | setting_files(settings) | plan_file(written.whole)
     has_source = any(edit.places or (edit.lacks_source and edit.release) for edit in change.edits)
-    if settings or has_source or (whole and whole.steps):
-        files[SUMMARY] = _write_summary(change, plan, previews, risks, settings, whole or WholePlan())
+    if settings or has_source or written.whole.standings:
+        files[SUMMARY] = _write_summary(written, risks, previews)
     return files
 
 
-def _write_summary(
-    change: SourceChange,
-    plan: Plan | None,
-    previews: Sequence[WorkloadFixes],
-    risks: Sequence[Risk],
-    settings: Sequence[PlannedSetting],
-    whole_plan: WholePlan,
-) -> str:
+def _write_summary(written: WrittenFixes, risks: Sequence[Risk], previews: Sequence[WorkloadFixes]) -> str:
+    change, plan, settings, whole_plan = written.change, written.plan, written.settings, written.whole
     shown = (edit for edit in change.edits if edit.places or edit.lacks_source)
     edits = {(edit.workload.kind, str(edit.workload)): edit for edit in shown}
     helped = {key for _, key in edits} | {victim for setting in settings for victim in setting.victims}

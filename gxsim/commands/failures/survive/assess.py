@@ -158,7 +158,9 @@ def assess(case: Case, suite: Suite, options: AssessOptions, sweep: FailureSweep
         survival = _screen_placeholder_nodes(search, judge, options.owner_label)
     else:
         survival = _simulate_failures(search, judge, options)
-    fixes = LazyFixes(partial(find_survival_fixes, survival, sweep), options.advise)
+    fixes = LazyFixes(partial(find_survival_fixes, survival, sweep), options.needs_plan or options.advise)
+    if survival.planning:
+        survival.planning.fixes = fixes  # it was made before the result, so that the sweep could share its runs
     return AssessedCluster(replace(survival, lazy_fixes=fixes), search)
 
 

@@ -8,12 +8,11 @@ from typing import Any, NamedTuple
 from gxsim.analysis.remediation.chooser import Choice, RemedyChooser, list_reason_codes
 from gxsim.analysis.remediation.decisions import Grounds
 from gxsim.analysis.remediation.fixes import Objection, ObjectionCode
-from gxsim.analysis.remediation.plan import Decision, Plan, WorkloadFixes
+from gxsim.analysis.remediation.plan import Decision, Plan
 from gxsim.analysis.remediation.remedy import Remedy
 from gxsim.analysis.targets.assessment import Assessment
 from gxsim.analysis.targets.judge import Status
-from gxsim.analysis.targets.root_causes import ROOT_CAUSES, Harm, RootCause
-from gxsim.model.base.object_ref import ObjectRef
+from gxsim.analysis.targets.root_causes import ROOT_CAUSES, RootCause
 from gxsim.model.base.table import Column, Table, TableSchema
 from gxsim.simulation.dependencies.graph import ENTRY
 
@@ -111,28 +110,6 @@ def group_causes(assessment: Assessment) -> list[CauseGroup]:
         likeness = (cause.status, cause.harm, cause.failure, cause.lead.downtime_s == math.inf, reason)
         groups.setdefault((FAMILIES.get(choice.kind, choice.kind), likeness), []).append((cause, choice))
     return [CauseGroup(*zip(*members, strict=True)) for members in groups.values()]
-
-
-def find_step(plan: Plan, cause: RootCause) -> WorkloadFixes | None:
-    """Return the step of *plan* that changes the object of *cause*, unless lost data or an overload remains."""
-    if cause.harm is Harm.DATA_LOSS:
-        return None
-    if cause.harm is Harm.OVERLOAD and _has_decision(plan, cause, ObjectionCode.SHORT_OF_CPU, ObjectionCode.OVERLOADED):
-        return None
-    for step in plan.steps:
-        if ObjectRef(step.target.kind, step.target.namespace, step.target.name) == cause.object:
-            return step
-    return None
-
-
-def is_unconfirmed(plan: Plan, cause: RootCause) -> bool:
-    """Return True if *plan* cannot end *cause* until the user confirms that its workload can run twice."""
-    return cause.harm is Harm.OUTAGE and _has_decision(plan, cause, ObjectionCode.UNCONFIRMED)
-
-
-def _has_decision(plan: Plan, cause: RootCause, *codes: ObjectionCode) -> bool:
-    decisions = (decision for decision in plan.decisions if decision.name == str(cause.object))
-    return any(objection.code in codes for decision in decisions for objection in decision.grounds.objections)
 
 
 def with_design_decisions(plan: Plan, groups: Iterable[CauseGroup]) -> Plan:

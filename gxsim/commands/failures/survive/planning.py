@@ -6,9 +6,11 @@ from functools import cached_property
 
 from gxsim.analysis.advice.advice_tables import AdviceTables
 from gxsim.analysis.advice.cluster_plan import plan_failures
+from gxsim.analysis.advice.lazy_fixes import LazyFixes
 from gxsim.analysis.advice.scopes import AllFailures
-from gxsim.analysis.advice.settings import plan_settings
+from gxsim.analysis.advice.settings import select_settings
 from gxsim.analysis.advice.trial import Trial
+from gxsim.analysis.base.fix_table import list_fixes
 from gxsim.analysis.outage.damage import Damage
 from gxsim.analysis.remediation.outcomes import Outcomes
 from gxsim.analysis.remediation.plan import Plan, PlannedSetting, WorkloadFixes
@@ -26,7 +28,8 @@ from gxsim.model.spec.suite import Disruption
 class LazyPlan:
     """The plan for the workloads of *namespace*, or of the whole cluster at *start*, computed on first use.
 
-    Its runs end at *horizon_s*. If it *lends_runs*, they are also measured for the tables of ``survive``.
+    Its runs end at *horizon_s*. If it *lends_runs*, they are also measured for the tables of ``survive``. It takes
+    the settings of operators and charts from the *fixes* of that result.
     """
 
     start: SimulationStart
@@ -34,6 +37,7 @@ class LazyPlan:
     suite: Suite = field(default_factory=Suite)
     horizon_s: float | None = None
     lends_runs: bool = False
+    fixes: LazyFixes = field(default_factory=LazyFixes)
 
     @cached_property
     def outcomes(self) -> Outcomes:
@@ -47,8 +51,7 @@ class LazyPlan:
 
     @cached_property
     def _settings(self) -> tuple[PlannedSetting, ...]:
-        causes = self.outcomes.assess(self.namespace).open_causes
-        return plan_settings(self.outcomes, self.outcomes.judge, causes)
+        return select_settings(list_fixes(self.fixes.table), self.outcomes)
 
     def search(self, unscalable: Collection[ObjectTarget] = ()) -> Plan:
         """Compute the plan. The *unscalable* workloads get faster eviction instead, if that meets their target."""

@@ -92,7 +92,7 @@ def survive(
         Once single nodes make the verdict an error, leave out the sets of nodes. Above 1,000 pods, also only screen the
         zones then, unless the suite needs their runs. The default screen of the command does so.
     with_plan : bool, default False
-        Pass True if you will read ``plan``. It then shares its runs, which saves time and changes no result.
+        Pass True if you will read ``plan``. It then shares its runs, and the fixes of all risks are tried.
 
     Returns
     -------

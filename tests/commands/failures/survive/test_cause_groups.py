@@ -1,28 +1,20 @@
 """Root causes that share a remedy are one row of the table ``cause_groups``."""
 
 import json
-from types import SimpleNamespace
 
 import pytest
 from typer.testing import CliRunner
 
 import gxsim
-from gxsim.analysis.remediation.decisions import Grounds
-from gxsim.analysis.remediation.fixes import Objection, ObjectionCode
-from gxsim.analysis.remediation.plan import Decision
 from gxsim.analysis.remediation.remedy import Remedy
-from gxsim.analysis.targets.root_causes import Harm
 from gxsim.cli import app
-from gxsim.commands.failures.survive.cause_groups import find_step
-from gxsim.commands.failures.survive.report.risks import list_planned_risks
 from gxsim.commands.failures.survive.report.user_outages import list_harm_bars
 from gxsim.commands.report.render import render
-from gxsim.model.base.object_ref import ObjectRef
 from gxsim.report.common.outline import build_outline
-from gxsim.report.common.risk import split_risks
 from gxsim.report.failures.applications import targets_sentence
+from gxsim.report.failures.plan import describe_decisions
 from tests.support import builders as b
-from tests.support.answers import assert_fits_screen, risks, screen
+from tests.support.answers import assert_fits_screen, screen
 from tests.support.suites import component, exception, ingress, suite
 
 NODES = [b.node(name, zone=f"zone-{name}") for name in "abc"]
@@ -95,12 +87,9 @@ def test_replicas_on_one_node_are_one_cause_whatever_their_number():
 def test_only_a_planned_fix_is_a_patch():
     objects = [*single("db", build=b.stateful_set), *single("web"), *single("proxy", image="traefik:v3")]
     result = survive(objects, max_downtime="2m")
-    stateful, stateless = result.cause_groups
+    _, stateless = result.cause_groups
     assert stateless.mitigations == (Remedy.REPLICA, Remedy.FASTER_EVICTION)
-    assert not any("patch" in risk.fix for risk in risks(result))
-    assert find_step(result.plan, stateful.first) is None
-    planned = split_risks(list_planned_risks(result, result.plan))
-    assert {risk.short_name for risk in planned if "patch" in risk.fix} == {"web", "proxy"}
+    assert {step.target.name for step in result.plan.steps} == {"web", "proxy"}
 
 
 @pytest.mark.slow
@@ -141,9 +130,9 @@ def test_the_verdict_data_loss_leads_with_the_store():
 
 
 @pytest.mark.slow
-def test_a_block_names_the_confirmation_that_its_patch_awaits():
+def test_the_plan_names_the_confirmation_that_a_patch_awaits():
     result = survive(single("web"), max_downtime="65s")
-    assert "--confirm-replica shop/web" in list_planned_risks(result, result.plan)[0].fix
+    assert "--confirm-replica shop/web" in " ".join(describe_decisions(result.plan))
 
 
 @pytest.mark.slow
@@ -189,15 +178,6 @@ def test_gx_has_six_remedies():
         Remedy.CAPACITY,
     ]
     assert_fits_screen(screen(result))
-
-
-def test_another_patch_of_a_workload_is_no_fix_for_its_remaining_overload():
-    web = ObjectRef("Deployment", "shop", "web")
-    step = SimpleNamespace(target=web)
-    decision = Decision("shop/web", Grounds((Objection(ObjectionCode.SHORT_OF_CPU, "quota"),)), ())
-    plan = SimpleNamespace(steps=[step], decisions=[decision])
-    assert find_step(plan, SimpleNamespace(object=web, harm=Harm.OUTAGE)) is step
-    assert find_step(plan, SimpleNamespace(object=web, harm=Harm.OVERLOAD)) is None
 
 
 @pytest.mark.slow

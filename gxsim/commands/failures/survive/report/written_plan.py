@@ -1,11 +1,12 @@
 """The output of ``survive --out``. The screen, the pull request and result.json all show the same WrittenPlan."""
 
 from collections.abc import Iterator, Sequence
-from dataclasses import replace
+from dataclasses import asdict, replace
 from pathlib import Path
 from typing import Any
 
 from gxsim.analysis.advice.whole_plan import Step
+from gxsim.analysis.advice.written_fixes import WrittenFixes
 from gxsim.analysis.base.change import format_options
 from gxsim.analysis.remediation.plan import Standing
 from gxsim.commands.failures.survive.report.plan_summary import with_plan_summary
@@ -65,9 +66,8 @@ def _explain_fallbacks(written: WrittenPlan) -> Iterator[str]:
 
 def plan_files(result: Survival, written: WrittenPlan) -> dict[str, str]:
     """Return the text of the plan, its patches, source edits and proposed exceptions by their paths."""
-    full = written.full
-    risks = list_risks(result)
-    files = fix_files(full.patches, written.change, written.plan, written.previews, risks, full.settings, written.whole)
+    fixes = WrittenFixes(written.full.patches, written.change, written.plan, written.full.settings, written.whole)
+    files = fix_files(fixes, list_risks(result), written.previews)
     if written.exceptions:
         files[EXCEPTIONS] = format_proposed_suite(written.exceptions)
     return files
@@ -98,7 +98,7 @@ def _plan_document(written: WrittenPlan) -> dict[str, Any]:
     }
     changes = (change for step in plan.steps for change in step.changes)
     return {
-        **{name: standing._asdict() if standing else None for name, standing in standings.items()},
+        **{name: _standing_document(standing) for name, standing in standings.items()},
         "steps": [_step_document(step) for step in written.whole.steps],
         "left_out": [_step_document(step) | {"why": str(objection)} for step, objection in written.whole.left_out],
         "new_nodes": len(plan.new_nodes),
@@ -119,6 +119,12 @@ def _plan_document(written: WrittenPlan) -> dict[str, Any]:
         "by_hand": [target.key for target in written.by_hand],
         "verdict_with_exceptions": str(written.verdict),
     }
+
+
+def _standing_document(standing: Standing | None) -> dict[str, Any] | None:
+    if standing is None:
+        return None
+    return standing._asdict() | {"totals": asdict(standing.totals) if standing.totals else None}
 
 
 def _step_document(step: Step) -> dict[str, Any]:
