@@ -19,7 +19,7 @@ from gxsim.analysis.advice.trial import Trial
 from gxsim.analysis.advice.trial_checks import ClusterBefore, ClusterChecks, Setback
 from gxsim.analysis.advice.try_fix import join_changes
 from gxsim.analysis.base.change import Change
-from gxsim.analysis.base.fix_table import Effort, Fix, Label
+from gxsim.analysis.base.fix_table import Effort, Fix, Label, list_measured_objects
 from gxsim.analysis.placement.admission_denials import describe_quota_limits
 from gxsim.analysis.remediation.causes import Unavailability
 from gxsim.analysis.remediation.fixes import Objection, ObjectionCode, find_copied_node, list_new_nodes
@@ -36,12 +36,16 @@ MAX_LEFT_OUT = 4  # each takes a bisection; after these, the plan ends before th
 
 @dataclass(frozen=True, slots=True)
 class Step:
-    """One step of a plan: its *text*, the *changes* that simulate it, its *effort* and what it *assumes*."""
+    """One step of a plan: its *text*, the *changes* that simulate it, its *effort* and what it *assumes*.
+
+    It *helps* the objects with these keys, if it is for any.
+    """
 
     text: str
     changes: tuple[Change, ...]
     effort: Effort = Effort.SETTING
     assumes: tuple[str, ...] = ()
+    helps: tuple[str, ...] = ()
 
 
 class LeftOutStep(NamedTuple):
@@ -83,7 +87,11 @@ class WholePlan:
 
 def list_steps(fixes: Iterable[Fix]) -> list[Step]:
     """Return a step for each of *fixes* that was tried, and helps."""
-    return [Step(str(fix.text), fix.changes, fix.effort, fix.assumes) for fix in fixes if fix.label is Label.FIX]
+    return [
+        Step(str(fix.text), fix.changes, fix.effort, fix.assumes, tuple(list_measured_objects(fix)))
+        for fix in fixes
+        if fix.label is Label.FIX
+    ]
 
 
 def build_whole_plan(steps: Sequence[Step], before: Outcomes | None) -> WholePlan:

@@ -13,7 +13,7 @@ from gxsim.report.common.document import API_VERSION
 from gxsim.report.common.patch_files import format_suggestion
 from gxsim.report.text.grid import Grid, Heading, row
 from gxsim.util.sentences import Option
-from gxsim.util.units import counted
+from gxsim.util.units import counted, listed
 
 USAGE = (
     "To simulate these steps, pass this file or its folder to any gxsim command with --apply.",
@@ -56,7 +56,11 @@ def tabulate_standings(standings: Standings) -> Grid:
 def describe_left_out(plan: WholePlan) -> Iterator[str]:
     """Yield sentences on each tried fix that *plan* lacks, and on the reason."""
     for step, objection in plan.left_out:
-        yield f"The plan leaves out this fix, which failed together with the earlier ones ({objection}): {step.text}"
+        why = f"which failed together with the earlier ones ({objection})"
+        if step.helps:
+            yield f"The plan leaves out the fix for {listed(step.helps, 2)}, {why}."
+        else:
+            yield f"The plan leaves out this fix, {why}: {step.text}"
 
 
 def _step_fields(step: Step) -> dict[str, Any]:
