@@ -187,6 +187,7 @@ class Adviser:
             Candidate.from_proposal(first.rename(keys), cluster, places),
             changes=join_changes(part.changes for part in parts) if parts[0].changes else (),
             assumes=tuple(dict.fromkeys(text for part in parts for text in part.assumes)),
+            commands=tuple(dict.fromkeys(command for part in parts for command in part.commands)),
             workloads=frozenset[str]().union(*(part.workloads for part in parts)),
         )
 

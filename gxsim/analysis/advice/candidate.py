@@ -94,6 +94,7 @@ class Candidate:
             effort=Effort.MIGRATION if known and known.entry.is_migration else Effort.SETTING,
             assumes=tuple(assumes),
             places=tuple(places),
+            commands=tuple(command for step in steps for command in step.commands),
             workloads=frozenset(workloads),
             label=Label.NEEDS if proposal.remedy in ASKS_FOR_INPUT else Label.TO_DO,
             obstacle=known.obstacle if known else "",

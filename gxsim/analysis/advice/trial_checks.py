@@ -1,7 +1,7 @@
 """The checks of ``try_fix`` on a changed cluster: do its pods run, and does any other failure get worse?"""
 
-from collections import Counter
-from collections.abc import Callable, Collection, Iterator, Sequence
+from collections import Counter, defaultdict
+from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from dataclasses import replace
 from functools import cached_property, partial
 from types import MappingProxyType
@@ -11,6 +11,7 @@ from gxsim.analysis.advice.candidate import Candidate
 from gxsim.analysis.advice.plan_nodes import find_nodes_against_preemption, find_nodes_for_failures, find_nodes_for_pods
 from gxsim.analysis.advice.question import ChangedCluster, Question
 from gxsim.analysis.advice.trial import ANY_KIND, Trial
+from gxsim.analysis.base.fix_table import Effort
 from gxsim.analysis.gaps.assumed_cluster import has_assumed_nodes
 from gxsim.analysis.inputs.input_summary import rejected_pods_table
 from gxsim.analysis.inputs.rollout_notes import STALLED
@@ -28,11 +29,12 @@ from gxsim.kube.scheduler import trial_state
 from gxsim.kube.state import PENDING
 from gxsim.loader.scenario.targets import ObjectTarget
 from gxsim.model.catalogue.reservations import is_placeholder
-from gxsim.model.k8s.names import split_key
+from gxsim.model.k8s.names import namespace_in, split_key
 from gxsim.model.k8s.pod import PodAffinity
 from gxsim.simulation.dependencies.workloads import BATCH_KINDS
 
 LONGER_FACTOR = 1.1
+CLAIM_RESOURCES = ("persistentvolumeclaims", "requests.storage")  # of a quota, also behind the name of a StorageClass
 MAX_RECEIVERS = 4  # nodes with new pods whose failure is rescheduled, besides the fullest
 
 
@@ -46,6 +48,7 @@ class Setback(NamedTuple):
     workloads: frozenset[str] = frozenset()
     find_nodes: Callable[[], Sequence[str]] = tuple
     quotas: RequiredQuotas = MappingProxyType({})
+    quotas_by_candidate: Mapping[Candidate, RequiredQuotas] = MappingProxyType({})
 
 
 class ClusterBefore:
@@ -94,8 +97,21 @@ class ClusterChecks:
     def _check_quotas(self) -> Setback | None:
         required, before = find_required_quotas(self._new.start.state), self._before.required_quotas
         if short := {quota: limits for quota, limits in required.items() if limits != before.get(quota)}:
-            return Setback(Objection(ObjectionCode.QUOTA_FULL), quotas=short)
+            shares = {candidate: self._select_limits(short, candidate) for candidate in self._candidates}
+            return Setback(Objection(ObjectionCode.QUOTA_FULL), quotas=short, quotas_by_candidate=shares)
         return None
+
+    def _select_limits(self, quotas: RequiredQuotas, candidate: Candidate) -> RequiredQuotas:
+        """Return the limits among *quotas* that the new pods of *candidate* count against."""
+        state, namespaces = self._old.start.state, set(map(namespace_in, candidate.workloads))
+        pods = (pod for target in _as_targets(candidate.workloads) for pod in self._old.list_pods(target))
+        adds_claims = candidate.effort is Effort.MIGRATION or any(state.template_of(pod).claims for pod in pods)
+        selected = {}
+        for quota, limits in quotas.items():
+            used = {name: limit for name, limit in limits.items() if adds_claims or not name.endswith(CLAIM_RESOURCES)}
+            if used and namespace_in(quota) in namespaces:
+                selected[quota] = used
+        return selected
 
     def _check_ready(self) -> Setback | None:
         unready = set(_count_unready(self._new) - _count_unready(self._old))
@@ -210,10 +226,13 @@ class ClusterChecks:
         A moved pod takes its risks to its new node. What begins in such a pod is left to the checks above.
         """
         known = {vertex.key for vertex in self._before.sweep.classifier.graph.vertices}
-        was_down_s = {impact.object: impact.downtime_s or 0.0 for impact in before if impact.is_down}
+        was_down_s = defaultdict[str, float](float)
+        for impact in (impact for impact in before if impact.is_down):
+            for key in (impact.name, *(workload.key for workload in self._before.applications.workloads(impact.object))):
+                was_down_s[key] = max(was_down_s[key], impact.downtime_s or 0.0)
         for _, impact in find_regressions(before, after):
             # An outage hides lesser harm, and the recovery from a long one varies by more than the usual noise.
-            if impact.is_downtime and (impact.downtime_s or 0.0) < LONGER_FACTOR * was_down_s.get(impact.object, 0.0):
+            if impact.is_downtime and (impact.downtime_s or 0.0) < LONGER_FACTOR * was_down_s[impact.name]:
                 continue
             is_severe = impact.is_felt or impact.is_overload or (impact.loses_files and impact.verdict.is_error)
             if not is_severe or is_route(impact) or str(impact.root_object) not in known:

@@ -31,7 +31,6 @@ from gxsim.analysis.remediation.proposal import MAX_CANDIDATES
 from gxsim.analysis.runs.work_budget import WorkBudget, is_large_cluster
 from gxsim.analysis.targets.root_causes import ROOT_CAUSES
 from gxsim.errors import ScenarioError
-from gxsim.model.k8s.names import namespace_in
 from gxsim.util.progress import SIMULATE, step
 from gxsim.util.sentences import Option, Sentence
 
@@ -327,10 +326,9 @@ def _supply(group: Sequence[Attempt], setback: Setback, *, shares_nodes: bool) -
     Several attempts get nodes only if it *shares_nodes*, because each must otherwise show how many it needs alone.
     """
     changes = _join_changes(group)
-    for quota, limits in setback.quotas.items():
-        for attempt in group:
-            if len(group) == 1 or namespace_in(quota) in map(namespace_in, attempt.candidate.workloads):
-                attempt.raise_quotas({quota: limits})
+    for attempt in group:
+        own_quotas = setback.quotas_by_candidate.get(attempt.candidate, {})
+        attempt.raise_quotas(setback.quotas if len(group) == 1 else own_quotas)
     if not setback.quotas and (shares_nodes or len(group) == 1) and (likes := setback.find_nodes()):
         blamed = [attempt for attempt in group if attempt.candidate.workloads & setback.workloads]
         last = (blamed or [attempt for attempt in group if attempt.candidate.workloads] or group)[-1]

@@ -79,6 +79,7 @@ class Proposal(TypedCell):
     moves: "ClearingMoves | None" = None
     hint: str = ""
     edits: tuple[Change, ...] = field(default=(), compare=False)
+    commands: tuple[Command, ...] = field(default=(), compare=False)  # those that carry out this step
     fallbacks: tuple["Proposal", ...] = field(default=(), compare=False)
 
     @classmethod
@@ -313,12 +314,14 @@ class DrainRemedy(TypedCell):
         """Return the same advice for the blocked workload *subject*, in the form that a trial takes."""
         if self.proposal:
             return self.proposal
-        proposal = Proposal.from_text(self._action, subject)
-        return replace(proposal, patches=self.patches, edits=(*self.switch, *self.edits), conditions=self.conditions)
-
-    @property
-    def _action(self) -> str:
-        return Sentence(self.text, " (", self.command, ")") if self.command else self.text
+        return replace(
+            Proposal.from_text(self.text, subject),
+            patches=self.patches,
+            edits=(*self.switch, *self.edits),
+            conditions=self.conditions,
+            commands=(self.command,) if self.command else (),
+        )
 
     def __str__(self) -> str:
-        return join_sentences([self._action, *self.conditions], "; ")
+        action = Sentence(self.text, " (", self.command, ")") if self.command else self.text
+        return join_sentences([action, *self.conditions], "; ")
