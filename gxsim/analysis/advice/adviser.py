@@ -18,12 +18,15 @@ from gxsim.analysis.remediation.chooser import (
     RemedyChooser,
     list_reason_codes,
     propose_for_errors,
-    propose_for_luck,
     propose_for_root_cause,
     propose_for_standbys,
     propose_for_timeout,
 )
-from gxsim.analysis.remediation.effect_remedies import propose_for_effect, propose_for_orphaned_webhook
+from gxsim.analysis.remediation.effect_remedies import (
+    propose_for_effect,
+    propose_for_orphaned_webhook,
+    propose_for_traffic_policy,
+)
 from gxsim.analysis.remediation.fixes import Objection, ObjectionCode, ambiguous_workloads
 from gxsim.analysis.remediation.plan import Gain
 from gxsim.analysis.remediation.preemption import propose_for_preemption
@@ -35,7 +38,6 @@ from gxsim.analysis.remediation.store_declarations import propose_for_question, 
 from gxsim.analysis.runs.preemption import Preemptor
 from gxsim.analysis.runs.races import Outcome
 from gxsim.analysis.runs.runner import SimulationStart
-from gxsim.analysis.targets.assessment import Assessment
 from gxsim.analysis.targets.judge import Judge
 from gxsim.analysis.targets.root_causes import (
     Harm,
@@ -84,6 +86,7 @@ OUTSIDE_MANIFESTS = frozenset(
         Remedy.FASTER_REROUTING,
         Remedy.FASTER_CHECKS,
         Remedy.LOWER_TTL,
+        Remedy.SHORTER_TTL,
         Remedy.RETRIES,
         Remedy.NODES,
         Remedy.NODE_FOR_VICTIM,
@@ -150,10 +153,6 @@ class Adviser:
                 proposals = tuple(proposal for proposal in proposals if not _changes_placement(proposal))
             self._proposals[id(trouble)] = trouble, proposals or (self._propose_last_resort(cause),)
         return self._proposals[id(trouble)][1]
-
-    def propose_for_cluster(self, assessment: Assessment) -> list[Proposal]:
-        """Return the proposals that belong to no root cause: the rules without which a target is met only by luck."""
-        return list(propose_for_luck(assessment.lucky))
 
     def list_candidates(self, troubles: Sequence[Trouble]) -> list[Candidate]:
         """Return what to try for *troubles*, which share a cause and a fix. Each candidate has the changes for all."""
@@ -290,6 +289,7 @@ class Adviser:
             yield Proposal.from_known(known, str(cause.object))
         yield from propose_for_standbys(self._state, (judgement.impact for judgement in cause.judgements))
         yield from filter(None, map(propose_for_timeout, cause.own))
+        yield from filter(None, (propose_for_traffic_policy(judgement.impact) for judgement in cause.own))
         if proposal := propose_for_root_cause(impact) or propose_for_effect(impact) or propose_for_question(impact):
             yield proposal
         choice = self._chooser.choose(cause)

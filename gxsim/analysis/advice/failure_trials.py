@@ -72,15 +72,23 @@ class Event:
 
 
 class _Watch(NamedTuple):
-    """The names of the *victims* of a finding, and of the *roots* in which their harm begins."""
+    """The names of the *victims* of a finding, and of the *roots* in which their harm begins.
+
+    The nodes of the *placed* ones decide which failure is repeated.
+    """
 
     victims: frozenset[str]
     roots: frozenset[str]
+    placed: frozenset[str]
     lead: Impact
     failures: tuple[tuple[str, ...], ...]  # the names of the nodes that fail together, worst first
     is_zonal: bool
     hits_victims: bool  # False if they only depend on something on those nodes, such as a copy of their volume
     bystanders: frozenset[str] = frozenset()  # victims only because a fix changes them too
+
+    def including(self, others: frozenset[str]) -> "_Watch":
+        victims, roots, placed = self.victims | others, self.roots | others, self.placed | others
+        return self._replace(victims=victims, roots=roots, placed=placed, bystanders=others)
 
 
 class FailureTrials:
@@ -99,11 +107,13 @@ class FailureTrials:
         self.assessment, self.start, self.event = assessment, start, event
         self.sweep = sweep or FailureSweep(start, tolerance=assessment.judge.suite.error_tolerance)
         self._watches: dict[Measure, _Watch] = {}
+        self._readers: dict[Measure, Callable[[FailureSweep], float]] = {}
+        self._values: dict[Measure, float] = {}  # of the readers, in the unchanged cluster
 
     @cached_property
     def question(self) -> Question:
         """The question of a command that has no other findings."""
-        reply = Reply(tables_by_name(root_causes_table(self.assessment.root_causes)))
+        reply = Reply(tables_by_name(root_causes_table(self.assessment.root_causes)), measured=self._values)
         reply = _as_reply(self.event.outcome) if self.event else reply
         return Question(self.start.case, reply, self._ask, start=self.start, sweep=self.sweep, can_advise=True)
 
@@ -117,23 +127,30 @@ class FailureTrials:
         describe_gain = partial(self._describe_gain, measures[0])
         return Finding(tuple(subjects), tuple(dict.fromkeys(filter(None, measures))), candidates, describe_gain)
 
+    def track(self, measure: Measure, value: float, read: Callable[[FailureSweep], float]) -> Measure:
+        """Let the trials of a sweep *read* a *measure* that belongs to no root cause, and has this *value* now."""
+        self._values[measure], self._readers[measure] = value, read
+        return measure
+
     def _watch(self, trouble: RootCause | Impact) -> Measure | None:
         measure, judge, state = self._choose_measure(trouble), self.assessment.judge, self.start.state
         if measure is None or state.cluster.has_placeholder_nodes:
             return None
-        impacts, origins = [trouble], []
+        impacts, origins, is_indirect = [trouble], [], False
         if isinstance(trouble, RootCause):
             suffered = focus_on_victim(judge, trouble)
             impacts, origins = [item.impact for item in (*suffered.own, *trouble.own)], [trouble.object]
+            is_indirect = suffered.object != trouble.object
         if self.event and self.event.can_show and not self.event.can_show(impacts[0]):
             return None
         victims = list_keys(judge, [*origins, *(impact.object for impact in impacts)])
         roots = victims | {str(impact.root_object) for impact in impacts}
         failures = self._list_failures(trouble)
-        hits_victims = bool(failures) and not _find_hosts(state, victims).isdisjoint(failures[0].nodes)
+        placed = list_keys(judge, origins) if is_indirect else victims  # a client's own node is another cause
+        hits_victims = bool(failures) and not _find_hosts(state, placed).isdisjoint(failures[0].nodes)
         names = tuple(tuple(map(state.node_name, failure.nodes)) for failure in failures)
         is_zonal = bool(failures) and failures[0].is_zonal
-        self._watches[measure] = _Watch(victims, roots, impacts[0], names, is_zonal, hits_victims)
+        self._watches[measure] = _Watch(victims, roots, placed, impacts[0], names, is_zonal, hits_victims)
         return measure
 
     def _choose_measure(self, trouble: RootCause | Impact) -> Measure | None:
@@ -183,7 +200,8 @@ class FailureTrials:
                 if measure in leading or len(sweep.simulated.keys() | failures) <= MAX_RUNS:
                     damages = map(sweep.evaluate, failures)
                     measured[measure] = _find_worst([_read(item.impacts, watch, measure) for item in damages])
-        return measured
+        tracked = (measure for finding in changed.findings for measure in finding.measures if measure in self._readers)
+        return measured | {measure: self._readers[measure](sweep) for measure in tracked}
 
     def _list_watches(self, changed: ChangedCluster) -> Iterable[tuple[Measure, _Watch]]:
         """Yield the measures to read in *changed*. A migration is measured on its new store as well."""
@@ -197,7 +215,7 @@ class FailureTrials:
                 others = (
                     frozenset(replaced | new) - watch.victims if measure == finding.measures[0] else frozenset[str]()
                 )
-                watch = watch._replace(victims=watch.victims | others, roots=watch.roots | others, bystanders=others)
+                watch = watch.including(others)
                 yield measure, watch._replace(failures=watch.failures[:1]) if moves_pods else watch
 
     def _list_new_objects(self, changed: ChangedCluster, namespaces: Collection[str]) -> set[str]:
@@ -209,7 +227,7 @@ class FailureTrials:
         if not watch.hits_victims:
             return None
         state, hit = changed.start.state, set(watch.failures[0])
-        if set(map(state.node_name, _find_hosts(state, watch.victims))) <= hit:
+        if set(map(state.node_name, _find_hosts(state, watch.placed))) <= hit:
             return None
         failure = _choose_failures(changed.sweep, watch)[0]
         return None if hit.issuperset(map(state.node_name, failure.nodes)) else failure
@@ -305,7 +323,7 @@ def _choose_failures(sweep: FailureSweep, watch: _Watch) -> list[Failure]:
     """Return the failure that the graph shows to be worst for the victims, and then the others of *watch*."""
     state = sweep.start.state
     originals = [state.node_index[nodes[0]] for nodes in watch.failures]
-    hosts = _find_hosts(state, watch.victims) if watch.hits_victims else set()
+    hosts = _find_hosts(state, watch.placed) if watch.hits_victims else set()
     hit = {state.node_index[name] for name in watch.failures[0]}
     rows = sorted(hosts or originals[:1], key=lambda row: (row not in hit, row))
     zones = (

@@ -83,6 +83,8 @@ def find_stopgap(
         failure = event or find_worst_failure(state, cause)
         workloads = {vertex.key for vertex in judge.applications.workloads(cause.object)}
         pods = [pod for pod in pods_on_nodes(state, failure.nodes) if pod_workload_key(state, pod) in workloads]
+        if before_s < inf and not any(state.template_of(pod).claims for pod in pods):
+            continue  # Kubernetes replaces such a pod about as soon as someone could power off its node
         if len(failure.nodes) == 1 and pods and all(can_use_new_node(state, pod) for pod in pods):
             if would_lose_data(state, pods_on_nodes(state, failure.nodes)):
                 continue

@@ -228,7 +228,10 @@ class ClusterChecks:
         known = {vertex.key for vertex in self._before.sweep.classifier.graph.vertices}
         was_down_s = defaultdict[str, float](float)
         for impact in (impact for impact in before if impact.is_down):
-            for key in (impact.name, *(workload.key for workload in self._before.applications.workloads(impact.object))):
+            for key in (
+                impact.name,
+                *(workload.key for workload in self._before.applications.workloads(impact.object)),
+            ):
                 was_down_s[key] = max(was_down_s[key], impact.downtime_s or 0.0)
         for _, impact in find_regressions(before, after):
             # An outage hides lesser harm, and the recovery from a long one varies by more than the usual noise.

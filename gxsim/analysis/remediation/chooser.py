@@ -9,13 +9,14 @@ from collections import defaultdict
 from collections.abc import Collection, Iterable, Iterator, Sequence
 from dataclasses import replace
 from enum import Enum
-from functools import cached_property
+from functools import cached_property, reduce
 from itertools import chain
 from typing import NamedTuple
 
 from gxsim.analysis.outage.effects import Effect, ErrorCause, FailedConnections, Overloaded, Pauses
-from gxsim.analysis.outage.impact import Impact, is_election
+from gxsim.analysis.outage.impact import Impact, is_election, is_route
 from gxsim.analysis.outage.quorum_loss import find_stores_without_quorum
+from gxsim.analysis.outage.roles import affects_only_reads
 from gxsim.analysis.remediation.causes import (
     TooFewPods,
     Unavailability,
@@ -25,7 +26,7 @@ from gxsim.analysis.remediation.causes import (
     find_worst_failure,
 )
 from gxsim.analysis.remediation.control_plane import choose_control_plane_size
-from gxsim.analysis.remediation.fixes import TOPOLOGY_KEYS, ZONE_CONDITION, ObjectionCode
+from gxsim.analysis.remediation.fixes import TOPOLOGY_KEYS, ZONE_CONDITION, ObjectionCode, Shorthand
 from gxsim.analysis.remediation.proposal import Proposal
 from gxsim.analysis.remediation.propose import (
     propose_control_plane,
@@ -33,9 +34,11 @@ from gxsim.analysis.remediation.propose import (
     propose_fix,
     propose_for_overload,
     propose_for_target,
+    propose_shorter_ttl,
+    with_owner_scaled,
 )
 from gxsim.analysis.remediation.remedy import Remedy
-from gxsim.analysis.remediation.safety import NEEDS_REPLICATION
+from gxsim.analysis.remediation.safety import NEEDS_REPLICATION, check_fixes
 from gxsim.analysis.remediation.unblock import Unblocker, WorkloadUnblocker
 from gxsim.analysis.remediation.unready_pods import propose_for_unready
 from gxsim.analysis.runs.reschedule import NodeDisruption, pods_on_nodes
@@ -48,9 +51,12 @@ from gxsim.kube.kubelet.node_local_data import find_misplaced_data
 from gxsim.kube.scheduler import Framework
 from gxsim.kube.state import PENDING, ClusterState, pod_workload_key
 from gxsim.loader.case import Case
+from gxsim.loader.scenario.targets import ObjectTarget
+from gxsim.model.base.object_ref import ObjectRef
 from gxsim.model.k8s.fit_error import CAPACITY_CONSTRAINTS
 from gxsim.model.k8s.hpa import KEDA_BOUNDS
 from gxsim.model.k8s.node import zone_of
+from gxsim.model.spec.model import Model
 from gxsim.model.spec.suite import Disruption
 from gxsim.simulation.dependencies.entry_nodes import entry_nodes
 from gxsim.simulation.dependencies.graph import ENTRY, WRONG_ADDRESS, Vertex
@@ -229,6 +235,8 @@ class RemedyChooser:
             return Choice(Remedy.CPU if impact.payload.overload.cause.resource.is_cpu else Remedy.CAPACITY, proposal)
         if isinstance(impact.payload, FailedConnections):
             return classify_proposal(propose_for_errors(impact))
+        if affects_only_reads(impact) and (standby := self._propose_second_standby(cause)):
+            return Choice(Remedy.SPARE_MEMBER, standby)
         choice = _choose_plainly(Remedy.UNKNOWN, cause)
         if cause.harm is Harm.OUTAGE and impact.effect in (Effect.DOWN, Effect.AT_RISK):
             choice = self._choose_for_outage(cause, codes) or choice
@@ -275,6 +283,13 @@ class RemedyChooser:
             return self._get_unblocker(NodeDisruption.FAILURE).propose(stranded, state.pending_pods())
         return propose_for_unready(state, self._case, pod)
 
+    def _propose_second_standby(self, cause: RootCause) -> Proposal | None:
+        """Return a third member for a store whose only standby serves the reads."""
+        workload = next(map(self._applications.find_workload, self._applications.workloads(cause.object)), None)
+        if workload is None or workload.replicas != 2:
+            return None
+        return with_owner_scaled(Proposal(Remedy.SECOND_STANDBY, workload.key, {"members": "3"}), workload, 3)
+
     def _propose_for_weakness(self, weakness: Weakness, cause: RootCause) -> Proposal:
         if weakness is Weakness.CONTROL_PLANE:
             is_zonal = self._event.is_zonal if self._event else cause.failure is Disruption.ZONE
@@ -285,6 +300,8 @@ class RemedyChooser:
             return propose_control_plane(size=choose_control_plane_size(len(members), len(failed)))
         if weakness is Weakness.STATIC_DNS:
             return propose_dns_checks(cause.object.name, self._case.model)
+        if weakness is Weakness.SLOW_REROUTING and (shorter_ttl := propose_shorter_ttl(self._case.model)):
+            return shorter_ttl.or_else(Proposal(Remedy.FASTER_CHECKS))
         return Proposal(BY_WEAKNESS[weakness], cause.object.name if cause.object.kind == ENTRY else str(cause.object))
 
     def _find_unschedulable(self, cause: RootCause) -> Unschedulable | None:
@@ -421,6 +438,8 @@ class RemedyChooser:
         """Return the pods that the object of *cause* cannot spare in its worst failure."""
         is_zonal = cause.failure is Disruption.ZONE
         vertices = [judgement.impact.vertex for judgement in cause.own or cause.dependants]
+        if not cause.own and all(is_route(judgement.impact) for judgement in cause.dependants):
+            vertices = [*self._applications.workloads(cause.object), *vertices]  # a proxy outside the namespace
         stops_pod = ReasonCode.ABOUT_POD in list_reason_codes(cause.lead.impact.reason)
         is_pod_fault = stops_pod and not (self._event or cause.failed)  # of a Scenario
         if cause.failure is Disruption.DRAIN or is_pod_fault:  # a drain evicts every pod, but one at a time
@@ -518,22 +537,41 @@ def propose_for_root_cause(impact: Impact) -> Proposal | None:
     return Proposal(Remedy.ALLOW_TRAFFIC) if root and is_policy(root.qualified_name) else None
 
 
-def propose_for_luck(lucky: Sequence[Luck]) -> Iterator[Proposal]:
-    """Yield one remedy for each kind of rule that is missing. A rule for zones covers nodes too."""
-    scalers: dict[str, list[str]] = {}
-    for hpa in {luck.workload: luck.hpa for luck in lucky if luck.hpa}.values():
-        owner = hpa.keda_owner
-        scalers.setdefault(owner.kind if owner else "HPA", []).append(owner.name if owner else hpa.key)
-    for kind, names in sorted(scalers.items()):
+def propose_for_luck(lucky: Sequence[Luck], state: ClusterState, model: Model) -> Proposal:
+    """Return a step for each kind of rule that is missing. A rule for zones covers nodes too."""
+    scaled: dict[str, dict[ObjectRef, str]] = {}  # by the kind of autoscaler
+    spread: dict[ObjectRef, Remedy] = {}
+    for luck in sorted(lucky, key=lambda luck: luck.failure is Disruption.ZONE):
+        if luck.hpa:
+            owner = luck.hpa.keda_owner
+            scaled.setdefault(owner.kind if owner else "HPA", {})[luck.workload] = owner.name if owner else luck.hpa.key
+        if luck.is_unspread:
+            spread[luck.workload] = Remedy.ZONE_SPREAD if luck.failure is Disruption.ZONE else Remedy.SPREAD
+    steps = []
+    for kind, names in sorted(scaled.items()):
         field = ".".join(KEDA_BOUNDS[kind]["minReplicas"]) if kind in KEDA_BOUNDS else "minReplicas"
         details = {"kind": kind, "field": field, "replicas": str(MIN_REDUNDANT)}
-        yield Proposal(Remedy.MIN_REPLICAS, listed(names, 2), details)
-    unspread = {str(luck.workload): Remedy.SPREAD for luck in lucky if luck.is_unspread}
-    zonal = (luck for luck in lucky if luck.is_unspread and luck.failure is Disruption.ZONE)
-    unspread |= {str(luck.workload): Remedy.ZONE_SPREAD for luck in zonal}
-    for spread in (Remedy.ZONE_SPREAD, Remedy.SPREAD):
-        if names := [name for name in unspread if unspread[name] is spread]:
-            yield Proposal(Remedy.SPREAD_RULE, listed(names, 2), {"key": TOPOLOGY_KEYS[spread]})
+        step = Proposal(Remedy.MIN_REPLICAS, listed(list(names.values()), 2), details)
+        steps.append(_with_safe_fixes(step, Remedy.REPLICA, list(names), state, model))
+    for remedy in (Remedy.ZONE_SPREAD, Remedy.SPREAD):
+        if workloads := [workload for workload in spread if spread[workload] is remedy]:
+            step = Proposal(Remedy.SPREAD_RULE, listed(list(map(str, workloads)), 2), {"key": TOPOLOGY_KEYS[remedy]})
+            steps.append(_with_safe_fixes(step, remedy, workloads, state, model))
+    return reduce(Proposal.followed_by, steps)
+
+
+def _with_safe_fixes(
+    step: Proposal, remedy: Remedy, workloads: Sequence[ObjectRef], state: ClusterState, model: Model
+) -> Proposal:
+    """Give *step* the options that apply *remedy* to all *workloads*, or else say why that is unsafe for one."""
+    pods = {pod_workload_key(state, pod): pod for pod in state.bound_pods().tolist()}
+    fixes = [
+        Shorthand(remedy, ObjectTarget(kind=ref.kind, name=ref.name, namespace=ref.namespace)) for ref in workloads
+    ]
+    for fix in fixes:
+        if objection := check_fixes(state, model, [fix], pods[fix.target.key]):
+            return replace(step, conditions=(f"take care with {fix.target.key}, because {objection}",))
+    return replace(step, fixes=tuple(fixes))
 
 
 def propose_for_timeout(judgement: Judgement) -> Proposal | None:
@@ -554,7 +592,8 @@ def propose_for_standbys(state: ClusterState, impacts: Iterable[Impact]) -> list
     for store in find_stores_without_quorum(state, impacts):
         members = member_count(state, store)
         if store.rules.count_sync_replicas() == members - 1 > 0:
-            proposals.append(Proposal(Remedy.SPARE_MEMBER, store.name, {"members": str(members + 1)}))
+            proposal = Proposal(Remedy.SPARE_MEMBER, store.name, {"members": str(members + 1)})
+            proposals.append(with_owner_scaled(proposal, state.owners[store.members[0]].workload, members + 1))
     return proposals
 
 

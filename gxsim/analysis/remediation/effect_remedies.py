@@ -4,12 +4,15 @@ from gxsim.analysis.base.verdict import Verdict
 from gxsim.analysis.outage.effects import Effect, TrafficProblem, UnsimulatedRequests
 from gxsim.analysis.outage.impact import Impact, is_route
 from gxsim.analysis.outage.slow_etcd import MAX_FSYNC_S
+from gxsim.analysis.remediation.changes import set_field
 from gxsim.analysis.remediation.proposal import Proposal
+from gxsim.analysis.remediation.remedy import Remedy
 from gxsim.analysis.state.reported_trouble import describe_next_step
 from gxsim.kube.controllers.admission.admission import find_orphaned_webhook_denial
 from gxsim.kube.state import ClusterState
 from gxsim.kube.state.ownership import owners_with_key
 from gxsim.model.base.object_ref import ObjectRef
+from gxsim.simulation.dependencies.graph import SERVICE
 from gxsim.simulation.reasons import Reason, ReasonCode, list_reasons
 from gxsim.util.units import human_duration
 
@@ -32,6 +35,7 @@ ACTIONS = {
     ),
     Effect.NO_PODS: "correct the selector of Service {name}, or deploy the pods that it selects",
 }
+LOCAL_POLICY_CODES = (ReasonCode.NO_ELIGIBLE_ENDPOINT, ReasonCode.ANNOUNCED_WITHOUT_ENDPOINT)
 DESCRIBE_PATHS = "describe populations and paths in a Model, and add dataPlane: [traffic] to the Scenario"
 
 
@@ -60,6 +64,20 @@ def propose_for_orphaned_webhook(state: ClusterState, impact: Impact, workload: 
         if denial := find_orphaned_webhook_denial(state.cluster, state.owners[row].template):
             return Proposal.from_text(denial.advice, workload)
     return None
+
+
+def propose_for_traffic_policy(impact: Impact) -> Proposal | None:
+    """Return the fix for a Service whose external traffic reaches only nodes without one of its pods."""
+    codes = {reason.code for reason in list_reasons(impact.reason)}
+    if impact.object.kind != SERVICE or impact.dependency or codes.isdisjoint(LOCAL_POLICY_CODES):
+        return None
+    return Proposal(
+        Remedy.CLUSTER_POLICY,
+        impact.name,
+        conditions=("its pods then no longer see the IP addresses of their clients",),
+        subject=impact.object,
+        edits=(set_field(impact.object, "spec.externalTrafficPolicy", "Cluster"),),
+    )
 
 
 def propose_for_effect(impact: Impact) -> Proposal | None:

@@ -10,6 +10,7 @@ from math import ceil, isfinite
 
 import numpy as np
 
+from gxsim.analysis.base.change import Change
 from gxsim.analysis.placement.memory_pressure import find_worst_overrun
 from gxsim.analysis.placement.new_node import NewNodePredictor
 from gxsim.analysis.remediation.actions import choose_action, describe_grounds
@@ -101,10 +102,11 @@ from gxsim.simulation.dependencies.single_points import SinglePoints
 from gxsim.simulation.reasons import ReasonCode
 from gxsim.simulation.results.overloads import Bottleneck, Resource, Shortage
 from gxsim.util.sentences import Sentence, kubectl_command
-from gxsim.util.units import listed
+from gxsim.util.units import human_duration, listed
 
 THROTTLED_SHARE = 0.25  # assumed: below this share of its CPU limit, the work itself may be what is slow
 HPA_MARGINS = (1.5, 3.0)  # assumed: an HPA aims below full use, so it wants more pods than just end the overload
+SHORT_TTL_S = 30  # assumed: public DNS providers accept it
 THIRD_SITE = "a third zone or site"
 REVERTS_EDITS = (ObjectionCode.ADDON_MANAGED, ObjectionCode.OPERATOR_OWNED)
 NEEDS_ONLY_NODE = (ObjectionCode.ADDON_MANAGED, ObjectionCode.DAEMON_SET)  # these follow the number of nodes
@@ -192,6 +194,30 @@ def propose_dns_checks(population: str, model: Model) -> Proposal:
     fixes = (Shorthand(Remedy.DNS_HEALTH_CHECKS, size=DNS_CHECK_INTERVAL_S),) if model.dns else ()
     remains = f"Then record that in your Model with dns.checkInterval: {DNS_CHECK_INTERVAL_S}s"
     return Proposal(Remedy.DNS_HEALTH_CHECKS, population, fixes=fixes, remains=remains)
+
+
+def propose_shorter_ttl(model: Model) -> Proposal | None:
+    """Return the fix for users whose resolvers keep naming a failed node, unless the TTL is short already."""
+    if model.dns is None or model.dns.ttl_s <= 2 * SHORT_TTL_S:
+        return None
+    details = {"record": model.dns.name, "current": human_duration(model.dns.ttl_s), "new": f"{SHORT_TTL_S}s"}
+    return Proposal(Remedy.SHORTER_TTL, details=details, edits=(Change("set", f"model:dns.ttl={SHORT_TTL_S}s"),))
+
+
+def with_owner_scaled(proposal: Proposal, workload: Workload, members: int) -> Proposal:
+    """Give *proposal* the edit by which the operator of *workload* runs so many *members*, if its profile has one."""
+    group = workload.template.managed
+    for entry in group.component.remedies if group else ():
+        if group and entry.resource and not entry.becomes and dict(entry.set) == {entry.scales: members}:
+            owner = ObjectRef(entry.resource.partition(".")[0], workload.namespace, group.name)
+            return replace(
+                proposal,
+                hint=f"To do so, set {entry.scales}: {members} in {owner.with_kind}",
+                edits=(set_field(owner, entry.scales, members),),
+                edited=frozenset({workload.key}),
+                subject=owner,
+            )
+    return proposal
 
 
 def propose_on_demand_node(state: ClusterState, workloads: Iterable[Workload]) -> Proposal | None:

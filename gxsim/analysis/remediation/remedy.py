@@ -26,10 +26,7 @@ class Remedy(Enum):
     ZONE_SPREAD = "Spread the pods of {name} over zones"
     SPREAD_MEMBERS = "Move the members of {name} to separate nodes, one at a time and each with its volume"
     POOL_SPREAD = "Let {name} run in a second pool, and spread its pods over both by the label of the pool"
-    SPREAD_RULE = (
-        "Spread the pods of {name} by a topologySpreadConstraint on {key} with maxSkew 1 and DoNotSchedule, "
-        "as far as the plan finds it safe"
-    )
+    SPREAD_RULE = "Spread the pods of {name} by a topologySpreadConstraint on {key} with maxSkew 1 and DoNotSchedule"
     MIN_REPLICAS = "Set {field}: {replicas} in {kind} {name}"
     PDB = "Add a PDB for {name}"
     NODE_SELECTOR = "Replace nodeName in {name} with the nodeSelector kubernetes.io/hostname: {node}"
@@ -67,6 +64,8 @@ class Remedy(Enum):
     FASTER_REROUTING = "Shorten the health checks or the DNS TTL, so that users fail over sooner"
     FASTER_CHECKS = "Shorten the load balancer's health checks, and describe them in the Model's edges"
     LOWER_TTL = "Lower the TTL of the public DNS record, or put a load balancer in front of the nodes"
+    SHORTER_TTL = "Lower the TTL of the DNS record {record} from {current} to {new}, also in the Model's dns.ttl"
+    CLUSTER_POLICY = "Set externalTrafficPolicy: Cluster in Service {name}"
     READY_ENDPOINTS = (
         "Set publishNotReadyAddresses: false in Service {name}, unless its pods find each other through it"
     )
@@ -90,6 +89,7 @@ class Remedy(Enum):
     LOWER_TIMEOUT = "Lower {setting} for {name}, which is {timeout}. Too low a value causes needless failovers"
     STANDBY = "Add a standby for {name}"
     SPARE_MEMBER = "Run {members} members of {name} on separate nodes, so that one can fail"
+    SECOND_STANDBY = "Run {members} members of {name}, so that a standby is left to serve reads"
     SAFEGUARDS = "Spread {name} across nodes, and add {safeguards} so that drains wait"
     ALL_MEMBERS_UP = "Spread {name} across nodes, and start with all members up"
     QUOTA_AND_REPLICA = "Raise the quota of {name}, and add a replica"

@@ -1,20 +1,29 @@
 """The risks of ``survive``, and its table ``fixes``."""
 
 from collections.abc import Iterator
+from functools import partial
 
 from gxsim.analysis.advice.adviser import Adviser
 from gxsim.analysis.advice.candidate import Finding
-from gxsim.analysis.advice.failure_trials import FailureTrials
+from gxsim.analysis.advice.failure_trials import MAX_REPEATED_FAILURES, FailureTrials
 from gxsim.analysis.advice.risk_fixes import PENDING_PODS, RiskFixes, build_manual_finding, build_other_findings
 from gxsim.analysis.advice.try_fix import TrialBudget
-from gxsim.analysis.base.fix_table import Fix
+from gxsim.analysis.base.fix_table import Fix, Measure
 from gxsim.analysis.base.verdict import Verdict
-from gxsim.analysis.outage.damage import SPOT_POOLS, ZONES
+from gxsim.analysis.outage.damage import ONE_NODE, SPOT_POOLS, ZONES
 from gxsim.analysis.outage.failure_sweep import FailureSweep
+from gxsim.analysis.remediation.causes import lacks_node
+from gxsim.analysis.remediation.chooser import propose_for_luck
+from gxsim.analysis.runs.failures import fail_nodes
+from gxsim.analysis.targets.applications import Application
+from gxsim.analysis.targets.assessment import APPLICATIONS
+from gxsim.analysis.targets.judge import Judge
+from gxsim.analysis.targets.luck import find_luck
 from gxsim.analysis.targets.risk_records import RiskRecord, list_cause_risks
 from gxsim.analysis.targets.stakes import MAX_BLOCKS
 from gxsim.commands.failures.survive.planning import propose_for_spot
-from gxsim.commands.failures.survive.result import Survival
+from gxsim.commands.failures.survive.result import SURVIVAL, Survival
+from gxsim.util.units import approximate_duration
 
 # The subjects of the fixes that belong to no root cause.
 ONLY_NODE, SPOT_NODES, LUCK = "the only node", "Spot nodes", "luck"
@@ -34,19 +43,67 @@ def find_survival_fixes(result: Survival, sweep: FailureSweep, budget: TrialBudg
     trials = FailureTrials(result.assessment, sweep.start, sweep)
     adviser = Adviser(result.judge, start=result.start)
     fixes = RiskFixes(list_survival_risks(result), result.assessment, adviser, trials, budget)
-    return fixes.find(list(_list_other_findings(result, fixes)))
+    return fixes.find(list(_list_other_findings(result, fixes, trials)))
 
 
-def _list_other_findings(result: Survival, fixes: RiskFixes) -> Iterator[Finding]:
+def _list_other_findings(result: Survival, fixes: RiskFixes, trials: FailureTrials) -> Iterator[Finding]:
+    adviser = fixes.adviser
     if result.has_one_node and not result.runs_nothing:
         yield build_manual_finding(ONLY_NODE, ADD_SECOND_NODE)
     # Counting the nodes takes further runs, and a full screen has no space for them.
     if len(fixes.groups) <= MAX_BLOCKS or (fixes.budget and fixes.budget.is_unlimited):
         proposal = result.propose_for_pending()
         if proposal and not fixes.has_block_for(proposal):
-            yield from build_other_findings(PENDING_PODS, [proposal], fixes.adviser)
+            measures = _track_missing_pods(result, trials)
+            yield Finding((PENDING_PODS,), measures, adviser.list_candidates([proposal]), _describe_missing_pods)
     if result.verdict is not Verdict.OK:
         proposal = propose_for_spot(result.single_points(SPOT_POOLS), result.judge)
-        yield from build_other_findings(SPOT_NODES, [proposal], fixes.adviser)
-    if not result.verdict.is_error:
-        yield from build_other_findings(LUCK, fixes.adviser.propose_for_cluster(result.assessment), fixes.adviser)
+        yield from build_other_findings(SPOT_NODES, [proposal], adviser)
+    if not result.verdict.is_error and result.assessment.lucky:
+        proposal = propose_for_luck(result.assessment.lucky, trials.start.state, trials.start.case.model)
+        yield Finding((LUCK,), _track_luck(result, trials), adviser.list_candidates([proposal]), _describe_luck)
+
+
+def _track_missing_pods(result: Survival, trials: FailureTrials) -> tuple[Measure, ...]:
+    """Measure the pods that stay Pending in the worst failures of single nodes."""
+    damages = [
+        damage
+        for damage in result.damages
+        if damage.kind == ONE_NODE and damage.pods_short and any(lacks_node(item.reason) for item in damage.impacts)
+    ]
+    measures = []
+    for damage in sorted(damages, key=lambda damage: -damage.pods_short)[:MAX_REPEATED_FAILURES]:
+        measure = Measure(SURVIVAL.name, "pods_short", (("lost", damage.label), ("loss", ONE_NODE)))
+        measures.append(trials.track(measure, damage.pods_short, partial(_count_missing_pods, damage.nodes[0])))
+    return tuple(measures)
+
+
+def _count_missing_pods(node: str, sweep: FailureSweep) -> float:
+    state = sweep.start.state
+    return sweep.evaluate(fail_nodes(state, [state.node_index[node]])).pods_short
+
+
+def _describe_missing_pods(before: float, after: float) -> str:
+    return f"missing pods {before:g} → {after:g}" if after else "no pod is then missing"
+
+
+def _track_luck(result: Survival, trials: FailureTrials) -> tuple[Measure, ...]:
+    """Measure the downtime that each application escapes only by luck."""
+
+    def read(application: Application, sweep: FailureSweep) -> float:
+        judge = Judge(result.judge.suite, sweep.classifier)
+        lucky = find_luck(judge, result.namespace)
+        return max(
+            (luck.downtime_s for luck in lucky if judge.applications.of(luck.workload) == application), default=0
+        )
+
+    measures = []
+    for application, lucky in result.assessment.lucky_applications.items():
+        where = ("application", application.name), ("namespace", application.namespace)
+        measure = Measure(APPLICATIONS.name, "unlucky_downtime_s", where)
+        measures.append(trials.track(measure, lucky[0].downtime_s, partial(read, application)))
+    return tuple(measures)
+
+
+def _describe_luck(_before_s: float, after_s: float) -> str:
+    return f"bad luck then costs {approximate_duration(after_s)}" if after_s else "the target then needs no luck"
