@@ -9,20 +9,20 @@ from contextlib import contextmanager
 from contextvars import ContextVar
 from html import escape
 
+from gxsim.analysis.base.fix_table import Fix
 from gxsim.report.charts.palette import LIGHT
-from gxsim.report.common.answer import Answer, FixLine
+from gxsim.report.common.answer import Answer
 from gxsim.report.common.block import Block, Foot
 from gxsim.report.common.caveats import detail_grids
 from gxsim.report.common.changed import CHANGED_LABEL, describe_changes
 from gxsim.report.common.outline import build_outline
-from gxsim.report.common.risk import Risk, split_risks
+from gxsim.report.common.risk import split_risks
 from gxsim.report.common.risk_list import risks_grid
 from gxsim.report.common.spelling import without_screen_options
 from gxsim.report.text.grid import Cell, Grid, Heading, drop_constant_columns, with_inline_notes
 from gxsim.report.text.printable import printable
 from gxsim.util.sentences import NodeName, Part, Sentence, list_parts
 
-MAX_FIXES = 3
 MAX_ROWS = 30  # in a notebook, where the DataFrame has all
 MAX_UNBROKEN_LENGTH, MAX_CELL_LENGTH = 32, 2000  # characters in a cell of a page
 # The rule is a translucent grey, which suits light and dark themes.
@@ -104,25 +104,21 @@ def findings_html(answer: Answer, max_rows: int | None = None) -> str:
     return content
 
 
-def risks_html(risks: Sequence[Risk], max_rows: int | None = None) -> str:
-    """Return *risks* as ``findings_html`` shows them."""
-    return findings_html(Answer(risks=risks, document=dict), max_rows)
-
-
 def blocks_html(blocks: Sequence[Block]) -> str:
-    """Return *blocks* as a numbered list. The commands and options that a terminal leaves to ``-v`` are collapsed."""
-    items = "".join(map(_block_html, blocks))
+    """Return *blocks* as a numbered list."""
+    items = "".join(f"<li>{block_html(block)}</li>" for block in blocks)
     return f'<ol class="risks" style="padding-left:1.6em">{items}</ol>' if items else ""
 
 
-def _block_html(block: Block) -> str:
+def block_html(block: Block) -> str:
+    """Return the title and the entries of *block*. What a terminal leaves to ``-v`` is collapsed."""
     brief = block.list_entries()
     further = [entry for entry in block.list_entries(verbose=True) if entry not in brief]
     content = _definitions_html("block", ((label, _text(text)) for label, text in brief), label_width="4em")
     if further:
         commands = _definitions_html("block", ((label, _text(text)) for label, text in further), label_width="4em")
         content += collapsed("Commands", commands)
-    return f"<li><strong>{_text(block.title)}</strong>{content}</li>"
+    return f"<strong>{_text(block.title)}</strong>{content}"
 
 
 def table_html(grid: Grid, max_rows: int | None = None) -> str:
@@ -157,13 +153,6 @@ def page_table_html(grid: Grid, max_rows: int | None = None) -> str:
     return f"<div {region}><table><thead><tr>{head}</tr></thead><tbody>\n{body}</tbody></table></div>"
 
 
-def fixes_html(fixes: Sequence[FixLine]) -> str:
-    """List *fixes*. Commands are collapsed, and so are the fixes after the first few."""
-    first = "".join(map(_fix_html, fixes[:MAX_FIXES]))
-    others = "".join(map(_fix_html, fixes[MAX_FIXES:]))
-    return first + (collapsed(f"More fixes ({len(fixes) - MAX_FIXES})", others) if others else "")
-
-
 def details_html(answer: Answer, max_rows: int | None = None) -> str:
     """Return each table of ``-v`` collapsed under its title."""
     sections = []
@@ -171,6 +160,11 @@ def details_html(answer: Answer, max_rows: int | None = None) -> str:
         content = paragraph(grid.paragraphs, small=True) + table_html(grid, max_rows)
         sections.append(collapsed(f"{grid.title} ({len(grid.rows)})", content))
     return "".join(sections)
+
+
+def fix_html(fix: Fix) -> str:
+    """Return the label and the text of *fix*."""
+    return f"<b>{fix.label}:</b> {_text(fix.text)}"
 
 
 def collapsed(title: str, content: str) -> str:
@@ -193,17 +187,6 @@ def code(command: str) -> str:
         for word in command.split(" ")
     ]
     return f'<code style="user-select:all;white-space:pre-wrap;overflow-wrap:anywhere">{" ".join(words)}</code>'
-
-
-def _fix_html(fix: FixLine) -> str:
-    content = ""
-    if fix.safeguard:
-        content = f"<p>Run this first:<br>{'<br>'.join(map(code, fix.safeguard))}</p>"
-    if fix.commands:
-        commands = f"<p>{'<br>'.join(map(code, fix.commands))}</p>"
-        content += collapsed("Destructive commands" if fix.is_destructive else "Commands", commands)
-    sentence = f'<p style="margin:0.3em 0"><strong>Fix:</strong> {_text(fix.text)}</p>'
-    return f'<div class="fix">{sentence}<div style="margin-left:2em">{content}</div></div>'
 
 
 def _table_cell(tag: str, cell: Cell, side: str) -> str:

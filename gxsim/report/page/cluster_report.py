@@ -15,11 +15,13 @@ from gxsim.report.common import document
 from gxsim.report.common.answer import Answer
 from gxsim.report.common.caveats import has_assumed_nodes
 from gxsim.report.common.input_summary import answer_document
+from gxsim.report.common.outline import build_outline
 from gxsim.report.failures.applications import exceptions_grid
 from gxsim.report.page.cause_picture import CausePicture
 from gxsim.report.page.files import DOCUMENT, PAGE, table_files
 from gxsim.report.page.input_name import describe_snapshot_date, name_cluster
-from gxsim.report.page.templating import page_context, render_page
+from gxsim.report.page.page_blocks import list_blocks, list_first_steps
+from gxsim.report.page.templating import page_context, render_page, with_portable_paths
 from gxsim.report.text.formatting import counted, duration
 from gxsim.report.text.grid import Cell
 from gxsim.util.units import human_bytes
@@ -83,11 +85,15 @@ def render_report(
     has_sizes = all(node.offered for node in nodes)
     by_node = [_measure_fullness(node.name, [node], node.condition) for node in nodes if has_sizes]
     has_real_nodes = not has_assumed_nodes(answer.beginning)
+    answer = with_portable_paths(answer)
     return render_page(
         template,
         name=name_cluster(classifier.case),
         subtitle=[*_describe_input(assessment), counted(len(nodes), "node" if has_real_nodes else "assumed node")],
         picture=picture,
+        first_steps=list_first_steps(answer),
+        blocks=list_blocks(answer),
+        other_risks=build_outline(answer).risks.summarise_rest(),
         applications=fold_dependants(rows, rank_causes(assessment.judge, assessment.open_causes)),
         namespaces=sorted({row.application.namespace for row in rows} - {""}),
         max_findings=share_rows(sum(bool(row.findings) for row in rows)),

@@ -14,7 +14,7 @@ from gxsim.loader.files.file_names import portable_text
 from gxsim.report import html
 from gxsim.report.charts.palette import PALETTE
 from gxsim.report.common.answer import Answer
-from gxsim.report.common.caveats import detail_grids, ranked_caveats
+from gxsim.report.common.caveats import detail_grids
 from gxsim.report.common.risk import Risk
 from gxsim.report.text.grid import Tone, drop_constant_columns
 from gxsim.report.text.printable import printable
@@ -38,11 +38,7 @@ def render_page(template: str, **context: Any) -> str:
 def page_context(answer: Answer) -> dict[str, Any]:
     """Return the template variables for *answer*, without the folder names of this machine."""
     answer = with_portable_paths(answer)
-    return {
-        "answer": answer,
-        "caveats": ranked_caveats(answer),
-        "details": [*map(drop_constant_columns, detail_grids(answer))],
-    }
+    return {"answer": answer, "details": [*map(drop_constant_columns, detail_grids(answer))]}
 
 
 def with_portable_paths(answer: Answer) -> Answer:
@@ -71,12 +67,11 @@ def _environment() -> Environment:
     environment.filters.update(
         verdict=_trusted(html.verdict_html),
         changes=_trusted(html.changes_html),
-        risks=_trusted(html.risks_html),
         findings=_trusted(html.findings_html),
-        blocks=_trusted(html.blocks_html),
+        block=_trusted(html.block_html),
         foot=_trusted(html.foot_html),
         table=_trusted(html.page_table_html),
-        fixes=_trusted(html.fixes_html),
+        fix=_trusted(html.fix_html),
         code=_trusted(html.code),
         json=lambda value: json.dumps(value, separators=(",", ":")),
         backticks=_format_backticks,

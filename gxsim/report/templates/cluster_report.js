@@ -11,22 +11,24 @@ document.getElementById("applications").addEventListener("click", ({target}) => 
   applyFilter();
 });
 
-// Return a function that shows the entries of the table that match. Those after the first few are folded,
+// Return a function that shows the entries of a table or a list that match. Those after the first few are folded,
 // and so are the dependants of a row that is closed.
-function makeListing(table) {
-  const entries = [...table.tBodies], texts = entries.map(entry => entry.textContent.toLowerCase());
-  const isFilterable = entries.some(entry => "namespace" in entry.dataset);
+function makeListing(listing) {
+  const entries = [...listing.tBodies ?? listing.children];
+  const texts = entries.map(entry => `${entry.textContent} ${entry.dataset.subjects ?? ""}`.toLowerCase());
+  const namespaces = entries.map(entry => JSON.parse(entry.dataset.namespaces ?? "[]"));
+  const isFilterable = entries.some(entry => "namespaces" in entry.dataset);
   const count = html("span", {class: "note"});
   let showsAll = false;
   const toggle = button("", () => { showsAll = !showsAll; update(); });
-  table.parentElement.after(html("div", {class: "filter"}, count, toggle));
+  listing.parentElement.after(html("div", {class: "filter"}, count, toggle));
 
   function update() {
     const words = search.value.toLowerCase().split(/\s+/), isFiltered = isFilterable && Boolean(namespace.value || search.value);
     let matches = 0, folded = 0, leading = 0, cause = null;
     entries.forEach((entry, i) => {
       // Entries without a namespace, such as DNS and new nodes, concern every team.
-      const isInNamespace = !namespace.value || ["", namespace.value].includes(entry.dataset.namespace);
+      const isInNamespace = !namespace.value || !namespaces[i].length || namespaces[i].includes(namespace.value);
       entry.hidden = isFiltered && !(isInNamespace && words.every(word => texts[i].includes(word)));
       if (entry.hidden) return;
       matches++;
@@ -40,6 +42,7 @@ function makeListing(table) {
       entry.classList.toggle("folded", isExtra && !showsAll);
       folded += isExtra;
     });
+    listing.parentElement.querySelector(".folded-summary")?.toggleAttribute("hidden", isFiltered || showsAll);
     count.textContent = isFiltered ? `${matches} of ${entries.length} match.` : "";
     toggle.textContent = showsAll ? "Show fewer" : `Show ${folded} more`;
     toggle.hidden = !folded;

@@ -8,6 +8,7 @@ from typer.testing import CliRunner
 
 import gxsim
 from gxsim.analysis.advice.describe import TOLERATION_CAVEAT
+from gxsim.analysis.base.fix_table import Fix, Label
 from gxsim.analysis.targets.applications import Application, ApplicationKind
 from gxsim.analysis.targets.assessment import JudgedFailure
 from gxsim.cli import app as cli
@@ -19,7 +20,7 @@ from gxsim.commands.report.render import render
 from gxsim.model.base.notes import UNKNOWN, Gap, GapReason, Note
 from gxsim.model.k8s.snapshot_header import FIELD
 from gxsim.model.spec.suite import Disruption
-from gxsim.report.common.answer import FixLine
+from gxsim.report.common.block import Block
 from gxsim.report.page.cluster_report import ApplicationRow, Finding, render_report
 from gxsim.report.text.grid import Cell
 from tests.support.builders import HOSTNAME, document, pdb, write_yaml
@@ -152,7 +153,7 @@ def test_a_row_of_survive_opens_to_its_fix(survival, written, tmp_path):
     seen = in_chromium(survive_files(survival, written)["report.html"], EXPLORE, tmp_path)
     assert (seen["errors"], seen["overflow"], seen["closed"], seen["isExpanded"]) == ([], 0, 0, "true")
     assert (seen["first"], seen["inNamespace"], seen["found"]) == (["cart"], ["cart", "web"], [])
-    assert seen["sections"][:5] == ["remedies", "applications", "plan", "nodes", "capacity"]
+    assert seen["sections"][:5] == ["risks", "applications", "plan", "nodes", "capacity"]
     assert "replicas 1 → 2" in seen["opened"][0]
 
 
@@ -167,7 +168,7 @@ def test_drain_writes_the_same_page_each_time_beside_its_patches(cluster, tmp_pa
     assert {"patches", "result.json", "tables"} < {path.name for path in (tmp_path / "x").iterdir()}
     seen = in_chromium(page, EXPLORE, tmp_path)
     assert (seen["errors"], seen["overflow"], seen["first"]) == ([], 0, ["cart"])
-    assert seen["sections"][:4] == ["timeline", "applications", "blocks", "capacity"]
+    assert seen["sections"][:4] == ["risks", "timeline", "applications", "capacity"]
     assert "PDB" in seen["opened"][0]
 
 
@@ -179,12 +180,14 @@ def test_two_thousand_applications_with_hostile_names_fold_and_filter(survival, 
             outcomes=[Cell("~6m", "bad")],
             cause=HOSTILE,
             findings=[Finding(HOSTILE, "~6m", "single replica", "a")] * 20,
-            fixes=[FixLine(HOSTILE)],
+            fixes=[Fix(Label.TO_DO, HOSTILE)],
         )
         for number in range(2000)
     ]
-    answer, context = render(survival, with_fixes=False), {"outcome_titles": ["Node fails"], "first_steps": [HOSTILE]}
-    page = render_report("cluster_report.html.j2", answer, survival.assessment, rows, **context)
+    answer = replace(
+        render(survival, with_fixes=False), blocks=[Block(title=HOSTILE, why=HOSTILE, fixes=rows[0].fixes)]
+    )
+    page = render_report("cluster_report.html.j2", answer, survival.assessment, rows, outcome_titles=["Node fails"])
     assert "<img" not in page
     assert len(page) < 3e6
     seen = in_chromium(page, EXPLORE, tmp_path)

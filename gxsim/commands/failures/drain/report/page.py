@@ -4,6 +4,7 @@ from collections import defaultdict
 from collections.abc import Iterator, Sequence
 from functools import partial
 
+from gxsim.analysis.base.fix_table import Fix
 from gxsim.analysis.drain.upgrade_plan import UpgradePlan
 from gxsim.analysis.outage.find_impacts import is_race
 from gxsim.analysis.outage.impact import Impact
@@ -18,10 +19,9 @@ from gxsim.commands.failures.drain.report.risks import describe_safeguards
 from gxsim.commands.failures.drain.report.screen import drain_answer, upgrade_answer
 from gxsim.model.base.object_ref import CLUSTER
 from gxsim.model.spec.suite import Disruption
-from gxsim.report.common.answer import Answer, FixLine, verdict_tone
+from gxsim.report.common.answer import verdict_tone
 from gxsim.report.common.gaps import explain_gaps
 from gxsim.report.common.risk import Risk, split_risks
-from gxsim.report.common.risk_list import RiskList
 from gxsim.report.failures.applications import name_component, status_cell, unharmed_cell
 from gxsim.report.page.cause_picture import NOW, BranchStart, HarmLine, draw_causes
 from gxsim.report.page.cluster_report import ApplicationRow, Finding, render_report, report_files
@@ -29,8 +29,6 @@ from gxsim.report.text.formatting import counted
 from gxsim.report.text.grid import Cell
 from gxsim.report.text.name_lists import use_name_lists
 from gxsim.simulation.dependencies.graph import NODE
-
-MAX_FIRST_STEPS = 4
 
 
 @use_name_lists(None)
@@ -52,7 +50,7 @@ def drain_files(plan: Plan) -> dict[str, str]:
         draw_causes(assessment, partial(_describe_cause, wording), partial(_locate_cause, plan)),
         event=event,
         outcome_titles=[f"During the {event}"],
-        first_steps=_list_first_steps(plan, answer),
+        safeguards=list(describe_safeguards(plan, split_risks(answer.risks))),
         timeline=build_timeline(plan),
     )
     return report_files(page, answer, plan.tables)
@@ -113,15 +111,8 @@ def _locate_cause(plan: Plan, cause: RootCause) -> BranchStart:
     return BranchStart(nodes[0], "is drained", tuple(nodes[1:]))
 
 
-def _list_first_steps(plan: Plan, answer: Answer) -> list[str]:
-    """List the fix of each block, after the warning of any lasting harm that unblocking sets off."""
-    blocks = RiskList.of(answer.risks, MAX_FIRST_STEPS).blocks
-    warnings = list(describe_safeguards(plan, split_risks(answer.risks)))
-    return [*warnings, *(risk.summary for risk in blocks)]
-
-
-def _find_fixes(risks: Sequence[Risk], impacts: Sequence[Impact]) -> list[FixLine]:
+def _find_fixes(risks: Sequence[Risk], impacts: Sequence[Impact]) -> list[Fix]:
     """Return the fixes of those *risks* that are *impacts* or cause them."""
     names = {str(ref) for impact in impacts for ref in (impact.object, impact.dependency) if ref}
     fixes = (fix for risk in split_risks(risks) if not names.isdisjoint(risk.keys) for fix in risk.fixes)
-    return [FixLine(fix.text) for fix in dict.fromkeys(fixes)]
+    return list(dict.fromkeys(fixes))

@@ -3,13 +3,12 @@
 from collections import defaultdict
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace
-from itertools import islice
 from pathlib import Path
 from typing import NamedTuple
 
 from gxsim.analysis.advice.describe import TOLERATION_CAVEAT
 from gxsim.analysis.advice.whole_plan import Standings
-from gxsim.analysis.base.fix_table import Fix, Label
+from gxsim.analysis.base.fix_table import Fix
 from gxsim.analysis.outage.effects import Effect
 from gxsim.analysis.outage.outages import API
 from gxsim.analysis.remediation.owner_plans import OwnerPlan, sort_plan, split_by_owner
@@ -28,9 +27,7 @@ from gxsim.commands.failures.survive.written_plan import WrittenPlan
 from gxsim.loader.files.file_names import portable_text
 from gxsim.model.spec.suite import Disruption
 from gxsim.report.common.advice import as_sentence
-from gxsim.report.common.answer import Answer
 from gxsim.report.common.gaps import explain_gaps
-from gxsim.report.common.outline import build_outline
 from gxsim.report.common.patch_files import patch_files, source_files
 from gxsim.report.common.plan_file import describe_left_out, tabulate_standings
 from gxsim.report.common.risk import Risk
@@ -69,8 +66,6 @@ from gxsim.report.text.grid import Cell
 from gxsim.report.text.name_lists import use_name_lists
 from gxsim.simulation.dependencies.graph import CONTROL_PLANE
 from gxsim.simulation.reasons import brief_text
-
-MAX_FIRST_STEPS = 3
 
 
 class PlanRow(NamedTuple):
@@ -121,7 +116,6 @@ def survive_files(survival: Survival, written: WrittenPlan | None = None) -> dic
         harm_bars=list_harm_bars(survival),
         risks=answer.risks,
         outcome_titles=[TITLES[kind] for kind in survival.assessment.kinds],
-        first_steps=[*islice(_first_steps(answer), MAX_FIRST_STEPS)],
         repaired_after="" if survival.duration_s is None else duration(survival.duration_s),
         written=written,
         sections=sections,
@@ -270,10 +264,3 @@ def _describe_node_step(plan: Plan) -> str:
     models = listed(name_models(plan), 3)
     nodes = counted(len(plan.new_nodes), "node")
     return f"Add {nodes} like {models}, so that the pods fit after a failure. {describe_nodes(plan)}"
-
-
-def _first_steps(answer: Answer) -> Iterator[str]:
-    """Yield the first action of each leading block, in the order of the blocks."""
-    for block in build_outline(answer).blocks:
-        if fix := next((fix for fix in block.fixes if fix.label is not Label.NO_FIX), None):
-            yield f"{block.title}. {fix.label}: {fix.text}"

@@ -16,12 +16,12 @@ from gxsim.commands.failures.run.report.page.tiles import tiles
 from gxsim.commands.failures.run.report.screen import summary_answer
 from gxsim.commands.failures.run.report.summary import RunSummary
 from gxsim.report.charts.time_axis import STEPS_S, all_marks, zoom_spans
-from gxsim.report.common.answer import Answer, Essential, FixLine
+from gxsim.report.common.answer import Answer, Essential
 from gxsim.report.common.faults import describe_faults
 from gxsim.report.common.gaps import explain_gaps
 from gxsim.report.common.recorded import recorded_lines
-from gxsim.report.common.risk_list import RiskList
 from gxsim.report.page.cause_picture import draw_causes
+from gxsim.report.page.page_blocks import list_first_steps
 from gxsim.report.page.templating import page_context, render_page
 from gxsim.report.text.formatting import duration
 from gxsim.report.text.grid import Grid, drop_constant_columns
@@ -77,7 +77,7 @@ def render(result: Result, loss: LossAnswer | None = None) -> str:
     picture = draw_causes(loss.judged) if loss is not None and loss.judged else None
     context: dict[str, Any] = page_context(answer) | {"picture": picture}
     if picture:  # it stands for the causes, so the fixes follow it at once
-        context["first_fixes"] = [FixLine(risk.summary) for risk in RiskList.of(answer.risks).blocks]
+        context["first_steps"] = list_first_steps(answer)
     is_until_repair = loss is not None and loss.duration_s is None
     details = [grid for grid in context.pop("details") if grid.name != "recorded"]
     details += map(drop_constant_columns, page_details(result))
