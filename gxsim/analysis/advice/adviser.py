@@ -285,15 +285,16 @@ class Adviser:
         if cause.own and impact.obstacle and impact.obstacle.remedy:
             yield _convert_recorded_remedy(impact.obstacle.remedy, cause.object)
         hits_any_pod = not HITS_ANY_POD.isdisjoint(list_reason_codes(impact.reason))
-        for known in () if hits_any_pod else self._finder.for_cause(cause, self._judge.applications):
-            yield Proposal.from_known(known, str(cause.object))
+        known_remedies = () if hits_any_pod else self._finder.for_cause(cause, self._judge.applications)
+        yield from (Proposal.from_known(known, str(cause.object)) for known in known_remedies)
         yield from propose_for_standbys(self._state, (judgement.impact for judgement in cause.judgements))
         yield from filter(None, map(propose_for_timeout, cause.own))
         yield from filter(None, (propose_for_traffic_policy(judgement.impact) for judgement in cause.own))
         if proposal := propose_for_root_cause(impact) or propose_for_effect(impact) or propose_for_question(impact):
             yield proposal
         choice = self._chooser.choose(cause)
-        if choice.proposal.remedy is not Remedy.UNKNOWN:
+        restates_known = known_remedies and choice.proposal.details.get("known")
+        if choice.proposal.remedy is not Remedy.UNKNOWN and not restates_known:
             yield choice.proposal
         if cause.remedy and not impact.obstacle:
             yield Proposal.from_text(cause.remedy, cause.object)

@@ -18,18 +18,19 @@ from gxsim.analysis.base.result import tables_by_name
 from gxsim.analysis.base.verdict import Verdict
 from gxsim.analysis.outage.effects import Effect
 from gxsim.analysis.outage.failure_sweep import FailureSweep
-from gxsim.analysis.outage.impact import IMPACTS, Impact, impacts_table
+from gxsim.analysis.outage.impact import IMPACTS, Impact, impacts_table, is_route
 from gxsim.analysis.outage.roles import affects_only_reads
 from gxsim.analysis.remediation.causes import Unavailability, find_worst_failure
 from gxsim.analysis.runs.failures import Failure, fail_nodes, zone_failures
 from gxsim.analysis.runs.runner import SimulationStart
+from gxsim.analysis.targets.applications import Applications
 from gxsim.analysis.targets.assessment import Assessment
 from gxsim.analysis.targets.risk_records import list_keys
 from gxsim.analysis.targets.root_causes import ROOT_CAUSES, Harm, RootCause, focus_on_victim, root_causes_table
 from gxsim.kube.kubelet.pod_timing import PodLifecycles
 from gxsim.kube.kubelet.start_evidence import is_unprobed
 from gxsim.kube.state import ClusterState, pod_workload_key
-from gxsim.model.k8s.names import namespace_in
+from gxsim.model.base.object_ref import ObjectRef
 from gxsim.model.k8s.node import zone_of
 from gxsim.model.spec.suite import Disruption
 from gxsim.simulation.dependencies.graph import GROUP, SERVICE
@@ -84,11 +85,10 @@ class _Watch(NamedTuple):
     failures: tuple[tuple[str, ...], ...]  # the names of the nodes that fail together, worst first
     is_zonal: bool
     hits_victims: bool  # False if they only depend on something on those nodes, such as a copy of their volume
-    bystanders: frozenset[str] = frozenset()  # victims only because a fix changes them too
+    bystanders: frozenset[str] = frozenset()  # victims only because a migration has created them
 
     def including(self, others: frozenset[str]) -> "_Watch":
-        victims, roots, placed = self.victims | others, self.roots | others, self.placed | others
-        return self._replace(victims=victims, roots=roots, placed=placed, bystanders=others)
+        return self._replace(victims=self.victims | others, roots=self.roots | others, bystanders=others)
 
 
 class FailureTrials:
@@ -208,19 +208,23 @@ class FailureTrials:
         for finding in changed.findings:
             tried = [item for item in finding.candidates if item.changes and set(item.changes) <= set(changed.changes)]
             replaced = {key for item in tried if item.effort is Effort.MIGRATION for key in item.workloads}
-            new = self._list_new_objects(changed, set(map(namespace_in, replaced))) if replaced else set()
+            new = self._list_new_objects(changed, replaced) if replaced else set()
             moves_pods = any(item.workloads for item in tried)
             for measure in filter(self._watches.__contains__, finding.measures):
                 watch = self._watches[measure]
-                others = (
-                    frozenset(replaced | new) - watch.victims if measure == finding.measures[0] else frozenset[str]()
-                )
-                watch = watch.including(others)
+                if measure == finding.measures[0]:
+                    watch = watch.including(frozenset(new) - watch.victims)._replace(placed=watch.placed | replaced)
                 yield measure, watch._replace(failures=watch.failures[:1]) if moves_pods else watch
 
-    def _list_new_objects(self, changed: ChangedCluster, namespaces: Collection[str]) -> set[str]:
+    def _list_new_objects(self, changed: ChangedCluster, workloads: set[str]) -> set[str]:
+        """Name the Services and quorums of *workloads* that only *changed* has."""
+        applications = Applications(changed.sweep.classifier)
         new = changed.sweep.classifier.graph.vertices.keys() - self.sweep.classifier.graph.vertices.keys()
-        return {vertex.key for vertex in new if vertex.namespace in namespaces}
+        return {
+            vertex.key
+            for vertex in new
+            if any(workload.key in workloads for workload in applications.workloads(ObjectRef(*vertex)))
+        }
 
     def _find_other_place(self, changed: ChangedCluster, watch: _Watch) -> Failure | None:
         """Return the node or zone on which the victims now depend most, unless the event has hit it."""
@@ -246,7 +250,7 @@ class FailureTrials:
 
     def _describe_remaining_errors(self, watch: _Watch) -> str:
         """Say what clients still notice once a fix has ended the outage."""
-        if watch.lead.object.kind != SERVICE:
+        if watch.lead.object.kind != SERVICE and not is_route(watch.lead):
             return "none"
         is_drain = Disruption.DRAIN in self.assessment.kinds and self.event is not None
         if watch.failures and not is_drain:  # the pods of a failed node get connections until it is NotReady

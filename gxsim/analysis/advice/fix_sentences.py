@@ -88,7 +88,7 @@ def describe_untried(candidate: Candidate, findings: Sequence[Finding], why: str
 
 def describe_rejected(candidate: Candidate, finding: Finding, objection: Objection) -> Fix:
     """Say that *candidate* was tried for *finding*, and why it failed."""
-    text = join_sentences([f"This failed in a simulation ({objection}):", _as_sentence(candidate.text)])
+    text = Sentence(f'gxsim tried this without success ({objection}): "', _as_sentence(candidate.text), '"')
     return Fix(Label.NO_FIX, text, finding.subjects, changes=candidate.changes)
 
 
@@ -96,7 +96,7 @@ def describe_downtime(before_s: float, after_s: float, without_outage: str = "no
     """Word a gain in downtime. *without_outage* is what remains of it if there is none."""
     after = approximate_duration(after_s) if after_s else without_outage
     if before_s == inf:  # the title of the block says how long that is
-        return f"cuts the downtime to {after}"
+        return "ends the downtime" if after == "none" else f"cuts the downtime to {after}"
     return f"downtime {approximate_duration(before_s)} → {after}"
 
 

@@ -449,7 +449,7 @@ def _find_confinement(state: ClusterState, workload: Workload, *, is_zonal: bool
 
 def _decision(state: ClusterState, name: str, workload: Workload | None, *objections: Objection) -> Proposal:
     grounds = find_grounds(state, workload, objections)
-    details = {"action": choose_action(grounds), "grounds": describe_grounds(grounds)}
+    details = {"action": choose_action(grounds), "grounds": describe_grounds(grounds), "known": grounds.remedy}
     return Proposal(Remedy.DECISION, name, details, objections=grounds.objections)
 
 
