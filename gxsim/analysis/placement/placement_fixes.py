@@ -12,7 +12,7 @@ from gxsim.analysis.placement.scattered_capacity import ClearingMoves
 from gxsim.kube.state import ClusterState
 from gxsim.model.base.table import Table
 from gxsim.model.k8s.names import is_in_namespace
-from gxsim.util.sentences import Sentence, gxsim_command
+from gxsim.util.sentences import gxsim_command
 from gxsim.util.units import listed
 
 
@@ -47,10 +47,9 @@ def advise_on_placement(placed: _Placement, namespace: str) -> Iterator[Fix]:
     state = placed.state
     if pending := [pod for pod in state.pending_pods() if is_in_namespace(state.pod_key(pod), namespace)]:
         explain = gxsim_command("explain", min(map(state.pod_key, pending)))
-        text: str = Sentence("Run ", explain, ", which finds the cause for that pod and says what to change.")
-        if moves := placed.find_pod_moves(namespace):
-            text = f"{moves}."
-        yield Fix(Label.TO_DO, text, (PlacementProblem.PENDING,))
+        moves = placed.find_pod_moves(namespace)
+        text = f"{moves}." if moves else "See why each node rejects the pod, and what to change."
+        yield Fix(Label.TO_DO, text, (PlacementProblem.PENDING,), commands=() if moves else (explain,))
     if rejected := [row for row in placed.refused().typed_rows() if is_in_namespace(row["workload"], namespace)]:
         yield from advise_on_rejections(rejected, find_required_quotas(state))
     if placed.unattached_in(namespace):

@@ -9,7 +9,7 @@ from gxsim.analysis.outage.impact import Impact
 from gxsim.analysis.placement.refusal_fixes import advise_on_pool_refusals
 from gxsim.analysis.remediation.propose import propose_for_overload
 from gxsim.model.base.table import Table
-from gxsim.util.sentences import Option, Sentence, gxsim_command
+from gxsim.util.sentences import Command, Option, Sentence, gxsim_command
 
 
 def impact_key(impact: Impact) -> str:
@@ -27,16 +27,18 @@ def advise_on_replay(impacts: Iterable[Impact], pool_refusals: Table | None) -> 
         if impact.effect is Effect.PENDING and on_pool:
             yield Fix(on_pool.label, on_pool.text, (key,))
         else:
-            yield Fix(Label.TO_DO, _describe_action(impact), (key,))
+            text, commands = _describe_action(impact)
+            yield Fix(Label.TO_DO, text, (key,), commands=commands)
 
 
-def _describe_action(impact: Impact) -> str:
+def _describe_action(impact: Impact) -> tuple[str, tuple[Command, ...]]:
+    """Say what to do about *impact*, and give the command that finds the details."""
     if impact.effect is Effect.OVERLOADED:
         overload = impact.payload_as(Overloaded).overload
-        return Sentence(str(propose_for_overload(overload.cause, overload.peak_saturation)), ".")
+        return Sentence(str(propose_for_overload(overload.cause, overload.peak_saturation)), "."), ()
     if impact.effect is Effect.OUT_OF_MEMORY:
-        values = gxsim_command("size", Option("--usage"))
-        return Sentence(f"Raise the memory of {impact.object} to its measured peak; ", values, " gives the values.")
+        text = f"Raise the memory of {impact.object} to its measured peak. This command gives the values."
+        return text, (gxsim_command("size", Option("--usage")),)
     if impact.effect is Effect.PENDING:
-        return Sentence("Add nodes for the peak; ", gxsim_command("size"), " finds how many.")
-    return Sentence("Run ", gxsim_command("survive"), ", which tries a fix for each outage.")
+        return "Add nodes for the peak. This command finds how many.", (gxsim_command("size"),)
+    return "Keep these workloads up when a node goes. This command tries fixes.", (gxsim_command("survive"),)

@@ -25,7 +25,7 @@ from gxsim.analysis.runs.failures import FailureKind
 from gxsim.model.k8s.names import name_in
 from gxsim.report.capacity.extrapolation import INSIDE_RANGE
 from gxsim.report.capacity.names import join_names, join_nodes, shared_namespace
-from gxsim.report.common.answer import Essential, FixLine
+from gxsim.report.common.answer import Essential
 from gxsim.report.common.assumed import assumed_caveats
 from gxsim.report.common.block import Block, NextStep
 from gxsim.report.text.formatting import counted, listed, plural
@@ -154,15 +154,6 @@ def _name_causes(outage: PathOutage) -> str:
     return " and ".join(join_names(names, 31, shared_namespace(names)).rsplit(", ", 1))
 
 
-def outage_fixes(load: LoadLimits) -> Iterator[FixLine]:
-    """Yield the recorded cause of the worst node failure that stops requests at any load. ``lose`` tries fixes."""
-    for outage in load.list_stops(N_MINUS_1)[:1]:
-        if outage.reason:
-            yield FixLine(
-                f"Make {outage.causes[0]} survive a node failure ({brief_text(outage.reason)}).", is_decision=True
-            )
-
-
 def name_limit_kind(limit: LoadLimit) -> str:
     """Name what sets *limit* in a word or two, such as "CPU"."""
     return LIMITS[limit.overloaded[0].bottleneck] if limit.overloaded else ""
@@ -245,12 +236,6 @@ def unseen_facts(load: LoadLimits) -> Iterator[str]:
         names[names.index(Unseen.STATIONS)] = f"workers of {steps}" if steps else "workers"
     if names:
         yield f"The input shows no limit for {listed(names, 6, conjunction='or')}, so less load may fit."
-
-
-def load_caveats(load: LoadLimits) -> Iterator[str]:
-    """Yield all sentences of the foot."""
-    yield from list_load_assumptions(load)
-    yield from list_load_gaps(load)
 
 
 def list_load_assumptions(load: LoadLimits) -> Iterator[str]:

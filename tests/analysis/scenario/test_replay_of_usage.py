@@ -49,6 +49,7 @@ def test_square_wave_gives_the_node_hours_of_arithmetic(tmp_path, objects, extra
     assert totals["cost"] == pytest.approx(totals["node_hours"] * PRICE_PER_HOUR, abs=0.01)
     assert totals["cost_per_month"] == pytest.approx(totals["cost"] * 730 / 24, rel=0.001)
     assert (totals["min_nodes"], totals["max_nodes"], totals["overload_minutes"]) == (2, 4, 0)
+    assert len(result.tables["fixes"]) == 0
     assert result.verdict is Verdict.OK
 
 
@@ -67,6 +68,7 @@ def test_pool_limit_is_named(tmp_path):
     (limit,) = result.tables["limits"].rows()
     assert (limit["overload_minutes"], limit["pending_minutes"]) == pytest.approx((120, 125), abs=0.5)
     assert limit["limited_by"] == "pool general is at its limit of 8 CPU"
+    assert set(result.tables["fixes"].columns["label"]) == {"To do"}
     assert result.verdict is Verdict.DEGRADED
 
 

@@ -20,7 +20,7 @@ from gxsim.report.common.document import tables_document
 from gxsim.report.common.scheduler_reasons import overuse_sentences
 from gxsim.report.text.formatting import approximate_duration, counted, plural
 from gxsim.report.text.grid import Grid, Heading, headings, row
-from gxsim.util.sentences import Option, gxsim_command
+from gxsim.util.sentences import Option, Sentence, gxsim_command
 
 Row = Mapping[str, Any]
 METRICS = {NODES: "nodes in use", PENDING_PODS: "Pending pods", LOAD: "% requested on the fullest node"}
@@ -98,9 +98,10 @@ def _optimality(result: Optimised, goal: Row) -> str:
     """Say how long the moves take, and whether a better placement for *goal* exists."""
     duration = f"The moves take {approximate_duration(result.took_s)}. " if goal["moves"] else ""
     if goal["reached"] == goal["bound"]:
-        return f"{duration}No placement is better (proven)."
+        return f"{duration}The search proved that no placement is better."
     if goal["best"] == goal["reached"]:
-        return f"{duration}No better placement was found, and none can be below {goal['bound']}."
+        bound = _format_value(goal["bound"], result.goal)
+        return f"{duration}No better placement was found, and none gets below {bound}."
     return f"{duration}Moving all pods at once could reach {_format_value(goal['best'], result.goal)}."
 
 
@@ -112,8 +113,8 @@ def _risks(result: Optimised) -> Iterator[str]:
     if down:
         yield _downtime("Downtime during the moves", down)
     if failure := result.worst_loss:
-        pending = f"{counted(failure.pending, 'pod')} Pending (was {failure.before})"
-        yield f"Afterwards, losing {failure.node} leaves {pending}."
+        pending = f"{counted(failure.pending, 'pod')} Pending instead of {failure.before}"
+        yield f"Afterwards, a failure of {failure.node} leaves {pending}."
     if result.together:
         yield f"Afterwards, all replicas of {join_names(result.together, 50)} share one node."
     if workloads := sorted({move["workload"] for move in result.planned_moves.rows() if move["loses_files"]}):
@@ -156,13 +157,19 @@ def _patch_facts(result: Optimised, goal: Row) -> Iterator[str]:
 
 def _build_block(result: Optimised, goal: Row, risks: Sequence[str]) -> Block:
     """Build the block on the moves, which has their *risks*."""
-    now, reached = (_format_value(goal[name], result.goal) for name in ("now", "reached"))
-    return Block(
-        title=f"The placement: {counted(len(result.planned_moves), 'move')} would improve it",
-        why=f"The scheduler never moves a running pod. The moves lead from {now} to {reached}.",
-        breaks=" ".join(risks),
-        fixes=list_fixes(result.fixes),
-    )
+    moves = counted(len(result.planned_moves), "move")
+    if result.goal == PENDING_PODS:
+        title = f"Pending pods: {goal['now'] - goal['reached']} would fit after {moves}"
+        why = "The free capacity is scattered over the nodes"
+    elif result.goal == LOAD:
+        title = f"The fullest node: {goal['now']}% requested"
+        why = "Other nodes have more free capacity"
+    else:
+        emptied = [node["node"] for node in result.node_loads.rows() if node["is_emptied"]]
+        title = f"{plural(len(emptied), 'Node', 'Nodes')} {join_nodes(emptied, 50)}: can be emptied with {moves}"
+        why = "All pods fit on the other nodes"
+    why += ". The scheduler never moves a running pod."
+    return Block(title=title, why=why, breaks=" ".join(risks), fixes=list_fixes(result.fixes))
 
 
 def _suggest_goal(goal: str) -> NextStep:
@@ -171,7 +178,8 @@ def _suggest_goal(goal: str) -> NextStep:
 
 def _list_assumptions(result: Optimised) -> Iterator[str]:
     if len(result.staying):
-        yield f"{counted(len(result.staying), 'pod')} cannot be moved."
+        pods = f"{counted(len(result.staying), 'pod')} cannot be moved; "
+        yield Sentence(pods, Option("-v"), " says why.")
     if result.has_affinity:
         yield "Pods stay beside those that their affinity requires."
     if result.has_spread_over_nodes:

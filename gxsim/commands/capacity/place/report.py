@@ -154,7 +154,7 @@ def _build_blocks(
         names = join_names([pod["workload"] for pod in pending], NAMES_WIDTH)
         yield Block(
             title=f"{names}: {counted(len(pending), 'pod')} Pending",
-            why=f"For {pending[0]['pod']}, {short_refusal(pending[0]['why'])}.",
+            why=f"For pod {pending[0]['pod']}, {short_refusal(pending[0]['why'])}.",
             fixes=select_fixes(fixes, [PlacementProblem.PENDING]),
         )
     for fix in fixes:

@@ -21,7 +21,10 @@ def test_running_pod(request, tmp_path):
 
 def test_pending_pod(request, tmp_path):
     case = cluster(tmp_path, 2, constrained_deployment("large", 1, 5))
-    assert_transcript(request, "explain-pending", screen(gxsim.explain(case, "large")))
+    result = gxsim.explain(case, "large")
+    assert [fix["label"] for fix in result.tables["fixes"].rows()] == ["To do"]
+    assert len(gxsim.explain(case, "web").tables["fixes"]) == 0
+    assert_transcript(request, "explain-pending", screen(result))
 
 
 def test_one_node(tmp_path):

@@ -12,7 +12,7 @@ from gxsim.analysis.edits.revisions import apply_changes
 from gxsim.cli import app
 from gxsim.commands.report.render import render
 from tests.support import builders
-from tests.support.answers import advice, assert_transcript, grid_rows, screen
+from tests.support.answers import advice, advice, assert_transcript, grid_rows, screen
 from tests.support.cases.capacity import FOUR, QUOTA, constrained_deployment, write_apps
 
 
@@ -42,21 +42,23 @@ def test_the_verdict_follows_the_namespace(tmp_path):
 
 
 @pytest.mark.slow
-def test_the_next_command_accepts_the_change_flags(tmp_path, monkeypatch):
+def test_the_suggested_command_accepts_the_change_flags(tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
     builders.write_yaml(tmp_path / "a.yaml", [builders.node("a"), constrained_deployment("web", 1, 1)])
     lines = CliRunner().invoke(app, ["place", "-f", "a.yaml", "--scale", "web=20"]).stdout.splitlines()
-    (command,) = (line.split()[2:] for line in lines if line.startswith("Next:"))
+    (command,) = (line.split()[2:] for line in lines if line.lstrip().startswith("Run:"))
     explained = CliRunner().invoke(app, command, catch_exceptions=False)
     assert (command[0], explained.exit_code) == ("explain", 1)
 
 
 @pytest.mark.slow
 def test_workloads_that_one_quota_rejects_share_a_row():
-    text = screen(gxsim.place("gx/testnet-devnet"))
-    assert text.count("exceeded quota: fabric-testnet") == 1
-    assert "Raise the ResourceQuota fabric-testnet/fabric-testnet to at least persistentvolumeclaims=10." in text
-    assert "backend-mainnet/postgres" in text
+    answer = render(gxsim.place("gx/testnet-devnet"))
+    rows = grid_rows(answer.table)
+    assert sum("exceeded quota: fabric-testnet" in row["Nodes"] for row in rows) == 1
+    fix = "Raise the ResourceQuota fabric-testnet/fabric-testnet to at least persistentvolumeclaims=10."
+    assert fix in advice(answer, "To do")
+    assert "backend-mainnet/postgres" in screen(answer)
 
 
 def test_rejected_pods_of_a_rollout_are_named_by_their_deployment(tmp_path):

@@ -4,7 +4,7 @@ The planner has run each month with exactly the nodes of its steps, and with wha
 those steps count as tried, and the plan is not made again.
 """
 
-from collections import defaultdict
+from collections import Counter, defaultdict
 from collections.abc import Iterable, Iterator, Sequence
 from datetime import date
 
@@ -66,9 +66,8 @@ def advise_on_capacity(capacity: CapacityForecast) -> Iterator[Fix]:
     if isinstance(demand, LoadForecast):
         yield from _advise_on_load(demand)
     elif demand.binding_excesses:
-        command = gxsim_command("size", Option("--usage"))
-        text = Sentence("Raise the requests to what the pods use; ", command, " gives the values.")
-        yield Fix(Label.TO_DO, text, (Subject.LOW_REQUESTS,))
+        text = "Raise the requests to what the pods use. This command gives the values."
+        yield Fix(Label.TO_DO, text, (Subject.LOW_REQUESTS,), commands=(gxsim_command("size", Option("--usage")),))
     if capacity.is_survival_asked:
         yield from advise_on_pinned_outages(capacity.pinned_outages)
 
@@ -87,7 +86,7 @@ def load_option(rate: MeasuredRate | None, value: str) -> Option:
 def _advise_on_order(steps: Sequence[PlanStep], plan: CapacityPlan) -> Fix:
     """Advise the *steps* that add nodes to one pool in one month. A late order promises no gain."""
     first, subjects = steps[0], (step_key(steps[0]),)
-    nodes = listed([name_nodes(step.nodes, step.shape) for step in steps], len(steps))
+    nodes = listed([name_nodes(step.nodes, step.shape) + _describe_zones(step) for step in steps], len(steps))
     deadline = _describe_deadline(first, plan.start, plan.months, plan.timeline.first_month)
     action = f"Add {nodes} to pool {first.subject} {deadline}"
     if first.order_by:
@@ -103,6 +102,15 @@ def _advise_on_order(steps: Sequence[PlanStep], plan: CapacityPlan) -> Fix:
         gain = f"The pool then needs its next node {in_month(later.month, plan.start, end=plan.months)}."
     changes = tuple(_date_change(change, first.month, plan) for step in steps for change in step.changes)
     return Fix(Label.FIX, f"{action}. {gain}", subjects, changes=changes, findings=(_measure_step(first, plan),))
+
+
+def _describe_zones(step: PlanStep) -> str:
+    """Say where the nodes of *step* were tried, because a pod with a zonal volume fits nowhere else."""
+    counts = Counter(step.zones)
+    if list(counts.values()) == [step.nodes]:
+        return f" in zone {step.zones[0]}"
+    shares = [f"{count} in zone {zone}" for zone, count in counts.items()]
+    return f" ({', '.join(shares)})" if shares else ""
 
 
 def _advise_on_step(step: PlanStep, plan: CapacityPlan) -> Fix:

@@ -25,6 +25,7 @@ from gxsim.commands.capacity.forecast.timeline import DatedChange, DemandPeak, D
 from gxsim.model.base.notes import Note
 from gxsim.model.base.table import Column, Table, TableSchema
 from gxsim.model.k8s.fit_error import Violation
+from gxsim.model.k8s.node import zone_of
 from gxsim.model.k8s.node_pool import NODE_COUNT
 from gxsim.simulation.results.overloads import Shortage
 from gxsim.util.units import Quantity
@@ -108,6 +109,8 @@ class PlanStep:
         That is negative if an autoscaler removes them after a peak.
     shape
         The machine type or shape of new nodes, or the kind of a disk: node, volume, copies or etcd.
+    zones
+        The zone of each new node that has one.
     changes
         The change options that carry out the step. Empty if it cannot be expressed in them.
     events
@@ -124,6 +127,7 @@ class PlanStep:
     cause: Cause
     amounts: Mapping[str, Quantity] = field(default_factory=dict)
     shape: str = ""
+    zones: tuple[str, ...] = ()
     changes: Sequence[Change] = ()
     needs_move: bool = False  # the StorageClass of its PVC rejects a resize
     small_disks: tuple[str, ...] = ()  # the nodes whose disks must grow before the replicas of its PVC can
@@ -184,7 +188,8 @@ def build_node_step(
     kind: StepKind, month: int, pool: str, counts: Sequence[tuple[Offer, int]], cause: Cause
 ) -> PlanStep:
     """Build the step that adds *counts* nodes of one shape to *pool*. A negative count removes them."""
-    cost = summarise_cost([offer.node for offer, count in counts for _ in range(count)])
+    nodes = [offer.node for offer, count in counts for _ in range(count)]
+    cost = summarise_cost(nodes)
     total = sum(count for _, count in counts)
     shapes = tuple(f"{offer.shape},count={count}" for offer, count in counts if count > 0)
     return PlanStep(
@@ -194,6 +199,7 @@ def build_node_step(
         cause=cause,
         amounts={NODE_COUNT: Quantity(Fraction(total))},
         shape=counts[0][0].label,
+        zones=tuple(sorted(filter(None, map(zone_of, nodes)))),
         changes=[Change("add_node", shape) for shape in shapes],
         monthly_cost=cost["cost_per_month"] if total > 0 else None,
         currency=cost["currency"],

@@ -15,13 +15,14 @@ from gxsim.loader.nodes.prices import format_money
 from gxsim.report.capacity.names import join_names
 from gxsim.report.capacity.prices import describe_list_prices, describe_missing_prices
 from gxsim.report.common.answer import Detail, Essential
-from gxsim.report.common.block import Foot
+from gxsim.report.common.block import Foot, NextStep
 from gxsim.report.text.formatting import listed
 from gxsim.report.text.grid import Grid, Heading, Wrapping, row
 from gxsim.util.sentences import Option, gxsim_command, join_sentences
 from gxsim.util.units import counted
 
 PERIOD_MONTHS = (3, 12)  # The shortest that fits the screen is used.
+REPLAY = NextStep("Replay the measured usage with the delays of autoscalers", gxsim_command("run", Option("--replay")))
 
 
 def describe_bill(spending: Spending, plan: CapacityPlan, start: date | None) -> str:
@@ -29,11 +30,12 @@ def describe_bill(spending: Spending, plan: CapacityPlan, start: date | None) ->
     subject = "nodes" if spending.kind is SpendingKind.BILL else "new nodes"
     amounts = [amount for amount in spending.by_month if amount] or [0.0]
     first, last, highest = (format_money(amount, "") for amount in (amounts[0], amounts[-1], max(amounts)))
-    monthly = f"or {first} a month" if first == last else f"from {first} to {last} a month"
+    a_month = f"{spending.currency} a month".lstrip()
+    monthly = f"or {first} {a_month}" if first == last else f"from {first} to {last} {a_month}"
     if highest not in (first, last):
         monthly += f" and at most {highest}"
     elif len(amounts) < len(spending.by_month):
-        monthly = f"and up to {highest} a month"
+        monthly = f"and up to {highest} {a_month}"
     return f"{subject} cost {format_money(spending.total, spending.currency)} {describe_period(plan, start)}, {monthly}"
 
 
@@ -43,6 +45,7 @@ def add_bill(section: Section, plan: CapacityPlan, start: date | None) -> Sectio
         checked=[*_floor_facts(plan), *_describe_last_step(plan)],
         assumed=[*_describe_spot_share(plan), *_describe_week(plan), *_peak_facts(plan), *_describe_price_basis(plan)],
         not_checked=list(_describe_missing_prices(plan)),
+        next_step=REPLAY if plan.hourly_pools else None,
     )
     section = replace(section, foot=section.foot + foot)
     if not plan.hourly_pools:
@@ -97,7 +100,7 @@ def _describe_last_step(plan: CapacityPlan) -> Iterator[str]:
     """Explain why the last row of the plan costs more than the last month of its total."""
     if plan.budget.bill and any(step.nodes and step.month == plan.months for step in plan.steps):
         cost = format_money(plan.bill_in(plan.months), plan.currency)
-        yield f"The last step is due as the period ends, so its {cost} a month are not in the total."
+        yield Essential(f"The bill rises to {cost} a month only as the period ends, so that is not in the total.")
 
 
 def _describe_missing_prices(plan: CapacityPlan) -> Iterator[str]:
@@ -128,17 +131,17 @@ def _describe_price_basis(plan: CapacityPlan) -> Iterator[str]:
 
 def _floor_facts(plan: CapacityPlan) -> Iterator[str]:
     floors = {period.pool: period.floor_nodes for period in list_bill_periods(plan, plan.months)}
-    parts = [f"{counted(floor, 'node')} in {pool}" for pool in plan.hourly_pools if (floor := floors.get(pool))]
+    parts = [f"{counted(floor, 'node')} of pool {pool}" for pool in plan.hourly_pools if (floor := floors.get(pool))]
     if parts:
-        yield Essential(f"A floor of {listed(parts, 3)} runs around the clock, so you could reserve that much.")
+        yield Essential(f"You need {listed(parts, 3)} around the clock, so reserved instances would suit that share.")
 
 
 def _peak_facts(plan: CapacityPlan) -> Iterator[str]:
     """Say which costs are those of the peak, although HPAs may scale in."""
     priced = [entry for entry in plan.pool_months if entry.cost_per_month is not None]
     if plan.peak_pools:
-        cost = f"Pool {join_names(plan.peak_pools, 30)} costs as much as at its peak, around the clock."
-        yield Essential(f"{cost} With a week of usage, gxsim bills it by the hour.")
+        pools = join_names(plan.peak_pools, 30)
+        yield Essential(f"Pool {pools} never scales in. Given a week of usage, gxsim would bill it by the hour.")
     if workloads := sorted({key for entry in priced if entry.bill for key in entry.bill.unmeasured}):
         yield Essential(f"The cost counts {join_names(workloads, 40)} at the peak, for lack of a week of usage.")
 
@@ -146,5 +149,4 @@ def _peak_facts(plan: CapacityPlan) -> Iterator[str]:
 def _describe_week(plan: CapacityPlan) -> Iterator[str]:
     if plan.hourly_pools and plan.week_end_unix_s is not None:
         day = datetime.fromtimestamp(plan.week_end_unix_s, UTC).date()
-        week = f"Each week is like the one before {day}, and idle nodes leave at once; "
-        yield Essential(week, gxsim_command("run", Option("--replay")), " simulates their delays.")
+        yield Essential(f"Each week is like the one before {day}, and autoscalers remove idle nodes at once.")

@@ -23,16 +23,19 @@ NAMES_LENGTH, MAX_YEARS, MAX_PEAKS = 50, 6, 3
 
 
 def plan_headline(plan: CapacityPlan, start: date | None) -> str:
-    """Say what to order and when, and then what the nodes cost. Another step comes first if it is due earlier."""
+    """Say what to order and when, and then what the nodes cost. Another step comes first if it is due earlier.
+
+    Disks and trends do not follow the rate that opens the sentence, so they have headlines of their own.
+    """
     budget, bill, actions = plan.budget, _find_bill(plan), []
-    for step in plan.actions[:1]:
+    for step in [step for step in plan.actions if step.follows_rate][:1]:
         if not budget.orders or _is_due_before(step, budget.orders[0], start) or step.kind is StepKind.DECIDE:
             actions.append(f"{name_action(step)} {in_month(step.month, start, zero='now', end=plan.months)}")
     if budget.orders:
         actions.append(_describe_orders(plan, start) if plan.has_terms else _describe_additions(plan, start))
     horizon = by_month(plan.months, start, plan.months)
     if plan.hourly_pools and bill:
-        actions = actions or ["you need not order or change anything"]
+        actions = actions or ["you need not order any node"]
     elif plan.autoscaled_nodes:
         actions.append(_describe_autoscaling(plan) + (" besides" if budget.orders else f" {horizon}"))
     elif not budget.orders:

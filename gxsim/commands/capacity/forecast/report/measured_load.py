@@ -57,7 +57,8 @@ def add_usage_excess(section: Section, growth: PodGrowthForecast, fixes: Sequenc
         why=" ".join([*map(_describe_excess, binding), "The scheduler and autoscalers go by requests alone."]),
         fixes=select_fixes(fixes, [Subject.LOW_REQUESTS]),
     )
-    return replace(section, blocks=[*section.blocks, DatedBlock(0, block)])
+    last_days = max((dated.days for dated in section.blocks), default=0)  # Low requests only hide that nodes are due.
+    return replace(section, blocks=[*section.blocks, DatedBlock(last_days, block)])
 
 
 def _describe_excess(excess: UsageExcess) -> str:

@@ -195,7 +195,7 @@ def _find_period(month: int, monthly: int, quarterly: int) -> int:
 def _list_headings(plan: CapacityPlan) -> tuple[Heading, ...]:
     total = "Monthly bill"
     if plan.cost_today is None:
-        total = "Nodes in all" if plan.budget.monthly_cost is None else "Adds to monthly bill"
+        total = "Total nodes" if plan.budget.monthly_cost is None else "Adds to monthly bill"
     return (
         Heading("When", keep_if_constant=True, wrapping=Wrapping.NEVER),
         Heading(DEMAND_TITLE, numeric=True, keep_if_constant=True),

@@ -23,9 +23,9 @@ from gxsim.commands.capacity.forecast.report.measured_load import add_measured_r
 from gxsim.commands.capacity.forecast.report.plan import all_steps_grid, plan_grid
 from gxsim.commands.capacity.forecast.report.section import DatedBlock, Section
 from gxsim.commands.capacity.forecast.report.step_blocks import build_step_blocks
-from gxsim.commands.capacity.forecast.wording.months import format_month, in_month
+from gxsim.commands.capacity.forecast.wording.months import by_month, format_month, in_month
 from gxsim.report.capacity.added_demand import describe_caps, describe_floors
-from gxsim.report.capacity.extrapolation import MEASURE_AGAIN
+from gxsim.report.capacity.extrapolation import MEASURE_AGAIN, describe_extrapolation
 from gxsim.report.capacity.large_pods import describe_preemption_saving
 from gxsim.report.capacity.load import (
     FAILURES,
@@ -150,12 +150,12 @@ def _report_load(growth: LoadForecast, start: date | None, fixes: Sequence[Fix])
         assumed=[*assumed_caveats(load.assumption), *_range_facts(growth, load, start)],
         not_checked=[*_list_open_decisions(plan), *undecided, *unseen_facts(load), *list_load_gaps(load)],
     )
-    outage = path_outage_block(load, fixes)
+    outage, coverage = path_outage_block(load, fixes), coverage_fact(load)
     section = replace(
         section,
         headline=mark_assumed(section.headline, load.assumption),
         blocks=[*section.blocks, *([DatedBlock(0, outage)] if outage and outage.fixes else [])],
-        foot=foot + section.foot + Foot(checked=[coverage_fact(load)]),
+        foot=foot + section.foot + Foot(checked=[Detail(coverage) if load.assumption else coverage]),
         details=lambda: [
             all_steps_grid(plan.steps, start, plan.months),
             _overloads_grid(growth, load, start),
@@ -166,10 +166,11 @@ def _report_load(growth: LoadForecast, start: date | None, fixes: Sequence[Fix])
         return replace(section, headline=f"The load is too high today. {section.headline}")
     if growth.verdict is Verdict.UNKNOWN and not load.is_representative:
         usage = _build_usage_block("Workloads without usage may be overloaded sooner than the plan says.", fixes)
-        foot = section.foot.without(Foot(checked=[coverage_fact(load)]))
-        return _lead_with_doubt(replace(section, blocks=[usage, *section.blocks], foot=foot), coverage_fact(load))
+        foot = section.foot.without(Foot(checked=[coverage]))
+        return _lead_with_doubt(replace(section, blocks=[usage, *section.blocks], foot=foot), coverage)
     if growth.verdict is Verdict.UNKNOWN and undecided:
-        return _lead_with_doubt(replace(section, foot=section.foot.without(Foot(checked=undecided[:1]))), undecided[0])
+        foot = section.foot.without(Foot(not_checked=undecided[:1]))
+        return _lead_with_doubt(replace(section, foot=foot), undecided[0])
     return section
 
 
@@ -203,10 +204,11 @@ def _first_overload_facts(growth: LoadForecast, start: date | None) -> Iterator[
     when = {situation: in_month(month, start, end=growth.months) for situation, month in months.items()}
     dated = [situation for situation in (NOW, *FAILURES) if situation in months]
     first = min(dated, key=months.__getitem__, default="")
+    horizon = by_month(growth.months, start, growth.months)
     if not first and growth.plan and growth.plan.autoscaled_nodes:
-        yield "If the autoscalers add nodes as planned, no workload is overloaded within the horizon."
+        yield f"If the autoscalers add nodes as planned, no workload is overloaded {horizon}."
     elif not first:
-        yield "No workload is overloaded within the horizon."
+        yield f"No workload is overloaded {horizon}."
     elif first != NOW:
         with_failure = f"{when[first]} with {FAILURES[first]} down"
         yield f"Without this plan, load is too high {with_failure}, and {when.get(NOW, beyond)} with all nodes up."
@@ -218,17 +220,17 @@ def _range_facts(growth: LoadForecast, load: LoadLimits, start: date | None) -> 
     """Give the range of today's capacity, and say if the load reaches it within the horizon."""
     if load.range is None:
         return
-    capacity = f"Today's cluster carries about {load.range.estimate:g} ({load.range.describe()}) times the load"
+    capacity = describe_extrapolation(load.range, "today's cluster")
     month = growth.timeline.find_month_above(load.range.low, growth.months)
     if month is None:
-        yield f"{capacity}."
+        yield capacity
     else:
         since = (
             f"from {format_month(month, start, end=growth.months)} on"
             if start
             else f"after {format_month(month, start)}"
         )
-        yield Essential(f"{capacity}, so the plan is uncertain {since}. {MEASURE_AGAIN}")
+        yield Essential(f"{capacity} The plan is therefore uncertain {since}. {MEASURE_AGAIN}")
 
 
 def _shortages_grid(growth: PodGrowthForecast, start: date | None) -> Grid:

@@ -3,6 +3,8 @@
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
 
+import numpy as np
+
 from gxsim.analysis.base.fix_table import list_fixes
 from gxsim.commands.capacity.forecast.growth import MONTHS
 from gxsim.commands.capacity.forecast.load_growth import LOAD_MONTHS
@@ -22,9 +24,11 @@ from gxsim.report.common.answer import Answer, Detail, Essential
 from gxsim.report.common.block import Foot
 from gxsim.report.common.document import tables_document
 from gxsim.report.text.grid import Grid
+from gxsim.simulation.storage.forecast import P50
 from gxsim.util.sentences import join_sentences
 
 CLUSTER_WIDE_STORAGE = "node disks, etcd and documented values"
+ALL_BACKUPS = "The resizes in the table assume that you keep all backups."
 
 
 def forecast_answer(result: StorageForecast) -> Answer:
@@ -82,7 +86,7 @@ def _join(leading: Section, other: Section, *, checked: Sequence[str] = ()) -> S
 
 
 def _join_storage(plan: Section, storage: Section, result: StorageForecast) -> Section:
-    """Join the sections on the *plan* and on the *storage*. A disk that is full first is named in the headline."""
+    """Join the sections on the *plan* and on the *storage*. The headline names the first disk that is full."""
     if not result.levels.rows:
         return plan
     if result.plan is None and result.is_storage_first:
@@ -91,7 +95,9 @@ def _join_storage(plan: Section, storage: Section, result: StorageForecast) -> S
     if result.plan and result.plan.rate.percent:
         own_growth = f"Disks follow their own growth, and not the {result.plan.rate.percent:g}%."
         joined = replace(joined, foot=joined.foot + Foot(assumed=[own_growth]))
-    if result.is_storage_first:
+    if result.plan and any(np.isinf(retention.full_days[P50]) for retention in result.retentions):
+        joined = replace(joined, foot=joined.foot + Foot(assumed=[Essential(ALL_BACKUPS)]))
+    if find_filling(result.levels) and not result.is_trend_first:
         return replace(joined, headline=join_sentences([plan.headline, storage.headline]))
     return joined
 

@@ -16,12 +16,12 @@ from gxsim.commands.capacity.forecast.wording.months import in_month
 from gxsim.report.capacity.load import name_bottleneck
 from gxsim.report.common.block import Block
 from gxsim.simulation.storage.growth_drivers import MONTH_DAYS
-from gxsim.util.units import counted, human_bytes, listed
+from gxsim.util.units import counted, human_bytes
 
-LIMIT_EFFECTS = {  # the title and the consequence of each configured limit
-    StepKind.QUOTA: ("Quota {}: used up", "so it rejects new pods"),
-    StepKind.MAX_REPLICAS: ("{}: its HPA reaches maxReplicas", "so the HPA cannot add the replicas that are needed"),
-    StepKind.POOL_LIMIT: ("Pool {}: reaches its limit", "so its autoscaler cannot add the nodes that are needed"),
+LIMIT_TEXTS = {  # the title and the cause for each configured limit
+    StepKind.QUOTA: ("Quota {}: used up", "the pods need more {} than the quota allows, so it rejects new ones"),
+    StepKind.MAX_REPLICAS: ("{}: its HPA reaches maxReplicas", "the HPA needs more replicas than it may add"),
+    StepKind.POOL_LIMIT: ("Pool {}: reaches its limit", "the autoscaler needs more nodes than it may add"),
 }
 
 
@@ -48,8 +48,8 @@ def _describe_problem(steps: Sequence[PlanStep]) -> str:
     name = step.subject or "The cluster"
     if step.kind is StepKind.NODES:
         return f"Pool {name}: {counted(sum(step.nodes for step in steps), 'node')} too few"
-    if step.kind in LIMIT_EFFECTS:
-        return LIMIT_EFFECTS[step.kind][0].format(name)
+    if step.kind in LIMIT_TEXTS:
+        return LIMIT_TEXTS[step.kind][0].format(name)
     match cause.kind:
         case CauseKind.OBJECTIVE:
             return f"Objective {cause.name}: at risk"
@@ -70,37 +70,36 @@ def _explain_step(steps: Sequence[PlanStep], demand: float) -> str:
     if cause.kind is CauseKind.RETIREMENT and step.kind is StepKind.DECIDE:
         is_node = step.subject == cause.name
         return "It is a control-plane node." if is_node else f"It cannot leave {cause.name} by itself."
-    conditions = [f"with {demand - 1:,.0%} more demand than today"] if round(100 * demand) > 100 else []
-    conditions += [CONDITIONS[cause.failure]] if cause.failure else []
-    sentence = ", ".join([*conditions, _describe_shortage(step)])
-    sentences = [f"{sentence[0].upper()}{sentence[1:]}." if conditions or not cause.workload else f"{sentence}."]
+    sentences = [f"By then, demand has grown by {demand - 1:,.0%}."] if round(100 * demand) > 100 else []
     if events := describe_events(steps):
         sentences.append(f"In that month, {events}.")
-    return " ".join(sentences)
+    shortage = _describe_shortage(step)
+    if cause.failure:
+        shortage = f"{CONDITIONS[cause.failure]}, {shortage}"
+    return " ".join([*sentences, f"{shortage[0].upper()}{shortage[1:]}."])
 
 
 def _describe_shortage(step: PlanStep) -> str:
     cause = step.cause
-    if step.kind is StepKind.QUOTA:
-        return f"the pods need more {cause.name} than it allows, {LIMIT_EFFECTS[step.kind][1]}"
-    if step.kind in LIMIT_EFFECTS:
-        return f"the limit is too low, {LIMIT_EFFECTS[step.kind][1]}"
+    if step.kind in LIMIT_TEXTS:
+        return LIMIT_TEXTS[step.kind][1].format(cause.name)
     if cause.kind is CauseKind.RESERVE:
         return f"the pool falls below its reserve ({cause.name})"
     if cause.shortage:
         return f"the bottleneck of {step.subject} is its {name_bottleneck(cause.shortage.limited_by)}"
     if cause.kind is CauseKind.OBJECTIVE:
         return "it is missed, and no limit that gxsim can raise is the cause"
-    return f"{cause.workload or 'a pod'} fits on no node{_describe_obstacle(cause)}"
+    pod = f"a pod of {cause.workload}" if cause.workload else "a pod"
+    return f"{pod} fits on no node{_describe_obstacle(cause)}"
 
 
 def _describe_obstacle(cause: Cause) -> str:
     if cause.gap and cause.gap.request > cause.gap.max_free:
         request, free = (_format_amount(amount, cause.resource) for amount in cause.gap)
-        return f". Its pod requests {request}, and no node has more than {free} free"
-    obstacles = [constraint_label(cause.violation)] if cause.violation else []
-    obstacles += [resource_label(cause.resource)] if cause.resource else []
-    return f", because of {listed(obstacles)}" if obstacles else ""
+        return f". It requests {request}, and no node has more than {free} free"
+    if cause.violation:
+        return f", because of {constraint_label(cause.violation)}"
+    return f". The nodes that it may use lack {resource_label(cause.resource)}" if cause.resource else ""
 
 
 def _format_amount(amount: int, resource: str) -> str:

@@ -85,8 +85,8 @@ def _build_disk_blocks(result: StorageForecast, fixes: Sequence[Fix]) -> Iterato
 def _describe_growth(levels: Forecast, index: int) -> str:
     disk, monthly_bytes = levels.rows[index], np.fmax(levels.first_month_bytes()[index], 0)
     growth = format_byte_range(monthly_bytes.min(), monthly_bytes.max(), like=disk.size_bytes)
-    data = f"Its data ({listed(disk.holds, 4)})" if disk.holds else "Its data"
-    return f"{data} grows by {growth} in the first month, and it has {format_size(disk.size_bytes)}."
+    data = f"its data ({listed(disk.holds, 4)})" if disk.holds else "its data"
+    return f"Its size is {format_size(disk.size_bytes)}, and {data} grows by {growth} in the first month."
 
 
 def _describe_outage(result: StorageForecast, index: int) -> str:
@@ -147,7 +147,9 @@ def _fill_grid(result: StorageForecast, start: date | None) -> Grid:
         rows.append(row(name, format_size(disk.size_bytes), *dates, _impact(result, group[0])))
     when, by = ("on", "by") if start else ("in", "within")
     columns = tuple(map(Heading, ("Storage", "Size", f"Likely full {when}", f"10% chance full {by}", "Effect")))
-    return Grid(name="disks", title="Storage", columns=columns, rows=tuple(rows))
+    harmless = sum(not has_hard_limit(levels.rows[group[0]]) for group in groups)
+    minor_rows = harmless if find_filling(levels) and harmless > 1 else 0
+    return Grid(name="disks", title="Storage", columns=columns, rows=tuple(rows), minor_rows=minor_rows)
 
 
 def _name_storage(disk: Disk) -> str:
@@ -175,7 +177,12 @@ def _list_storage_facts(result: StorageForecast, start: date | None) -> Iterator
     """Yield sentences on data without a copy, image garbage collection, WAL growth, and wrong documented values."""
     current = (item for item in result.exposures if item.store.in_force and item.loss == "disk lost")
     if names := list(dict.fromkeys(exposure.workload for exposure in current if exposure.is_total_loss)):
-        yield Essential(f"A single failed disk can destroy the only copy of {join_names(names, 56)}.")
+        yield Essential(f"A single failed disk can destroy the only copy of the data of {join_names(names, 56)}.")
+    full = [result.levels.rows[index] for index in result.levels.first_full()]
+    outgrown = sum(disk.kind == "volume" and not has_hard_limit(disk) for disk in full)
+    if outgrown and find_filling(result.levels):
+        excess = plural(outgrown, "outgrows its PVC", "outgrow their PVCs")
+        yield f"{counted(outgrown, 'local volume')} {excess}, but can use all of the node's disk."
     if limit := result.image_limit:
         when = f"starts {describe_day(limit.days, start)}" if limit.days else "is due now"
         reclaimable = format_decimal_bytes(limit.unused.bytes)

@@ -22,7 +22,7 @@ from gxsim.commands.capacity.forecast.trends import (
 )
 from gxsim.commands.capacity.forecast.urgency import SOON_DAYS
 from gxsim.commands.capacity.forecast.wording.days import format_day
-from gxsim.report.capacity.extrapolation import MEASURE_AGAIN
+from gxsim.report.capacity.extrapolation import MEASURE_AGAIN, describe_extrapolation
 from gxsim.report.capacity.load import name_bottleneck
 from gxsim.report.capacity.names import join_names
 from gxsim.report.common.answer import Detail, Essential
@@ -60,20 +60,28 @@ MIN_ROWS = 5  # The fullest objects fill the table up to these.
 def trend_section(trends: TrendForecast, start: date | None, fixes: Sequence[Fix]) -> Section:
     """Report the measured limits, earliest first, with dates from *start* if it is given."""
     undated = trends.fullest[: max(len(trends.near), MIN_ROWS - len(trends.reached))]
-    rows = [row(*_level_cells(limit), *_date_cells(limit, start)) for limit in trends.reached]
-    rows += [row(*_level_cells(limit), "–", "–") for limit in undated]
-    reached = "Limit reached on" if start else "Limit reached in"
-    titles = ("Measured", "Now", "Limit", "Fullest so far", "Growth a day", reached, "Earliest to latest")
     return Section(
         headline=trend_headline(trends, start),
         blocks=[*_build_limit_blocks(trends, start, fixes), *_build_input_blocks(trends, start, fixes)],
-        table=Grid(name=TRENDS.name, title="Measured trends", columns=tuple(map(Heading, titles)), rows=tuple(rows)),
+        table=_tabulate_trends(trends.reached, undated, start),
         foot=Foot(
             checked=list(_describe_fit(trends)),
             assumed=list(_range_facts(trends, [*trends.reached, *undated])),
             not_checked=[*_list_gaps(trends), *_hidden_growth_facts(trends)],
         ),
     )
+
+
+def _tabulate_trends(reached: Sequence[TrendLimit], undated: Sequence[TrendLimit], start: date | None) -> Grid:
+    """Tabulate the limits. The columns of dates are left out if none is *reached*."""
+    titles = ["Measured", "Now", "Limit", "Peak (% of limit)", "Daily growth"]
+    rows = [row(*_level_cells(limit), *_date_cells(limit, start)) for limit in reached]
+    if reached:
+        titles += ["Likely at its limit on" if start else "Likely at its limit in", "Earliest to latest"]
+        rows += [row(*_level_cells(limit), "–", "–") for limit in undated]
+    else:
+        rows += [row(*_level_cells(limit)) for limit in undated]
+    return Grid(name=TRENDS.name, title="Measured trends", columns=tuple(map(Heading, titles)), rows=tuple(rows))
 
 
 def describe_fullest(trends: TrendForecast) -> Iterator[str]:
@@ -141,8 +149,12 @@ def trend_headline(trends: TrendForecast, start: date | None) -> str:
         return f"The history of {_names(trends.too_short)} is too short for a date."
     if trends.erratic:
         return _describe_erratic(trends)
-    days = min([trends.horizon_days, *(limit.reach_days for limit in trends.limits if not limit.is_too_short)])
-    return f"No measured trend reaches a limit within {format_day(days, None)}."
+    return f"No measured trend reaches a limit within {format_day(_find_reach_days(trends), None)}."
+
+
+def _find_reach_days(trends: TrendForecast) -> float:
+    """Return how far ahead all *trends* can be trusted."""
+    return min([trends.horizon_days, *(limit.reach_days for limit in trends.limits if not limit.is_too_short)])
 
 
 def describe_trend(limit: TrendLimit, trends: TrendForecast, start: date | None) -> str:
@@ -205,7 +217,7 @@ def _format_amounts(limit: TrendLimit) -> tuple[str, str, str]:
     """Format the level of *limit*, its bound and its daily growth, which is empty if there is none."""
     rate = limit.trend.per_day[1] if limit.trend else 0.0
     if limit.cause:
-        level, bound, growth = "today's", f"{limit.limit:g} times", f"{rate:.1%}"
+        level, bound, growth = "today's", f"{limit.limit:g} times that", f"{rate:.1%}"
     elif limit.is_inodes:
         level, bound, growth = f"{limit.level:,.0f}", f"{limit.limit:,.0f}", f"{rate:,.0f}"
     else:
@@ -242,7 +254,12 @@ def _describe_fit(trends: TrendForecast) -> Iterator[str]:
         yield f"{subject}, so its growth is that of the last {period}. Times count from the last sample."
     elif fitted:
         period = _format_time(max(trend.history_days for trend in fitted))
-        yield f"The trends follow the peaks of {period}. Times count from the last sample."
+        fit = f"The trends are fitted to the peaks in {period} of usage."
+        if trends.reached:
+            fit += " Times count from the last sample."
+        elif _find_reach_days(trends) < trends.horizon_days:
+            fit += " With a longer history, gxsim looks further ahead."
+        yield fit
     if retained := list(filter(_is_bounded_by_retention, trends.limits)):
         ceiling = human_bytes(max(limit.ceiling_bytes for limit in retained))
         yield f"Retention ends the growth of {_names(retained)} at about {ceiling}, at today's ingestion."
@@ -277,8 +294,8 @@ def _range_facts(trends: TrendForecast, shown: list[TrendLimit]) -> Iterator[str
     uncertain = [limit for limit in trends.limits if limit.enters_range_within(trends.horizon_days)]
     for limit in uncertain or shown:
         if extent := limit.capacity_range:
-            capacity = f"{limit.object} carries about {extent.estimate:g} ({extent.describe()}) times today's load"
-            yield Essential(f"{capacity}, so its date is uncertain. {MEASURE_AGAIN}") if uncertain else f"{capacity}."
+            capacity = describe_extrapolation(extent, str(limit.object))
+            yield Essential(f"{capacity} Its date is therefore uncertain. {MEASURE_AGAIN}") if uncertain else capacity
             return
 
 

@@ -19,6 +19,7 @@ from gxsim.commands.capacity.forecast.plan.steps import (
     StepKind,
 )
 from gxsim.commands.capacity.forecast.question import parse_plan_question
+from gxsim.commands.capacity.forecast.report.plan import dated_plan_grid
 from gxsim.commands.capacity.forecast.report.plan_page import list_tiles, pools_grid, quarters_grid
 from gxsim.commands.capacity.forecast.report.plan_plot import draw_plan, draw_pools, list_changing_spending
 from gxsim.model.k8s.node_pool import NODE_COUNT
@@ -94,6 +95,14 @@ def read_tiles(plan, **options):
 
 def with_cause(plan, **fields):
     return replace(plan, steps=(replace(plan.steps[0], cause=replace(plan.steps[0].cause, **fields)),))
+
+
+def test_the_steps_are_in_the_order_in_which_somebody_must_act(owned):
+    first, later = owned.steps
+    quota = replace(first, kind=StepKind.QUOTA, month=2, subject="shop/team", order_by=None, purchase_cost=None)
+    slow = replace(later, month=9, subject="db", order_by=date(2027, 1, 20))
+    grid = dated_plan_grid(replace(owned, steps=(quota, first, slow, later)), START)
+    assert [cells[0] for cells in read_rows(grid)] == ["2027-01-20", "2027-02-06", "", "2027-12-08"]
 
 
 def test_quarters_follow_the_calendar(plan):

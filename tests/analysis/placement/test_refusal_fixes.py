@@ -1,8 +1,8 @@
 import pytest
 
 from gxsim.analysis.inputs.input_summary import RejectionMessage
+from gxsim.analysis.placement.refusal_fixes import advise_on_rejections
 from gxsim.model.k8s.denial import LIMIT_RANGE, QUOTA_UNSPECIFIED, WEBHOOK, Denial
-from gxsim.report.capacity.rejections import rejection_fixes
 
 
 @pytest.mark.parametrize(
@@ -16,5 +16,5 @@ from gxsim.report.capacity.rejections import rejection_fixes
 )
 def test_the_fix_for_a_rejection_names_what_rejects(fields, named):
     why = RejectionMessage("forbidden", Denial(problem="forbidden", **fields))
-    [fix] = rejection_fixes([{"workload": "shop/web", "why": why}])
+    [fix] = advise_on_rejections([{"workload": "shop/web", "why": why}], None)
     assert named in fix.text
