@@ -12,7 +12,7 @@ from gxsim.analysis.edits.revisions import apply_changes
 from gxsim.cli import app
 from gxsim.commands.report.render import render
 from tests.support import builders
-from tests.support.answers import advice, advice, assert_transcript, grid_rows, screen
+from tests.support.answers import advice, assert_transcript, grid_rows, screen
 from tests.support.cases.capacity import FOUR, QUOTA, constrained_deployment, write_apps
 
 

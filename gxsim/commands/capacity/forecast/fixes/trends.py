@@ -60,11 +60,11 @@ def _describe_resize(limits: Sequence[TrendLimit], needed_bytes: float, horizon_
     if needed_bytes <= first.limit or first.kind is LimitKind.QUOTA:
         return f"{describe_storage_fix(first)}."
     size, horizon = round_size(needed_bytes), describe_horizon(horizon_days)
-    sizes = f"{horizon} of this growth take {size}"
+    basis = f"That size is for {horizon} of this growth."
     if first.limit + first.reserved_bytes < soon_bytes < needed_bytes:
-        sizes = f"3 months of this growth take {round_size(soon_bytes)}, and {horizon} take {size}"
+        basis = f"That size is for 3 months of this growth; {horizon} need {size}."
         size = round_size(soon_bytes)
-    return f"{describe_storage_fix(first, size)}. The next {sizes}."
+    return f"{describe_storage_fix(first, size)}. {basis}"
 
 
 def _describe_relief(limit: TrendLimit, *, is_growing: bool) -> str:

@@ -15,7 +15,7 @@ from gxsim.commands.capacity.forecast.wording.months import format_period
 from gxsim.commands.capacity.forecast.wording.steps import describe_action, name_nodes
 from gxsim.loader.node_pools.node_sets import names_several_nodes
 from gxsim.loader.nodes.prices import format_money
-from gxsim.model.k8s.names import name_in
+from gxsim.model.k8s.names import name_in, namespace_in
 from gxsim.model.k8s.node_pool import NODE_COUNT
 from gxsim.report.capacity.load import name_bottleneck
 from gxsim.report.capacity.names import join_names
@@ -31,7 +31,6 @@ FAILURES = {"node": "with a node down", "nodes": "with nodes down", "zone": "wit
 CONDITIONS = {"node": "if a node fails", "nodes": "if nodes fail", "zone": "if a zone fails"}
 OTHERS = {StepKind.QUOTA: "other quota", StepKind.STORAGE: "other volume", StepKind.POOL_LIMIT: "other pool"}
 LIMIT_REASONS = {
-    StepKind.QUOTA: "the quota is used up",
     StepKind.MAX_REPLICAS: "the HPA is at its maximum",
     StepKind.POOL_LIMIT: "the pool is at its limit",
 }
@@ -123,7 +122,11 @@ def find_only_shape(plan: CapacityPlan) -> str:
 def all_steps_grid(steps: Sequence[PlanStep], start: date | None, end: int | None = None) -> Grid:
     """Tabulate each step by itself, with the options that carry it out. The month *end* begins at the horizon."""
     rows = tuple(
-        row(format_period(step.month, step.month, start, end=end), describe_steps([step]), step.options or "–")
+        row(
+            format_period(step.month, step.month, start, end=end),
+            describe_steps([step], names_quota=True),
+            step.options or "–",
+        )
         for step in steps
     )
     columns = (
@@ -134,7 +137,7 @@ def all_steps_grid(steps: Sequence[PlanStep], start: date | None, end: int | Non
     return Grid(name=PLAN.name, title="All steps", columns=columns, rows=rows)
 
 
-def describe_steps(steps: Sequence[PlanStep], *, with_shape: bool = True) -> str:
+def describe_steps(steps: Sequence[PlanStep], *, with_shape: bool = True, names_quota: bool = False) -> str:
     """Say what *steps* of one kind do together. For one subject, that is the last amount, or the sum of nodes."""
     subjects = list(dict.fromkeys(step.subject for step in steps))
     step = next(step for step in reversed(steps) if step.subject == subjects[0])
@@ -150,7 +153,8 @@ def describe_steps(steps: Sequence[PlanStep], *, with_shape: bool = True) -> str
         tuned = join_names(subjects, NAME_LENGTH) if len(subjects) == 1 else f"{len(subjects)} workloads"
         return f"tune the {resources} of {tuned} ({len(steps)} edits)"
     first_resource = steps[0].cause.name
-    action = describe_action(step, [first_resource] if first_resource in step.amounts else list(step.amounts)[:1])
+    resources = [first_resource] if first_resource in step.amounts else list(step.amounts)[:1]
+    action = describe_action(step, resources, names_quota=names_quota)
     if step.amounts and (raises := len({other.month for other in steps if other.subject == step.subject})) > 1:
         action += f" in {raises} steps"  # A block gives the amount of the first.
     if subjects[1:]:
@@ -259,6 +263,8 @@ def _explain(steps: Sequence[PlanStep]) -> str:
     if events := describe_events(steps):
         return events if all(step.events for step in steps) else f"growth; {events}"
     step, cause = steps[0], steps[0].cause
+    if step.kind is StepKind.QUOTA:
+        return f"{namespace_in(step.subject)} uses it up"
     if step.kind in LIMIT_REASONS:
         return LIMIT_REASONS[step.kind]
     if cause.kind is CauseKind.RESOURCE and cause.name != NODE_COUNT:

@@ -177,7 +177,7 @@ def _list_storage_facts(result: StorageForecast, start: date | None) -> Iterator
     """Yield sentences on data without a copy, image garbage collection, WAL growth, and wrong documented values."""
     current = (item for item in result.exposures if item.store.in_force and item.loss == "disk lost")
     if names := list(dict.fromkeys(exposure.workload for exposure in current if exposure.is_total_loss)):
-        yield Essential(f"A single failed disk can destroy the only copy of the data of {join_names(names, 56)}.")
+        yield Essential(f"A single failed disk can destroy all data of {join_names(names, 56)}.")
     full = [result.levels.rows[index] for index in result.levels.first_full()]
     outgrown = sum(disk.kind == "volume" and not has_hard_limit(disk) for disk in full)
     if outgrown and find_filling(result.levels):

@@ -74,10 +74,10 @@ def trend_section(trends: TrendForecast, start: date | None, fixes: Sequence[Fix
 
 def _tabulate_trends(reached: Sequence[TrendLimit], undated: Sequence[TrendLimit], start: date | None) -> Grid:
     """Tabulate the limits. The columns of dates are left out if none is *reached*."""
-    titles = ["Measured", "Now", "Limit", "Peak (% of limit)", "Daily growth"]
+    titles = ["Measured", "Now", "Limit", "Highest use", "Daily growth"]
     rows = [row(*_level_cells(limit), *_date_cells(limit, start)) for limit in reached]
     if reached:
-        titles += ["Likely at its limit on" if start else "Likely at its limit in", "Earliest to latest"]
+        titles += ["Limit reached on" if start else "Limit reached in", "Earliest to latest"]
         rows += [row(*_level_cells(limit), "–", "–") for limit in undated]
     else:
         rows += [row(*_level_cells(limit)) for limit in undated]

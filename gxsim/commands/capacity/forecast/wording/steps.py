@@ -59,14 +59,15 @@ def name_action(step: PlanStep) -> str:
     return LAST_RESORTS.get(step.cause.kind, "limit the growth of {name}").format(name=name or "the cluster")
 
 
-def describe_action(step: PlanStep, resources: Iterable[str] = ()) -> str:
+def describe_action(step: PlanStep, resources: Iterable[str] = (), *, names_quota: bool = True) -> str:
     """Say what a *step* that adds no nodes does, with the new values of these *resources*, or of all."""
     amounts = {resource: step.amounts[resource] for resource in resources or step.amounts}
     if not amounts:
         return name_action(step)
     if step.kind is StepKind.QUOTA:  # Its keys, such as limits.cpu and requests.cpu, differ in nothing else.
         values = [f"{key} to {_format_value(amount)}" for key, amount in amounts.items()]
-        return f"raise {listed(values, len(values))} in quota {step.subject}"
+        raised = listed(values, len(values))
+        return f"raise {raised} in quota {step.subject}" if names_quota else f"raise quota {raised}"
     values = [_format_amount(step, resource, amount) for resource, amount in amounts.items()]
     return f"{name_action(step)} to {listed(values, len(values))}"
 
