@@ -18,7 +18,7 @@ from gxsim.analysis.advice.question import ChangedCluster, Question, Reply
 from gxsim.analysis.advice.trial import Trial
 from gxsim.analysis.advice.trial_checks import ClusterBefore, ClusterChecks, Setback
 from gxsim.analysis.advice.try_fix import join_changes
-from gxsim.analysis.base.change import Change
+from gxsim.analysis.base.change import Change, without_date
 from gxsim.analysis.base.fix_table import Effort, Fix, Label, list_measured_objects
 from gxsim.analysis.placement.admission_denials import describe_quota_limits
 from gxsim.analysis.remediation.causes import Unavailability
@@ -86,9 +86,15 @@ class WholePlan:
 
 
 def list_steps(fixes: Iterable[Fix]) -> list[Step]:
-    """Return a step for each of *fixes* that was tried, and helps."""
+    """Return a step for each of *fixes* that was tried, and helps. Only ``forecast`` reads dates, so it has none."""
     return [
-        Step(str(fix.text), fix.changes, fix.effort, fix.assumes, tuple(list_measured_objects(fix)))
+        Step(
+            str(fix.text),
+            tuple(map(without_date, fix.changes)),
+            fix.effort,
+            fix.assumes,
+            tuple(list_measured_objects(fix)),
+        )
         for fix in fixes
         if fix.label is Label.FIX
     ]

@@ -25,3 +25,8 @@ class Change(NamedTuple):
 def format_options(changes: Iterable[Change]) -> str:
     """Format *changes* as they are typed on the command line."""
     return " ".join(map(str, changes))
+
+
+def without_date(change: Change) -> Change:
+    """Return *change* for today, if it adds nodes in a later month of a forecast, as ``like=w-1@2027-06`` does."""
+    return change._replace(value=change.value.partition("@")[0]) if change.option == "add_node" else change

@@ -102,9 +102,9 @@ LIMITS = TableSchema(
     "The workloads that were overloaded, had Pending pods or were evicted during a replay, worst first",
     (
         WORKLOAD,
-        Column("overload_minutes", float, "Time in which it is overloaded", "Overloaded"),
-        Column("pending_minutes", float, "Time in which any of its pods has no node", "Pending"),
-        Column("evictions", int, "Its pods evicted to remove nodes", "Evictions"),
+        Column("overload_minutes", float, "Time in which it is overloaded", "Overloaded for"),
+        Column("pending_minutes", float, "Time in which any of its pods has no node", "Pending for"),
+        Column("evictions", int, "Its pods evicted to remove nodes", "Pods evicted"),
         Column("limited_by", str, "What limited it in its longest overload and its longest wait", "Limited by"),
     ),
     given_by=GIVEN_BY,

@@ -66,6 +66,14 @@ def test_a_fix_gives_the_gain_that_it_claims(tmp_path, objects, question, measur
         assert fix["after"] < fix["before"]
 
 
+@pytest.mark.slow
+def test_the_written_plan_applies_to_any_command(tmp_path):
+    path = b.write_list(tmp_path / "cluster.json", [*NODES, WEB])
+    CliRunner().invoke(app, ["forecast", "-f", str(path), *DATED, "--out", str(tmp_path / "budget")])
+    run = CliRunner().invoke(app, ["place", "-f", str(path), "--apply", str(tmp_path / "budget"), "-o", "json"])
+    assert len(json.loads(run.stdout)["tables"]["node_requests"]["columns"]["node"]) == len(NODES) + 1
+
+
 def test_a_cluster_that_lasts_gets_no_advice(tmp_path):
     path = b.write_list(tmp_path / "cluster.json", [*NODES, WEB])
     assert list_fixes(gxsim.forecast(path, growth="1%/month", horizon_days="3mo").fixes) == []

@@ -8,7 +8,7 @@ import pytest
 import gxsim
 from gxsim.analysis.base.verdict import Verdict
 from gxsim.commands.report.render import render
-from tests.support.answers import grid_rows, screen
+from tests.support.answers import grid_rows, screen, unwrapped
 from tests.support.builders import container, document
 from tests.support.cases.load import END_S, load_cluster, usage_csv, web
 from tests.support.cases.usage import GI, answer, database
@@ -109,7 +109,7 @@ def test_a_small_growing_workload_is_not_hidden_by_a_large_one(tmp_path):
     assert dates(result) == pytest.approx({("load-n-1", "shop/web"): 10, ("load", "shop/web"): 60}, rel=0.05)
     limit = result.trends.reached[1]
     assert (limit.enters_range_within(30), limit.enters_range_within(40)) == (False, True)  # 1.88x after 35 days
-    assert f"({limit.capacity_range.describe()}x)" in screen(result)
+    assert f"{limit.capacity_range.describe(' to ')} times" in unwrapped(screen(result))
 
 
 def daily_series(metric, levels_gib, **labels):

@@ -203,7 +203,7 @@ def test_bad_input_is_named(tmp_path, objects, goal, said):
 def test_the_scheduler_places_every_pod_of_manifests_with_the_patches(asked, tmp_path):
     objects = [constrained_deployment("a", 2, 1, "zone a"), constrained_deployment("b", 1, 4)]
     shapes = [f"{shape},zone=a" for shape in nodes(2)]
-    assert "1 → 0" in asked(objects, shapes, "--patches", str(tmp_path / "patches.yaml"))
+    assert "0 Pending pods instead of 1" in asked(objects, shapes, "--patches", str(tmp_path / "patches.yaml"))
     for manifest, patch in zip(objects, yaml.safe_load_all((tmp_path / "patches.yaml").read_text()), strict=True):
         manifest["spec"]["template"]["spec"] |= patch["spec"]["template"]["spec"]
     assert gxsim.place(write_apps(tmp_path, *objects), shapes).waiting == 0

@@ -136,7 +136,7 @@ def _describe_totals(result: Replay) -> Iterator[str]:
     )
     if errors := list(result.tables["replica_errors"].rows()):
         mean_error, recorded = (sum(error[name] for error in errors) for name in ("mean_error", "recorded"))
-        yield f"The usage shows {recorded:.1f} replicas on average, and the simulated number is off by {mean_error:.1f}."
+        yield f"The usage shows {recorded:.1f} replicas on average, and the simulation is off by {mean_error:.1f}."
 
 
 def _describe_unknowns(result: Replay) -> Iterator[str]:

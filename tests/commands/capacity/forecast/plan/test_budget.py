@@ -101,7 +101,7 @@ def test_a_launch_grows_and_needs_its_quota_only_from_its_month(write):
     result = forecast(write(*NODES, WEB, quota), "lab=50%/month", months=3, apply=f"{tenant}@2027-03")
     assert (requested(result.plan), outline(result.plan)) == ([6000, 6000, 10000, 12000], [(2, 1)])
     assert (outline(result.plan, StepKind.QUOTA), result.verdict) == ([(2, 0)], Verdict.AT_RISK)
-    assert "CPU, for tenant.json" in [row["Because of"] for row in grid_rows(render(result).table)]
+    assert "tenant.json needs more CPU" in [row["Reason"] for row in grid_rows(render(result).table)]
 
 
 def test_a_launch_cannot_edit_what_exists(write):

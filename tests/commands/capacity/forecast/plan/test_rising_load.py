@@ -64,7 +64,7 @@ def test_an_objective_is_dated_and_its_station_raised(tmp_path):
     assert (first.kind, first.cause.kind) == (StepKind.REPLICAS, CauseKind.OBJECTIVE)
     assert first.month == month_above(limit.factor) < month_above(2)  # at which one pod alone is overloaded
     assert 0 < first.cause.shortage.busy_share < 1
-    assert f"p99(all) < 450ms is at risk in {first.month} months" in screen(result)
+    assert f"p99(all) < 450ms: at risk in {first.month} months" in screen(result)
 
 
 def test_an_undecided_objective_is_named(tmp_path):
