@@ -31,14 +31,14 @@ MAX_GROWTH_PERCENT = 300
 MONTHLY_STEP_PERCENT, MONTHLY_PERCENT, MAX_MONTHLY_PERCENT = 0.5, 3.0, 10.0
 LOAD_STEP, MAX_LOAD = 0.1, 5.0
 MAX_EXTRA_NODES = 10  # or as many as the cluster has
-CONTROL_WIDTH_PX, LETTER_WIDTH_PX = 340, 8  # with the defaults of ipywidgets
+CONTROL_WIDTH_PX, LETTER_WIDTH_PX = 350, 8  # with the defaults of ipywidgets
 LABEL_WIDTH_PX = 160  # of a control's label and arrow
-MARGIN_PX = 4  # around a control
 LABEL_STYLE = {"description_width": "120px"}
-ANSWER_WIDTH_PX = 560  # in a narrower cell, the controls move below the answer
-MAX_FAIL_ROWS = 12
+ANSWER_WIDTH_PX = 700  # in a narrower cell, the controls move above the answer
+MAX_FAIL_ROWS = 8
 HINT = "Ctrl-click or ⌘-click to fail several, or to restore one."
 BUSY = "Simulating… The answer is out of date."
+INTERRUPTED = "The simulation was interrupted, so there is no answer."
 SCALABLE_KINDS = ("Deployment", "StatefulSet")
 NO_COMMAND = "not available for this input or order of changes"
 Choice = tuple[str, str]  # the label and the value of an option
@@ -49,10 +49,10 @@ class Explorer(Generic[ClusterT]):
 
     Attributes
     ----------
-    view, load, lost, extra_nodes, like, workload, replicas, growth, reset
+    view, load, lost, extra_nodes, like, workload, replicas, growth, reset, retry
         The controls. ``lost`` takes nodes, ``"pool/NAME"`` and ``"zone/NAME"``, which stay down until repair. Extra
         nodes are copies of the node or pool ``like``.
-        ``growth`` adds replicas, as ``--grow`` does.
+        ``growth`` adds replicas, as ``--grow`` does. ``retry`` appears after an interrupt.
     workload_growth, monthly_growth
         The controls for ``--growth``, in percent: in total for the view of limits, and a month for the plan.
     error
@@ -84,23 +84,33 @@ class Explorer(Generic[ClusterT]):
         self.workload.observe(lambda _: self._show_replicas(), "value")
         self.replicas.observe(lambda _: self._scale(), "value")
         self.reset.on_click(lambda _: self._reset())
+        self.retry.on_click(lambda _: self._update())
         self._status, self._output, self._details = ipywidgets.HTML(), ipywidgets.HTML(), ipywidgets.HTML()
-        self.widget = self._arrange([*demand, self.workload, self.replicas, *nodes])
+        self.widget = self._arrange([*demand, self.workload, self.replicas], nodes)
         self._update()
 
-    def _arrange(self, controls: list[ipywidgets.Widget]) -> ipywidgets.Widget:
-        """Put the verdict and the picture first, the *controls* beside them, and code and tables below both."""
+    def _arrange(self, workloads: list[ipywidgets.Widget], nodes: list[ipywidgets.Widget]) -> ipywidgets.Widget:
+        """Put the controls for *workloads* and *nodes* beside the verdict and the picture, and code and tables below.
+
+        In a narrow cell, the controls form two columns above the verdict, so that both are in view.
+        """
         tabs = ipywidgets.HBox([*self._view_buttons.values()], layout={"margin": "0 0 8px"})
-        panel = [tabs, *controls, self._status, self.reset]
+        left = [tabs, *workloads]
         if self._missing_inputs:
             title = f"Needs more input: {', '.join(self._missing_inputs)}"
             advice = paragraph([*self._missing_inputs.values()], small=True)
-            panel.append(ipywidgets.HTML(cell_html(collapsed(title, advice))))
-        width_px = max(int(control.layout.width.removesuffix("px")) for control in controls) + 2 * MARGIN_PX
-        self._output.layout = ipywidgets.Layout(flex=f"1 1 {ANSWER_WIDTH_PX}px", margin="0 16px 0 0")
-        side = ipywidgets.VBox(panel, layout={"width": f"{width_px}px", "max_width": "100%"})
-        top = ipywidgets.HBox([self._output, side], layout={"flex_flow": "row wrap"})
-        return ipywidgets.VBox([top, self._details])
+            left.append(ipywidgets.HTML(cell_html(collapsed(title, advice))))
+        right = [*nodes, self._status, ipywidgets.HBox([self.reset, self.retry])]
+        width_px = _measure_width_px(label for label, _ in self.lost.options)
+        columns = [
+            ipywidgets.VBox(left, layout={"flex": f"1 1 {CONTROL_WIDTH_PX}px"}),
+            ipywidgets.VBox(right, layout={"flex": f"1 1 {width_px}px"}),
+        ]
+        panel = ipywidgets.HBox(columns, layout={"flex_flow": "row wrap", "flex": f"1 1 {width_px}px"})
+        self._output.layout = ipywidgets.Layout(flex=f"1000 1 {ANSWER_WIDTH_PX}px", margin="0 16px 0 0")
+        # Lines wrap upwards, so their end is at the top.
+        layout = {"flex_flow": "row wrap-reverse", "align_items": "flex-end"}
+        return ipywidgets.VBox([ipywidgets.HBox([self._output, panel], layout=layout), self._details])
 
     def _create_view_buttons(self, view: str) -> None:
         """Create ``view``, and the buttons that are shown in its place because they can be hidden one by one."""
@@ -116,8 +126,7 @@ class Explorer(Generic[ClusterT]):
         nodes = [node.name for node in placed.state.nodes]
         pools, zones, by_pool = _list_node_choices(placed)
         choices = [*pools, *zones, *by_pool]
-        layout = {"width": f"{_measure_width_px(label for label, _ in choices)}px", "max_width": "98%"}
-        labelled = {"style": LABEL_STYLE, "layout": layout}
+        labelled = {"style": LABEL_STYLE, "layout": {"width": "auto"}}
         slider = {"continuous_update": False, **labelled}
         self.load = ipywidgets.FloatSlider(
             1.0, min=LOAD_STEP, max=MAX_LOAD, step=LOAD_STEP, description="Load factor", **slider
@@ -140,6 +149,7 @@ class Explorer(Generic[ClusterT]):
         self.workload = ipywidgets.Dropdown(options=[*self._replicas], description="Workload", **labelled)
         self.replicas = ipywidgets.IntSlider(description="Replicas", **slider)
         self.reset = ipywidgets.Button(description="Reset", layout={"width": "80px"})
+        self.retry = ipywidgets.Button(description="Try again", button_style="primary", layout={"width": "100px"})
         for control in (self.workload, self.replicas, self.growth):
             _set_usable(control, bool(self._replicas))
 
@@ -212,6 +222,7 @@ class Explorer(Generic[ClusterT]):
         if self._is_setting:
             return
         self._mark_view()
+        _set_usable(self.retry, False)
         self._status.value = f"<strong>{BUSY}</strong>"
         parts = self._output, self._details
         for part in parts:
@@ -221,11 +232,11 @@ class Explorer(Generic[ClusterT]):
                 # A width independent of the content lets wide tables scroll while text still wraps.
                 part.value = f'<div style="width:0;min-width:100%">{html}</div>'
         except BaseException as error:  # ipywidgets would only log it
-            is_input_error = isinstance(error, ScenarioError)
             self._screen, self.python, self.command = None, "", ""
-            self.error = str(error) if is_input_error else f"No answer: {error!r}"
+            self.error = _describe_error(error)
             self._output.value, self._details.value = cell_html(paragraph([self.error])), ""
-            if not is_input_error:
+            if not isinstance(error, ScenarioError):
+                _set_usable(self.retry, True)
                 raise
         finally:
             self._status.value = "" if self.lost.disabled else cell_html(paragraph([HINT], small=True))
@@ -258,6 +269,12 @@ class Explorer(Generic[ClusterT]):
         lines = [f"Python: {code(self.python)}"]
         lines += (f"Command: {code(command) if command else NO_COMMAND}" for command in dict.fromkeys(commands))
         return cell_html(screen.above), cell_html(f"<p>{'<br>'.join(lines)}</p>", screen.below)
+
+
+def _describe_error(error: BaseException) -> str:
+    if isinstance(error, KeyboardInterrupt):
+        return INTERRUPTED
+    return str(error) if isinstance(error, ScenarioError) else f"No answer: {error!r}"
 
 
 def _list_node_choices(placed: Placed) -> tuple[list[Choice], list[Choice], list[Choice]]:

@@ -10,6 +10,7 @@ from gxsim.analysis.base.verdict import Verdict, derive_verdict, qualify_verdict
 from gxsim.analysis.placement.place import Placed
 from gxsim.analysis.placement.unschedulable import explain_denial
 from gxsim.analysis.utilisation.meter import has_load, has_requests
+from gxsim.commands.capacity.headroom.fullness import Fullness
 from gxsim.commands.capacity.headroom.report.fullness import describe_fullest, describe_fullest_pool, fullness_html
 from gxsim.commands.failures.lose.result import LossAnswer
 from gxsim.notebook.explorer_variants import Question, Settings, Variants
@@ -17,7 +18,7 @@ from gxsim.notebook.pictures import chart_image, cluster_image, failure_image
 from gxsim.report.capacity.load import coverage_fact, load_headline, unseen_facts
 from gxsim.report.capacity.names import join_names, join_nodes
 from gxsim.report.common.answer import Answer
-from gxsim.report.common.caveats import ranked_caveats
+from gxsim.report.common.block import Foot
 from gxsim.report.common.gaps import explain_gaps
 from gxsim.report.html import (
     MAX_ROWS,
@@ -69,36 +70,26 @@ def find_missing_inputs(placed: Placed) -> dict[str, str]:
 
 
 def show_pods(variants: Variants[Any], settings: Settings) -> Screen:
-    """Show the pods on their nodes, and the outages after a failure."""
+    """Show the pods on their nodes, and the outages after a failure. Pods that fit may still be overloaded."""
     question = _build_question("place", settings)
     reply = variants.ask(question)
     result, report = reply.answer, reply._report
+    questions, reports = [question], [report]
+    if settings.load != 1:
+        fullness, limits = _measure_limits(variants, settings._replace(workload_growth=""))
+        if _is_overloaded(fullness):
+            questions.append(Question("headroom", settings.changes))
+            reports = [*_list_problems(report, settings, settings), limits]
     picture = cluster_image(result) if isinstance(result, Placed) else failure_image(result)
     outages = findings_html(report, MAX_ROWS)
     below = outages + table_html(_pending_grid(variants, settings), MAX_ROWS) + changes_html(report) + foot_html(report)
-    return Screen(report.verdict_line, [question], verdict_html(report) + picture, below)
+    return Screen(reports[0].verdict_line, questions, "".join(map(verdict_html, reports)) + picture, below)
 
 
 def show_limits(variants: Variants[Any], settings: Settings) -> Screen:
     """Show how full each limit is."""
     simulated, growth = _select_simulated(variants, settings), settings.workload_growth
-    meter = variants.get_meter(simulated.changes, growth)
-    fullness = meter.measure(settings.load / simulated.load, variants.list_failed_nodes(simulated))
-    today = variants.get_meter(settings._replace(load=1.0).changes, growth)
-    headline, facts, caveats = describe_fullest_pool(fullness), [], []
-    if settings.load != 1:
-        facts = [NO_LOAD_LIMIT]
-    if load := today.load_limits:
-        headline = describe_fullest(fullness, settings.load)
-        carried = load_headline(load)
-        is_ambiguous = load.is_multiplied and settings.load != 1  # "this load" would read as the chosen one
-        situation = "At 1x load with all nodes up" if is_ambiguous else "With all nodes up"
-        facts = [f"{situation}, {carried[0].lower()}{carried[1:]} {coverage_fact(load)}"]
-        caveats = list(unseen_facts(load))
-    is_overloaded = any(level.is_overloaded for limit in fullness.limits for level in limit.levels)
-    verdict = qualify_verdict(derive_verdict(is_degraded=is_overloaded), today.beginning.gaps)
-    report = replace(_build_report(verdict, headline), facts=facts, caveats=caveats, beginning=today.beginning)
-    report = explain_gaps(report)
+    fullness, report = _measure_limits(variants, settings)
     outcome = variants.ask(_build_question("place", simulated))._report
     problems = _list_problems(outcome, simulated, settings)
     if growth:  # Only headroom takes this growth, so it judges whether the new pods fit.
@@ -115,13 +106,36 @@ def show_limits(variants: Variants[Any], settings: Settings) -> Screen:
         else:
             reports += _list_problems(overall, today_settings, settings)
     has_outage = outcome.verdict is not None and outcome.verdict >= Verdict.OUTAGE
-    above = _headlines_html(reports) + paragraph(report.facts) + fullness_html(fullness, has_outage=has_outage)
+    above = _headlines_html(reports) + fullness_html(fullness, has_outage=has_outage)
     pending = _pending_grid(variants, simulated)
     below = collapsed(pending.title, table_html(pending, MAX_ROWS)) if pending.rows and not growth else ""
     questions = [Question("headroom", settings.changes, growth=growth)]
     if settings.failed_nodes:
         questions.insert(0, _build_question("lose", settings))
-    return Screen(reports[0].verdict_line, questions, above, below + _caveats_html(report))
+    return Screen(reports[0].verdict_line, questions, above, below + _foot_html(report))
+
+
+def _measure_limits(variants: Variants[Any], settings: Settings) -> tuple[Fullness, Answer]:
+    """Return how full each limit is, and a report that names the fullest."""
+    simulated, growth = _select_simulated(variants, settings), settings.workload_growth
+    meter = variants.get_meter(simulated.changes, growth)
+    fullness = meter.measure(settings.load / simulated.load, variants.list_failed_nodes(simulated))
+    today = variants.get_meter(settings._replace(load=1.0).changes, growth)
+    if load := today.load_limits:
+        headline, carried = describe_fullest(fullness, settings.load), load_headline(load)
+        is_ambiguous = load.is_multiplied and settings.load != 1  # "this load" would read as the chosen one
+        situation = "At 1x load with all nodes up" if is_ambiguous else "With all nodes up"
+        checked = [f"{situation}, {carried[0].lower()}{carried[1:]}", coverage_fact(load)]
+        foot = Foot(checked=checked, not_checked=list(unseen_facts(load)))
+    else:
+        headline = describe_fullest_pool(fullness)
+        foot = Foot(not_checked=[NO_LOAD_LIMIT] if settings.load != 1 else [])
+    verdict = qualify_verdict(derive_verdict(is_degraded=_is_overloaded(fullness)), today.beginning.gaps)
+    return fullness, explain_gaps(replace(_build_report(verdict, headline), foot=foot, beginning=today.beginning))
+
+
+def _is_overloaded(fullness: Fullness) -> bool:
+    return any(level.is_overloaded for limit in fullness.limits for level in limit.levels)
 
 
 def show_latency(variants: Variants[Any], settings: Settings) -> Screen:
@@ -164,7 +178,9 @@ def show_latency(variants: Variants[Any], settings: Settings) -> Screen:
     objectives = [result.objective for result in healthy.answer.objectives]
     picture = chart_image(partial(draw_curves, curves, rate, objectives), f"Latency against load. {headline}")
     above = _headlines_html(reports) + paragraph(notes) + picture
-    return Screen(reports[0].verdict_line, questions, above, _caveats_html(healthy._report))
+    # What the command checked holds for its own load, not for that of the slider.
+    foot = replace(healthy._report.foot, checked=(), next_step=None)
+    return Screen(reports[0].verdict_line, questions, above, _foot_html(replace(healthy._report, foot=foot)))
 
 
 def _show_one_load(variants: Variants[Any], settings: Settings, problems: Sequence[Answer]) -> Screen:
@@ -176,7 +192,7 @@ def _show_one_load(variants: Variants[Any], settings: Settings, problems: Sequen
         reports[-1] = replace(report, headline=f"With all nodes up: {report.headline}")
     table = table_html(report.table, MAX_ROWS) if report.table else ""
     above = _headlines_html(reports) + table + paragraph([NEEDS_CAPACITY])
-    return Screen(reports[0].verdict_line, [question], above, _caveats_html(report))
+    return Screen(reports[0].verdict_line, [question], above, _foot_html(report))
 
 
 def show_storage(variants: Variants[Any], settings: Settings) -> Screen:
@@ -254,11 +270,8 @@ def _headlines_html(reports: Sequence[Answer]) -> str:
     return "".join(dict.fromkeys(parts))
 
 
-def _caveats_html(report: Answer) -> str:
-    """Return the first caveat, and the others collapsed."""
-    caveats = ranked_caveats(replace(report, beginning=report.beginning and report.beginning.with_portable_paths()))
-    others = collapsed("More caveats", paragraph(caveats[1:], small=True)) if caveats[1:] else ""
-    return paragraph(caveats[:1], small=True) + others
+def _foot_html(report: Answer) -> str:
+    return foot_html(replace(report, beginning=report.beginning and report.beginning.with_portable_paths()))
 
 
 def _pending_grid(variants: Variants[Any], settings: Settings) -> Grid:

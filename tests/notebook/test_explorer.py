@@ -11,8 +11,8 @@ from typer.testing import CliRunner
 import gxsim
 from gxsim.cli import app
 from gxsim.notebook.cluster import Cluster
-from gxsim.notebook.explorer import BUSY
-from tests.support.builders import deployment, node, write_yaml
+from gxsim.notebook.explorer import BUSY, INTERRUPTED
+from tests.support.builders import deployment, node, service, write_yaml
 from tests.support.cases.shop import CLUSTER
 
 
@@ -82,14 +82,20 @@ def test_the_earlier_answer_is_marked_until_the_new_one_is_there(explorer, monke
     ]
 
 
-def test_an_interrupt_leaves_no_earlier_answer(explorer, monkeypatch):
+def test_an_interrupt_leaves_no_earlier_answer_and_offers_a_retry(explorer, monkeypatch):
     def interrupted(*_, **__):
         raise KeyboardInterrupt
 
+    assert explorer.retry.layout.display == "none"
+    lose = Cluster.lose
     monkeypatch.setattr(Cluster, "lose", interrupted)
     with pytest.raises(KeyboardInterrupt):
         explorer.lost.value = ("node-1",)
     assert (explorer.answer, "<img" in shown(explorer), BUSY in shown(explorer)) == (None, False, False)
+    assert (explorer.error, explorer.retry.layout.display) == (INTERRUPTED, None)
+    monkeypatch.setattr(Cluster, "lose", lose)
+    explorer.retry.click()
+    assert (explorer.answer.is_outage, explorer.error, explorer.retry.layout.display) == (True, "", "none")
 
 
 @pytest.mark.slow
@@ -106,7 +112,10 @@ def test_the_way_back_is_not_computed_again(explorer):
 def test_the_list_of_nodes_is_as_wide_as_their_names(tmp_path):
     name = "gke-production-eu-default-pool-1a2b3c4d-x9z8"
     (tmp_path / "cluster.yaml").write_text(CLUSTER.replace("node-1", name))
-    assert int(gxsim.cluster(tmp_path / "cluster.yaml").explore().lost.layout.width.removesuffix("px")) > 420
+    explorer = gxsim.cluster(tmp_path / "cluster.yaml").explore()
+    _, panel = explorer.widget.children[0].children
+    [column] = (column for column in panel.children if explorer.lost in column.children)
+    assert int(column.layout.flex.split()[-1].removesuffix("px")) > 420
 
 
 @pytest.fixture
@@ -133,3 +142,16 @@ def test_a_pool_or_a_zone_fails_in_each_view(pooled, lost, rows):
     assert set(explorer.answer.answer.unavailability.nodes) == rows
     explorer.view.value = "limits"
     assert (explorer.error, explorer.command.split()[:3]) == ("", ["gxsim", "lose", lost])
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(("lost", "needs_pool"), [("pool/web", True), ("n0", False)])
+def test_only_a_failed_pool_asks_for_a_second_pool(lost, needs_pool):
+    label = "cloud.google.com/gke-nodepool"
+    pools = [("web", "8"), ("db", "2"), ("web", "4")]
+    nodes = [node(f"n{number}", cpu=cpu, labels={label: pool}) for number, (pool, cpu) in enumerate(pools)]
+    web = deployment("shop/web", 1, cpu="1", pod_spec={"nodeSelector": {label: "web"}})
+    explorer = gxsim.cluster([*nodes, web, service("shop/web")]).explore()
+    explorer.lost.value = (lost,)
+    assert explorer.answer.is_outage
+    assert ("second pool" in shown(explorer)) == needs_pool

@@ -1,6 +1,8 @@
 """The views of the explorer agree with their commands, and never show an outage as spare capacity."""
 
+import html
 import json
+import re
 import shlex
 
 import ipywidgets
@@ -79,12 +81,28 @@ def test_moving_the_load_simulates_nothing(shop, monkeypatch):
     assert "Fullest at 1x" in shown(explorer)
 
 
+@pytest.mark.slow
+@pytest.mark.parametrize(("load", "status"), [(2, "OK"), (5, "DEGRADED")])
+def test_pods_that_fit_are_not_ok_if_the_load_overloads_them(shop, load, status):
+    explorer = shop.explore("pods")
+    explorer.load.value = load
+    assert repr(explorer).split()[0] == status
+    assert ("gxsim headroom" in shown(explorer)) == (status == "DEGRADED")
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("view", ["limits", "plan"])
+def test_a_view_spells_out_what_holds_with_a_node_down(shop, view):
+    assert not re.search(r"\bn-1\b", shown(shop.explore(view)), re.IGNORECASE)
+
+
 def test_calm_bars_do_not_hide_the_verdict_of_headroom(shop):
     explorer = shop.explore("limits")
     assert repr(explorer) == repr(explorer.answer)
     assert repr(explorer).startswith("AT RISK")
+    headline = explorer.answer._report.headline
     explorer.load.value = 2
-    assert "At 1x load: The cluster can carry" in shown(explorer)
+    assert f"At 1x load: {headline}" in html.unescape(shown(explorer))
 
 
 def test_the_verdict_and_the_picture_come_before_the_controls(shop):
@@ -141,7 +159,8 @@ def test_what_lacks_its_input_is_folded_away_and_says_what_to_add():
     assert repr(explorer) == NEEDS_REQUESTS
     widgets = list_widgets(explorer.widget)
     buttons = {widget.description: widget for widget in widgets if isinstance(widget, ipywidgets.Button)}
-    assert [name for name, button in buttons.items() if button.layout.display == "none"] == ["Latency", "Storage"]
+    hidden = [name for name, button in buttons.items() if button.layout.display == "none"]
+    assert hidden == ["Latency", "Storage", "Try again"]
     buttons["Limits"].click()
     assert (explorer.view.value, explorer.load.disabled, explorer.workload_growth.disabled) == ("limits", True, False)
     assert (explorer.load.layout.display, explorer.workload_growth.layout.display) == ("none", None)
