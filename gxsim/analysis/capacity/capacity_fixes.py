@@ -31,7 +31,8 @@ class Concern(StrEnum):
 def advise_on_pinned_outages(outages: Table | None) -> Iterator[Fix]:
     """Yield where to find the fixes for the *outages* that no node prevents."""
     if outages:
-        text = "Make each of them survive the failure. This command tries fixes for them."
+        names = listed(list(dict.fromkeys(outages.columns["workload"])), 2)
+        text = f"Make {names} survive the failure; more nodes do not help. This command tries fixes."
         yield Fix(Label.TO_DO, text, (Concern.PINNED_OUTAGE,), commands=(gxsim_command("survive"),))
 
 

@@ -104,6 +104,7 @@ class Relief:
     objective: str = ""
     amount: int = 0
     container: Container | None = None
+    keeps_minimum: bool = False  # Only the HPA's maximum rises, so that it adds the pods when they are needed.
 
     @property
     def quantity(self) -> Quantity:
@@ -138,15 +139,25 @@ class Relief:
             return [Change("scale", f"{target}={self.amount}")]
         target = f"scaledobject/{hpa.owner.name}" if hpa.owner else f"hpa/{hpa.name}"
         field = "ReplicaCount" if hpa.owner else "Replicas"
-        bounds = ("min", "max") if self.amount > hpa.max_replicas else ("min",)
-        return [Change("set", f"{workload.namespace}/{target}:spec.{bound}{field}={self.amount}") for bound in bounds]
+        paths = (f"{workload.namespace}/{target}:spec.{bound}{field}" for bound in self._hpa_bounds)
+        return [Change("set", f"{path}={self.amount}") for path in paths]
+
+    @property
+    def _hpa_bounds(self) -> tuple[str, ...]:
+        """Which of "min" and "max" it raises in an HPA."""
+        if self.keeps_minimum:
+            return ("max",)
+        return ("min", "max") if self.cause.hpa and self.amount > self.cause.hpa.max_replicas else ("min",)
 
     def describe(self) -> str:
         """Word the raise as the object of "raise", such as "the CPU limit of shop/web to 2"."""
         workload, subject = self.cause.workload, str(self.cause.subject)
         if self.container and workload and long_running_containers(workload.template)[1:]:
             subject = f"container {self.container.name} in {subject}"
-        return f"{SETTINGS[self.lever]} of {subject} to {self.quantity}"
+        setting = SETTINGS[self.lever]
+        if self.lever is Lever.MIN_REPLICAS:
+            setting = " and ".join(f"{bound}Replicas" for bound in self._hpa_bounds)
+        return f"{setting} of {subject} to {self.quantity}"
 
     def resize(self, template: PodTemplate) -> PodTemplate:
         """Return *template* with the new amount of the container."""

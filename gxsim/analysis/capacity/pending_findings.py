@@ -29,6 +29,7 @@ from gxsim.loader.nodes.machine_types import machine_type_of
 from gxsim.loader.nodes.prices import format_money
 from gxsim.model.base.table import Table
 from gxsim.model.k8s.node import Node, zone_of
+from gxsim.model.k8s.node_names import shorten_node_names
 from gxsim.util.sentences import NodeName, Sentence, join_sentences
 from gxsim.util.units import counted
 
@@ -46,11 +47,12 @@ def build_pending_finding(proposal: Proposal, pending: Table, state: ClusterStat
     selections += [(("failure", failure),) for failure in failures[:MAX_MEASURED_FAILURES]]
     subjects = [Concern.PENDING_NOW] if is_for_now else []
     subjects += [Concern.NODE_FAILURE] if failures else []
+    outcome = "these pods fit" if is_for_now else "the pods fit after that failure"
     return Finding(
         tuple(subjects),
         tuple(Measure(PENDING_PODS.name, "pods", selection) for selection in selections),
         [_build_candidate(candidate, state) for candidate in proposal.candidates],
-        lambda _, after: "then fewer pods stay Pending" if after else "then these pods fit",
+        lambda _, after: "then fewer pods stay Pending" if after else f"then {outcome}",
     )
 
 
@@ -88,16 +90,17 @@ def list_plain_nodes(proposal: Proposal, state: ClusterState) -> list[Node]:
 def _build_candidate(proposal: Proposal, state: ClusterState) -> Candidate:
     candidate = Candidate.from_proposal(replace(proposal, moves=None), state.cluster)
     nodes = list_plain_nodes(proposal, state)
-    return replace(candidate, text="Add " + describe_copies(nodes)) if nodes else candidate
+    return replace(candidate, text="Add " + describe_copies(nodes, state)) if nodes else candidate
 
 
-def describe_copies(nodes: Sequence[Node]) -> Sentence:
-    """Name new nodes like *nodes* and their cost: "1 node like n1 (m6i.xlarge in zone a) for 140 USD a month"."""
+def describe_copies(nodes: Sequence[Node], state: ClusterState) -> Sentence:
+    """Name new nodes like *nodes* and their cost: "1 node like n1 (m6i.xlarge) in zone a for 140 USD a month"."""
     by_name, kinds = {node.name: node for node in nodes}, []
+    short_names = shorten_node_names(node.name for node in state.nodes)
     for name, count in Counter(node.name for node in nodes).items():
-        zone = zone_of(by_name[name])
-        traits = " ".join(filter(None, [machine_type_of(by_name[name].labels), zone and f"in zone {zone}"]))
-        kinds.append(Sentence(f"{counted(count, 'node')} like ", NodeName(name), f" ({traits})" if traits else ""))
+        machine_type, zone = machine_type_of(by_name[name].labels), zone_of(by_name[name])
+        traits = (f" ({machine_type})" if machine_type else "") + (f" in zone {zone}" if zone else "")
+        kinds.append(Sentence(f"{counted(count, 'node')} like ", NodeName(short_names.get(name, name)), traits))
     text = join_sentences([join_sentences(kinds[:-1], ", "), kinds[-1]], " and ")
     cost = summarise_cost(nodes)
     if cost["cost_per_month"] is None:

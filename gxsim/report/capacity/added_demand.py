@@ -5,15 +5,16 @@ from collections.abc import Iterator, Sequence
 from gxsim.analysis.edits.demand_growth import AddedDemand
 from gxsim.analysis.edits.replica_growth import ReplicaCap
 from gxsim.report.capacity.names import join_names
-from gxsim.report.text.formatting import counted, listed
+from gxsim.report.text.formatting import counted
 
 
 def describe_added_pods(added: AddedDemand | None) -> Iterator[str]:
     """Yield a sentence that counts the new replicas and stand-ins, if there are any."""
-    counts = {"replica": added.replicas, "placeholder pod": added.stand_ins} if added else {}
-    if parts := [counted(count, noun) for noun, count in counts.items() if count]:
-        meaning = " (for workloads that are unsafe to scale)" if added and added.stand_ins else ""
-        yield f"Growth adds {listed(parts)}{meaning}."
+    parts = [counted(added.replicas, "replica")] if added and added.replicas else []
+    if added and added.stand_ins:
+        parts.append(f"{counted(added.stand_ins, 'pod')} sized like those of workloads that cannot have more replicas")
+    if parts:
+        yield f"Growth adds {', and '.join(parts)}."
 
 
 def describe_caps(caps: Sequence[ReplicaCap]) -> Iterator[str]:

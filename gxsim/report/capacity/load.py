@@ -58,6 +58,8 @@ LIMITS = {
 # Values of result tables that do not explain themselves on a screen.
 BOTTLENECKS: dict[str, str] = {
     Bottleneck.BUSY_NODES: "node CPU",
+    Bottleneck.MAX_REPLICAS: "HPA maxReplicas",
+    Bottleneck.SURVIVORS: "CPU of surviving pods",
     Bottleneck.NODES: "node capacity",
     Resource.WORKERS: "concurrency limit",
 }
@@ -78,22 +80,22 @@ def format_factor(limit: LoadLimit | FullAt) -> str:
 def load_headline(load: LoadLimits) -> str:
     """Say how much load is carried with all nodes up, and with a node down. A zone counts only if less than all is."""
     now, carried = load.limits[NOW], _describe_carried(load)
-    clauses = []
+    shortfalls = []
     for situation, what in FAILURES.items():
         limit = load.limits.get(situation)
         if not (limit and now.factor) or (load.list_stops(situation) and not limit.factor):
             continue
-        failure = f"any other {what.removeprefix('a ')}" if load.list_stops(situation) else what
+        failure = f"another {what.removeprefix('a ')}" if load.list_stops(situation) else what
         if limit.factor >= 1:
-            clauses += [f"{format_multiple(limit.factor)} with {failure} down"] if situation == N_MINUS_1 else []
+            carried += f", or {format_multiple(limit.factor)} with {failure} down" if situation == N_MINUS_1 else ""
         elif limit.factor:
-            clauses.append(f"only {limit.factor:.0%} of it with {failure} down")
+            shortfalls.append(f"With {failure} down, only {limit.factor:.0%} of {load.reference} fits.")
         else:
             names = join_names([str(entry.workload) for entry in limit.overloaded], 36)
-            clauses.append(f"none for {names} with {failure} down" if names else f"none with {failure} down")
-    if clauses:
-        return f"{carried}, and {', and '.join(clauses)}."
-    return f"{carried}, limited by {name_limit_kind(now)}." if now.overloaded else f"{carried}."
+            shortfalls.append(f"With {failure} down, {names or 'it'} may carry no load at all.")
+    if now.overloaded and len(load.limits) == 1:
+        carried += f", limited by {name_limit_kind(now)}"
+    return " ".join([f"{carried}.", *shortfalls])
 
 
 def _describe_carried(load: LoadLimits) -> str:
@@ -198,8 +200,11 @@ def bottleneck_headings() -> tuple[Heading, Heading]:
 def describe_recovery(load: LoadLimits) -> Iterator[str]:
     """Yield the higher load that is carried after a failure, once its pods run elsewhere."""
     recovered = [(name, limit.recovered) for name, limit in load.limits.items() if limit.recovered]
-    if factors := [f"{limit.factor:g} times with {FAILURES[name]} down" for name, limit in recovered]:
-        yield f"Once the failed pods are replaced, the load that fits rises to {listed(factors)}."
+    if factors := [f"{format_multiple(limit.factor)} with {FAILURES[name]} down" for name, limit in recovered]:
+        yield (
+            "The load figures for failures apply until the failed pods are replaced. "
+            f"After that, they rise to {listed(factors)}."
+        )
 
 
 def interruption_facts(load: LoadLimits) -> Iterator[str]:
@@ -223,27 +228,30 @@ def coverage_fact(load: LoadLimits) -> str:
         return "This rests on the Model's request rates alone; no usage is known."
     busy = ""
     if load.busy_unix_s is not None:
-        busy = f"; load is that of the busy time, {datetime.fromtimestamp(load.busy_unix_s, UTC):%Y-%m-%d %H:%M} UTC"
-    usage = f"{load.basis.source.capitalize()} usage"
-    return f"{usage} covers {format_coverage(load.coverage)} of the requested CPU{busy}."
+        moment = datetime.fromtimestamp(load.busy_unix_s, UTC)
+        busy = f". Today's load is that of a busy time, {moment:%Y-%m-%d %H:%M} UTC"
+    usage = f"{load.basis.source.capitalize()} usage covers {format_coverage(load.coverage)} of the requested CPU"
+    return f"{usage}, so other pods may reach a limit sooner{busy}." if load.coverage < 1 else f"{usage}{busy}."
 
 
 def unseen_facts(load: LoadLimits) -> Iterator[str]:
     """Yield the limits that may come first, but that the input does not show."""
-    names = [str(limit) for limit in load.basis.unseen]
-    if Unseen.STATIONS in names:
-        steps = join_names(load.basis.unknown_steps, 30)
-        names[names.index(Unseen.STATIONS)] = f"workers of {steps}" if steps else "workers"
-    if names:
-        yield f"The input shows no limit for {listed(names, 6, conjunction='or')}, so less load may fit."
+    steps = join_names(load.basis.unknown_steps, 30)
+    nouns = {
+        Unseen.MEMORY_GROWTH: "memory",
+        Unseen.STATIONS: f"worker threads in {steps}" if steps else "worker threads",
+    }
+    if names := list(dict.fromkeys(nouns.get(limit, str(limit)) for limit in load.basis.unseen)):
+        resources = listed(names, 6, conjunction="or")
+        yield f"Less load may fit, because the input does not show when {resources} would run out."
 
 
 def list_load_assumptions(load: LoadLimits) -> Iterator[str]:
     """Yield the assumed usage or rate, and how uncertain an extrapolated factor is. They belong under ``Assumed``."""
     yield from assumed_caveats(load.assumption)
     if extent := load.range:
-        extrapolated = f"Usage is extrapolated from a lower load, so {extent.estimate:g} times"
-        yield f"{extrapolated} could be {extent.describe(' to ')} times."
+        extrapolated = f"Usage is extrapolated from a lower load, so the figure {extent.estimate:g}"
+        yield f"{extrapolated} could be anywhere from {extent.describe(' to ')}."
         if extent.includes(1.0):
             yield Essential(INSIDE_RANGE)
 
@@ -255,11 +263,12 @@ def list_load_gaps(load: LoadLimits) -> Iterator[str]:
         yield f"The load figures leave out the failure of {failures}, which stops requests at any load."
     for name, what in FAILURES.items():
         if name in load.limits and (stranded := sorted(map(str, load.limits[name].stranded))):
-            yield f"The load with {what} down leaves out {join_names(stranded, 44)}, whose pods cannot move."
+            names = join_names(stranded, 44)
+            yield f"The load figure with {what} down leaves out {names}, whose pods cannot move."
             break
     if contested := [SITUATIONS[name] for name, limit in load.limits.items() if limit.is_contested]:
         situations = "" if len(contested) == len(load.limits) else f" with {listed(contested, conjunction='or')}"
-        yield f"The load that fits{situations} depends on scheduling order; the lowest found is shown."
+        yield f"The load that fits{situations} depends on where new pods land; the lowest result is shown."
 
 
 def path_outage_block(load: LoadLimits, fixes: Sequence[Fix]) -> Block | None:
@@ -274,10 +283,10 @@ def path_outage_block(load: LoadLimits, fixes: Sequence[Fix]) -> Block | None:
         effect, causes = _describe_effect(outage), [str(cause) for cause in outage.causes]
         why = f"Requests need {listed(causes, 3)}, which then {plural(len(causes), 'stays', 'stay')} down."
         if outage.reason:
-            why += f" For {name_in(causes[0])}, {brief_text(outage.reason)}."
+            why += f" {name_in(causes[0])} does not recover: {brief_text(outage.reason)}."
     others = [_name_failure(other) for other in load.outages[1:] if other.situation == outage.situation]
     if others:
-        why += f" Requests also fail without {listed(others, 3, conjunction='or')}."
+        why += f" The failure of {listed(others, 3, conjunction='or')} also stops requests."
     title = f"{subject}: its failure {effect} until repair, at any load"
     return Block(title=title, why=why, fixes=select_fixes(fixes, [Concern.PATH_OUTAGE]))
 
@@ -316,7 +325,7 @@ def describe_overload(overload: LoadOverload | None) -> Iterator[str]:
         yield f"This load overloads {names}{when} (bottleneck: {name_bottleneck(overload.workloads[0].bottleneck)})."
 
 
-def shortfall_facts(overload: LoadOverload | None) -> Iterator[str]:
+def describe_shortfall(overload: LoadOverload | None) -> Iterator[str]:
     """Yield a sentence if the nodes of a sizing plan have less CPU than its load needs."""
     if overload and overload.demand_milli > overload.allocatable_milli:
         needed, allocatable = human_cpu(overload.demand_milli), human_cpu(overload.allocatable_milli)

@@ -83,7 +83,9 @@ def explain_pending(pending: PendingPods) -> str:
     if not surviving_nodes(state).any():
         return "No other node is left." if pending.lost else "No node is Ready."
     workloads = Counter(name_workload(state, other) for other in pending.pods)
-    subject = f"a pod of {name_workload(state, pod)}" if len(workloads) > 1 else "it"
+    subject = plural(len(pending.pods), "the pod", "such a pod")
+    if len(workloads) > 1:
+        subject = f"a pod of {name_workload(state, pod)}"
     error = filter_error(reason or "")
     if error is None or error.pod_violation:
         cause = error.pod_violation if error else brief_text(reason or "")
@@ -95,10 +97,10 @@ def explain_pending(pending: PendingPods) -> str:
     if not lacking or rules - (VOLUME_PLACES if place else set()):
         blockers = listed(list_blockers(blocking, all_nodes=not pending.lost))
         volume = f" Its volume is in {place}." if place and rules & VOLUME_PLACES else ""
-        return f"No {node} takes {subject}, because of {blockers}.{volume}"
+        return f"The scheduler finds no {node} for {subject}, because of {blockers}.{volume}"
     requests = state.template_of(pod).requests
     amounts = listed([_format_request(resource, requests.get(resource, 0)) for resource in dict.fromkeys(lacking)])
-    need = f"No {node} that {subject} may use has {amounts} free."
+    need = f"{subject[0].upper()}{subject[1:]} needs {amounts}, and no {node} that it may use has that much free."
     return f"{need} Its volume ties it to {place}." if rules else need
 
 
@@ -122,7 +124,7 @@ def list_growth_problems(added: AddedDemand | None, caps: Sequence[ReplicaCap]) 
             f"Growth exceeds the {plural(len(added.quotas), 'quota', 'quotas')} {quotas}.",
         )
     if caps:
-        needs = [f"{cap.workload} needs {cap.wanted} replicas, and may have {cap.hpa.max_replicas}." for cap in caps]
+        needs = [f"{cap.workload} needs {cap.wanted} replicas, but stops at {cap.hpa.max_replicas}." for cap in caps]
         yield Problem(
             (Concern.REPLICA_CAP,),
             Verdict.AT_RISK,

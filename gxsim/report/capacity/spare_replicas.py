@@ -13,9 +13,10 @@ def describe_redundancy_saving(saving: RedundancySaving) -> Essential:
         nodes = f"{spare} of the {saving.planned} new nodes"
         relief = f"{counted(saving.nodes, 'node')} {plural(saving.nodes, 'is', 'are')} enough"
     else:
-        nodes = plural(spare, "The proposed node", "The proposed nodes")
+        nodes = plural(spare, "The new node", "The new nodes")
         relief = f"{plural(spare, 'that node is', 'those nodes are')} optional"
     return Essential(
-        f"{nodes} only {plural(spare, 'lets', 'let')} a replica of {list_first_names(saving.workloads, 2)} restart "
-        f"while its peers keep serving. If fewer replicas will do until repair, {relief}."
+        f"{nodes} {plural(spare, 'is', 'are')} needed only to restart a replica of "
+        f"{list_first_names(saving.workloads, 2)}, whose other replicas keep serving. If those will do until the "
+        f"failed node is repaired, {relief}."
     )

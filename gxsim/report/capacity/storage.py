@@ -53,9 +53,9 @@ def classes_grid(capacity: CapacityTotals) -> Grid:
     table = capacity.storage_by_class
     entries = sorted(table.typed_rows(), key=lambda entry: entry["largest_volume_bytes"] is None)
     has_supply = any(entry["size_bytes"] or entry["largest_volume_bytes"] is not None for entry in entries)
-    columns = [Heading("Storage"), *_request_headings()]
+    columns = [Heading("Storage class"), *_request_headings()]
     if has_supply:
-        columns += [Heading("Supply"), Heading("Scheduled", numeric=True), Heading("Largest new volume")]
+        columns += [Heading("Capacity"), Heading("Allocated", numeric=True), Heading("Largest new volume")]
     rows = tuple(
         row(entry["storage_class"], *_request_cells(entry), *(_supply_cells(entry) if has_supply else ()))
         for entry in entries
@@ -66,7 +66,7 @@ def classes_grid(capacity: CapacityTotals) -> Grid:
 def storage_requests_grid(capacity: CapacityTotals) -> Grid:
     """Tabulate what the PVCs of each group request."""
     table, keys = capacity.storage_requests, capacity.grouping.keys
-    columns = (*(Heading(key.noun.capitalize()) for key in keys), Heading("Storage"), *_request_headings())
+    columns = (*(Heading(key.noun.capitalize()) for key in keys), Heading("Storage class"), *_request_headings())
     rows = tuple(
         row(*(entry["group"], entry["subgroup"])[: len(keys)], entry["storage_class"], *_request_cells(entry))
         for entry in table.typed_rows()

@@ -117,7 +117,7 @@ def describe_idle_cost(result: CapacityTotals) -> str:
     if not (total["cost_per_month"] and total["idle_cost_per_month"]):
         return ""
     share = total["idle_cost_per_month"] / total["cost_per_month"]
-    return f"{share:.0%} of {_format_cost(total)} a month pays for idle capacity."
+    return f"The nodes cost {_format_cost(total)} a month, of which {share:.0%} pays for idle capacity."
 
 
 def explain_totals(result: CapacityTotals) -> Iterator[str]:
@@ -127,10 +127,10 @@ def explain_totals(result: CapacityTotals) -> Iterator[str]:
         return
     total = sum_rows(groups, TOTAL)
     if total["cost_per_month"] and not result.grouping.is_of_nodes:
-        yield "A pod costs the larger of its request and its usage."
+        yield "Each pod is charged for what it requests, or for what it uses if that is more."
         if total["unused_cost_per_month"]:
             command = gxsim_command("size", Option("--usage"))
-            yield Sentence("Unused requests are no saving until this confirms it: ", command)
+            yield Sentence("To see how much lower requests would really save, run ", command)
     if 0 < total["pods_without_usage"] < total["pods"]:
         yield f"Usage leaves out {total['pods_without_usage']} of {total['pods']} pods, for which it is unknown."
 
@@ -242,10 +242,10 @@ def _list_node_columns(result: CapacityTotals, entries: Sequence[Row]) -> Iterat
                 _percent_cell(pool[f"{resource}_percent"]) if pool else _share_cell(entry, "requests", amount)
             )
             after_failure.append(_percent_cell(pool[f"{resource}_n1_percent"]) if pool else "")
-        yield _optional("CPU cores" if resource == "cpu" else title, WIDTH_FOR_CAPACITY), capacities
+        yield _optional("CPU cores" if resource == "cpu" else "Memory size", WIDTH_FOR_CAPACITY), capacities
         yield f"{title} requested", requested
         if pools:
-            yield "Requested with a node down", after_failure
+            yield f"{title} requested if a node fails", after_failure
         if _has_values(entries, f"usage_{amount}"):
             yield f"{title} used", [_share_cell(entry, "usage", amount) for entry in entries]
 
@@ -332,5 +332,5 @@ def _share_cell(entry: Row, measure: str, amount: str) -> Cell:
 
 def _percent_cell(percent: float | None) -> Cell:
     if percent is None:
-        return Cell("no node", "warn")
+        return Cell("none left", "warn")
     return Cell(f"{percent:.0f}%", "bad" if percent > 100 else "")

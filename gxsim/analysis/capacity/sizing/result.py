@@ -50,6 +50,7 @@ from gxsim.model.base.notes import LEFT_OUT, Action, Note
 from gxsim.model.base.table import Column, Table, TableSchema
 from gxsim.model.k8s.node import ARCH, Node, zone_of
 from gxsim.model.spec.expectation import Expectation
+from gxsim.simulation.results.overloads import Bottleneck
 from gxsim.util.sentences import Option
 from gxsim.util.units import listed
 
@@ -449,6 +450,13 @@ class Sizing(CommandResult):
     def has_unusable_spare(self) -> bool:
         """True if capacity is kept for a failure, but admission would reject some of the replacement pods."""
         return bool(self.not_replaced and (any(self.survive) or self.resilience))
+
+    @property
+    def is_overloaded_for_lack_of_nodes(self) -> bool:
+        """True if the only overload is that of the pods which a node failure leaves Pending."""
+        if self.overload is None or not self.lacks_n_minus_1:
+            return False
+        return all(entry.bottleneck is Bottleneck.NODES for entry in self.overload.workloads)
 
     @property
     def lacks_n_minus_1(self) -> bool:

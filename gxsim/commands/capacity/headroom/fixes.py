@@ -41,7 +41,7 @@ from gxsim.model.base.notes import UNKNOWN
 from gxsim.model.k8s.names import is_in_namespace
 from gxsim.simulation.reasons import brief_text
 from gxsim.util.sentences import Command, NodeName, Option, Sentence, gxsim_command
-from gxsim.util.units import counted, listed, plural
+from gxsim.util.units import counted, listed
 
 MAX_NAMES = 3
 Shape = Mapping[str, Any]
@@ -123,7 +123,7 @@ def _list_findings(result: Headroom, question: HeadroomQuestion) -> Iterator[Fin
 def _build_count_finding(subject: str, situation: str, candidates: Sequence[Candidate]) -> Finding:
     def describe_gain(_: float, after: float) -> str:
         failure = " with one node down" if situation == N_MINUS_1 else ""
-        return f"then {after:.0f} more {plural(int(after), 'fits', 'fit')}{failure}"
+        return f"then there is capacity for {after:.0f}{failure}"
 
     measure = Measure(FITS.name, "fits", (("situation", situation), ("counting", "requests")))
     return Finding((subject,), (measure,), candidates, describe_gain)
@@ -135,6 +135,7 @@ def _propose_nodes(result: Headroom, question: HeadroomQuestion) -> Iterator[Can
         yield Candidate("Change what keeps the pods off the nodes that you have, before you consider a new node")
         return
     shapes = [shape for shape in result.shapes.typed_rows() if shape["like"] != SMALLEST]
+    shapes.sort(key=lambda shape: shape["like"] in question.placed.state.node_index)  # Those on offer win a tie.
     useful = [shape for shape in shapes if shape["nodes_for_one"]]
     priced = [shape for shape in useful if shape["cost_per_month"] is not None]
     if len({shape["currency"] for shape in priced}) == 1 and len({shape["cost_per_month"] for shape in priced}) > 1:
@@ -159,9 +160,9 @@ def _build_node_candidate(shape: Shape, question: HeadroomQuestion) -> Candidate
     machine_type = machine_types().get(shape["machine_type"].lower())
     conditions = ("The images must support arm64",) if machine_type and machine_type.arch == "arm64" else ()
     if removed:  # No option can copy a node that another option removes.
-        return Candidate("Add " + describe_copies(removed * count), conditions=conditions)
+        return Candidate("Add " + describe_copies(removed * count, state), conditions=conditions)
     if like in state.node_index:
-        text, value = describe_copies([state.nodes[state.node_index[like]]] * count), f"like={like}"
+        text, value = describe_copies([state.nodes[state.node_index[like]]] * count, state), f"like={like}"
     else:
         text, value = Sentence(f"{counted(count, 'node')} like {like}"), like
         if shape["cost_per_month"] is not None:
@@ -186,7 +187,11 @@ def _advise_on_counts(result: Headroom) -> Iterator[Fix]:
         yield _to_do(HeadroomConcern.QUOTA, f"Raise {fits.now.quota_resources} in the ResourceQuota {fits.now.quota}.")
     if result.capped_hpas:
         command = gxsim_command("size", Option("--max-replicas"), *options)
-        yield _to_do(HeadroomConcern.CAPPED_HPAS, "Lower maxReplicas, or find the nodes and quota for it.", command)
+        yield _to_do(
+            HeadroomConcern.CAPPED_HPAS,
+            "Lower maxReplicas, or add the nodes and quota that this command finds.",
+            command,
+        )
     if result.reserves.missed:
         yield _to_do(Concern.RESERVE, "Find the nodes that keep the reserve.", gxsim_command("size", *options))
     if VOLUMES in result.exhausted_measures:
@@ -210,13 +215,15 @@ def _advise_on_usage(result: Headroom) -> Iterator[Fix]:
         yield Fix(Label.NEEDS, _ask_for_usage(result), (HeadroomConcern.NO_USAGE,))
         return
     workloads = [row for row in result.requests.rows() if is_in_namespace(row["workload"], result.namespace)]
-    for advice, relation in ((RAISE, "above"), (LOWER, "far below")):
+    sentences = []
+    for advice in (RAISE, LOWER):
         for resource in ("cpu", "memory"):
             if names := [row["workload"] for row in workloads if row[f"{resource}_advice"] == advice]:
                 requests = f"{resource_label(resource)} requests of {listed(names, MAX_NAMES)}"
-                yield _to_do(
-                    HeadroomConcern.REQUESTS, f"{advice.capitalize()} the {requests} (usage is {relation} them)."
-                )
+                sentences.append(f"{advice.capitalize()} the {requests}.")
+    if sentences:
+        text = " ".join([*sentences, "This command finds the new values."])
+        yield _to_do(HeadroomConcern.REQUESTS, text, gxsim_command("size", Option("--usage")))
 
 
 def _ask_for_usage(result: Headroom) -> str:

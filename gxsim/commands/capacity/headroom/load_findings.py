@@ -2,6 +2,7 @@
 
 from bisect import bisect_right
 from collections.abc import Sequence
+from dataclasses import replace
 
 from gxsim.analysis.advice.candidate import Candidate, Finding
 from gxsim.analysis.base.fix_table import Measure
@@ -18,7 +19,7 @@ from gxsim.analysis.capacity.load.load_result import (
     LoadLimits,
     format_multiple,
 )
-from gxsim.analysis.capacity.load_relief import LoadReliever, Relief
+from gxsim.analysis.capacity.load_relief import Lever, LoadReliever, Relief
 from gxsim.analysis.placement.place import Placed
 from gxsim.analysis.remediation.propose import propose_for_overload
 from gxsim.commands.capacity.headroom.result import FirstLimit, HeadroomConcern
@@ -38,11 +39,11 @@ def build_load_finding(load: LoadLimits, first: FirstLimit, placed: Placed) -> F
     if load.is_tight:
         factor = max(factor, LOW_FACTOR if situation == NOW else 1.0)
     candidates = [Candidate.from_proposal(propose_for_overload(limit.overloaded[0].cause), placed.case.cluster)]
-    is_for_cpu = all(entry.cause.resource.is_cpu for entry in limit.overloaded)
     if not limit.has_unknown_processes:
-        if is_for_cpu and len(first.workloads) > MAX_RAISED:
-            candidates = [_refer_to_size(load, situation, factor)]
-        elif raises := _find_raises(load, first, placed, factor):
+        raises = _find_raises(load, first, placed, factor)
+        if len(raises) > MAX_RAISED:
+            candidates = [_refer_to_size(load, situation, factor, raises)]
+        elif raises:
             candidates.insert(0, _build_candidate(raises))
 
     def describe_gain(_: float, percent: float) -> str:
@@ -54,11 +55,20 @@ def build_load_finding(load: LoadLimits, first: FirstLimit, placed: Placed) -> F
 
 
 def _find_raises(load: LoadLimits, first: FirstLimit, placed: Placed, factor: float) -> list[Relief]:
+    """Return the raises for *factor*, which may take more workloads than the *first*. Empty if none is for those."""
     case, state = placed.case, placed.state
     placer = LoadPlacer(state, case.model, case.profile, load.scope, case.began_unix_s)
     reliefs = LoadReliever(TOLERANCES[first.situation], len(state.nodes)).find_reliefs(placer, factor, lead=LEAD)
     subjects = {entry.cause.subject for entry in first.limit.overloaded}
-    return [relief for relief in reliefs if relief.changes and relief.cause.subject in subjects][:MAX_RAISED]
+    raises = [_leave_to_hpa(relief) if first.situation == NOW else relief for relief in reliefs if relief.changes]
+    return raises if any(relief.cause.subject in subjects for relief in raises) else []
+
+
+def _leave_to_hpa(relief: Relief) -> Relief:
+    """Raise only the maximum of an HPA that would exceed it. Without a failure, it has the time to add pods."""
+    hpa = relief.cause.hpa
+    is_capped = relief.lever is Lever.MIN_REPLICAS and hpa is not None and relief.amount > hpa.max_replicas
+    return replace(relief, keeps_minimum=is_capped)
 
 
 def _build_candidate(raises: Sequence[Relief]) -> Candidate:
@@ -69,8 +79,11 @@ def _build_candidate(raises: Sequence[Relief]) -> Candidate:
     )
 
 
-def _refer_to_size(load: LoadLimits, situation: str, factor: float) -> Candidate:
+def _refer_to_size(load: LoadLimits, situation: str, factor: float, raises: Sequence[Relief]) -> Candidate:
     options = [Option("--load", f"{load.scope.namespace}={factor:g}x".removeprefix("="))]
     options += [Option("--survive", FAILURES[situation])] if situation in FAILURES else []
-    text = "Give these workloads more replicas or CPU. This command finds the amounts, and the nodes that they need"
+    text = (
+        f"Give {len(raises)} workloads more replicas or higher limits; raising only one of them does not help. "
+        "This command finds the amounts, and the nodes that they need"
+    )
     return Candidate(text, commands=(gxsim_command("size", *options),))

@@ -102,8 +102,8 @@ FREE_ON_NODES = TableSchema(
             for name, prefix in FREE_PREFIXES.items()
             for amount, resource in (("cpu_milli", "CPU"), ("memory_bytes", "memory"))
         ),
-        Column("free_disk_bytes", int, "Free disk after volumes; empty: the disk size is unknown", "Disk"),
-        Column("free_pods", int, "Free pod slots", "Pods"),
+        Column("free_disk_bytes", int, "Free disk after volumes; empty: the disk size is unknown", "Free disk"),
+        Column("free_pods", int, "Free pod slots", "Free pod slots"),
         Column("takes", int, "Pods of the copies that are placed on it", "New pods"),
         Column("binds", str, "Why the next pod does not fit", "Limited by"),
         Column("allocatable_cpu_milli", int, "Allocatable CPU"),
@@ -118,7 +118,7 @@ DOMAINS = TableSchema(
         Column("label", str, "Key of the label"),
         Column("value", str, "Value of the label", "Value"),
         Column("nodes", int, "Nodes with that value", "Nodes"),
-        Column("pods", int, "Pods of the copies that are placed there", "New pods"),
+        Column("pods", int, "Pods of the copies that are placed there", "New pods that fit"),
         Column("free_cpu_milli", int, "Unrequested CPU of the nodes that the copies may use", "Free CPU"),
         Column("free_memory_bytes", int, "Unrequested memory of the nodes that the copies may use", "Free memory"),
     ),

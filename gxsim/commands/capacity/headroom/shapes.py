@@ -50,7 +50,7 @@ SHAPES = TableSchema(
             "Extended resources and huge pages, in the syntax of --add-node",
             "Other",
         ),
-        Column("more", int, "Additional copies that fit, after Pending pods are placed", "More that fit"),
+        Column("more", int, "Additional copies that fit, after Pending pods are placed", "Extra that then fit"),
         Column("machine_type", str, "Its machine type; empty: it has none", "Machine type"),
         COST["cost_per_month"],
         COST["currency"],

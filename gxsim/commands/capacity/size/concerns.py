@@ -8,6 +8,7 @@ class SizeConcern(StrEnum):
 
     ADDITION = "nodes to add"
     REMOVAL = "nodes to remove"
+    LATER_REMOVAL = "nodes to remove after a fix"
     NO_FIT = "no fit"
     LOAD = "load"
     OVERLOAD = "overload"

@@ -20,6 +20,7 @@ from gxsim.analysis.capacity.pending_findings import (
     list_plain_nodes,
     measure_pending_again,
 )
+from gxsim.analysis.capacity.sizing.idle_table import IdlePart
 from gxsim.analysis.capacity.sizing.load_changes import LOAD_CHANGES, LoadChanges
 from gxsim.analysis.capacity.sizing.result import MIXES, REMOVED, SCHEDULED, Rows, Sizing
 from gxsim.analysis.edits.edits import list_changes
@@ -50,6 +51,7 @@ def find_fixes(result: Sizing, question: SizeQuestion) -> list[Fix]:
     fixes = [*advise_on_obstacles(result), *list_first_steps(result)]
     if result.lacks_n_minus_1:
         fixes += _advise_on_node_failure(result, question)
+        fixes += _advise_on_later_removal(result, fixes)
     elif result.load_changes and result.load_changes.raises:
         fixes += _advise_on_load(result, result.load_changes, question)
     elif result.rows_of(SCHEDULED) or result.replaced_pool:
@@ -96,7 +98,8 @@ def _advise_on_addition(result: Sizing, question: SizeQuestion) -> Iterator[Fix]
         yield Fix(Label.TO_DO, f"{verb} {_describe_nodes(added)}.", subjects, changes=changes)
         return
     measured = MeasuredFinding(ADDED_NODES, max(entry["nodes"] for entry in added), 0)
-    text = f"{verb} {_describe_nodes(added)} (then no more nodes are needed)."
+    gain = "then all pods fit, also after that failure" if any(result.survive) else "then all pods fit"
+    text = f"{verb} {_describe_nodes(added)} ({'then no more nodes are needed' if result.unplaceable else gain})."
     yield Fix(Label.FIX, text, subjects, changes=changes, findings=(measured,))
 
 
@@ -132,9 +135,7 @@ def _advise_on_node_failure(result: Sizing, question: SizeQuestion) -> Iterator[
     assert case is not None
     if proposal is None:
         command = gxsim_command("size", Option("--survive", "node"), *result.options)
-        yield Fix(
-            Label.TO_DO, "Find the nodes to add for a node failure.", (Concern.NODE_FAILURE,), commands=(command,)
-        )
+        yield Fix(Label.TO_DO, "Add the nodes that this command finds.", (Concern.NODE_FAILURE,), commands=(command,))
         return
 
     def ask(changed: ChangedCluster) -> Reply:
@@ -146,6 +147,19 @@ def _advise_on_node_failure(result: Sizing, question: SizeQuestion) -> Iterator[
     moves_pods = not list_plain_nodes(proposal, state)  # Empty nodes harm nobody.
     trial = Question(case, Reply(tables_by_name(result.pending_pods)), ask, checks_cluster=moves_pods)
     yield from try_fix(trial, [finding], choose_budget(state))
+
+
+def _advise_on_later_removal(result: Sizing, fixes: Sequence[Fix]) -> list[Fix]:
+    """Return how to find the nodes that can go after the tried fix for a node failure, which takes a second search."""
+    tried = [fix for fix in fixes if fix.label is Label.FIX and Concern.NODE_FAILURE in fix.subjects]
+    if not tried or result.depends_on_order or not result.idle:
+        return []
+    if not any(entry["part"] == IdlePart.WITHHELD and entry["nodes"] for entry in result.idle.rows()):
+        return []
+    options = (Option(change.flag, change.value) for change in tried[0].changes)
+    text = "Make the fix above first. Then run this command, which names the nodes and checks that they can go."
+    command = gxsim_command("size", *options, *result.options)
+    return [Fix(Label.TO_DO, text, (SizeConcern.LATER_REMOVAL,), commands=(command,))]
 
 
 def _advise_on_load(result: Sizing, load: LoadChanges, question: SizeQuestion) -> list[Fix]:
@@ -197,7 +211,7 @@ def _advise_on_removal(result: Sizing) -> Fix:
     measures = (Measure(MIXES.name, "", (("shape", name), ("plan", REMOVED))) for name in names)
     return Fix(
         Label.FIX,
-        text + (f" (saves {cost})." if cost else f" (frees {counted(len(names), 'node')})."),
+        text + (f" (saves {cost})." if cost else " (then all pods still fit)."),
         subjects,
         changes=changes,
         findings=tuple(MeasuredFinding(measure, 1, 0) for measure in measures),

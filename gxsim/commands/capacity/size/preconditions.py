@@ -80,7 +80,8 @@ def advise_on_obstacles(result: Sizing) -> Iterator[Fix]:
 
 def _advise_on_usage(result: Sizing) -> Iterator[Fix]:
     decision = result.load_changes.proposal if result.load_changes else None
-    if proposal := decision or (result.overload.proposal if result.overload else None):
+    proposal = decision or (result.overload.proposal if result.overload else None)
+    if proposal and not result.is_overloaded_for_lack_of_nodes:
         yield _from_proposal(SizeConcern.OVERLOAD, proposal)
     if overuse := result.overuse:
         text = f"Raise the {resource_label(overuse.resource)} requests to what the pods use, and size again."
@@ -91,8 +92,8 @@ def _advise_on_usage(result: Sizing) -> Iterator[Fix]:
         text = Sentence("At least a day of usage, for example from ", Option("--prometheus", "URL"), ".")
         yield Fix(Label.NEEDS, text, (SizeConcern.USAGE,))
     if result.requests:
-        workloads = counted(len(result.requests), "workload")
-        text = Sentence(f"Set the new requests of {workloads}. ", Option("--out", "FOLDER"), " writes them as patches.")
+        action = f"Set the new requests of {counted(len(result.requests), 'workload')}. To get them as patches, add "
+        text = Sentence(action, Option("--out", "FOLDER"), ".")
         yield _to_do(SizeConcern.REQUESTS, text)
 
 

@@ -37,7 +37,7 @@ def describe_counts(result: Headroom) -> str:
     if result.has_unknown_nodes:
         return f"It is unknown how many {result.nouns[1]} fit."
     if result.p95 is not None and result.fits_by(USAGE) is None:
-        return f"Headroom by usage is unknown: no pod usage was measured. By requests, {_summarise(fits)}."
+        return f"Headroom by usage is unknown: no pod usage was measured. By requests, {_count_by_requests(result)}."
     if result.may_grow and result.p95 is None:
         return _describe_with_pools(result, fits)
     now = _count_phrase(result, fits.now)
@@ -51,14 +51,14 @@ def describe_counts(result: Headroom) -> str:
         return f"{now}{limit}."
     if fits.pending and fits.n_minus_1 and fits.n_minus_1.count and not fits.fatal_failure:
         pending = counted(fits.pending, "pod")
-        return f"{now}; {fits.n_minus_1} with one node down. A node failure already leaves {pending} Pending."
+        return f"{now}, or {fits.n_minus_1} with one node down. A node failure already leaves {pending} Pending."
     if fits.pending:
         return f"{now}, but a node failure leaves {counted(fits.pending, 'pod')} Pending."
     if fits.fatal_failure:
         return Sentence(f"{now}, but none if ", NodeName(fits.fatal_failure["worst_loss"]), " fails.")
     if fits.n_minus_1 is None:
         return f"{now}, but the cluster has only one node."
-    return f"{now}; {fits.n_minus_1} with one node down."
+    return f"{now}, or {fits.n_minus_1} with one node down."
 
 
 def _describe_with_pools(result: Headroom, fits: Fits) -> str:
@@ -67,10 +67,12 @@ def _describe_with_pools(result: Headroom, fits: Fits) -> str:
     ends = {
         Bound.EXACT: f"{pools.fits} with new nodes",
         Bound.SEARCH_LIMIT: f"at least {pools.fits} with new nodes",
-        Bound.UNLIMITED: "a node pool has no limit",
-        Bound.UNKNOWN: f"at least {pools.fits} with new nodes" if pools.new_nodes else "unknown with new nodes",
+        Bound.UNLIMITED: "any number with new nodes",
+        Bound.UNKNOWN: f"at least {pools.fits} with new nodes"
+        if pools.new_nodes
+        else "an unknown number with new nodes",
     }
-    return f"{_count_phrase(result, fits.now)} now; {ends[pools.bound]}."
+    return f"{_count_phrase(result, fits.now)} now, and {ends[pools.bound]}."
 
 
 def _count_phrase(result: Headroom, capacity: FitCount) -> str:
@@ -89,14 +91,20 @@ def _name_usage(result: Headroom, measured: str) -> str:
     return f"{source} usage" if source in (UsageSource.ASSUMED, UsageSource.MIXED) else measured
 
 
+def _count_by_requests(result: Headroom) -> str:
+    fits = result.by_requests
+    now = f"{fits.now} more {plural(fits.now.count, f'{result.nouns[0]} fits', f'{result.nouns[1]} fit')}"
+    return now if fits.n_minus_1 is None else f"{now}, or {fits.n_minus_1} with one node down"
+
+
 def _fit_phrase(capacity: FitCount) -> str:
     return f"{capacity} {'fits' if capacity.count < 2 else 'fit'}"
 
 
 def _summarise(fits: Fits) -> str:
-    """Phrase the headroom as in "12 fit; 4 with one node down"."""
+    """Phrase the headroom as in "12 fit, or 4 with one node down"."""
     now = _fit_phrase(fits.now)
-    return now if fits.n_minus_1 is None else f"{now}; {fits.n_minus_1} with one node down"
+    return now if fits.n_minus_1 is None else f"{now}, or {fits.n_minus_1} with one node down"
 
 
 def qualify_counts(result: Headroom) -> Iterator[str]:
@@ -115,7 +123,7 @@ def qualify_counts(result: Headroom) -> Iterator[str]:
     elif fits.now.count and limit_text(fits.now):
         is_plain = result.is_default_pod and result.p95 is None and not (result.load or result.may_grow)
         if fits.now.is_quota or is_plain:
-            yield f"The number of pods is limited by {limit_text(fits.now)}."
+            yield f"The number of new pods that fit is limited by {limit_text(fits.now)}."
     if (count := fits.pending_with_pinned) > fits.pending:
         if fits.pending:
             yield f"Counting the pods that cannot leave their node, a node failure leaves up to {count} Pending."

@@ -19,7 +19,12 @@ from gxsim.report.text.grid import Cell, Grid, Heading, Tone, heading, headings,
 from gxsim.util.units import human_bytes, human_cpu
 
 Row = Mapping[str, Any]
-SITUATIONS = {"now": "now", "peak": "at peak", "n-1": "1 node down", "n-2": "2 nodes down"}
+SITUATIONS = {
+    "now": "all nodes up",
+    "peak": "HPAs, rollouts and Jobs at peak",
+    "n-1": "1 node down",
+    "n-2": "2 nodes down",
+}
 MEASURES = {"requests": "Requests", "usage": "Usage", P95: "At p95", "limits": "Limits", "volumes": "Disk"}
 
 
@@ -43,7 +48,8 @@ def free_capacity_grid(result: Headroom) -> Grid:
         )
         for node in sorted(nodes or result.nodes.rows(), key=lambda node: -node["takes"])
     )
-    columns = tuple(map(Heading, ("Node", "Free CPU", "Free memory", "New pods that fit", "Limited by")))
+    amounts = (Heading(title, numeric=True) for title in ("Free CPU", "Free memory", "New pods that fit"))
+    columns = (Heading("Node"), *amounts, Heading("Limited by"))
     return Grid(name=FREE_ON_NODES.name, title="Free capacity", columns=columns, rows=rows)
 
 
@@ -64,7 +70,7 @@ def situations_grid(result: Headroom) -> Grid:
         if capacity := read_fit_count(fit):
             counts = (_count_cell(fits.get((situation, measure))) for measure in measures)
             pending = Cell(str(fit["pending"]), "bad" if fit["pending"] else "")
-            rows.append(row(title, *counts, pending, limit_text(capacity) or "–", capacity.failed_nodes or "–"))
+            rows.append(row(title, *counts, pending, limit_text(capacity) or "–", _name_worst_failure(capacity)))
         if stops_scheduling(fit):
             cause = "control plane down" if fit["losses_of_control_plane"] else "webhook down"
             rows.append(row(title, *(Cell("0", "bad") for _ in measures), "–", cause, fit["worst_loss"]))
@@ -80,9 +86,13 @@ def situations_grid(result: Headroom) -> Grid:
     return Grid(name="headroom", title=title, legend=legend, columns=columns, rows=tuple(rows))
 
 
+def _name_worst_failure(capacity: FitCount) -> str:
+    return "all are alike" if capacity.failed_nodes == "any" else capacity.failed_nodes or "–"
+
+
 def _title_count(measure: str, title: str) -> str:
     """Title a column of copies, which a bare "Disk" would not seem to be."""
-    return "Fit by requests at p95 usage" if measure == P95 else f"Fit by {title.lower()}"
+    return "More that fit if requests were p95 usage" if measure == P95 else f"More that fit by {title.lower()}"
 
 
 def _count_cell(fit: Row | None) -> Cell:
@@ -171,8 +181,8 @@ def requests_grid(result: Headroom) -> Grid:
     )
     columns = (
         *headings(REQUESTS_AND_USAGE, "workload", "pods"),
-        Heading("CPU used", numeric=True),
-        Heading("Memory used", numeric=True),
+        Heading("CPU used of requested", numeric=True),
+        Heading("Memory used of requested", numeric=True),
         Heading("To do", keep_if_constant=True),
         Heading("Source", min_terminal_width=120),
     )
@@ -220,7 +230,7 @@ def shapes_grid(result: Headroom) -> Grid:
 
 def _shape_cells(shape: Row) -> dict[str, str | Cell]:
     return {
-        "like": "smallest that fits" if shape["like"] == SMALLEST else join_nodes([shape["like"]], 28),
+        "like": "(smallest useful node)" if shape["like"] == SMALLEST else join_nodes([shape["like"]], 28),
         "cpu_milli": human_cpu(shape["cpu_milli"]),
         "memory_bytes": human_bytes(shape["memory_bytes"]),
         "disk_bytes": disk_cell(shape["disk_bytes"]),

@@ -32,7 +32,11 @@ from gxsim.util.units import human_cpu
 if TYPE_CHECKING:
     from gxsim.analysis.latency.highest_load import ObjectiveLimit
 
-TITLES = {NOW: "Load that fits", N_MINUS_1: "With the worst node down", ZONE_DOWN: "With the worst zone down"}
+TITLES = {
+    NOW: "Load that fits",
+    N_MINUS_1: "Load that fits if a node fails",
+    ZONE_DOWN: "Load that fits if a zone fails",
+}
 SITUATIONS = {NOW: "all nodes up", N_MINUS_1: "worst node down", ZONE_DOWN: "worst zone down"}
 NAMES = {
     Resource.CPU_LIMIT: "CPU limits of {objects}",
@@ -41,7 +45,7 @@ NAMES = {
     Resource.MEMORY_LIMIT: "memory limits of {objects}",
     Resource.NODE_MEMORY: "node memory for {objects}",
     Resource.WORKERS: "concurrency limit of {objects}",
-    Resource.CONNECTION_POOL: "connection pool {objects} → {place}",
+    Resource.CONNECTION_POOL: "connection pool of {objects} to {place}",
     Resource.MAX_CONNECTIONS: "max connections of {place}",
     Resource.LEDGER: "writes to ledger {objects}",
 }
@@ -67,7 +71,7 @@ RESOURCES = {
     Resource.LEDGER: "the write rate of the ledger",
 }
 OBSTACLES = {
-    Bottleneck.MAX_REPLICAS: "The HPA is then at maxReplicas.",
+    Bottleneck.MAX_REPLICAS: "Its HPA adds pods only up to maxReplicas.",
     Bottleneck.QUOTA: "A quota rejects further pods.",
     Bottleneck.ADMISSION: "Admission rejects further pods.",
     Bottleneck.NODES: "No node has capacity for further pods.",
@@ -98,24 +102,33 @@ def name_limit(limit: LimitRow) -> str:
 def explain_limit(load: LoadLimits, first: FirstLimit, throttled: Container | None) -> str:
     """Say how much of the *first* limit is used now, and why no more pods help. *throttled* has that CPU limit."""
     limit, cause = first.limit, first.limit.overloaded[0].cause
-    resource, subject = RESOURCES[cause.resource].format(place=cause.place), str(cause.subject)
+    resource = RESOURCES[cause.resource].format(place=cause.place)
+    user = str(cause.subject) if first.workloads[1:] else "it"
     if throttled and cause.workload:
-        resource = f"the CPU limit of {human_cpu(throttled.limits['cpu'])}"
-        if long_running_containers(cause.workload.template)[1:]:
-            is_main = throttled.name == find_main_container(cause.workload.template).name
-            resource += f" of {'container' if is_main else 'the sidecar'} {throttled.name}"
+        resource = f"its limit of {human_cpu(throttled.limits['cpu'])} CPU"
+        user = f"a pod of {user}" if first.workloads[1:] else "a pod"
+        if container := name_container(first, throttled):
+            user = f"{container} in {user}"
     same = (row for row in load.rows if any(other[:2] == cause[:2] for other in row.causes))
     entry = next(same, None)
-    place = f"In {subject}, " if first.workloads[1:] else ""
     if entry and math.isfinite(entry.used):
-        sentences = [f"{place}{format_used(entry)} of {resource} is in use with all nodes up."]
+        sentences = [f"At {load.reference} with all nodes up, {user} uses {format_used(entry)} of {resource}."]
     else:
-        sentences = [f"{place}{resource} runs out." if place else f"It runs out of {resource}."]
+        sentences = [f"At that load, {user} runs out of {resource}."]
     sentences.append("Some pods get more load than others." if cause.has_hot_pods else "")
     sentences.append(OBSTACLES.get(cause.bottleneck, ""))
     if limit.has_unknown_processes:
         sentences.append("gxsim assumes one process per pod; with more, the limit is higher.")
     return join_sentences(sentences)
+
+
+def name_container(first: FirstLimit, throttled: Container | None) -> str:
+    """Name the *throttled* container of the *first* limit, such as "the sidecar metrics". Empty if it runs alone."""
+    workload = first.limit.overloaded[0].cause.workload
+    if not (throttled and workload and long_running_containers(workload.template)[1:]):
+        return ""
+    is_main = throttled.name == find_main_container(workload.template).name
+    return f"the {'container' if is_main else 'sidecar'} {throttled.name}"
 
 
 def summary_grid(result: Headroom, load: LoadLimits) -> Grid:
@@ -132,13 +145,12 @@ def summary_grid(result: Headroom, load: LoadLimits) -> Grid:
                 counts.get(situation, "not counted"),
             )
         )
+    size = result.nouns[1].removeprefix("pods of ").replace(" and ", ", ")
     columns = (
         Heading("Situation"),
         Heading("Load that fits", keep_if_constant=True),
         Heading("Limited by", keep_if_constant=True),
-        Heading(
-            f"More pods that fit ({result.nouns[1].removeprefix('pods of ')})", numeric=True, keep_if_constant=True
-        ),
+        Heading(f"More pods that fit ({size})", numeric=True, keep_if_constant=True),
     )
     return Grid(name=LOAD.name, title="What fits", columns=columns, rows=tuple(rows), min_rows=len(rows))
 
@@ -161,6 +173,12 @@ def format_used(limit: LimitRow) -> str:
     return f"{limit.used:.0%}" if math.isfinite(limit.used) else "all"
 
 
+def _factor_cell(full_at: FullAt) -> Cell:
+    """Format the multiple of today's load that fills a limit."""
+    text = f"{'over ' if full_at.is_lower_bound else ''}{full_at.factor:g} times" if full_at.factor else "none"
+    return Cell(text, "bad" if full_at.factor < 1 else "")
+
+
 def _place_objectives(load: LoadLimits, limits: Sequence[LimitRow]) -> Iterator[tuple[int, "ObjectiveLimit"]]:
     """Yield each objective, highest first, with the number of *limits* that are full before it is missed."""
     for limit in sorted(load.objectives, key=lambda limit: limit.factor or 0.0)[::-1]:
@@ -170,7 +188,7 @@ def _place_objectives(load: LoadLimits, limits: Sequence[LimitRow]) -> Iterator[
 def _objective_row(load: LoadLimits, limit: "ObjectiveLimit") -> tuple[Cell, ...]:
     factor = Cell("unknown", "warn")
     if limit.factor is not None:
-        factor = Cell(format_full_at(FullAt(limit.factor, limit.is_lower_bound)), "bad" if limit.factor < 1 else "")
+        factor = _factor_cell(FullAt(limit.factor, limit.is_lower_bound))
     own = N_MINUS_1 if limit.objective.failure and N_MINUS_1 in load.limits else NOW
     factors = (factor if situation == own else "–" for situation in load.limits)
     return row(limit.objective.text, limit.today.value_text, *factors, "simulated")
@@ -204,7 +222,7 @@ def limits_grid(load: LoadLimits, tight_quotas: Table | None = None) -> Grid:
         rows.insert(position, _objective_row(load, objective))
     for quota in list(tight_quotas.rows())[:MAX_QUOTAS] if tight_quotas else ():
         name = f"quota of {join_names([quota['namespace']], MAX_NAME_LENGTH)} ({quota['resource']})"
-        more = Cell(f"+{counted(quota['more_pods'], 'pod')}", "" if quota["more_pods"] else "warn")
+        more = Cell(counted(quota["more_pods"], "more pod"), "" if quota["more_pods"] else "warn")
         rows.append(row(name, f"{quota['used_percent']:.0f}%", *[more] * len(load.limits), "configured"))
     numbers = ("Used now", *(TITLES[situation] for situation in load.limits))
     columns = (
@@ -228,5 +246,4 @@ def _select_main_limits(load: LoadLimits) -> list[LimitRow]:
 
 
 def _limit_row(limit: LimitRow) -> tuple[Cell, ...]:
-    factors = (Cell(format_full_at(full), "bad" if full.factor < 1 else "") for full in limit.full_at.values())
-    return row(name_limit(limit), format_used(limit), *factors, limit.basis.value)
+    return row(name_limit(limit), format_used(limit), *map(_factor_cell, limit.full_at.values()), limit.basis.value)

@@ -10,7 +10,7 @@ from gxsim.analysis.capacity.load.load_result import N_MINUS_1, NOW, LoadLimits,
 from gxsim.analysis.placement.memory_pressure import describe_overrun
 from gxsim.analysis.placement.resource_measures import USAGE, VOLUMES
 from gxsim.commands.capacity.headroom.report.headroom import limit_text
-from gxsim.commands.capacity.headroom.report.limits import describe_objective, explain_limit
+from gxsim.commands.capacity.headroom.report.limits import describe_objective, explain_limit, name_container
 from gxsim.commands.capacity.headroom.result import FirstLimit, Headroom, HeadroomConcern
 from gxsim.commands.capacity.headroom.shapes import SMALLEST
 from gxsim.model.k8s.names import is_in_namespace
@@ -96,8 +96,8 @@ def _list_count_problems(result: Headroom) -> Iterator[Problem]:
     if hpas := result.capped_hpas:
         rows = [row for row in result.autoscalers.rows() if row["autoscaler"] in hpas]
         first = rows[0]
-        why = f"With all HPAs at their maximum, {first['fit']} of the {first['max_replicas']} replicas of "
-        why += f"{first['workload']} fit on today's nodes."
+        why = f"If all HPAs scale up at once, only {first['fit']} of the {first['max_replicas']} replicas of "
+        why += f"{first['workload']} can start."
         preempted = [name for name in result.preempted_at_maxima if is_in_namespace(name, result.namespace)]
         if preempted:
             why += f" HPAs then preempt pods of {join_names(preempted, MAX_NAMES_LENGTH)}, which stay Pending."
@@ -111,9 +111,9 @@ def _describe_capacity(result: Headroom) -> Problem:
     fits = result.by_requests
     harm, lead = Verdict.AT_RISK, ""
     limit = fits.n_minus_1 if fits.now.count and fits.n_minus_1 and result.lacks_capacity else fits.now
-    why = f"Further ones are limited by {limit_text(limit)}." if limit_text(limit) else ""
+    why = f"The number of new pods is limited by {limit_text(limit)}." if limit_text(limit) else ""
     if not result.lacks_capacity:
-        harm, title = Verdict.OK, f"The nodes: hold {fits.now} more {result.nouns[fits.now.count != 1]}"
+        harm, title = Verdict.OK, f"The nodes: capacity for {fits.now} more {result.nouns[fits.now.count != 1]}"
     elif not fits.now.count:
         title, lead = f"The nodes: no capacity for another {result.nouns[0]}", "No more pods fit."
     elif fits.n_minus_1 is None:
@@ -145,8 +145,8 @@ def _list_usage_problems(result: Headroom) -> Iterator[Problem]:
     if result.p95 is not None and result.fits_by(USAGE) is None:
         why = "The input holds no measured usage of pods."
         yield Problem((HeadroomConcern.NO_USAGE,), Verdict.UNKNOWN, "Usage: unknown", why)
-    why = "The scheduler goes by requests. Low ones crowd the nodes, and high ones keep capacity idle."
-    yield Problem((HeadroomConcern.REQUESTS,), Verdict.OK, "Requests: far from the measured usage", why)
+    why = "The scheduler counts requests, not usage. Low requests crowd the nodes, and high ones keep them idle."
+    yield Problem((HeadroomConcern.REQUESTS,), Verdict.OK, "Resource requests: far from what the pods use", why)
 
 
 def _list_load_problems(result: Headroom, load: LoadLimits) -> Iterator[Problem]:
@@ -165,7 +165,8 @@ def _list_load_problems(result: Headroom, load: LoadLimits) -> Iterator[Problem]
         yield Problem((Concern.PATH_OUTAGE,), min(harm, most), block.title, block.why, describe_outages(load))
     if first := result.first_limit:
         why = explain_limit(load, first, result.throttled)
-        yield Problem((HeadroomConcern.LOAD_LIMIT,), _judge_limit(load, first), _title_limit(load, first), why)
+        title = _title_limit(load, first, name_container(first, result.throttled))
+        yield Problem((HeadroomConcern.LOAD_LIMIT,), _judge_limit(load, first), title, why)
 
 
 def _judge_limit(load: LoadLimits, first: FirstLimit) -> Verdict:
@@ -176,9 +177,10 @@ def _judge_limit(load: LoadLimits, first: FirstLimit) -> Verdict:
     return Verdict.AT_RISK if first.situation == N_MINUS_1 and first.limit.sustained.is_exceeded else Verdict.WARNING
 
 
-def _title_limit(load: LoadLimits, first: FirstLimit) -> str:
+def _title_limit(load: LoadLimits, first: FirstLimit, container: str) -> str:
     limit, subject = first.limit, join_names(first.workloads, MAX_NAMES_LENGTH)
-    outcome = f"limited by {name_limit_kind(limit)} at {format_multiple(limit.factor)} {load.reference}"
+    outcome = f"{container} reaches its CPU limit" if container else f"limited by {name_limit_kind(limit)}"
+    outcome += f" at {format_multiple(limit.factor)} {load.reference}"
     if limit.factor < 1:
         outcome = f"{'may be ' if limit.has_unknown_processes else ''}overloaded at {load.reference}"
     if first.situation == NOW:

@@ -49,5 +49,7 @@ def _compare(cost: Table, old: str, new: str, subject: str) -> str:
     difference = "the same"
     if after != before:
         difference = f"{format_money(abs(after - before), currency)} {'less' if after < before else 'more'}"
-    planned = format_money(after, "") if after else "nothing"
-    return f"{subject} cost {format_money(before, currency)} a month today, and {planned} with this plan: {difference}."
+    planned = format_money(after, currency) if after else "nothing"
+    return (
+        f"{subject} cost {format_money(before, currency)} a month today, and {planned} with this plan ({difference})."
+    )

@@ -9,12 +9,12 @@ from gxsim.analysis.capacity.sizing.result import PACKED, REMOVED, REMOVED_IF_PA
 from gxsim.analysis.placement.blocker_labels import resource_label
 from gxsim.commands.capacity.size.report.costs import describe_costs
 from gxsim.commands.capacity.size.report.headline import count_nodes, describe_failures, remark_price
-from gxsim.commands.capacity.size.report.idle import withheld_facts
-from gxsim.commands.capacity.size.report.orders import order_caveats
+from gxsim.commands.capacity.size.report.idle import describe_withheld
+from gxsim.commands.capacity.size.report.orders import list_order_gaps
 from gxsim.commands.capacity.size.report.problems import explain_limit
 from gxsim.commands.capacity.size.report.size_changes import describe_right_sizing
 from gxsim.commands.capacity.size.report.tables import list_ineffective_zone_spreads
-from gxsim.commands.capacity.size.report.verification import find_assumption, verification_facts
+from gxsim.commands.capacity.size.report.verification import describe_verification, find_assumption
 from gxsim.report.capacity.added_demand import describe_added_pods
 from gxsim.report.capacity.devices import device_facts
 from gxsim.report.capacity.extrapolation import MEASURE_AGAIN
@@ -70,7 +70,7 @@ def _list_checks(result: Sizing) -> Iterator[str]:
     if result.lacks_n_minus_1:
         yield "With all nodes up, the running pods fit."
     if not result.depends_on_order:  # The verification has simulated one order of each failure.
-        yield from verification_facts(result.verification)
+        yield from describe_verification(result.verification)
     yield from map(Essential, describe_kept_reserves(result.reserve_check))
     yield from (Essential(describe_hidden_pool(hidden)) for hidden in result.hidden_pools[:1])
     if result.with_old_requests and not result.with_old_requests.withholds_removal:
@@ -78,10 +78,11 @@ def _list_checks(result: Sizing) -> Iterator[str]:
         yield Essential(sentence) if result.cost else sentence
     if result.load_factors:
         before, after = result.load_factors
-        carried = f"With this plan, {after:g} times today's load fits with all nodes up (now: {before:g} times)."
+        change = "as it does now" if after == before else f"instead of {before:g} times"
+        carried = f"With this plan and all nodes up, the cluster carries {after:g} times today's load, {change}."
         yield Essential(carried) if after < before else carried  # the price of a saving
     idle = None if result.resilience or result.depends_on_order else result.idle
-    withheld = [*withheld_facts(idle)] if idle and not result.lacks_n_minus_1 else []
+    withheld = [*describe_withheld(idle)] if idle and not result.lacks_n_minus_1 else []
     yield from withheld
     if (state := result.state) is None or result.lacks_n_minus_1:
         return
@@ -121,15 +122,15 @@ def _describe_optimum(result: Sizing) -> str:
     """Say how close the recommended new nodes are to the cheapest or smallest possible mix."""
     best = "cheapest" if result.is_priced else "smallest"
     if result.is_proven:
-        return f"No {'cheaper' if result.is_priced else 'smaller'} mix fits (proven)."
+        return f"No {'cheaper' if result.is_priced else 'smaller'} set of these nodes fits; that is proven."
     if len(result.packing):
         packed = result.rows_of(PACKED)
         nodes = count_nodes(packed, "new node") + remark_price(packed)
         return f"Optimal packing would need {nodes}, but kube-scheduler does not achieve it."
     if result.bound and not result.keeps_room:
         gap = 1 - result.bound / result.cost_of(SCHEDULED)
-        return f"This is the {best} mix found; the optimum is at most {gap:.1%} lower."
-    return f"This is the {best} mix found, but not a proven minimum."
+        return f"This is the {best} set of nodes that gxsim found; the optimum is at most {gap:.1%} lower."
+    return f"This is the {best} set of nodes that gxsim found, but a better one may exist."
 
 
 def _describe_old_requests(unchanged: Sizing) -> str:
@@ -166,8 +167,8 @@ def _list_assumptions(result: Sizing) -> Iterator[str]:
         )
     has_plan = result.replaced_nodes and result.state is not None
     if has_plan and any(result.survive) and not result.is_loss_asked:
-        spare = "Today's nodes include a spare one, so the plan keeps one. "
-        yield Sentence(spare, Option("--survive", "node=0"), " does without.")
+        spare = "The plan keeps a spare node, because you have one today. To plan without it, add "
+        yield Sentence(spare, Option("--survive", "node=0"), ".")
 
 
 def _list_gaps(result: Sizing) -> Iterator[str]:
@@ -179,13 +180,13 @@ def _list_gaps(result: Sizing) -> Iterator[str]:
         failures = f"{MAX_CHECKED_FAILURES:,} largest of {MAX_CHECKED_FAILURES + result.unchecked_failures:,} failures"
         yield Essential(f"Only the {failures} were checked, so another may leave pods Pending.")
     if result.order_check:
-        yield from order_caveats(result.order_check)
+        yield from list_order_gaps(result.order_check)
     if result.replaced_pool and result.present:
         yield "The other pools keep their nodes, and are not sized."
     if list_ineffective_zone_spreads(state):
         yield "All nodes are in one zone, so zone spread has no effect."
     if (any(result.survive) or result.resilience) and not result.verification:
-        yield Sentence("Failures are checked for capacity only; ", gxsim_command("survive"), " simulates outages.")
+        yield Sentence("Downtime during a failure is not checked; ", gxsim_command("survive"), " simulates it.")
 
 
 def _replaces_without_spare(result: Sizing) -> bool:
@@ -195,13 +196,10 @@ def _replaces_without_spare(result: Sizing) -> bool:
 
 
 def _choose_next_step(result: Sizing) -> NextStep | None:
-    """Suggest sizing again with the nodes for a failure, or else draining a few spare nodes of an unchanged cluster."""
-    if result.lacks_n_minus_1 and result.pending_fix and result.changed:
-        changes = result.pending_fix.list_options(result.changed.cluster)
-        if changes:
-            options = (Option(change.flag, change.value) for change in changes)
-            purpose = "Check the cluster after this fix, and see which nodes can then be removed"
-            return NextStep(purpose, gxsim_command("size", *options, *result.options))
+    """Suggest a search for the nodes that a failure takes, or draining a few spare nodes of an unchanged cluster."""
+    if result.lacks_n_minus_1 and result.pending_fix:
+        command = gxsim_command("size", SURVIVE_NODE, *result.options)
+        return NextStep("Find the cheapest nodes that survive any node failure", command)
     if _replaces_without_spare(result):
         return NextStep("Keep capacity for a node failure", gxsim_command("size", SURVIVE_NODE, *result.options))
     removed = [node["shape"] for node in result.rows_of(REMOVED)]

@@ -3,15 +3,17 @@
 import math
 from collections.abc import Iterator, Sequence
 
-from gxsim.analysis.base.fix_table import Fix, Label
+from gxsim.analysis.base.fix_table import Fix, Label, select_fixes
 from gxsim.analysis.capacity.capacity_fixes import Concern
 from gxsim.analysis.capacity.pool_limits import CLUSTER_RESOURCES
 from gxsim.analysis.capacity.sizing.limit import RESERVE, surviving_nodes
 from gxsim.analysis.capacity.sizing.result import PACKED, REMOVED, SCHEDULED, Rows, Sizing
+from gxsim.analysis.placement.cost import summarise_cost
 from gxsim.commands.capacity.size.concerns import SizeConcern
-from gxsim.commands.capacity.size.report.idle import describe_withheld
+from gxsim.commands.capacity.size.report.idle import WithheldNodes
 from gxsim.commands.capacity.size.report.orders import order_headline
 from gxsim.commands.capacity.size.resilience_table import describe_mix, format_mix, format_monthly_cost
+from gxsim.loader.nodes.prices import format_money
 from gxsim.model.base.notes import NoteCode
 from gxsim.report.capacity.added_demand import describe_floors
 from gxsim.report.capacity.names import first_that_fits
@@ -25,11 +27,11 @@ def describe_plan(result: Sizing, fixes: Sequence[Fix]) -> str:
     plan, condition = _describe_nodes(result, fixes), ""
     has_raises = result.load_changes and result.load_changes.raises
     if len(result.currencies) > 1 and result.state is not None:
-        condition = "By node count: "
+        condition = "Ignoring prices: "
     elif not has_raises and (
         result.overload or (result.verification and result.verification.added and not result.is_enough)
     ):
-        condition = "By requests: "
+        condition = "Counting only requests: "
     elif result.raised_quotas:
         condition = "With the quota raised: "
     elif result.lacks_usage:
@@ -39,7 +41,7 @@ def describe_plan(result: Sizing, fixes: Sequence[Fix]) -> str:
         for fix in fixes
     )
     return join_sentences(
-        [condition + plan, "A setting spares new nodes." if is_spared else "", *_list_provisos(result)]
+        [condition + plan, "A change of settings would need fewer nodes." if is_spared else "", *_list_provisos(result)]
     )
 
 
@@ -90,9 +92,16 @@ def _describe_spare_nodes(result: Sizing, fixes: Sequence[Fix]) -> str:
     is_tried = any(fix.label is Label.FIX and Concern.NODE_FAILURE in fix.subjects for fix in fixes)
     if not (proposal and is_tried and proposal.is_complete and all(step.like for step in proposal.steps)):
         return ""
-    sentence = f"Add {counted(len(proposal.new_nodes), 'node')} to survive a node failure."
-    withheld = describe_withheld(result.idle) if result.idle and not result.depends_on_order else ""
-    return f"{sentence} Then {withheld}." if withheld else sentence
+    addition = f"Add {counted(len(proposal.new_nodes), 'node')} to survive a node failure"
+    assert result.state is not None
+    cost = summarise_cost([result.state.nodes[result.state.node_index[like]] for like in proposal.new_nodes])
+    if cost["cost_per_month"]:
+        addition += f" ({format_money(cost['cost_per_month'], cost['currency'])} a month)"
+    withheld = WithheldNodes.of(result.idle) if select_fixes(fixes, [SizeConcern.LATER_REMOVAL]) else None
+    if withheld is None:
+        return f"{addition}."
+    saving = f" (saves {withheld.cost})" if withheld.cost else ""
+    return f"{addition}. Then remove about {withheld.nodes} of {withheld.pools}{saving}."
 
 
 def _describe_failure(result: Sizing) -> str:
@@ -113,7 +122,7 @@ def _describe_removal(result: Sizing) -> str:
         freed = f"{len(removed)} of {result.present} nodes{remark_price(removed)}"
         return f"Right-sized requests free {freed}, and keep capacity for {describe_failures(result)}."
     saving = f", saving {price}" if (price := format_monthly_cost(removed)) else ""
-    return f"No additional nodes needed. {len(removed)} of {result.present} can be removed{saving}."
+    return f"No additional nodes needed. {len(removed)} of {result.present} nodes can be removed{saving}."
 
 
 def _describe_load(result: Sizing, workloads: int) -> str:

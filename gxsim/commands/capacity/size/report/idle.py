@@ -18,9 +18,9 @@ Row = Mapping[str, Any]
 PART_NAMES = {
     IdlePart.REMOVABLE: "removable now",
     IdlePart.WITHHELD: "removable after a fix",
-    IdlePart.FAILOVER: "kept for a {failure} failure",
+    IdlePart.FAILOVER: "kept in case a {failure} fails",
     IdlePart.PINNED: "on nodes that cannot be removed",
-    IdlePart.STRANDED: "in pieces too small to free a node",
+    IdlePart.STRANDED: "in gaps too small to free a whole node",
     IdlePart.UNSPLIT: "unexplained, because the search ended",
 }
 MAX_POOLS = 3  # in a cell
@@ -71,7 +71,7 @@ def idle_grid(result: Sizing, idle: Table) -> Grid:
     unit, rows = IdleUnit.of(idle), []
     has_pools = len(set(idle.columns["pool"])) > 1
     for part, entries in group_by_part(idle).items():
-        pools = [f"{entry['pool']} {unit.format(entry[unit.column])}" for entry in entries]
+        pools = [f"{entry['pool']} ({unit.format(entry[unit.column])})" for entry in entries]
         where = listed(pools, MAX_POOLS) if entries[1:] else entries[0]["pool"]
         rows.append([name_part(part, result), unit.format(unit.sum(entries)), where])
     if rows[1:]:
@@ -79,8 +79,8 @@ def idle_grid(result: Sizing, idle: Table) -> Grid:
     amount = f"Cost ({unit.currency}/month)" if unit.currency else "Cost per month"
     columns = [
         Heading("Idle capacity with the new requests" if result.requests else "Idle capacity"),
-        Heading(amount if unit.is_money else "Worth this many nodes", numeric=True),
-        Heading("Of which in pool"),
+        Heading(amount if unit.is_money else "Amount (nodes)", numeric=True),
+        Heading("In which pools"),
     ]
     width = len(columns) if has_pools else len(columns) - 1
     return Grid(
@@ -100,28 +100,39 @@ def idle_reasons_grid(result: Sizing, idle: Table) -> Grid:
         if entry["percent"]
     )
     pool, part, why = headings(IDLE_PARTS, "pool", "part", "why")
-    columns = (pool, part, Heading("Of the pool", numeric=True), why)
+    columns = (pool, part, Heading("Share", numeric=True), why)
     return Grid(name=IDLE_PARTS.name, title="Why capacity is idle", columns=columns, rows=rows)
 
 
-def describe_withheld(idle: Table) -> str:
-    """Count the nodes that can be removed after a fix, as a clause. It is empty if there are none."""
-    if not (entries := group_by_part(idle).get(IdlePart.WITHHELD)):
-        return ""
-    nodes, unit = counted(sum(entry["nodes"] for entry in entries), "node"), IdleUnit.of(idle)
-    pools = f"{plural(len(entries), 'pool', 'pools')} {listed([entry['pool'] for entry in entries], MAX_POOLS)}"
-    saving = f" ({format_money(unit.sum(entries), unit.currency)} a month)" if unit.is_money else ""
-    return f"about {nodes} of {pools} could be removed{saving}"
+class WithheldNodes(NamedTuple):
+    """In words, the ``nodes`` that can be removed after a fix, their ``pools`` and ``cost``, and ``why`` not now."""
+
+    nodes: str
+    pools: str
+    cost: str
+    why: str
+
+    @classmethod
+    def of(cls, idle: Table | None) -> "WithheldNodes | None":
+        if not (idle and (entries := group_by_part(idle).get(IdlePart.WITHHELD))):
+            return None
+        unit, names = IdleUnit.of(idle), [entry["pool"] for entry in entries]
+        return cls(
+            counted(sum(entry["nodes"] for entry in entries), "node"),
+            f"{plural(len(names), 'pool', 'pools')} {listed(names, MAX_POOLS)}",
+            f"{format_money(unit.sum(entries), unit.currency)} a month" if unit.is_money else "",
+            entries[0]["why"],
+        )
 
 
-def withheld_facts(idle: Table) -> Iterator[str]:
+def describe_withheld(idle: Table) -> Iterator[str]:
     """Yield what keeps the nodes that can be removed after a fix."""
-    if clause := describe_withheld(idle):
-        why = group_by_part(idle)[IdlePart.WITHHELD][0]["why"]
-        yield Essential(f"{clause[0].upper()}{clause[1:]}, but {why}.")
+    if withheld := WithheldNodes.of(idle):
+        cost = f" ({withheld.cost})" if withheld.cost else ""
+        yield Essential(f"About {withheld.nodes} of {withheld.pools} could be removed{cost}, but {withheld.why}.")
 
 
-def autoscaler_facts(kept: Table) -> Iterator[str]:
+def describe_kept_nodes(kept: Table) -> Iterator[str]:
     """Yield why autoscalers keep the nodes of *kept*."""
     groups = defaultdict[tuple[str, str], list[Row]](list)
     for node in kept.rows():

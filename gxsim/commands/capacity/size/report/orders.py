@@ -27,7 +27,7 @@ def describe_unsafe_plan(check: OrderCheck) -> str:
     return f"No plan was found that always survives: losing {worst.failure} leaves {worst.workload} Pending in {share}."
 
 
-def order_facts(check: OrderCheck) -> Iterator[str]:
+def explain_orders(check: OrderCheck) -> Iterator[str]:
     """Yield which further workloads some orders leave Pending, or which order rules out a smaller plan."""
     if check.workloads:
         worst = check.recommended.shortages[0]
@@ -44,7 +44,7 @@ def order_facts(check: OrderCheck) -> Iterator[str]:
         )
 
 
-def order_caveats(check: OrderCheck) -> Iterator[str]:
+def list_order_gaps(check: OrderCheck) -> Iterator[str]:
     """Yield a sentence if the limit on work ended the search for a shortage where capacity is tight."""
     if check.recommended.is_cut_short and not check.workloads:
         yield f"The limit on simulations ended the search after {counted(check.recommended.orders, 'order')} of pods."

@@ -5,13 +5,13 @@ from collections.abc import Iterator, Sequence
 from gxsim.analysis.base.fix_table import Fix, select_fixes
 from gxsim.analysis.base.verdict import Verdict
 from gxsim.analysis.capacity.capacity_fixes import Concern
-from gxsim.analysis.capacity.sizing.limit import RESERVE, RESOURCE, RULE
+from gxsim.analysis.capacity.sizing.limit import LOSS, RESERVE, RESOURCE, RULE
 from gxsim.analysis.capacity.sizing.result import REMOVED, SCHEDULED, Sizing
 from gxsim.analysis.capacity.sizing.verification import list_new_overloads
 from gxsim.commands.capacity.size.concerns import SizeConcern
 from gxsim.commands.capacity.size.report.headline import count_nodes, describe_failures, describe_goal, describe_no_fit
-from gxsim.commands.capacity.size.report.idle import autoscaler_facts
-from gxsim.commands.capacity.size.report.orders import describe_unsafe_plan, order_facts
+from gxsim.commands.capacity.size.report.idle import WithheldNodes, describe_kept_nodes
+from gxsim.commands.capacity.size.report.orders import describe_unsafe_plan, explain_orders
 from gxsim.commands.capacity.size.report.size_changes import NO_USAGE
 from gxsim.commands.capacity.size.report.size_levels import limit_label
 from gxsim.commands.capacity.size.report.verification import (
@@ -20,7 +20,7 @@ from gxsim.commands.capacity.size.report.verification import (
     describe_problems,
 )
 from gxsim.report.capacity.large_pods import describe_preemption_saving
-from gxsim.report.capacity.load import describe_overload, name_bottleneck, shortfall_facts
+from gxsim.report.capacity.load import describe_overload, describe_shortfall, name_bottleneck
 from gxsim.report.capacity.names import join_names
 from gxsim.report.capacity.problems import (
     MAX_NAMES_LENGTH,
@@ -87,16 +87,19 @@ def _list_plan_problems(result: Sizing) -> Iterator[Problem]:
     """Yield the harm that remains with the recommended nodes."""
     if result.order_check and result.depends_on_order and not result.is_enough:
         yield _describe_order(result)._replace(lead=describe_unsafe_plan(result.order_check))
-    if overload := result.overload:
+    if result.is_overloaded_for_lack_of_nodes:
+        pass  # The block on the node failure covers it.
+    elif overload := result.overload:
         lead = next(describe_overload(overload))
-        title = f"{_name([str(entry.workload) for entry in overload.workloads])}: overloaded despite this plan"
-        why = f"The bottleneck is: {name_bottleneck(overload.workloads[0].bottleneck)}."
+        outcome = "overloaded at this load" if result.lacks_n_minus_1 else "overloaded even with this plan"
+        title = f"{_name([str(entry.workload) for entry in overload.workloads])}: {outcome}"
+        why = f"The load is limited by {name_bottleneck(overload.workloads[0].bottleneck)}."
         yield Problem(
-            (SizeConcern.OVERLOAD,), Verdict.AT_RISK, title, join_sentences([why, *shortfall_facts(overload)]), lead
+            (SizeConcern.OVERLOAD,), Verdict.AT_RISK, title, join_sentences([why, *describe_shortfall(overload)]), lead
         )
     elif result.load_changes and (decisions := result.load_changes.decisions):
         title = f"{_name([str(relief.cause.subject) for relief in decisions])}: more replicas or nodes do not help"
-        why = f"At this load, the bottleneck is: {name_bottleneck(decisions[0].cause.limited_by)}."
+        why = f"This load is limited by {name_bottleneck(decisions[0].cause.limited_by)}."
         yield Problem((SizeConcern.OVERLOAD,), Verdict.WARNING, title, why)
     if (verification := result.verification) is None:
         return
@@ -118,7 +121,7 @@ def _list_plan_problems(result: Sizing) -> Iterator[Problem]:
 def _describe_order(result: Sizing) -> Problem:
     assert result.order_check is not None
     title = f"{_name(result.order_check.workloads)}: can stay Pending after a failure"
-    return Problem((SizeConcern.ORDER,), Verdict.AT_RISK, title, join_sentences(order_facts(result.order_check)))
+    return Problem((SizeConcern.ORDER,), Verdict.AT_RISK, title, join_sentences(explain_orders(result.order_check)))
 
 
 def _list_missing_input(result: Sizing) -> Iterator[Problem]:
@@ -135,20 +138,23 @@ def list_steps(result: Sizing, fixes: Sequence[Fix]) -> Iterator[Problem]:
     """Yield the steps of the plan, in the order in which to take them."""
     if result.requests:
         title = f"{_name(list(result.requests.columns['workload']))}: requests differ from usage"
-        why = "The table has the new requests, and the plan for nodes assumes them."
-        yield Problem(
-            (SizeConcern.REQUESTS,), Verdict.OK, title, why if result.plans_nodes else "The table has the new requests."
-        )
+        why = "The table below has new requests that match the usage."
+        why += " The plan for nodes holds only with them." if result.plans_nodes else ""
+        yield Problem((SizeConcern.REQUESTS,), Verdict.OK, title, why)
     if not result.plans_nodes:
         return
     if result.state is None:
         yield _describe_no_fit(result)
     elif result.lacks_n_minus_1 and result.shortage:
         yield _describe_node_failure(result)
+        if select_fixes(fixes, [SizeConcern.LATER_REMOVAL]) and (withheld := WithheldNodes.of(result.idle)):
+            title = f"{withheld.pools[0].upper()}{withheld.pools[1:]}: about {withheld.nodes} too many"
+            why = "The other nodes can hold all pods, but no node should go while a failure leaves pods Pending."
+            yield Problem((SizeConcern.LATER_REMOVAL,), Verdict.OK, title, why)
     elif result.load_changes and (raises := result.load_changes.raises):
         title = f"{_name([str(relief.cause.subject) for relief in raises])}: too little capacity for this load"
         limits = listed(list(dict.fromkeys(name_bottleneck(relief.cause.limited_by) for relief in raises)))
-        why = f"Without a change, the bottleneck is: {limits}."
+        why = f"Without a change, the load is limited by {limits}."
         yield Problem((SizeConcern.LOAD, SizeConcern.ADDITION), Verdict.AT_RISK, title, why)
     elif select_fixes(fixes, [SizeConcern.ADDITION]):
         yield _describe_addition(result)
@@ -160,7 +166,7 @@ def list_steps(result: Sizing, fixes: Sequence[Fix]) -> Iterator[Problem]:
     if removed := result.rows_of(REMOVED):
         why = f"{plural(len(removed), 'Its', 'Their')} pods fit on the other nodes"
         why += f", which still have capacity for {describe_failures(result)}."
-        kept = autoscaler_facts(result.scale_down) if result.scale_down else ()
+        kept = describe_kept_nodes(result.scale_down) if result.scale_down else ()
         title = f"The cluster: {count_nodes(removed)} more than it needs"
         yield Problem((SizeConcern.REMOVAL,), Verdict.OK, title, join_sentences([why, *kept]))
 
@@ -177,7 +183,8 @@ def _describe_node_failure(result: Sizing) -> Problem:
     assert shortage is not None
     why = [explain_pending(shortage)]
     if result.order_check and result.depends_on_order:
-        why += order_facts(result.order_check)
+        why += explain_orders(result.order_check)
+    why += describe_shortfall(result.overload) if result.is_overloaded_for_lack_of_nodes else ()
     if shortage.pinned:
         why.append(f"That node also has {counted(shortage.pinned, 'pod')} that cannot move, not even to a new node.")
     return Problem((Concern.NODE_FAILURE,), Verdict.AT_RISK, title_pending(shortage), join_sentences(why))
@@ -188,12 +195,12 @@ def _describe_addition(result: Sizing) -> Problem:
     if result.replaced_pool:
         title = f"Pool {result.replaced_pool}: needs {count_nodes(added, 'new node')} {describe_goal(result)}"
     elif result.present:
-        title = f"The cluster: {count_nodes(added)} too few {describe_goal(result)}"
+        title = f"The cluster: needs {count_nodes(added, 'more node')} {describe_goal(result)}"
     else:
         title = f"A new cluster: needs {count_nodes(added)} {describe_goal(result)}"
     why = [explain_limit(result)]
     if result.order_check and not result.depends_on_order:
-        why += order_facts(result.order_check)
+        why += explain_orders(result.order_check)
     why += [describe_preemption_saving(result.preemption_saving)] if result.preemption_saving else []
     return Problem(
         (SizeConcern.ADDITION,), Verdict.AT_RISK if result.needs_nodes else Verdict.OK, title, join_sentences(why)
@@ -207,10 +214,14 @@ def explain_limit(result: Sizing) -> str:
     if limit.kind == RESOURCE:
         nodes = f"the {counted(limit.nodes, 'node')} that these pods may use"
         is_subset = result.state is not None and limit.nodes < result.state.node_exists.sum()
+        planned = "all nodes" if result.is_enough and not result.rows_of(REMOVED) else "all planned nodes"
         requested = f"{limit.share:.0%} of it is requested" + (f" on {nodes}" if is_subset else "")
-        return f"Fewer nodes would lack {limit_label(limit)}. With this plan, {requested}."
+        when = " after a failure" if any(result.survive) else ""
+        return f"Fewer nodes would have too little {limit_label(limit)}{when}. With {planned} up, {requested}."
     if limit.kind == RESERVE:
         return f"Fewer nodes would miss {limit_label(limit)}."
+    if limit.kind != LOSS and not limit.violation:
+        return "The remaining nodes must stay, because they run the control plane or pods that cannot move."
     workload = f" for {join_names([limit.workload], 36)}" if limit.kind == RULE else ""
     return f"Fewer nodes are ruled out by {limit_label(limit)}{workload}."
 

@@ -27,8 +27,8 @@ def describe_right_sizing(result: Sizing) -> Foot:
     if result.plans_nodes and result.usage and result.usage.known and not (result.requests or checked):
         checked.append("Right-sizing changes no request.")
     if result.requests and (thin := sum(not known for known in result.requests.columns["has_history"])):
-        samples = f"a single sample, or fewer than {MIN_P95_SAMPLES}"
-        assumed.append(Essential(f"Usage of {counted(thin, 'workload')} is {samples}. Check that peaks are no higher."))
+        samples = f"The usage of {counted(thin, 'workload')} rests on fewer than {MIN_P95_SAMPLES} samples"
+        assumed.append(Essential(f"{samples}, so the real peaks may be higher."))
     if (usage := result.usage) and usage.known and usage.is_partial:
         not_checked.append(f"Usage is known for {usage.known} of {usage.pods} pods; the others keep their requests.")
     return Foot(checked=checked, assumed=assumed, not_checked=not_checked)
@@ -81,7 +81,7 @@ def requests_grids(result: Sizing) -> Iterator[Grid]:
         )
         for entry in result.requests.rows()
     )
-    titles = ("Workload", "CPU request", "Memory request", "Peak memory")
+    titles = ("Workload", "CPU request (now → new)", "Memory request (now → new)", "Peak memory used")
     columns = tuple(Heading(title, keep_if_constant=True) for title in titles)
     yield Grid(name=NEW_REQUESTS.name, title="New requests per pod", columns=columns, rows=rows)
 

@@ -73,7 +73,8 @@ def shape_plans_grid(plans: Table) -> Grid:
         rows.append(row(plan["shape"], nodes, cost, proof, Cell(plan["why_not"], "bad") if plan["why_not"] else "–"))
     columns = (
         Heading("With only this shape"),
-        *headings(SHAPE_PLANS, "nodes", "cost_per_month", "proven"),
+        *headings(SHAPE_PLANS, "nodes", "cost_per_month"),
+        Heading("Proven minimum"),
         Heading("Problem"),
     )
     return Grid(name=SHAPE_PLANS.name, title="Each shape alone", columns=columns, rows=tuple(rows))

@@ -16,6 +16,7 @@ from gxsim.model.k8s.volume_drivers import ZONE
 from gxsim.report.capacity.names import join_names, shared_namespace, title_with_namespace
 from gxsim.report.common.scheduler_reasons import short_refusal
 from gxsim.report.text.grid import Cell, Grid, Heading, headings, row
+from gxsim.util.sentences import NodeName, Sentence
 from gxsim.util.units import human_bytes, human_cpu
 
 UNREPLICATED_KINDS = ("Pod", "DaemonSet", "Job", "CronJob")
@@ -25,7 +26,7 @@ def nodes_grid(result: Sizing) -> Grid:
     """Tabulate the nodes to add or remove, without the columns that have no value."""
     nodes = result.rows_of(REMOVED if result.is_enough else SCHEDULED)
     columns = (Heading("Node to remove" if result.is_enough else "Shape to add"), *_amount_headings())
-    rows = [row(entry["shape"], *_amount_cells(entry)) for entry in nodes]
+    rows = [row(_name_shape(entry), *_amount_cells(entry)) for entry in nodes]
     kept = [index for index in range(len(columns)) if any(cells[index].text != "–" for cells in rows)]
     kept = [index for index in kept if not (result.is_enough and columns[index].name == "nodes")]
     return Grid(
@@ -36,8 +37,12 @@ def nodes_grid(result: Sizing) -> Grid:
     )
 
 
+def _name_shape(entry: Mapping[str, Any]) -> str:
+    return Sentence(NodeName(entry["shape"])) if entry["plan"] == REMOVED else str(entry["shape"])
+
+
 def _amount_headings() -> tuple[Heading, ...]:
-    titles = ("CPU per node", "Memory per node", "Price per node and hour", "Cost per month")
+    titles = ("CPU per node", "Memory per node", "Hourly price per node", "Cost per month")
     return (*headings(MIXES, "zone", "nodes"), *(Heading(title, numeric=True) for title in titles))
 
 

@@ -20,6 +20,7 @@ from gxsim.report.capacity.names import join_names
 from gxsim.report.common.answer import Essential
 from gxsim.report.common.assumed import mark_assumed
 from gxsim.simulation.reasons import brief_text
+from gxsim.util.sentences import Sentence, gxsim_command
 from gxsim.util.units import counted
 
 OCCASIONS = {
@@ -95,14 +96,16 @@ def _describe_doubt(check: Check) -> str:
     return f"{counted(check.unknown, 'failure')} could not be simulated"
 
 
-def verification_facts(verification: SavingVerification | None) -> Iterator[str]:
+def describe_verification(verification: SavingVerification | None) -> Iterator[str]:
     """Yield what was checked, and whether anything fails that also fails today."""
     if verification is None or verification.added or verification.checks[-1].error:
         return
     names = sorted({violation.impact.name for check in verification.checks for violation in check.violations})
     allowance = " beyond the targets" if verification.has_targets else ""
-    yield f"The plan has no {'new ' if names else ''}outage or overload{allowance} in {verification.scope}."
+    harm = f"{'new ' if names else ''}outage or overload{allowance}"
+    yield f"With this plan, simulating {verification.scope} showed no {harm}."
     if verification.has_targets and verification.verdict is Verdict.OK:
         yield "All recovery targets hold."
     if names:
-        yield f"Failures already harm {join_names(names, 36)} before this change."
+        known = f"With or without it, a failure can disrupt {join_names(names, 36)}; "
+        yield Sentence(known, gxsim_command("survive"), " ranks such outages.")
