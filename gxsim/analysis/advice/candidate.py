@@ -79,20 +79,20 @@ class Candidate:
         workloads.update(*(step.edited for step in steps), (step.name for step in steps if step.edits))
         conditions = list(dict.fromkeys(condition for step in steps for condition in step.conditions))
         assumes = [f"{step.name} is stateless" for step in steps if step.remedy is Remedy.REPLICA_IF_STATELESS]
-        assumes += conditions
+        assumes += (f"for {step.name}, {text}" if step.name else text for step in steps for text in step.conditions)
         conditions.append(proposal.remains)
         if known:
             workloads.update(workload.key for workload in known.workloads)
             opening = "This is a migration:" if known.entry.is_migration else "This setting has a downside:"
             conditions += [f"{opening} {known.entry.downside}"] if known.entry.downside else []
             conditions += known.remarks
-            assumes += known.conditions
+            assumes += (f"for {known.target}, {condition}" for condition in known.conditions)
         return cls(
             join_sentences((step.action for step in proposal.joined_steps), ". "),
             proposal.list_options(cluster),
             conditions=tuple(filter(None, conditions)),
             effort=Effort.MIGRATION if known and known.entry.is_migration else Effort.SETTING,
-            assumes=tuple(assumes),
+            assumes=tuple(dict.fromkeys(assumes)),
             places=tuple(places),
             commands=tuple(command for step in steps for command in step.commands),
             workloads=frozenset(workloads),

@@ -18,7 +18,7 @@ from gxsim.model.base.origin import FieldPath
 _Composer = getattr(yaml, "CSafeLoader", yaml.SafeLoader)
 _FLUSH_LIST = re.compile(r"^( *)[^\s#-].*:\n\1- ", re.MULTILINE)
 _INDENTED_LIST = re.compile(r"^( *)[^\s#-].*:\n\1 +- ", re.MULTILINE)
-_NO_WRAP = 1 << 20
+_NO_WRAP, _PROSE_WIDTH = 1 << 20, 100
 
 
 class YamlEditError(Exception):
@@ -41,11 +41,15 @@ class _IndentingDumper(_Dumper):
         super().increase_indent(flow, False)
 
 
-def dump_yaml(value: Any, *, like: str = "") -> str:
-    """Return *value* in block style. Lists are indented if most are in the text *like*."""
+def dump_yaml(value: Any, *, like: str = "", is_prose: bool = False) -> str:
+    """Return *value* in block style. Lists are indented if most are in the text *like*.
+
+    If it *is_prose*, long lines are folded, and signs such as arrows are not escaped.
+    """
     indents_lists = len(_INDENTED_LIST.findall(like)) > len(_FLUSH_LIST.findall(like))
     plain = json.loads(json.dumps(value))  # shared parts would become anchors
-    return yaml.dump(plain, Dumper=_IndentingDumper if indents_lists else _Dumper, sort_keys=False, width=_NO_WRAP)
+    dumper, width = _IndentingDumper if indents_lists else _Dumper, _PROSE_WIDTH if is_prose else _NO_WRAP
+    return yaml.dump(plain, Dumper=dumper, sort_keys=False, width=width, allow_unicode=is_prose)
 
 
 def locate_object(text: str, line: int) -> FieldPath:

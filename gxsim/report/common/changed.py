@@ -46,10 +46,10 @@ def list_plan_assumptions(changes: Sequence[AppliedChange]) -> list[str]:
     count = 1
     while count < len(clauses) and len("; ".join(clauses[: count + 1])) <= MAX_ASSUMPTIONS_LENGTH:
         count += 1
-    first = Essential(f"The plan assumes that {'; '.join(clauses[:count])}.")
+    first = Essential(f"Conditions of the plan: {'; '.join(clauses[:count])}.")
     if rest := clauses[count:]:
-        first = Essential(first, f" It makes {counted(len(rest), 'more assumption')}, which ", Option("-v"), " lists.")
-    return [first, *(Detail(f"The plan assumes that {clause}.") for clause in rest)]
+        first = Essential(first, f" It has {len(rest)} more, which ", Option("-v"), " lists.")
+    return [first, *(Detail(f"Condition of the plan: {clause}.") for clause in rest)]
 
 
 def _describe_plan(plan: AppliedPlan) -> str:

@@ -27,7 +27,7 @@ def plan_file(plan: WholePlan) -> dict[str, str]:
         return {}
     spec = {"steps": [_step_fields(step) for step in plan.steps]}
     document = {"apiVersion": API_VERSION, "kind": KIND, "metadata": {"name": "plan"}, "spec": spec}
-    return {PLAN: format_suggestion([*USAGE, *describe_left_out(plan)], dump_yaml(document))}
+    return {PLAN: format_suggestion([*USAGE, *describe_left_out(plan)], dump_yaml(document, is_prose=True))}
 
 
 def describe_written_plan(plan: WholePlan, folder: Path) -> list[str]:
@@ -53,6 +53,11 @@ def tabulate_standings(standings: Standings) -> Grid:
     return Grid(name="plan", title="Before and after", columns=columns, rows=tuple(rows))
 
 
+def describe_plan_step(step: Step) -> str:
+    """Say what to do in *step*, and for whom. On a screen, the title of its block says the latter."""
+    return f"{listed(step.helps, 2)}: {step.text}" if step.helps else step.text
+
+
 def describe_left_out(plan: WholePlan) -> Iterator[str]:
     """Yield sentences on each tried fix that *plan* lacks, and on the reason."""
     for step, objection in plan.left_out:
@@ -64,7 +69,7 @@ def describe_left_out(plan: WholePlan) -> Iterator[str]:
 
 
 def _step_fields(step: Step) -> dict[str, Any]:
-    fields: dict[str, Any] = {"text": step.text, "effort": str(step.effort)}
+    fields: dict[str, Any] = {"text": describe_plan_step(step), "effort": str(step.effort)}
     if step.assumes:
         fields["assumes"] = list(step.assumes)
     return fields | {"changes": [{change.flag.removeprefix("--"): change.value} for change in step.changes]}

@@ -10,7 +10,7 @@ from gxsim.analysis.remediation.owner_plans import OwnerPlan, split_by_owner
 from gxsim.analysis.remediation.plan import Plan, WorkloadFixes
 from gxsim.loader.files.reader import PATCHES, PLAN
 from gxsim.report.common.patch_files import SUMMARY, SUMMARY_HEADER, patch_files, source_files
-from gxsim.report.common.plan_file import describe_left_out, plan_file, tabulate_standings
+from gxsim.report.common.plan_file import describe_left_out, describe_plan_step, plan_file, tabulate_standings
 from gxsim.report.common.risk import Risk
 from gxsim.report.failures.plan import (
     compare_standings,
@@ -83,7 +83,8 @@ def _write_whole_plan(plan: WholePlan) -> Iterator[str]:
     if plan.steps:
         yield "### The whole plan"
         yield f"`{PLAN}` has all steps. Those that the changes above lack, such as migrations, need a person."
-        yield "\n".join(f"{number}. {escape_markdown(step.text)}" for number, step in enumerate(plan.steps, 1))
+        texts = map(escape_markdown, map(describe_plan_step, plan.steps))
+        yield "\n".join(f"{number}. {text}" for number, text in enumerate(texts, 1))
     yield from map(escape_markdown, describe_left_out(plan))
 
 

@@ -62,7 +62,7 @@ def test_the_answer_has_the_cluster_before_and_after_and_the_assumptions(shop):
     assert (record.steps, record.migrations, record.assumes) == (2, 1, ("shop/cart is stateless",))
     assert (record.before.nodes, record.before.pods) == (3, 7)  # with the user's other change
     assert (record.after.nodes, record.after.pods) == (4, 8)
-    assert "The plan assumes that shop/cart is stateless." in outline(gxsim.place(changed)).foot.assumed
+    assert "Conditions of the plan: shop/cart is stateless." in outline(gxsim.place(changed)).foot.assumed
 
 
 def test_only_the_plan_is_read_in_its_folder(shop):

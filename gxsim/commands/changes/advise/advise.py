@@ -53,6 +53,7 @@ from gxsim.model.k8s.names import is_in_namespace
 from gxsim.util.progress import SIMULATE, step
 
 MAX_TRIES = 12
+SWEEPS_FOR_DECISIONS = 3  # about what it takes to measure the changes that have no patch, such as a standby
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -167,7 +168,7 @@ def advise(
     most : int, optional
         How many node failures, and how many zone failures, to simulate. 0 chooses by cluster size.
     tries : int, optional
-        How many changes to try per goal. 0 chooses by cluster size.
+        How many changes to try per goal. 0 chooses by cluster size, and measures a standby only in a small cluster.
     node_shapes, scheduler, variables, strict
         As for ``load``.
     autoscaling : bool, default True
@@ -210,7 +211,8 @@ def advise(
     with step(SIMULATE, "node and zone failures"):
         before.assess()
     scope = AllFailures(before, namespace)
-    plan = plan_failures(scope, simulates_decisions=True, most=tries or None)
+    simulates_decisions = tries > 0 or WorkBudget().can_afford(SWEEPS_FOR_DECISIONS * scope.work)
+    plan = plan_failures(scope, simulates_decisions=simulates_decisions, most=tries or None)
     tries = tries or max(1, WorkBudget(SWEEP_WORK).count_runs(max(1, scope.work), MAX_TRIES))
     requests = request_advice(state, case.model.usage).where(lambda row: is_in_namespace(row["workload"], namespace))
     trials = [

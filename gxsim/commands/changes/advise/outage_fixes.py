@@ -6,9 +6,8 @@ from typing import Any, NamedTuple
 
 from gxsim.analysis.advice.advice_tables import advice_row
 from gxsim.analysis.advice.adviser import Adviser
-from gxsim.analysis.advice.failure_trials import FailureTrials
+from gxsim.analysis.advice.cause_fixes import fix_root_causes
 from gxsim.analysis.advice.problems import OVERLOAD
-from gxsim.analysis.advice.risk_fixes import RiskFixes
 from gxsim.analysis.advice.scopes import AllFailures
 from gxsim.analysis.advice.try_fix import TrialBudget
 from gxsim.analysis.base.fix_table import Fix
@@ -24,7 +23,6 @@ from gxsim.analysis.remediation.plan import Advice, Plan
 from gxsim.analysis.remediation.proposal import Proposal
 from gxsim.analysis.remediation.remedy import Remedy
 from gxsim.analysis.targets.assessment import Assessment
-from gxsim.analysis.targets.risk_records import record_cause
 from gxsim.analysis.targets.root_causes import Harm, RootCause
 from gxsim.commands.changes.advise.trials import (
     HARMS,
@@ -113,10 +111,10 @@ class UnpatchedFixes(NamedTuple):
 
 
 def fix_unpatched_causes(plan: Plan, assessment: Assessment, before: Outcomes) -> UnpatchedFixes:
-    """Try the fixes of ``survive`` for the worst root cause and for the workloads to which *plan* gives a standby."""
+    """Try the fixes of ``survive`` for the worst root cause and for the workloads that *plan* leaves to a decision."""
     patched = (advice for advice in plan.advice if advice.fixes and not advice.change.grounds and _has_gain(advice))
     helped = {advice.target.key for advice in patched if advice.target}
-    with_standby = {advice.target.key for advice in plan.advice if advice.target and advice.change.grounds}
+    undecided = {advice.target.key for advice in plan.advice if advice.target and advice.change.grounds}
     adviser = Adviser(assessment.judge, start=before.start)
     causes, worst_remedy = dict[ObjectRef, RootCause](), None
     for cause in assessment.open_causes[:1]:
@@ -125,11 +123,10 @@ def fix_unpatched_causes(plan: Plan, assessment: Assessment, before: Outcomes) -
         if not (is_helped or proposal.changes or proposal.remedy in (Remedy.ACCEPT, Remedy.REDESIGN, Remedy.UNKNOWN)):
             causes[cause.object], worst_remedy = cause, classify_proposal(proposal)
     for cause in assessment.open_causes:
-        if cause.harm is Harm.OUTAGE and str(cause.object) in with_standby:
+        if cause.harm is Harm.OUTAGE and str(cause.object) in undecided:
             causes.setdefault(cause.object, cause)
-    risks = [record_cause(assessment, cause) for cause in causes.values()]
-    trials = FailureTrials(assessment, before.start, before.sweep)
-    fixes = RiskFixes(risks, assessment, adviser, trials, TrialBudget.unlimited()).find()
+    budget = TrialBudget.unlimited()
+    fixes = fix_root_causes(assessment, before.start, budget, causes=causes.values(), sweep=before.sweep)
     return UnpatchedFixes(tuple(causes.values()), fixes, worst_remedy)
 
 

@@ -46,7 +46,7 @@ def advise_answer(result: Improvements, *, out_options: Sequence[Option] | None 
     gains, fixes = list(result.gains.typed_rows()), list_fixes(result.fixes)
     blocks = list(_list_blocks(result, gains, fixes))
     in_blocks = {subject for block in blocks for fix in block.fixes for subject in fix.subjects}
-    headline = _headline(result, gains)
+    headline = _headline(result, gains, fixes)
     if result.reserves.missed and not result.outages:
         headline = f"The nodes miss {counted(len(result.reserves.missed), 'reserve')} of the suite."
     next_step = None
@@ -60,7 +60,7 @@ def advise_answer(result: Improvements, *, out_options: Sequence[Option] | None 
         blocks=blocks,
         table=_change_grid([gain for gain in gains if not (is_standby(gain) or _is_in_block(gain, in_blocks))]),
         foot=Foot(
-            checked=list(_list_checks(result)),
+            checked=list(_list_checks(result, fixes)),
             assumed=list(_list_assumptions(result)),
             not_checked=list(_list_gaps(result)),
             more=list(_list_options(result)),
@@ -83,8 +83,9 @@ def advise_answer(result: Improvements, *, out_options: Sequence[Option] | None 
     )
 
 
-def _headline(result: Improvements, gains: Sequence[Row]) -> str:
+def _headline(result: Improvements, gains: Sequence[Row], fixes: Sequence[Fix]) -> str:
     counts, parts = Counter(gain["goal"] for gain in gains), list[str]()
+    counts[OUTAGE] = sum(fix.label is Label.FIX and {HEADROOM, PRICE}.isdisjoint(fix.subjects) for fix in fixes)
     for goal, verbs in EFFECTS.items():
         if count := counts[goal]:
             parts.append(f"{count if parts else counted(count, 'change')} {plural(count, *verbs)}")
@@ -96,28 +97,27 @@ def _headline(result: Improvements, gains: Sequence[Row]) -> str:
         return "; ".join(["Single failures only pause background workloads", *([listed(parts)] if parts else [])]) + "."
     if parts:
         return f"No single failure causes an outage; {listed(parts)}."
-    if unfixed := _outages_without_fix(result):
+    if unfixed := _outages_without_fix(result, fixes):
         return f"No known change prevents the outage of {listed(unfixed, 2)}."
     return "No simulated failure causes an outage, and no change helps."
 
 
-def _outages_without_fix(result: Improvements) -> list[str]:
-    return list(
-        dict.fromkeys(
-            item["object"]
-            for item in result.no_advice.rows()
-            if item["goal"] == OUTAGE and item["object"] not in result.background | result.settled
-        )
-    )
+def _outages_without_fix(result: Improvements, fixes: Sequence[Fix]) -> list[str]:
+    helped = {subject for fix in fixes if fix.label is Label.FIX for subject in fix.subjects}
+    return [name for name in result.outages if name not in helped]
 
 
 def _list_blocks(result: Improvements, gains: Sequence[Row], fixes: Sequence[Fix]) -> Iterator[Block]:
-    """Yield the worst outage that has a fix, the best change for each other goal, and then the other failovers."""
+    """Yield the first outage, the best change for each other goal, and then the other outages.
+
+    The outages with a tried fix come first, because this command ranks changes.
+    """
     words, outages = CauseRisks(result.assessment, result.beginning), list[Block]()
     patched = (cause for cause in result.assessment.open_causes if select_fixes(fixes, [str(cause.object)]))
     for cause in result.unpatched_causes or islice(patched, 1):
         keys = record_cause(result.assessment, cause).key, str(cause.object)
         outages.append(replace(words.describe(cause), fixes=select_fixes(fixes, keys)).block)
+    outages.sort(key=lambda block: all(fix.label is not Label.FIX for fix in block.fixes))
     yield from outages[:1]
     if for_nodes := select_fixes(fixes, [TOO_FEW_NODES]):
         why = " ".join(describe_reserve_problems(result.reserves)) if result.reserves.missed else ""
@@ -147,14 +147,17 @@ def _is_in_block(gain: Row, subjects: Collection[str]) -> bool:
 
 
 def _change_grid(gains: Sequence[Row]) -> Grid:
-    """Tabulate *gains* with their conditions."""
-    rows, notes = [], {}
+    """Tabulate *gains* with their conditions. The workloads with the same change and benefit share a row."""
+    targets: dict[tuple[str, str, str], list[str]] = {}
     for gain in gains:
         change = describe_change(gain, with_name=False)
         change = f"instead, {change}" if gain["goal"] == PRICE else change  # the best saving has a block
-        rows.append(row(_target(gain), change, Cell(describe_benefit(gain), "good")))
-        if conditions := list_conditions(gain):
-            notes[rows[-1]] = (RowNote(" ".join(conditions), column=1),)
+        targets.setdefault((change, describe_benefit(gain), " ".join(list_conditions(gain))), []).append(_target(gain))
+    rows, notes = [], {}
+    for (change, benefit, conditions), names in targets.items():
+        rows.append(row(listed(names, 3), change, Cell(benefit, "good")))
+        if conditions:
+            notes[rows[-1]] = (RowNote(conditions, column=1),)
     columns = (Heading("For"), Heading("Change"), Heading("Simulated benefit"))
     return Grid(name=GAINS.name, title="Changes by benefit", columns=columns, rows=tuple(rows), notes=notes)
 
@@ -164,8 +167,8 @@ def _target(gain: Row) -> str:
     return str(gain["change"].short_name(key)) if gain["goal"] == OUTAGE else name_in(key) or "nodes"
 
 
-def _list_checks(result: Improvements) -> Iterator[str]:
-    if (unfixed := _outages_without_fix(result)) and len(result.gains):
+def _list_checks(result: Improvements, fixes: Sequence[Fix]) -> Iterator[str]:
+    if (unfixed := _outages_without_fix(result, fixes)) and any(fix.label is Label.FIX for fix in fixes):
         yield f"No change that was tried prevents the outage of {listed([*map(name_in, unfixed)], 3)}."
     if result.background and result.outages:
         yield f"Failures only pause the background work of {listed(sorted(map(name_in, result.background)), 2)}."

@@ -29,7 +29,7 @@ def test_transcript_of_fewer_nodes(request, tmp_path):
 def test_failures_that_were_not_simulated_leave_the_verdict_unknown(tmp_path):
     answer = render(gxsim.advise(written(tmp_path, pinned_app("web", replicas=3)), most=1, tries=1))
     assert answer.verdict is Verdict.UNKNOWN
-    assert any("--most" in caveat for caveat in answer.caveats)
+    assert any("--most" in caveat for caveat in answer.foot.not_checked)
 
 
 @pytest.mark.slow
@@ -39,7 +39,7 @@ def test_background_software_is_fixed_only_if_it_misses_a_target(tmp_path, targe
     apps = [k8s.deployment("web", 1), k8s.deployment("sync", 1, metadata=background)]
     path = k8s.write_yaml(tmp_path / "apps.yaml", [*apps, *map(suite, targets)])
     result = gxsim.advise(path, node_shapes="count=2,cpu=4,memory=8Gi")
-    assert sorted(cells[0].text for cells in render(result).table.rows) == fixed
+    assert sorted(name.removeprefix("default/") for name in result.gains.columns["workload"]) == fixed
     assert result.background == (set() if targets else {"default/sync"})
 
 

@@ -10,7 +10,7 @@ from gxsim.analysis.remediation.plan import Plan
 from gxsim.analysis.remediation.second_replica import CONFIRM_FLAG
 from gxsim.report.common.answer import Answer, Detail, Essential
 from gxsim.report.common.block import Foot, NextStep
-from gxsim.report.common.plan_file import describe_left_out, tabulate_standings
+from gxsim.report.common.plan_file import describe_left_out, describe_plan_step, tabulate_standings
 from gxsim.report.failures.plan import (
     compare_standings,
     describe_coverage,
@@ -89,7 +89,9 @@ def _describe_patches(patches: Plan) -> Iterator[str]:
 
 
 def _whole_plan_grid(whole: WholePlan) -> Grid:
-    rows = tuple(row(str(number), str(step.effort), step.text) for number, step in enumerate(whole.steps, 1))
+    rows = tuple(
+        row(str(number), str(step.effort), describe_plan_step(step)) for number, step in enumerate(whole.steps, 1)
+    )
     columns = tuple(Heading(title, keep_if_constant=True) for title in ("Step", "Effort", "What to do"))
     return Grid(name="plan", title="The whole plan", columns=columns, rows=rows)
 

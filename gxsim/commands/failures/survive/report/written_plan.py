@@ -19,6 +19,7 @@ from gxsim.report.common.block import Foot
 from gxsim.report.common.document import to_json_types
 from gxsim.report.common.exception_entries import exception_fields
 from gxsim.report.common.patch_files import EXCEPTIONS, format_proposed_suite
+from gxsim.report.common.plan_file import describe_plan_step
 from gxsim.report.failures.pull_request import fix_files
 from gxsim.report.failures.setting_files import setting_instructions
 from gxsim.report.failures.source import apply_instructions, describe_previews, source_caveats
@@ -128,5 +129,5 @@ def _standing_document(standing: Standing | None) -> dict[str, Any] | None:
 
 
 def _step_document(step: Step) -> dict[str, Any]:
-    options = format_options(step.changes)
-    return {"text": step.text, "effort": str(step.effort), "assumes": list(step.assumes), "options": options}
+    text, options = describe_plan_step(step), format_options(step.changes)
+    return {"text": text, "effort": str(step.effort), "assumes": list(step.assumes), "options": options}
