@@ -1,0 +1,90 @@
+"""``--out`` writes all tried fixes as a plan that holds together, and only the safe ones as patches."""
+
+import json
+import math
+
+import pytest
+import yaml
+from typer.testing import CliRunner
+
+import gxsim
+from gxsim.analysis.advice.cluster_plan import prepare_outcomes
+from gxsim.analysis.advice.whole_plan import Step, build_whole_plan
+from gxsim.analysis.base.change import WITH, Change
+from gxsim.analysis.edits.revisions import apply_changes
+from gxsim.analysis.remediation.fixes import ObjectionCode
+from gxsim.cli import app
+from tests.support import builders as k8s
+from tests.support.cases.remedy_clusters import DISKS, NODES, load, store, worst_downtime_s
+
+pytestmark = pytest.mark.slow
+
+DATABASE = store("db/main", "postgres:17", is_local=True)
+MIGRATION = {"with": "remedy=cloudnative-pg:db/main"}
+
+
+def served(key, on):
+    return [*k8s.running(k8s.deployment(key, len(on), cpu="1"), on), k8s.service(key)]
+
+
+def second_replica(key):
+    return Step(f"Scale {key}.", (Change(WITH, f"replica={key}"), Change(WITH, f"spread={key}")))
+
+
+def write_out(folder, objects, *command):
+    path = k8s.write_list(folder / "cluster.json", k8s.snapshot(*NODES, DISKS, *objects))
+    CliRunner().invoke(app, [*command, "-f", str(path), "--out", str(folder / "out")], catch_exceptions=False)
+    return gxsim.load(path), folder / "out"
+
+
+@pytest.mark.parametrize("command", ["survive", "lose a", "drain a", "advise", "check"])
+def test_a_migration_is_in_the_plan_but_in_no_patch(tmp_path, command):
+    case, out = write_out(tmp_path, DATABASE, *command.split())
+    steps = yaml.safe_load((out / "plan.yaml").read_text())["spec"]["steps"]
+    assert [step["effort"] for step in steps if MIGRATION in step["changes"]] == ["Migration"]
+    assert not list(out.glob("patches/*"))
+    assert worst_downtime_s(case, "db", "a") == math.inf
+    assert worst_downtime_s(apply_changes(case, {"apply": str(out)}), "db") < 120
+
+
+def test_the_summary_compares_now_the_patches_and_the_whole_plan(tmp_path):
+    _, out = write_out(tmp_path, [*DATABASE, *served("shop/web", "b")], "survive")
+    plan = json.loads((out / "result.json").read_text())["plan"]
+    standings = [plan[name] for name in ("before", "with_patches", "with_plan")]
+    assert [standing["down_until_repair"] for standing in standings] == [["main"], ["main"], []]
+    assert ["web" in standing["failing_applications"] for standing in standings] == [True, False, False]
+    rows = [line for line in (out / "pull-request.md").read_text().splitlines() if line.startswith(("| now", "| with"))]
+    assert [row.split(" | ")[1] for row in rows] == ["1", "1", "0"]
+
+
+def test_a_cluster_without_risks_gets_no_plan_and_loses_an_earlier_one(tmp_path):
+    _, out = write_out(tmp_path, served("shop/web", "a"), "survive")
+    assert (out / "plan.yaml").exists()
+    write_out(tmp_path, served("shop/web", "ab"), "survive")
+    assert not (out / "plan.yaml").exists()
+
+
+def test_a_step_that_makes_a_failure_worse_is_left_out():
+    case = load(*served("shop/web", "a"), *served("shop/cart", "bc"), *served("shop/mail", "d"))
+    harmful = Step("Run one cart.", (Change("scale", "shop/cart=1"),))
+    steps = [second_replica("shop/web"), harmful, second_replica("shop/mail")]
+    plan = build_whole_plan(steps, prepare_outcomes(case))
+    assert plan.steps == (steps[0], steps[2])
+    assert [(step, objection.code) for step, objection in plan.left_out] == [(harmful, ObjectionCode.HARMFUL)]
+
+
+def test_steps_that_exceed_a_quota_only_together_get_a_first_step_that_raises_it():
+    quota = k8s.resource("ResourceQuota", "shop/cap", spec={"hard": {"pods": "3"}})
+    before = prepare_outcomes(load(*served("shop/web", "a"), *served("shop/cart", "b"), quota))
+    steps = [Step(f"Scale {key}.", (Change("scale", f"{key}=2"),)) for key in ("shop/web", "shop/cart")]
+    assert build_whole_plan(steps[:1], before).steps == (steps[0],)
+    first, *others = build_whole_plan(steps, before).steps
+    assert others == steps
+    assert first.changes == (Change("set", "shop/quota/cap:spec.hard[pods]=4"),)
+
+
+def test_a_failover_may_briefly_stop_another_service_of_its_application():
+    only_first = {"statefulset.kubernetes.io/pod-name": "main-0"}
+    objects = [*store("db/main", "postgres:17", "abc", is_local=True), k8s.service("db/primary", selector=only_first)]
+    step = Step("Migrate.", (Change(WITH, MIGRATION["with"]),))
+    assert build_whole_plan([step], prepare_outcomes(load(*objects))).steps == (step,)
