@@ -19,7 +19,7 @@ from gxsim.report.text.printable import printable_line
 from gxsim.report.text.table_block import TableBlock, share_lines
 from gxsim.report.text.terminal_table import Line, StyledText, lay_out, line_text
 from gxsim.report.text.wrapping import DEFAULT_WIDTH, wrap_text
-from gxsim.util.sentences import Sentence, list_parts
+from gxsim.util.sentences import Sentence, join_sentences, list_parts
 
 SCREEN_LINES = 48  # at the default width; a narrower terminal gets more
 MIN_ROWS = 3  # shown even if a narrow terminal leaves no space for them
@@ -31,11 +31,15 @@ MAX_NOTES_LINES = 60
 
 
 class _Allowance(NamedTuple):
-    """The most *blocks* on a default screen, and the most lines of each label of the foot and of each table."""
+    """The most *blocks* on a default screen, and the most lines of each label of the foot and of each table.
+
+    The blocks after the first *full_blocks* are abridged.
+    """
 
     blocks: int
     label_lines: int
     table_lines: int
+    full_blocks: int | None = None
 
 
 # Sentences are never cut. A screen that is too long tries the next of these, and so leaves whole facts to -v.
@@ -43,13 +47,18 @@ ALLOWANCES = (
     _Allowance(MAX_BLOCKS, MAX_LABEL_LINES, 20),
     _Allowance(MAX_BLOCKS, MAX_LABEL_LINES, 10),
     _Allowance(4, MAX_LABEL_LINES, 10),
-    _Allowance(4, 3, 8),
+    _Allowance(4, 3, 10, full_blocks=1),
+    _Allowance(4, 3, 10, full_blocks=0),
+    _Allowance(4, 2, 8, full_blocks=0),
+    _Allowance(4, 1, 6, full_blocks=0),
     _Allowance(3, 3, 10),
-    _Allowance(3, 2, 8),
-    _Allowance(3, 1, 5),
-    _Allowance(2, 2, 8),
-    _Allowance(2, 1, 5),
-    _Allowance(1, 1, 5),
+    _Allowance(3, 3, 10, full_blocks=1),
+    _Allowance(3, 3, 10, full_blocks=0),
+    _Allowance(3, 2, 8, full_blocks=0),
+    _Allowance(3, 1, 6, full_blocks=0),
+    _Allowance(2, 2, 8, full_blocks=0),
+    _Allowance(2, 1, 5, full_blocks=0),
+    _Allowance(1, 1, 5, full_blocks=0),
 )
 
 
@@ -91,7 +100,8 @@ def _default_screen(answer: Answer, screen: Screen) -> list[list[Line]]:
     """Lay out the default screen with the first allowance that fits."""
     pointers, shows_all = Pointers(answer, is_verbose=False), _shows_all_rows(screen)
     for allowance in ALLOWANCES:
-        outline = _build_outline(answer, screen, None if shows_all else allowance.blocks, allowance.label_lines)
+        max_blocks = None if shows_all else allowance.blocks
+        outline = _build_outline(answer, screen, max_blocks, allowance.label_lines, allowance.full_blocks)
         max_lines = None if shows_all else allowance.table_lines
         others = [_table_lines(grid, screen, None, max_lines) for grid in outline.others]
         tables = [_table_lines(grid, screen, pointers, max_lines) for grid in answer.grids]
@@ -103,10 +113,22 @@ def _default_screen(answer: Answer, screen: Screen) -> list[list[Line]]:
     return parts
 
 
-def _build_outline(answer: Answer, screen: Screen, max_blocks: int | None, max_label_lines: int | None) -> Outline:
+def _build_outline(
+    answer: Answer,
+    screen: Screen,
+    max_blocks: int | None,
+    max_label_lines: int | None,
+    max_full_blocks: int | None = None,
+) -> Outline:
     if screen.wide:  # it has a table of all risks instead of their blocks
         answer = replace(answer, risks=())
-    outline = build_outline(answer, namespace=screen.namespace, max_blocks=max_blocks, max_label_lines=max_label_lines)
+    outline = build_outline(
+        answer,
+        namespace=screen.namespace,
+        max_blocks=max_blocks,
+        max_label_lines=max_label_lines,
+        max_full_blocks=max_full_blocks,
+    )
     return with_input_options(outline, screen.input_options)
 
 
@@ -138,8 +160,10 @@ def _block_lines(number: int, block: Block, screen: Screen) -> list[Line]:
 
 
 def _foot_lines(changed: Sequence[str], foot: Foot, width: int) -> list[Line]:
-    """Lay out the foot. Each of its sentences starts a line, and the next command has one to itself."""
+    """Lay out the foot. Each fact starts a line, and the next command has one to itself."""
     by_label = {"Changed": changed, **foot.by_label}
+    if foot.more:
+        by_label["More"] = [join_sentences(foot.more)]
     if step := foot.next_step:
         by_label["Next"] = [*([step.purpose + ":"] if step.purpose else []), Sentence(step.command)]
     lines = []

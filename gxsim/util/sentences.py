@@ -5,11 +5,13 @@ A ``Sentence`` is a string, in the spelling of the shell. Tables and JSON theref
 """
 
 import shlex
-from collections.abc import Callable, Iterable, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from itertools import takewhile
 from string import Formatter
 from typing import Self, cast
+
+LOWER_CASE_PRODUCTS = ("etcd", "gxsim", "kubectl")
 
 
 @dataclass(frozen=True, slots=True)
@@ -70,6 +72,12 @@ class Code:
 
     def __str__(self) -> str:
         return self.text
+
+
+class Aside(str):
+    """A whole sentence within a longer text, which a full screen leaves to ``-v``."""
+
+    __slots__ = ()
 
 
 Part = str | Option | Command | NodeName | Code
@@ -156,7 +164,44 @@ def format_sentence(template: str, fields: Mapping[str, object], formatter: Form
     return Sentence(*parts)
 
 
+def without_asides(text: str) -> Sentence:
+    """Return *text* without each ``Aside`` and the space before it."""
+    parts: list[Part] = []
+    for part in list_parts(text):
+        if not isinstance(part, Aside):
+            parts.append(part)
+        elif parts[-1:] == [" "]:
+            parts.pop()
+    return Sentence(*parts)
+
+
 def without_full_stop(text: str) -> Sentence:
     """Return *text* as a clause, for a table cell or a longer sentence."""
     *others, last = list_parts(text) or ("",)
     return Sentence(*others, last.removesuffix(".") if isinstance(last, str) else last)
+
+
+def with_full_stop(text: str) -> Sentence:
+    """End *text* as a sentence. A message of another program may have its own full stop or question mark."""
+    return Sentence(text, "" if text.endswith((".", "?")) else ".")
+
+
+def with_remark(text: str, remark: str) -> Sentence:
+    """Add *remark* in brackets to the phrase or sentence *text*, before any full stop."""
+    clause = without_full_stop(text)
+    return Sentence(clause, " (", remark, ")", "" if clause == text else ".")
+
+
+def capitalise(clause: str, names: Collection[str] = ()) -> Sentence:
+    """Begin *clause* with a capital letter, unless its first word is one of *names* or is no plain word."""
+    first, *others = list_parts(clause) or ("",)
+    if isinstance(first, str):
+        word = first.partition(" ")[0].rstrip(",:.")
+        if word.isalpha() and word.islower() and word not in (*names, *LOWER_CASE_PRODUCTS):
+            first = first[0].upper() + first[1:]
+    return Sentence(first, *others)
+
+
+def as_sentence(clause: str, names: Collection[str] = ()) -> Sentence:
+    """Turn *clause* into a sentence. *names* keep their case, as in ``capitalise``."""
+    return with_full_stop(capitalise(clause, names)) if clause else Sentence()

@@ -422,13 +422,18 @@ def approximate_duration(seconds: float, endless: str = UNTIL_REPAIR) -> str:
         return "none"
     if seconds < 1:
         return "<1s"
+    return "~" + "".join(round_duration(seconds))
+
+
+def round_duration(seconds: float) -> tuple[str, str]:
+    """Return the number and the unit of ``approximate_duration``, for a finite time of at least a second."""
     if seconds < 117.5:
-        return f"~{round(seconds) if seconds < 20 else 5 * round(seconds / 5)}s"
+        return str(round(seconds) if seconds < 20 else 5 * round(seconds / 5)), "s"
     if seconds < 57.5 * 60:
-        return f"~{round(seconds / 60)}m"
+        return str(round(seconds / 60)), "m"
     if seconds < 47.5 * 3600:
-        return f"~{max(1, seconds / 3600):.2g}h"
-    return f"~{seconds / DAY_S:.0f}d"
+        return f"{max(1, seconds / 3600):.2g}", "h"
+    return f"{seconds / DAY_S:.0f}", "d"
 
 
 def plural(count: int, singular: str, several: str) -> str:

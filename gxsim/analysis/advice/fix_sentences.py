@@ -14,7 +14,7 @@ from gxsim.analysis.placement.required_quotas import RequiredQuotas
 from gxsim.analysis.remediation.fixes import NOT_SIMULATED, Objection, Shorthand, list_new_nodes, to_change
 from gxsim.analysis.remediation.proposal import count_nodes
 from gxsim.kube.apiserver.pod_requests import Quantities
-from gxsim.util.sentences import NodeName, Sentence, join_sentences, list_parts
+from gxsim.util.sentences import Aside, NodeName, Sentence, as_sentence, join_sentences, list_parts
 from gxsim.util.units import approximate_duration, listed
 
 MAX_NAMES = 3
@@ -134,6 +134,8 @@ def _with_remark(text: str, remark: str) -> Sentence:
 
 def _as_sentence(clause: str) -> Sentence:
     """Capitalise *clause*, and end it with a full stop unless it ends in a command to copy."""
+    if isinstance(clause, Aside):
+        return Sentence(Aside(as_sentence(clause)))
     first, *rest = parts = list_parts(clause)
     is_open = isinstance(parts[-1], NodeName) or (isinstance(parts[-1], str) and not parts[-1].endswith("."))
     return Sentence(first[:1].upper() + first[1:] if isinstance(first, str) else first, *rest, "." if is_open else "")

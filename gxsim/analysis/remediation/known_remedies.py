@@ -8,6 +8,7 @@ from typing import Any
 from gxsim.model.base.object_ref import ObjectRef
 from gxsim.model.k8s.cluster import Claim, Workload
 from gxsim.model.k8s.remedy_entry import RemedyEntry
+from gxsim.util.sentences import Aside
 from gxsim.util.units import listed
 
 
@@ -86,7 +87,8 @@ class KnownRemedy:
     @property
     def remarks(self) -> tuple[str, ...]:
         """The clauses that must accompany the ``action``: its ``conditions``, and the version that was checked."""
-        return (*self.conditions, f"checked with {self.checked_with}") if self.checked_with else self.conditions
+        asides = [Aside(f"checked with {self.checked_with}")] if self.checked_with else []
+        return (*self.conditions, *asides)
 
     @property
     def summary(self) -> str:

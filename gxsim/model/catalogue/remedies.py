@@ -29,6 +29,7 @@ from gxsim.model.k8s.remedy_entry import (
     RemedyPrecondition,
     RemedyStandIn,
 )
+from gxsim.util.sentences import Aside
 
 BITNAMI = "bitnami"
 # For the charts whose values the remedies set: the charts with workloads that each includes, from its Chart.yaml.
@@ -53,7 +54,7 @@ _FREE_VOLUMES = RemedyPrecondition(
 )
 _OWN_VOLUMES = RemedyPrecondition(check=OWN_VOLUMES)  # With an existing claim, a chart mounts it in every replica.
 _PUBLIC_IMAGE = RemedyPrecondition(check=OTHER_IMAGE, images=WITHDRAWN_IMAGES, step=PULL_STEP)
-_SAME_SIZE = RemedyPrecondition(condition="carry over its resources, disk size and passwords")
+_SAME_SIZE = RemedyPrecondition(condition=Aside("carry over its resources, disk size and passwords"))
 # MariaDB documentation, "Galera Cluster: Known Limitations"
 _INNODB = RemedyPrecondition(condition="every table must use InnoDB and have a primary key")
 

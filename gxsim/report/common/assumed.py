@@ -2,6 +2,7 @@
 
 from gxsim.analysis.base.assumed_load import AssumedUnit, Assumption
 from gxsim.report.common.answer import Detail
+from gxsim.util.sentences import with_remark
 from gxsim.util.units import counted, human_bytes
 
 
@@ -9,8 +10,7 @@ def mark_assumed(text: str, assumption: Assumption | None) -> str:
     """End the phrase or sentence *text* with "(assumed usage)" or "(assumed rate)", if there is an *assumption*."""
     if assumption is None or not text:
         return text
-    period = "." if text.endswith(".") else ""
-    return f"{text.removesuffix('.')} ({assumption.basis}){period}"
+    return with_remark(text, assumption.basis)
 
 
 def assumed_caveats(assumption: Assumption | None) -> list[str]:
@@ -25,7 +25,7 @@ def describe_assumed(value: str, field: str, source: str) -> list[str]:
     """Name an assumed *value*, and the *field* of the Model that sets it. Its free-text *source* is left to ``-v``."""
     note = f'The author of the Model noted where {value} comes from: "{source}".'
     sources = [Detail(note)] if source else []
-    return [f"The figures rest on {value}. To correct this, set {field} in the Model.", *sources]
+    return [f"The load is {value}. To correct this, set {field} in your Model file.", *sources]
 
 
 def _format_value(assumption: Assumption) -> str:

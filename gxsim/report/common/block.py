@@ -1,14 +1,14 @@
 """The parts of a report besides its headline and its tables: numbered blocks, and the foot."""
 
 from collections.abc import Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import NamedTuple
 
 from gxsim.analysis.base.change import format_options
-from gxsim.analysis.base.fix_table import Fix
+from gxsim.analysis.base.fix_table import Fix, Label
 from gxsim.report.common.locations import describe_location
 from gxsim.report.text.grid import Tone
-from gxsim.util.sentences import Code, Command, Sentence
+from gxsim.util.sentences import Code, Command, Sentence, without_asides
 
 MAX_BRIEF_COMMANDS = 2  # of one fix, on the default screen
 
@@ -60,6 +60,17 @@ class Block:
         if not self.fixes:
             entries.append(Entry("Where", self.place))
         return [entry for entry in entries if entry.text]
+
+    def abridge(self) -> "Block":
+        """Return this block for a full screen: without asides, and without the actions that follow a tried fix."""
+        labels = [fix.label for fix in self.fixes]
+        count = labels.index(Label.FIX) + 1 if Label.FIX in labels else len(labels)
+        fixes = [*self.fixes[:count], *(fix for fix in self.fixes[count:] if fix.label is Label.NEEDS)]
+        return replace(
+            self,
+            why=without_asides(self.why),
+            fixes=[replace(fix, text=without_asides(fix.text)) for fix in fixes],
+        )
 
 
 def _has_brief_commands(fix: Fix) -> bool:

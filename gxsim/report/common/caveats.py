@@ -32,8 +32,8 @@ from gxsim.report.common.loose_sentences import without_loose_sentences
 from gxsim.report.text.formatting import listed
 from gxsim.report.text.grid import Cell, Grid, Heading, row
 from gxsim.report.text.name_lists import current_name_lists
-from gxsim.util.sentences import Code, Option, Sentence, gxsim_command, join_sentences
-from gxsim.util.units import counted
+from gxsim.util.sentences import Code, Option, Sentence, gxsim_command, join_sentences, without_full_stop
+from gxsim.util.units import counted, plural
 
 NOTES_GRID = "notes"  # JSON has them beside the tables
 MAX_CAVEAT_LENGTH = 100
@@ -127,7 +127,7 @@ def _describe_traced_latency(notes: Sequence[Note]) -> Foot:
     """Say what a latency from traces assumes and omits."""
     balancing = [note for note in notes if note.code is NoteCode.ASSUMED_BALANCING]
     untraced = [_summarise_notes(note.category, [note]) for note in notes if note.code is NoteCode.TIME_OUTSIDE_SPANS]
-    return sum(untraced, Foot(assumed=[Essential(f"{note.subject} ({note.reason}).") for note in balancing[:1]]))
+    return sum(untraced, Foot(assumed=[Essential(f"For {note.subject}: {note.reason}.") for note in balancing[:1]]))
 
 
 def describe_planned(beginning: InputSummary) -> Iterator[str]:
@@ -154,11 +154,10 @@ def input_gaps(beginning: InputSummary, about: Collection[str] = ()) -> Iterator
         summary = _summarise(LEFT_OUT, skipped)
         yield Essential(summary) if any(note.gap for note in skipped) else summary
     if kinds := missing_kinds(beginning, about):
-        sentence = missing_kinds_caveat(beginning, kinds)
-        consequence = CONSEQUENCES.get(kinds[0]) if len(kinds) == 1 else None
+        consequence = CONSEQUENCES.get(kinds[0], "") if len(kinds) == 1 else ""
         if kinds == ["Pod"] and not (beginning.placed and "Pod" in _absent_kinds(beginning)):
             consequence = "the capacity that they use counts as free"
-        yield f"{sentence.removesuffix('.')}, so {consequence}." if consequence else sentence
+        yield missing_kinds_caveat(beginning, kinds, consequence=consequence)
 
 
 def missing_kinds(beginning: InputSummary, about: Collection[str]) -> list[str]:
@@ -167,12 +166,14 @@ def missing_kinds(beginning: InputSummary, about: Collection[str]) -> list[str]:
     return list(dict.fromkeys(kind for note in relevant for kind in note.missing))
 
 
-def missing_kinds_caveat(beginning: InputSummary, kinds: Sequence[str], max_names: int = 3) -> str:
+def missing_kinds_caveat(
+    beginning: InputSummary, kinds: Sequence[str], max_names: int = 3, *, consequence: str = ""
+) -> str:
     """Say that the input lacks *kinds*, altogether or in some namespaces."""
     plurals = {kind.name: kind.plural for kind in EXPORTED_KINDS}
     absent = _absent_kinds(beginning)
     names = [plurals.get(kind, kind) if kind in absent else f"{plurals[kind]} of other namespaces" for kind in kinds]
-    return f"The input lacks {listed(names, max_names)}."
+    return f"The input lacks {listed(names, max_names)}{f', so {consequence}' if consequence else ''}."
 
 
 def _absent_kinds(beginning: InputSummary) -> set[str]:
@@ -225,8 +226,9 @@ def describe_notes(notes: Sequence[Note]) -> Foot:
             foot += _summarise_notes(category, others)
         if category == NOT_MODELLED and operators:
             kinds = list(dict.fromkeys(note.subject.partition(" ")[0] for note in operators))
-            noun = "operator" if len(kinds) == 1 else "operators"
-            foot += Foot(not_checked=[f"Not simulated: the {noun} of {listed(kinds, 3)}, which may replace pods."])
+            subject = f"The {plural(len(kinds), 'operator', 'operators')} of {listed(kinds, 3)}"
+            verb = plural(len(kinds), "is", "are")
+            foot += Foot(not_checked=[f"{subject} {verb} not simulated, so those pods may recover differently."])
     for note in notes:
         if note.code is NoteCode.GIVEN_PLACEMENT:
             foot += _mark(_summarise_notes(note.category, [note]), Detail)
@@ -238,7 +240,7 @@ def _summarise_notes(category: str, notes: Sequence[Note]) -> Foot:
     if category != ASSUMED:
         return Foot(not_checked=[_summarise(category, notes)])
     subjects = list(dict.fromkeys(_subject(note) for note in notes))
-    sentences = [f"{listed(subjects, count)} ({notes[0].reason.rstrip('.')})." for count in (3, 2, 1)]
+    sentences = [f"For {listed(subjects, count)}: {without_full_stop(notes[0].reason)}." for count in (3, 2, 1)]
     return Foot(assumed=[next((text for text in sentences if len(text) <= MAX_CAVEAT_LENGTH), sentences[-1])])
 
 
@@ -252,7 +254,7 @@ def _group_by_reason(notes: Sequence[Note]) -> list[list[Note]]:
 def _summarise(category: str, notes: Sequence[Note]) -> str:
     """Return the most informative sentence about *notes* that fits one line."""
     subjects = list(dict.fromkeys(_subject(note) for note in notes))
-    reasons = list(dict.fromkeys(note.reason.rstrip(".") for note in notes))
+    reasons = list(dict.fromkeys(without_full_stop(note.reason) for note in notes))
     candidates = [listed(subjects, count) for count in (3, 2, 1)]
     if len(reasons) == 1:
         candidates = [*(f"{names} ({reasons[0]})" for names in candidates), *candidates]
@@ -287,7 +289,7 @@ def _uncertainties(beginning: InputSummary, about: Collection[str]) -> Foot:
     foot = Foot()
     is_simulated = beginning.placed and not (beginning.running or beginning.given)
     if ABOUT_START_UPS in about and (is_simulated or beginning.keeps_simulated_nodes):
-        foot += Foot(assumed=["Pod placement is simulated and may differ in a real cluster."])
+        foot += Foot(assumed=["Pod placement is simulated, so other nodes may matter in your cluster."])
     for note in beginning.notes:
         if ABOUT_DELAYS in about and note.about == ABOUT_DELAYS:
             foot += _summarise_notes(note.category, [note])
@@ -329,7 +331,7 @@ def _note_rows(notes: Sequence[Note]) -> Iterator[tuple[str, str, str]]:
         by_reason = defaultdict(list)
         for note in notes:
             if note.category == category:
-                by_reason["Missing" if note.missing else TITLES[category], note.reason.rstrip(".")].append(note)
+                by_reason["Missing" if note.missing else TITLES[category], without_full_stop(note.reason)].append(note)
         for (title, reason), group in by_reason.items():
             subjects = [f"{_subject(note)} ({note.source})" if note.source else _subject(note) for note in group]
             yield title, listed(subjects, len(subjects) if category == LEFT_OUT else MAX_SUBJECTS), reason
@@ -372,12 +374,11 @@ def _initial_state_rows(beginning: InputSummary) -> Iterator[tuple[str, str, str
         )
 
 
-def with_brief_assumptions(beginning: InputSummary, caveats: Sequence[str]) -> InputSummary:
-    """Drop the assumptions that one of *caveats* states in full, and the folders of files that need no edit."""
+def with_brief_assumptions(beginning: InputSummary, assumed: Sequence[str]) -> InputSummary:
+    """Drop the notes that have a sentence of their own in *assumed*, and the folders of files that need no edit."""
     notes = []
     for note in beginning.notes:
-        is_stated = any(_subject(note) in caveat and note.reason.rstrip(".") in caveat for caveat in caveats)
-        if note.category == ASSUMED and is_stated and not note.missing:
+        if note.category == ASSUMED and not note.missing and _summarise_notes(ASSUMED, [note]).assumed[0] in assumed:
             continue
         is_long_path = len(note.source) > MAX_SOURCE_LENGTH and " " not in note.source
         is_to_correct = note.category == LEFT_OUT or note.gap is not None

@@ -14,15 +14,15 @@ ADD_USAGE = Sentence(
     Option("--prometheus", "URL"),
     ".",
 )
-CORRECT_MANIFEST = "Correct {detail}."
+CORRECT_MANIFEST = "Correct {detail}"
 ASK_WHATIF = Sentence("Run ", gxsim_command("whatif"), " with the same change to see what blocks it.")
 
 
 class GapText(NamedTuple):
     """The templates for one kind of gap. They may use ``{objects}``, ``{names}`` (without kinds) and ``{cause}``.
 
-    ``{detail}`` is the place and the reason of its first note, and ``{exclusion}`` says how to leave its files out.
-    Without a remedy, the user is told how to export the missing kind.
+    ``{detail}`` ends a sentence with the place and the reason of its first note. ``{exclusion}`` says how to leave its
+    files out. Without a remedy, the user is told how to export the missing kind.
     """
 
     problem: str
@@ -183,7 +183,7 @@ TEXTS = {
         ),
     ),
     GapReason.UNREAD_FILE: GapText(
-        "{names} could not be read.", "Check {detail}. If no workload needs what was not read, {exclusion}"
+        "{names} could not be read.", "Check {detail} If no workload needs what was not read, {exclusion}"
     ),
     GapReason.EMPTY_FILE: GapText(
         "There is nothing in {names}; the command that should write it may have failed.",
@@ -194,11 +194,9 @@ TEXTS = {
     ),
     GapReason.SKIPPED_OBJECT: GapText("The manifest of {objects} is invalid.", CORRECT_MANIFEST),
     GapReason.CONFLICTING_DEFINITIONS: GapText(
-        "The input has conflicting definitions of {objects}.", "Choose one. {detail}."
+        "The input has conflicting definitions of {objects}.", "Choose one. {detail}"
     ),
-    GapReason.UNREAD_VALUE: GapText(
-        "A value of {objects} is not in the input, and is guessed.", "Supply it. {detail}."
-    ),
+    GapReason.UNREAD_VALUE: GapText("A value of {objects} is not in the input, and is guessed.", "Supply it. {detail}"),
     GapReason.UNKNOWN_KIND: GapText(
         "It is unknown whether an operator of {cause} starts pods for {objects}.",
         "Add a snapshot with these pods, or accept the API group in a Suite (rule unknown-kind, object {cause}).",

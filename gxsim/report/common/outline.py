@@ -16,8 +16,9 @@ from gxsim.report.common.loose_sentences import without_loose_sentences
 from gxsim.report.common.risk_list import MAX_BLOCKS, RiskList
 from gxsim.report.text.grid import Cell, Grid, Heading, row
 from gxsim.util.sentences import Option, Sentence, list_parts
+from gxsim.util.units import counted, listed
 
-MIN_RISK_BLOCKS = 3
+MIN_RISK_BLOCKS = 4
 MAX_LABEL_LINES = 4
 FOOT_LINE_LENGTH = 87  # beside a label, at the default width
 VERBOSE, WIDE = Option("-v"), Option("-o", "wide")
@@ -44,8 +45,12 @@ def build_outline(
     namespace: str = "",
     max_blocks: int | None = MAX_BLOCKS,
     max_label_lines: int | None = MAX_LABEL_LINES,
+    max_full_blocks: int | None = None,
 ) -> Outline:
-    """Choose what to show of *answer*. None lifts a limit. What is said about the input is limited to *namespace*."""
+    """Choose what to show of *answer*. None lifts a limit. What is said about the input is limited to *namespace*.
+
+    The blocks after *max_full_blocks* are abridged, and the findings that then get none are only counted.
+    """
     answer = without_loose_sentences(answer)
     if max_blocks is None:
         risks, own_count = RiskList.of(answer.risks, None), len(answer.blocks)
@@ -54,16 +59,22 @@ def build_outline(
         own_count = max(max_blocks - len(risks.blocks), int(answer.verdict is Verdict.UNKNOWN))
     if max_label_lines is None:  # only risks are too many to print with -v
         own_count = len(answer.blocks)
-    others = [risks.summarise_rest(), _tabulate_titles(answer.blocks[own_count:])]
+    blocks = [*(risk.block for risk in risks.blocks), *answer.blocks[:own_count]]
+    hidden = answer.blocks[own_count:]
+    others = [risks.summarise_rest()]
+    if max_full_blocks is None or not others[0].rows:
+        others.append(_tabulate_titles(hidden))
+    if max_full_blocks is not None:
+        blocks[max_full_blocks:] = map(Block.abridge, blocks[max_full_blocks:])
     foot = describe_input(answer, namespace) + Foot(assumed=list_plan_assumptions(answer.changes))
     shown = foot if max_label_lines is None else _shorten_foot(foot, max_label_lines)
     omitted = foot.without(shown)
     more = [*shown.more, *risks.point_to_rest()]
     if not any(VERBOSE in list_parts(sentence) for sentence in more) and max_label_lines is not None:
-        more += _point_to_details(answer, omitted, has_hidden_blocks=bool(answer.blocks[own_count:]))
+        more += _point_to_details(answer, omitted, len(hidden))
     return Outline(
         risks=risks,
-        blocks=[*(risk.block for risk in risks.blocks), *answer.blocks[:own_count]],
+        blocks=blocks,
         others=[grid for grid in others if grid.rows],
         changed=describe_changes(answer.changes),
         foot=replace(shown, more=more),
@@ -106,13 +117,14 @@ def _choose_sentences(sentences: Sequence[str], max_lines: int) -> list[str]:
     return chosen
 
 
-def _point_to_details(answer: Answer, omitted: Foot, *, has_hidden_blocks: bool) -> list[Sentence]:
+def _point_to_details(answer: Answer, omitted: Foot, hidden_blocks: int) -> list[Sentence]:
     """Say what ``-v`` adds. Assumptions and gaps are counted, so that those on the screen do not pass for all."""
     count = sum(not isinstance(sentence, Detail) for sentence in (*omitted.assumed, *omitted.not_checked))
-    if has_hidden_blocks:
-        subject = "the causes and fixes of the other findings"
-    elif count:
-        subject = f"details and {count} more {'caveat' if count == 1 else 'caveats'}"
+    counts = [
+        counted(number, noun) for number, noun in ((hidden_blocks, "more finding"), (count, "more caveat")) if number
+    ]
+    if counts:
+        subject = listed(["details", *counts])
     elif omitted.sentences or answer.details is not tuple:
         subject = "details"
     else:

@@ -10,7 +10,7 @@ from gxsim.model.base.object_ref import ObjectRef
 from gxsim.report.common.block import Block
 from gxsim.report.text.formatting import listed, time_range
 from gxsim.report.text.grid import Tone
-from gxsim.util.sentences import Sentence, join_sentences
+from gxsim.util.sentences import Sentence, capitalise, join_sentences
 
 if TYPE_CHECKING:  # the capacity commands do not load the simulator
     from gxsim.analysis.advice.adviser import Trouble
@@ -46,6 +46,10 @@ class Risk:
     trigger, shared_trigger
         The failure that sets it off, such as "if its node fails", and its plural if it has one. It is empty if the
         question names the failure, or if none is needed.
+    failure
+        The *trigger* in words that suit any subject, for the table of other risks.
+    remark
+        Follows either of them, and begins with its own punctuation.
     order_share
         How often the harm occurs, if that depends on the order in which pods are scheduled.
     why, breaks, fix
@@ -80,6 +84,8 @@ class Risk:
     downtimes_s: tuple[float, ...] = ()
     trigger: str = ""
     shared_trigger: str = ""
+    failure: str = ""
+    remark: str = ""
     order_share: "OrderShare | None" = None
     why: str
     breaks: str = ""
@@ -121,7 +127,7 @@ class Risk:
         """What happens, for how long and in which failure, such as "down for ~6m if its node fails"."""
         length = f"for {time_range(self.downtimes_s)}" if self.downtimes_s else ""
         share = describe_shares(self.order_shares)
-        return " ".join(filter(None, [self.harm, length, self.trigger, share]))
+        return join_sentences([join_sentences([self.harm, length, self.trigger]) + self.remark, share])
 
     @property
     def order_shares(self) -> list["OrderShare"]:
@@ -132,10 +138,8 @@ class Risk:
     def title(self) -> str:
         mark = "ERROR " if self.level == ERROR_LEVEL else ""
         subjects = _join_subjects(self.subjects)
-        first_word, space, _ = self.name.partition(" ")
-        if space and "/" not in first_word:  # the name of an object keeps its case
-            subjects = subjects[:1].upper() + subjects[1:]
-        return f"{mark}{subjects}: {self.outcome}"
+        is_phrase = " " in self.name  # the name of an object has no space, and keeps its case
+        return f"{mark}{capitalise(subjects) if is_phrase else subjects}: {self.outcome}"
 
     @property
     def tone(self) -> Tone:
@@ -174,11 +178,11 @@ class Risk:
 
 
 def describe_shares(shares: Collection["OrderShare"]) -> str:
-    """Return a remark such as "(18 of 32 orders)", or "" if there is no share."""
+    """Return a remark such as "(in 18 of 32 scheduling orders)", or "" if there is no share."""
     if not shares:
         return ""
     affected, orders = max(shares, key=lambda share: share.affected / share.orders)
-    return f"({'up to ' if len(set(shares)) > 1 else ''}{affected} of {orders} orders)"
+    return f"(in {'up to ' if len(set(shares)) > 1 else ''}{affected} of {orders} scheduling orders)"
 
 
 def _join_subjects(names: Sequence[str]) -> str:

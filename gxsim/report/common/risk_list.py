@@ -49,7 +49,8 @@ class RiskList(NamedTuple):
         groups: dict[Hashable, list[Risk]] = {}
         for risk in sorted(named, key=lambda risk: (not risk.tier.is_urgent, not _is_grave(risk))):
             magnitude = bisect(DURATION_CLASSES_S, max(risk.downtimes_s, default=0))
-            groups.setdefault((risk.tier is Tier.MISSED, risk.harm, _get_trigger(risk), magnitude), []).append(risk)
+            outcome = risk.harm, magnitude, _get_trigger(risk), risk.remark
+            groups.setdefault((risk.tier is Tier.MISSED, outcome), []).append(risk)
         triggers = {_get_trigger(risk) for risk in named}
         common_trigger = triggers.pop() if len(triggers) == 1 and not self._select(Tier.SECURITY) else ""
         rows = [_summarise_group(group, with_trigger=not common_trigger) for group in groups.values()]
@@ -131,7 +132,7 @@ def _is_zonal_foundation(risk: Risk) -> bool:
 
 
 def _get_trigger(risk: Risk) -> str:
-    return risk.shared_trigger or risk.trigger
+    return risk.failure or risk.shared_trigger or risk.trigger
 
 
 def _summarise_group(risks: Sequence[Risk], *, with_trigger: bool) -> tuple[Cell, ...]:
@@ -141,9 +142,9 @@ def _summarise_group(risks: Sequence[Risk], *, with_trigger: bool) -> tuple[Cell
         lead.harm,
         f"for {time_range(downtimes_s)}" if downtimes_s else "",
         _get_trigger(lead) if with_trigger else "",
-        "(target not met)" if lead.tier is Tier.MISSED else "",
     ]
-    return row(Cell(" ".join(filter(None, words)), lead.tone), listed(_list_names(risks), MAX_NAMES))
+    remark = lead.remark or (" (target not met)" if lead.tier is Tier.MISSED else "")
+    return row(Cell(join_sentences(words) + remark, lead.tone), listed(_list_names(risks), MAX_NAMES))
 
 
 def _summarise_security(risks: Sequence[Risk]) -> tuple[Cell, ...]:
@@ -155,12 +156,13 @@ def _summarise_security(risks: Sequence[Risk]) -> tuple[Cell, ...]:
 
 def _count_minor(tools: Sequence[Risk], not_production: Sequence[Risk]) -> str:
     parts = []
-    for risks, place in ((tools, "in platform tools"), (not_production, "outside production")):
+    for risks, kind in ((tools, "in platform tools"), (not_production, "outside production")):
         if risks:
             errors = _list_names(risk for risk in risks if risk.stake.is_error)
             remark = f", with errors in {listed(errors, MAX_NAMESPACES)}" if errors else ""
-            namespaces = listed(list(_list_namespaces(risks)), MAX_NAMESPACES)
-            parts.append(f"{len(risks)} {place} ({namespaces}){remark}")
+            namespaces = list(_list_namespaces(risks))
+            place = f"{kind} ({listed(namespaces, MAX_NAMESPACES)})" if namespaces[1:] else f"in {namespaces[0]}"
+            parts.append(f"{len(risks)} {place}{remark}")
     return " and ".join(parts)
 
 

@@ -1,11 +1,12 @@
 """Show nodes without their DNS domain, such as ``ip-10-0-13-73``. Every command accepts these names.
 
-Only a ``NodeName`` is shortened. The text of a fix keeps full names, which kubectl and manifests need.
+Only a ``NodeName`` is shortened. Commands and options keep full names, which kubectl and manifests need.
 """
 
 from collections.abc import Callable, Sequence
 from dataclasses import replace
 
+from gxsim.analysis.base.fix_table import Fix
 from gxsim.kube.state import ClusterState
 from gxsim.model.k8s.node_names import shorten_node_names
 from gxsim.report.common.answer import Answer
@@ -65,7 +66,12 @@ def _build_shortener(state: ClusterState) -> Shorten:
 
 
 def _shorten_block(block: Block, shorten: Shorten) -> Block:
-    return replace(block, title=shorten(block.title), why=shorten(block.why), breaks=shorten(block.breaks))
+    fixes = _shorten_fixes(block.fixes, shorten)
+    return replace(block, title=shorten(block.title), why=shorten(block.why), breaks=shorten(block.breaks), fixes=fixes)
+
+
+def _shorten_fixes(fixes: Sequence[Fix], shorten: Shorten) -> tuple[Fix, ...]:
+    return tuple(replace(fix, text=shorten(fix.text)) for fix in fixes)
 
 
 def _shorten_risk(risk: Risk, shorten: Shorten) -> Risk:
@@ -75,6 +81,7 @@ def _shorten_risk(risk: Risk, shorten: Shorten) -> Risk:
         harm=shorten(risk.harm),
         trigger=shorten(risk.trigger),
         why=shorten(risk.why),
+        fixes=_shorten_fixes(risk.fixes, shorten),
         parts=tuple(_shorten_risk(part, shorten) for part in risk.parts),
     )
 

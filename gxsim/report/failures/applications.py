@@ -51,7 +51,7 @@ from gxsim.report.failures.unseen import (
 from gxsim.report.text.formatting import UNTIL_REPAIR, approximate_duration, counted, duration, listed, plural
 from gxsim.report.text.grid import Cell, Grid, Heading, Tone, Wrapping, headings, row
 from gxsim.simulation.dependencies.graph import CONTROL_PLANE, DNS, PROVIDER_NAMES, Vertex
-from gxsim.util.sentences import Option, Sentence, gxsim_command, join_sentences, without_full_stop
+from gxsim.util.sentences import Option, Sentence, gxsim_command, join_sentences, with_remark, without_full_stop
 
 MAX_PINNED_ROWS = 12  # applications that stay down or miss a target are shown even if the screen is full
 FULL_TABLE_WIDTH = 120  # below this, failures without a target may be hidden
@@ -386,7 +386,7 @@ def with_accepted_risks(sentence: str, assessment: Assessment) -> str:
     """Add the number of accepted risks to a verdict's *sentence*."""
     if not assessment.accepted_risks:
         return sentence
-    return f"{sentence.removesuffix('.')} ({counted(assessment.accepted_risks, 'accepted risk')})."
+    return with_remark(sentence, counted(assessment.accepted_risks, "accepted risk"))
 
 
 def with_suite_notes(answer: Answer, assessment: Assessment) -> Answer:
@@ -467,13 +467,11 @@ def with_assessment(answer: Answer, assessment: Assessment | None) -> Answer:
     """Add to the *answer* of ``lose`` or ``drain`` how its event compares with the suite."""
     if assessment is None:
         return answer
-    is_settled = answer.verdict is Verdict.OK
     sentences = (_describe_erased_data(assessment), answer.headline, targets_sentence(assessment))
     judged = replace(
         answer,
         headline=with_accepted_risks(join_sentences(sentences), assessment),
         foot=Foot(checked=[*_status_facts(assessment, answer.risks)]) + answer.foot,
-        fixes=() if is_settled else answer.fixes,
         details=lambda: [
             applications_grid(assessment),
             unseen_grid(assessment),

@@ -107,7 +107,7 @@ def _identify(risk: Risk) -> Hashable:
     rank = stake.tier, stake.status, stake.needs_zone_failure, stake.rating.importance_class
     magnitude = bisect(DOWNTIME_CLASSES_S, stake.downtime_s)
     trigger = risk.shared_trigger or risk.trigger
-    return risk.cause_key, risk.level, risk.harm, trigger, rank, magnitude, bool(risk.order_shares)
+    return risk.cause_key, risk.level, risk.harm, trigger, risk.remark, rank, magnitude, bool(risk.order_shares)
 
 
 def _may_share_block(lead: Risk, other: Risk) -> bool:

@@ -41,13 +41,14 @@ def describe_leading_failures(
         is_one_risk = first is outage
         first = replace(first, dependants=())
         outage = outage and (first if is_one_risk else replace(outage, dependants=()))
-    sentence = f"{name_event(assessment, first)} {_describe_action(assessment, first, beginning)}."
+    first_action = _describe_action(assessment, first, beginning)
+    sentence = f"{name_event(assessment, first)} {first_action}."
     if outage is None or outage is first:
         return sentence
     action = _describe_action(assessment, outage, beginning)
     if name_event(assessment, outage) == name_event(assessment, first):
         both = f"{name_event(assessment, first)} {join_actions(assessment.judge, first, outage, action)}."
-        return sentence if action in sentence else both
+        return sentence if action == first_action else both
     return f"{sentence} {name_event(assessment, outage)} {action}."
 
 

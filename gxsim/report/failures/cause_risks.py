@@ -24,8 +24,9 @@ from gxsim.report.failures.risks import describe_record, describe_victims
 from gxsim.report.failures.unknown_starts import describe_unknown_start
 from gxsim.report.text.formatting import UNTIL_REPAIR, approximate_duration, duration
 from gxsim.simulation.dependencies.graph import ENTRY
-from gxsim.util.sentences import NodeName, Sentence, gxsim_command
+from gxsim.util.sentences import NodeName, Sentence, as_sentence, gxsim_command, join_sentences
 
+NODE_FAILS = "if a node fails"
 # For a failure that was screened on the dependency graph, and not simulated.
 MAY_NEED_OTHERS = "It may need a workload that goes down in that failure."
 NOT_TRACED = Sentence(
@@ -55,8 +56,9 @@ class CauseRisks:
         if not risk.why:
             risk = replace(risk, why=MAY_NEED_OTHERS if suffered.lead.impact.effect is Effect.AT_RISK else NOT_TRACED)
         trigger, shared_trigger = self._describe_triggers(suffered)
-        remarks = "".join(self._list_remarks(suffered))
-        risk = replace(risk, trigger=trigger + remarks, shared_trigger=shared_trigger + remarks)
+        failure = NODE_FAILS if _is_node_failure(suffered) else shared_trigger
+        remark = "".join(self._list_remarks(suffered))
+        risk = replace(risk, trigger=trigger, shared_trigger=shared_trigger, failure=failure, remark=remark)
         return with_status(self._judge, risk, suffered)
 
     def is_screened_client(self, cause: RootCause) -> bool:
@@ -90,16 +92,14 @@ class CauseRisks:
         if cause.failure is Disruption.ZONE:
             return f"if zone {cause.failed[0]} fails" if is_named else "if one zone fails", "if one zone fails"
         if is_disk:
-            return Sentence(
-                "if the disk of ", NodeName(cause.failed[0]), " fails"
-            ) if is_named else "if its disk fails", "if one disk fails"
+            trigger = Sentence("if the disk of ", NodeName(cause.failed[0]), " fails") if is_named else ""
+            return trigger or "if its disk fails", "if one disk fails"
         if cause.object.kind == ENTRY and len(cause.failed) == 1:
             return "if their node fails", "if their node fails"
         if cause.failed and self._list_nodes(cause.object) == {cause.failed[0]}:
             return "if its node fails", "if their node fails"
-        return Sentence(
-            "if ", NodeName(cause.failed[0]), " fails"
-        ) if is_named else "if one node fails", "if one node fails"
+        trigger = Sentence("if ", NodeName(cause.failed[0]), " fails") if is_named else ""
+        return trigger or "if one node fails", "if one node fails"
 
     def _list_nodes(self, ref: ObjectRef) -> set[str]:
         """Return the names of the nodes that run the pods behind *ref*."""
@@ -135,13 +135,19 @@ def with_status(judge: Judge, risk: Risk, cause: RootCause) -> Risk:
     lead = cause.lead
     if lead.unknown_start and lead.fails:
         doubt = describe_unknown_start(lead, lead.unknown_start)
-        return replace(risk, why=f"{risk.why} {doubt[:1].upper()}{doubt[1:]}.".strip(), mechanism=None)
+        return replace(
+            risk, why=join_sentences([risk.why, as_sentence(doubt, [lead.unknown_start.workload.name])]), mechanism=None
+        )
     if lead.status is Status.ACCEPTED:
         uncovered = [judgement for judgement in risk.dependants if not judgement.is_settled]
         breaks = describe_victims(judge, uncovered, lead.downtime_s)
         remark = "An exception accepts the outage itself, but its takesDown does not cover these."
         return replace(risk, breaks=f"{breaks} {remark}".strip(), cause_key=None)
     return risk
+
+
+def _is_node_failure(cause: RootCause) -> bool:
+    return cause.failure is Disruption.NODE and cause.harm is not Harm.DOWN_NOW and not cause.lead.impact.recovery
 
 
 def _has_one_worst_failure(cause: RootCause) -> bool:

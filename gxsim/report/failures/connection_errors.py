@@ -15,10 +15,10 @@ from gxsim.report.text.formatting import approximate_duration, listed
 from gxsim.simulation.dependencies.graph import ENTRY
 
 
-def describe_share(impact: Impact) -> str:
+def describe_share(impact: Impact, *, is_bound: bool = False) -> str:
     """Return the highest share of new connections that fail, such as "50%" or "up to 100%"."""
     series = impact.payload_as(FailedConnections).outside_pauses
-    return f"{series.peak:.0%}" if series.is_constant else f"up to {series.peak:.0%}"
+    return f"{series.peak:.0%}" if series.is_constant and not is_bound else f"up to {series.peak:.0%}"
 
 
 def error_clause(impacts: Iterable[Impact], permanent: str, *, with_name: bool = False) -> str:
@@ -28,9 +28,7 @@ def error_clause(impacts: Iterable[Impact], permanent: str, *, with_name: bool =
     if not failing:
         return ""
     worst = max(failing, key=lambda impact: (impact.downtime_s, impact.payload_as(FailedConnections).series.peak))
-    share = describe_share(worst)
-    if len(set(map(describe_share, failing))) > 1:
-        share = f"up to {share.removeprefix('up to ')}"
+    share = describe_share(worst, is_bound=len(set(map(describe_share, failing))) > 1)
     lasts = permanent if worst.is_permanent else f"for {approximate_duration(worst.downtime_s or 0.0)}"
     whose = f" {'from' if worst.object.kind == ENTRY else 'to'} {worst.name}" if with_name else ""
     return f"{share} of new connections{whose} {'fail' if worst.is_certain else 'may fail'} {lasts}"

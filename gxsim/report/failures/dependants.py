@@ -93,7 +93,7 @@ def name_dependants(
     paths = defaultdict[Consequence, set[str]](set)
     for judgement in dependants:
         if judgement.impact.object.kind != PATH:
-            worst.setdefault(_name_affected(judge, judgement.impact), judgement)
+            worst.setdefault(name_affected(judge, judgement.impact), judgement)
         elif not any(judgement.impact.name in path_names for path_names in paths.values()):
             paths[Consequence.of(judgement)].add(judgement.impact.name)
 
@@ -111,7 +111,8 @@ def name_dependants(
     return dict(sorted(names.items(), reverse=True))
 
 
-def _name_affected(judge: Judge, impact: Impact) -> str:
+def name_affected(judge: Judge, impact: Impact) -> str:
+    """Name the object of *impact* for a sentence."""
     return entry_point_name(impact) if is_route(impact) else name_object(judge, impact.object)
 
 

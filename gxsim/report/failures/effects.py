@@ -293,10 +293,9 @@ def _rollout_stalls(impact: Impact) -> Wording:
 
 def _skewed(impact: Impact) -> Wording:
     skew = impact.payload_as(effects.Skew)
-    seed = "" if skew.seed is None else f" (with --seed {skew.seed})"
-    cause = (
-        f"the rollout ends with a skew of {skew.skew:g} for {skew.topology_key}, above maxSkew {skew.max_skew}{seed}"
-    )
+    cause: str = f"the rollout ends with a skew of {skew.skew:g} for {skew.topology_key}, above maxSkew {skew.max_skew}"
+    if skew.seed is not None:
+        cause += Sentence(" (with ", Option("--seed", str(skew.seed)), ")")
     return Wording("unevenly spread", cause, f"the rollout leaves {NAMES} unevenly spread")
 
 

@@ -14,7 +14,7 @@ from gxsim.report.failures.cause_risks import describe_target, with_status
 from gxsim.report.failures.impact_rows import ImpactRow
 from gxsim.report.failures.impacts import full_title
 from gxsim.report.failures.risks import describe_record, name_subject
-from gxsim.report.text.formatting import listed
+from gxsim.report.text.formatting import listed, plural
 
 MAX_SETTLED_NAMES = 3
 
@@ -40,9 +40,13 @@ class EventRisks:
         """Yield a sentence on each kind of risk that needs no fix."""
         records = self._records
         if names := [risk.impacts[0].object.name for risk in records.all if records.is_spare(risk)]:
-            yield f"Other members take over from {listed(names, MAX_SETTLED_NAMES)}."
-        groups = {"Paused in the background": records.pauses}
-        for status, title in ((Status.MET, "Within target"), (Status.ACCEPTED, "Accepted by an exception")):
+            verb = plural(len(names), "stops, but other members of its", "stop, but other members of their")
+            yield f"{listed(names, MAX_SETTLED_NAMES)} {verb} group take over."
+        groups = {"Only background work pauses": records.pauses}
+        for status, title in (
+            (Status.MET, "Within the recovery target"),
+            (Status.ACCEPTED, "Accepted by an exception"),
+        ):
             groups[title] = [risk for risk in records.all if risk.stake.status is status and not records.is_spare(risk)]
         for title, group in groups.items():
             if names := list(

@@ -99,7 +99,7 @@ def describe_problem(judge: Judge, risks: Sequence[Risk], length: str) -> str:
 
 
 def describe_outage(names: str, length: str, risks: Sequence[Risk], *, is_certain: bool = True) -> str:
-    """Return a verb phrase for the outage of *risks*, such as "can take down shop/db for ~9m (3 of 32 orders)"."""
+    """Return a verb phrase for the outage of *risks*, such as "can take down shop/db for ~9m"."""
     shares = [share for risk in risks for share in risk.order_shares]
     verb = "takes"
     if not is_certain:

@@ -60,14 +60,17 @@ class ImpactRow:
         return replace(self, mechanism=replace(self.mechanism, reasons=(*self.mechanism.reasons, *added)))
 
 
-def describe_row(impact: Impact, end: str, mechanism: Mechanism, beginning: InputSummary | None = None) -> ImpactRow:
+def describe_row(
+    impact: Impact, end: str, mechanism: Mechanism, beginning: InputSummary | None = None, *, effect: str = ""
+) -> ImpactRow:
     """Word *impact*. If it is permanent, it lasts until *end*, a phrase such as "until repair".
 
-    An overload is marked if the input *beginning* only assumes the load.
+    An overload is marked if the input *beginning* only assumes the load. *effect* replaces the word for an outage.
     """
     wording = describe_effect(impact)
     is_timed = wording.is_timed or impact.effect in OUTAGE_EFFECTS
-    effect, downtimes_s = "paused" if impact.is_pause else wording.effect, impact.downtimes_s if is_timed else ()
+    effect = "paused" if impact.is_pause else effect or wording.effect
+    downtimes_s = impact.downtimes_s if is_timed else ()
     if impact.is_down and not (impact.is_certain or impact.is_pause):
         effect = "may be down"
     if impact.is_preexisting and impact.effect in OUTAGE_EFFECTS:

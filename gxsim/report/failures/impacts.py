@@ -33,7 +33,7 @@ ROUTE_CAUSES = {
 }
 TITLES = {
     graph.GROUP: "{} quorum",
-    graph.CHANNEL: "channel {}",
+    graph.CHANNEL: "Fabric channel {}",
     graph.ENTRY: "users in {}",
     graph.PATH: "path {}",
     graph.DNS.kind: "cluster DNS",

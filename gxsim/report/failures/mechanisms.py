@@ -20,12 +20,7 @@ from gxsim.model.k8s.fit_error import Constraint, FitError
 from gxsim.report.failures.effects import describe_effect
 from gxsim.report.text.formatting import approximate_duration, listed
 from gxsim.simulation.reasons import Reason, ReasonCode, brief_text
-from gxsim.util.sentences import (
-    Sentence,
-    join_sentences,
-    list_parts,
-    without_full_stop,
-)
+from gxsim.util.sentences import Aside, as_sentence, join_sentences, with_full_stop
 
 SENTENCES = {
     # Where the pods and volumes are
@@ -201,8 +196,6 @@ BUILT_IN_CONTROLLERS = (
 )
 STARTUPS = (ReasonCode.SLOW_REPLACEMENT, ReasonCode.SLOW_RESTART)
 DELAYS = (*WAITS, *STARTUPS, ReasonCode.EVICTIONS_RATE_LIMITED)
-# The start of a sentence that must keep its case: the name of an object or a setting.
-NAME = re.compile(r"\S*[-/.\dA-Z]|etcd\b")
 
 
 def describe_mechanism(*mechanisms: Mechanism) -> str:
@@ -241,14 +234,6 @@ def describe_preemption(preemptor: Preemptor) -> str:
     return f"{preemptor.workload.with_kind} has a higher priority{priority}, and preempts it{purpose}."
 
 
-def as_sentence(text: str, names: Sequence[str] = ()) -> str:
-    """Capitalise *text*, unless it starts with a name such as one of *names*, and end it with a full stop."""
-    first, *others = list_parts(without_full_stop(text)) or ("",)
-    if isinstance(first, str) and not (NAME.match(first) or first.partition(" ")[0] in names):
-        first = first[:1].upper() + first[1:]
-    return Sentence(first, *others, ".") if first else ""
-
-
 def _describe_effect(mechanism: Mechanism) -> str:
     """Return the cause that the effect itself tells; "" if the reasons tell more, as those of a drain do."""
     impact = mechanism.impact
@@ -272,14 +257,15 @@ def _generalise(mechanism: Mechanism) -> list[Reason]:
 
 def _list_sentences(reasons: Sequence[Reason], *, are_several: bool = False) -> list[str]:
     """Word each of *reasons*. All that a new pod waits for shares a sentence."""
-    sentences, waits = [], [reason for reason in reasons if reason.code in WAITS]
+    sentences, waits = list[str](), [reason for reason in reasons if reason.code in WAITS]
     for reason in reasons:
         if reason.code not in WAITS:
             sentences.append(_describe(reason, are_several=are_several))
         elif reason is waits[0]:
-            sentences.append(f"The new pod waits {listed([_describe_wait(wait) for wait in waits], len(waits))}.")
+            sentence = f"The new pod waits {listed([_describe_wait(wait) for wait in waits], len(waits))}."
+            sentences.append(Aside(sentence) if sentences else sentence)
         if replaced_s := reason.details.get("replaced_after_s"):
-            sentences.append(f"Kubernetes waits {approximate_duration(replaced_s)} before it creates a new pod.")
+            sentences.append(Aside(f"Kubernetes waits {approximate_duration(replaced_s)} before it creates a new pod."))
     return list(dict.fromkeys(filter(None, sentences)))
 
 
@@ -311,8 +297,7 @@ def _describe(reason: Reason, *, are_several: bool) -> str:
     template = re.sub(r"<((?:[^|{]|\{.*?\})*)\|(.*?)>", r"\2" if are_several else r"\1", template)
     owner = _name_controller(details.get("owner_kind", ""))
     everyone = "both" if details.get("count") == 2 else f"all {details.get('count')}"
-    clause = reason.with_details(owner=owner, everyone=everyone).fill(template)
-    return clause if clause.endswith(".") else clause + "."  # a message of the API server has its own full stop
+    return with_full_stop(reason.with_details(owner=owner, everyone=everyone).fill(template))
 
 
 def _name_controller(kind: str) -> str:

@@ -11,8 +11,9 @@ from gxsim.analysis.outage.user_harms import list_entry_points
 from gxsim.model.k8s.metrics import LoadFactors
 from gxsim.report.common.assumed import mark_assumed
 from gxsim.report.failures.impacts import describe_entry_points
-from gxsim.report.text.formatting import approximate_duration, counted, listed
+from gxsim.report.text.formatting import approximate_duration, counted, listed, plural
 from gxsim.simulation.reasons import brief_text
+from gxsim.util.sentences import capitalise
 
 
 def find_overload_assumption(impacts: Iterable[Impact], beginning: InputSummary | None) -> Assumption | None:
@@ -77,9 +78,9 @@ def overload_facts(impacts: Sequence[Impact]) -> Iterator[str]:
 def overloaded_already_facts(impacts: Sequence[Impact]) -> Iterator[str]:
     """Yield a sentence on the overloads that are there all along."""
     if names := [impact.name for impact in _leading_overloads(impacts) if impact.is_preexisting]:
-        yield f"Overloaded already: {listed(names, 2)}."
+        yield f"{listed(names, 2)} {plural(len(names), 'is', 'are')} overloaded even with all nodes up."
 
 
-def with_load(headline: str, load: LoadFactors) -> str:
-    """Open *headline*, which starts with a word and not a name, with the factor on the whole cluster's load."""
-    return headline if load.cluster == 1 else f"At {load.cluster:g}x load, {headline[0].lower()}{headline[1:]}"
+def with_load(clause: str, load: LoadFactors) -> str:
+    """Open a headline with *clause*, which starts with a word, after any factor on the whole cluster's load."""
+    return capitalise(clause) if load.cluster == 1 else f"At {load.cluster:g}x load, {clause}"

@@ -11,7 +11,7 @@ from gxsim.report.common.proposals import proposal_fix
 from gxsim.report.text.formatting import counted
 from gxsim.report.text.grid import Grid, Heading, row
 
-ORDER_MATTERS = "The outcome depends on the order and timing of pods."
+ORDER_MATTERS = "The outcome depends on the order in which pods are scheduled."
 
 
 def race_clause(races: Table) -> str:
@@ -33,7 +33,7 @@ def race_facts(races: Table, *, is_worst_shown: bool = True, shown: Collection[s
     """
     outages = [race for race in _drop_shown(races, shown).rows() if race["outcome"] in SERVICE_OUTCOMES]
     if is_worst_shown and set(races.columns["outcome"]) - {Outcome.DRAINED}:  # that row only tells which node blocks
-        yield Essential(f"{ORDER_MATTERS} This is the worst of {max(races.columns['runs'])} orders.")
+        yield Essential(f"{ORDER_MATTERS} This is the worst of {max(races.columns['runs'])} simulated orders.")
         outages = [race for race in outages if not race["value"]]
     if not outages:
         return
@@ -43,9 +43,9 @@ def race_facts(races: Table, *, is_worst_shown: bool = True, shown: Collection[s
         subject = join_names(names, 56) if names[1:] else f"{names[0]} {first['outcome']} in {share} orders"
         yield f"May go down, depending on scheduling order: {subject}."
     elif names[1:]:
-        yield Essential(f"In other orders, {join_names(names, 56)} can go down or stay down.")
+        yield Essential(f"In other scheduling orders, {join_names(names, 56)} can go down or stay down.")
     else:
-        yield Essential(f"In {share} orders, {names[0]} {first['outcome']}.")
+        yield Essential(f"In {share} scheduling orders, {names[0]} {first['outcome']}.")
 
 
 def race_fixes(races: Table, shown: Collection[str] = ()) -> Iterator[FixLine]:

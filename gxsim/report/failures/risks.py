@@ -14,23 +14,23 @@ from gxsim.analysis.targets.root_causes import Consequence, RootCause, find_work
 from gxsim.analysis.targets.stakes import Stake
 from gxsim.model.base.object_ref import ObjectRef
 from gxsim.report.common.risk import USERS_PREFIX, Risk
-from gxsim.report.failures.dependants import VERBS, choose_verbs, name_dependants
+from gxsim.report.failures.dependants import VERBS, choose_verbs, name_affected, name_dependants
 from gxsim.report.failures.mechanisms import describe_mechanism, mechanism_key
 from gxsim.report.failures.user_harms import describe_request_share
 from gxsim.report.text.formatting import listed
 from gxsim.simulation.dependencies.graph import ENTRY, Vertex
-from gxsim.util.sentences import NodeName, Sentence
+from gxsim.util.sentences import NodeName, Sentence, capitalise
 
 APPLICATION_TITLES = {
     DNS_APPLICATION: "cluster DNS",
     CONTROL_PLANE_APPLICATION: "the control plane",
     ALL_USERS: "requests",
 }
-KIND_TITLES = {ApplicationKind.USERS: USERS_PREFIX + "{}", ApplicationKind.CHANNEL: "channel {}"}
+KIND_TITLES = {ApplicationKind.USERS: USERS_PREFIX + "{}", ApplicationKind.CHANNEL: "Fabric channel {}"}
 OUTAGE_TEXTS = {
     Consequence.DOWN: "{}.",
     Consequence.MAY_BE_DOWN: "{} may fail too; gxsim only infers that dependency.",
-    Consequence.DEGRADED: "Degraded service in {}.",
+    Consequence.DEGRADED: "It degrades {}.",
 }
 ERROR_TEXTS = OUTAGE_TEXTS | {
     Consequence.DOWN: "Errors in {}.",
@@ -121,11 +121,12 @@ def describe_victims(judge: Judge, dependants: Sequence[Judgement], cause_s: flo
     """Name what a cause that lasts *cause_s* takes down, and then what it may take down or degrades."""
     worst_first = sorted(dependants, key=Consequence.of, reverse=True)
     texts = OUTAGE_TEXTS if choose_verbs(worst_first) is VERBS else ERROR_TEXTS
+    object_names = {name_affected(judge, judgement.impact) for judgement in dependants}
     sentences: list[str] = []
     for consequence, names in name_dependants(judge, worst_first, cause_s).items():
-        if " " in names[0].partition(" (")[0] and texts[consequence].startswith("{}"):  # a phrase, and no object's name
-            names[0] = names[0][:1].upper() + names[0][1:]
-        sentences.append(texts[consequence].format(listed(names, 2 if sentences else MAX_BROKEN_NAMES)))
+        is_brief = bool(sentences) or consequence is Consequence.MAY_BE_DOWN
+        sentence = texts[consequence].format(listed(names, 2 if is_brief else MAX_BROKEN_NAMES))
+        sentences.append(capitalise(sentence, object_names))
     return " ".join(sentences[:2])
 
 

@@ -2,6 +2,7 @@
 
 from collections.abc import Iterator, Sequence
 
+from gxsim.analysis.base.fix_table import Label
 from gxsim.analysis.targets.assessment import Assessment
 from gxsim.analysis.targets.judge import Judgement, Status
 from gxsim.analysis.targets.unknown_starts import UnknownStart
@@ -9,13 +10,14 @@ from gxsim.report.common.answer import Essential
 from gxsim.report.common.block import Block
 from gxsim.report.common.gaps import build_need
 from gxsim.report.common.risk import Risk
-from gxsim.report.text.formatting import duration, listed
+from gxsim.report.text.formatting import duration, listed, plural
 from gxsim.report.text.grid import Grid, Heading, row
 
 
 def describe_unprobed(services: Sequence[str]) -> str:
     """Say that *services* send requests to new pods which may not listen yet."""
-    return f"Requests to {listed(services, 1)} may fail during start-up (no readiness probe)."
+    verb = plural(len(services), "has", "have")
+    return f"{listed(services, 2)} {verb} no readiness probe, so requests may also fail while new pods start."
 
 
 def describe_unknown_start(judgement: Judgement, start: UnknownStart) -> str:
@@ -37,7 +39,8 @@ def build_start_blocks(assessment: Assessment, risks: Sequence[Risk]) -> Iterato
         return
     for judgement in assessment.unknown_starts.values():
         if judgement.fails and (start := judgement.unknown_start):
-            if not any(fix.text.startswith(start.fix) for risk in risks[:1] for fix in risk.fixes):
+            leading = [risk for risk in risks[:1] if str(start.workload) in risk.keys]
+            if not any(fix.label is Label.NEEDS for risk in leading for fix in risk.fixes):
                 why = f"Its target depends on that time, which is unknown: {start.cause}."
                 yield build_need(f"{start.workload}: takes an unknown time to start", why, f"{start.fix}.")
             return

@@ -9,7 +9,7 @@ from gxsim.util.units import DAY_S as DAY_S
 from gxsim.util.units import UNTIL_REPAIR as UNTIL_REPAIR
 from gxsim.util.units import approximate_duration as approximate_duration
 from gxsim.util.units import counted as counted
-from gxsim.util.units import human_duration
+from gxsim.util.units import human_duration, round_duration
 from gxsim.util.units import plural as plural
 from gxsim.util.units import time_of_day as time_of_day
 
@@ -21,13 +21,17 @@ def duration(seconds: float | None) -> str:
 
 def approximate_range(durations_s: Collection[float], endless: str = UNTIL_REPAIR) -> str:
     """Summarise several durations as ``~6m`` or ``6-8m``. *endless* is the phrase for inf."""
-    shortest, longest = (approximate_duration(seconds, endless) for seconds in (min(durations_s), max(durations_s)))
+    shortest_s, longest_s = min(durations_s), max(durations_s)
+    shortest, longest = approximate_duration(shortest_s, endless), approximate_duration(longest_s, endless)
     if shortest == longest:
         return longest
-    if not longest.startswith("~"):
+    if not 1 <= longest_s < math.inf:
         return f"{shortest} or {longest}"
-    low = "0" if shortest == "none" else shortest.removeprefix("~")
-    return f"{low.removesuffix(longest[-1])}-{longest[1:]}"
+    high, unit = round_duration(longest_s)
+    low, low_unit = ("0", unit) if shortest_s <= 0 else ("<1", "s")
+    if shortest_s >= 1:
+        low, low_unit = round_duration(shortest_s)
+    return f"{low}{'' if low_unit == unit else low_unit}-{high}{unit}"
 
 
 def time_range(times_s: Sequence[float | None]) -> str:

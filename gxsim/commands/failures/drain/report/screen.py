@@ -312,7 +312,7 @@ def _blockage(plan: Plan, risks: Sequence[Risk]) -> str:
         return f"is blocked in {plan.runs - plan.done_runs} of {plan.runs} runs"
     causes = {obstacle["cause"] for obstacle in plan.obstacles.rows() if obstacle["blocks"]}
     share = find_blocked_share(plan.races)
-    orders = f" in {share.affected} of {share.orders} orders" if share else ""
+    orders = f" in {share.affected} of {share.orders} scheduling orders" if share else ""
     if blockers := [text for cause, text in BLOCKERS.items() if cause in causes]:
         return f"is blocked by {blockers[0]}{_name_blockers(risks) if Cause.PDB in causes else ''}{orders}"
     return f"does not finish{orders}" if isinstance(plan, UpgradePlan) else f"times out{orders}"
@@ -334,7 +334,7 @@ def _drain_facts(plan: DrainPlan) -> Iterator[str]:
     if len(names) > 1:
         yield Essential(f"Drain order, with all cordoned first: {join_nodes(_shorten(plan, names), 60)}.")
         if blocked := [node["node"] for node in plan.nodes.rows() if node["ends_s"] is None]:
-            yield f"Blocked: {join_nodes(_shorten(plan, blocked), 88)}."
+            yield f"The drain does not finish on {join_nodes(_shorten(plan, blocked), 64)}."
     if plan.helped_s is not None:
         yield f"Once unblocked, the drain takes {time_range([plan.fastest_helped_s, plan.slowest_helped_s])}."
     elif plan.fastest_duration_s is not None and not len(plan.pods):
@@ -427,7 +427,9 @@ def _list_assumed(plan: Plan) -> Iterator[str]:
         yield "With the slowest pod timings, a drain times out."
     if isinstance(plan, UpgradePlan) and plan.is_away_assumed:
         step = "new node or reboot" if plan.surge else "reboot"
-        yield Sentence(f"Each {step} takes {duration(plan.away_s)}. To correct this, use ", Option("--for"), ".")
+        yield Sentence(
+            f"Each {step} takes {duration(plan.away_s)}. For another time, add ", Option("--for", "DURATION"), "."
+        )
     if plan.assumed and plan.assessment and _has_untargeted_downtime(plan):
         yield f"The longest times assume the slowest pod {plan.assumed}; targets are judged by the usual timings."
     elif plan.assumed:

@@ -201,7 +201,7 @@ def _headline(result: LossAnswer, shown: Sequence[Impact], risks: Sequence[Risk]
         reason = "admission rejects every pod" if len(result.beginning.refused) else "the input has no usable workload"
         return f"Nothing runs even before the failure: {reason}."
     is_reclaim = all(target.is_reclaimed for target in result.targets)
-    subject = f"{'A Spot reclaim of' if is_reclaim else 'Losing'} {_target_names(result.targets, result.state)}"
+    subject = f"{'a Spot reclaim of' if is_reclaim else 'losing'} {_target_names(result.targets, result.state)}"
     if result.at:
         subject += f" at {result.at}"
     if result.duration_s is not None:
@@ -219,7 +219,7 @@ def _headline(result: LossAnswer, shown: Sequence[Impact], risks: Sequence[Risk]
     if _is_already_down(result):
         return f"{_target_names(result.targets, result.state)} is already NotReady; {effect}."
     if down:
-        return f"{effect}; {subject[0].lower()}{subject[1:]} {_lesser_clause(result, shown)}."
+        return f"{effect}; {subject} {_lesser_clause(result, shown)}."
     return with_load(f"{subject} {_lesser_clause(result, shown)}.", result.case.cluster.load)
 
 
@@ -335,7 +335,7 @@ def _is_already_down(result: LossAnswer) -> bool:
 def _describe_quorums(result: LossAnswer, quorums: Sequence[KeptQuorum]) -> Iterator[str]:
     """Yield a line on the consensus groups that lose members and keep their quorum, and on cluster DNS."""
     if names := [f"{quorum.group.name} ({quorum.up} of {quorum.members} members up)" for quorum in quorums]:
-        text = f"Still working: {listed(names, 3)} {plural(len(names), 'keeps its', 'keep their')} quorum."
+        text = f"{listed(names, 3)} {plural(len(names), 'keeps its', 'keep their')} quorum."
         dns = find_kept_dns(result.health)
         if dns and dns.is_certain(result.impacts, result.gaps, result.namespace):
             text += " Cluster DNS stays up."
@@ -452,13 +452,13 @@ def _list_assumed(result: LossAnswer) -> Iterator[str]:
         lacking = "has no pods" if cluster.lacks("Pod") else "has the pods of some namespaces only"
         yield f"The snapshot {lacking}, so gxsim placed the missing ones."
     if result.partly_evicted:
-        yield "Evictions pause when too many nodes are down; which pods move before then is random."
+        yield "Evictions pause when too many nodes are down, so other pods may move in your cluster."
 
 
 def _list_unchecked(result: LossAnswer) -> Iterator[str]:
     cluster = result.state.cluster
     if not cluster.services and not cluster.lacks("Service"):
-        yield "The input has no Services."
+        yield "The input has no Services, so outages of their clients are not found."
     if result.verdict is not Verdict.UNKNOWN:  # otherwise the gaps lead the answer
         volume_gaps = (gap for gap in result.gaps if gap.reason is GapReason.UNKNOWN_VOLUME)
         yield from (Essential(describe_gap(gap, result.beginning).problem) for gap in volume_gaps)

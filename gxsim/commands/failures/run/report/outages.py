@@ -45,12 +45,12 @@ class OutageWording:
     def describe(self, impact: Impact) -> ImpactRow:
         """Word *impact*. An outage that begins in its own object gets its root cause."""
         mechanism, outage = self._mechanisms.of_impact(impact), impact.outage
-        row = describe_row(impact, UNTIL_THE_END, mechanism, self.result.beginning)
+        effect = ""
+        if outage and impact.is_down and (share := self._find_failed_share(impact, outage)) < MIN_DOWN_SHARE:
+            effect = f"{share:.0%} errors" if share >= MIN_ERROR_SHARE else "cut off"
+        row = describe_row(impact, UNTIL_THE_END, mechanism, self.result.beginning, effect=effect)
         if outage is None or impact.effect is Effect.LOSES_MEMBER:
             return row
-        if impact.is_down and (share := self._find_failed_share(impact, outage)) < MIN_DOWN_SHARE:
-            effect = f"{share:.0%} errors" if share >= MIN_ERROR_SHARE else "cut off"
-            row = replace(row, effect=row.effect.replace("down", effect, 1))
         if len(outage.intervals) > 2 and row.downtimes_s:
             row = replace(row, remark=f"in all ({len(outage.intervals)} times)")
         if impact.dependency or is_route(impact) or impact.root_cause is None:
@@ -58,7 +58,7 @@ class OutageWording:
         root = impact.root_cause.vertex
         if root.kind == graph.WRONG_ADDRESS:
             row = replace(row, mechanism=replace(mechanism, reasons=()))
-        elif is_policy(root.qualified_name) and root.name in row.why:
+        elif is_policy(root.qualified_name) and any(map(_names_policy, row.mechanism.reasons)):
             return row
         row = row.with_reasons(self._describe_root(impact, impact.root_cause))
         is_explained = any(reason.code in STAYING_CODES for reason in row.mechanism.reasons)
@@ -110,6 +110,11 @@ class OutageWording:
         names = nodes or pods
         targets = min(names) if len(names) == 1 else counted(len(names), "node" if nodes else "pod")
         return LINK_FAULTS[degradations[0].action].format(targets)
+
+
+def _names_policy(reason: Reason) -> bool:
+    inner = reason.details.get("reason")
+    return "policy" in reason.details or (isinstance(inner, Reason) and _names_policy(inner))
 
 
 def _describe_node(impact: Impact, step: CausalStep) -> str:

@@ -10,8 +10,7 @@ from gxsim.commands.failures.survive.result import Survival
 from gxsim.model.base.object_ref import ObjectRef
 from gxsim.report.common.risk import Risk, rank_risks
 from gxsim.report.failures.cause_risks import CauseRisks
-from gxsim.report.failures.mechanisms import as_sentence
-from gxsim.util.sentences import NodeName, Sentence
+from gxsim.util.sentences import NodeName, Sentence, as_sentence
 
 
 def list_risks(result: Survival) -> list[Risk]:

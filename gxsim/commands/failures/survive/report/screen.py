@@ -27,6 +27,7 @@ from gxsim.analysis.targets.exceptions import EXCEPTIONS
 from gxsim.analysis.targets.importance import ImportanceClass
 from gxsim.analysis.targets.judge import Status
 from gxsim.analysis.targets.root_causes import ROOT_CAUSES, Harm
+from gxsim.analysis.targets.stakes import MAX_BLOCKS
 from gxsim.commands.failures.survive.cause_groups import CAUSE_GROUPS
 from gxsim.commands.failures.survive.fixes import LUCK, SPOT_NODES
 from gxsim.commands.failures.survive.report.drift import drift_caveats
@@ -84,7 +85,7 @@ from gxsim.report.text.formatting import UNTIL_REPAIR, approximate_duration, cou
 from gxsim.report.text.grid import Grid, Heading, row
 from gxsim.report.text.short_names import list_whole_names
 from gxsim.simulation.dependencies.graph import SERVICE
-from gxsim.util.sentences import NodeName, Sentence, gxsim_command, join_sentences, parse_command
+from gxsim.util.sentences import NodeName, Sentence, gxsim_command, join_sentences, parse_command, without_full_stop
 
 ABOUT_SURVIVAL = (*ABOUT_OUTAGES, ABOUT_CONTROL_PLANE_NODES)
 # Building the document would search for the gains of the score.
@@ -98,7 +99,7 @@ MIN_COUNTED = 3  # fewer applications are plain from the table
 MAX_UNDECIDED_WIDTH = 44
 MAX_PAUSED_WIDTH = 60
 MAX_NAMED_UNHARMED = 3
-MAX_HARMLESS_WIDTH = 58
+MAX_HARMLESS_WIDTH = 44
 
 
 def survive_answer(
@@ -120,7 +121,7 @@ def survive_answer(
         table=None if risks else main_grid(result),
         foot=Foot(
             checked=[*_list_checked(result, ranked)],
-            assumed=[*_list_assumed(result)],
+            assumed=[*_list_assumed(result, risks)],
             not_checked=[*_list_undecided_clients(result), *_list_unchecked(result)],
             next_step=_choose_next_step(result, options, risks),
         ),
@@ -154,7 +155,8 @@ def survive_answer(
 def _build_other_blocks(result: Survival, fixes: Sequence[Fix]) -> Iterator[Block]:
     """Yield the blocks that belong to no single risk: on Pending pods, Spot pools and luck."""
     yield from build_pending_block(fixes, "after a failure")
-    names = list(dict.fromkeys(impact.name for damage in result.single_points(SPOT_POOLS) for impact in damage.felt))
+    reclaimed = (impact for damage in result.single_points(SPOT_POOLS) for impact in damage.felt)
+    names = list(dict.fromkeys(impact.name for impact in result.spot_outages or reclaimed))
     why = "The provider can reclaim all Spot nodes of a pool at once."
     yield from build_block(fixes, SPOT_NODES, f"{listed(names, 3)}: down in a Spot reclaim", why)
     names = list(map(result.judge.applications.label, result.assessment.lucky_applications))
@@ -208,7 +210,7 @@ def _main_finding(result: Survival, risks: Sequence[Risk]) -> str:
         return risk
     if result.judge.suite and not result.verdict.is_error and (targets or assessment.accepted_risks):
         sentence, reservation = targets or "No other outage follows a node failure.", _reservation(result)
-        return f"{sentence.removesuffix('.')}, but {reservation}." if reservation else sentence
+        return without_full_stop(sentence) + f", but {reservation}." if reservation else sentence
     return _lesser_finding(result)
 
 
@@ -271,12 +273,10 @@ def _overload_headline(result: Survival) -> str:
     damages = result.overloading()
     overloads = [impact for damage in damages for impact in damage.overloads]
     if already := [impact for impact in overloads if impact.payload_as(Overloaded).was_overloaded]:
-        lack = describe_lack(already)
-        verb = "are" if lack.endswith("s") else "is"
-        headline = f"Even with all nodes up, there {verb} {lack} for {overloaded_names(already)}."
+        headline = f"even with all nodes up, the cluster has {describe_lack(already)} for {overloaded_names(already)}."
     else:
         nodes = damages[0].label if len(damages) == 1 else f"any of {len(damages)} nodes"
-        headline = f"Losing {nodes} overloads {overloaded_names(overloads)}."
+        headline = f"losing {nodes} overloads {overloaded_names(overloads)}."
     return mark_assumed(with_load(headline, result.start.case.cluster.load), _find_assumption(result))
 
 
@@ -288,10 +288,14 @@ def _unsafe_areas(result: Survival) -> list[str]:
     """Count the zones and regions that are single points of failure, as phrases such as "1 of 3 zones"."""
     counts = {kind: len(result.single_points(kind)) for kind in AREAS}
     return [
-        f"{count} of {counted(result.possible[kind], area_noun(result, kind))}"
-        for kind, count in counts.items()
-        if count
+        _count_share(count, result.possible[kind], area_noun(result, kind)) for kind, count in counts.items() if count
     ]
+
+
+def _count_share(count: int, total: int, noun: str) -> str:
+    if count < total:
+        return f"{count} of {counted(total, noun)}"
+    return f"the only {noun}" if total == 1 else f"all {counted(total, noun)}"
 
 
 def _reservation(result: Survival) -> str:
@@ -338,8 +342,9 @@ def _overloads(result: Survival) -> Sequence[Impact]:
 
 
 def _list_checked(result: Survival, risks: Sequence[Risk]) -> Iterator[str]:
-    if not result.runs_nothing and (summary := " ".join(_summary(result))):
-        yield summary
+    if not result.runs_nothing:
+        yield from _describe_single_points(result)
+        yield from _describe_unharmed(result)
     yield from _describe_harmless_nodes(result)
     yield from _describe_orders(result, risks)
     yield from _describe_spot_outages(result)
@@ -393,10 +398,12 @@ def _describe_harmless_nodes(result: Survival) -> Iterator[str]:
 def _describe_orders(result: Survival, risks: Sequence[Risk]) -> Iterator[str]:
     """Explain the shares of scheduling orders in *risks*, and name what only other orders take down."""
     if any(risk.order_shares for risk in risks):
-        yield Essential(f"{ORDER_MATTERS} Each failure is shown in its worst order.")
+        yield Essential(f"{ORDER_MATTERS} Each failure is shown in the worst one.")
     if risks and result.at_risk:
         node, services = next(iter(result.at_risk.items()))
-        yield Sentence("In other orders, losing ", NodeName(node), f" can take down {join_names(services, 56)}.")
+        yield Sentence(
+            "In other scheduling orders, losing ", NodeName(node), f" can take down {join_names(services, 56)}."
+        )
 
 
 def _list_quorum_warnings(result: Survival, risks: Sequence[Risk]) -> list[Impact]:
@@ -435,8 +442,8 @@ def _list_undecided_clients(result: Survival) -> Iterator[str]:
         yield f"The targets of {names} are undecided until the causes above are fixed."
 
 
-def _summary(result: Survival) -> Iterator[str]:
-    """Yield sentences that count the applications without a row, and the single points of failure."""
+def _describe_unharmed(result: Survival) -> Iterator[str]:
+    """Yield a sentence that counts the applications that no failure harms, or the accepted risks."""
     assessment = result.assessment
     with_rows = list_shown(assessment)
     others = [application for application in without_users(assessment.applications) if application not in with_rows]
@@ -445,19 +452,22 @@ def _summary(result: Survival) -> Iterator[str]:
     elif others and with_rows and not result.has_one_node:
         is_uncertain = result.inconclusive_nodes or result.lacks_nodes or _may_miss_races(result)
         outage = "known outage" if is_uncertain else "outage"
-        subject = counted(len(others), "other application")
+        subject = f"{len(others)} of {counted(len(without_users(assessment.applications)), 'application')}"
         if assessment.namespace and len(others) <= MAX_NAMED_UNHARMED:
             subject += f" ({listed([application.name for application in others])})"
-        yield f"{subject} {plural(len(others), 'has', 'have')} no {outage}."
+        yield f"{subject} {plural(len(others), 'has', 'have')} no {outage} in any simulated failure."
+
+
+def _describe_single_points(result: Survival) -> Iterator[str]:
     if has_assumed_nodes(result.beginning):  # It is arbitrary how many of them run the pods.
         return
     nodes = len(result.single_points()) if result.verdict.is_error else 0
     # Without Nodes, those that run no visible pod are not known.
-    share = counted(nodes, "node") if result.lacks_nodes else f"{nodes} of {len(result.nodes)} nodes"
+    share = counted(nodes, "node") if result.lacks_nodes else _count_share(nodes, len(result.nodes), "node")
     areas = [] if result.judge.suite.relaxes and not result.verdict.is_error else _unsafe_areas(result)
     if parts := [share, *areas] if nodes else areas:
         count = nodes + sum(len(result.single_points(kind)) for kind in AREAS)
-        yield f"{listed(parts)} {_single_points(count)}."
+        yield as_sentence(f"{listed(parts)} {_single_points(count)}")
 
 
 def _resilience(result: Survival) -> Iterator[str]:
@@ -493,18 +503,21 @@ def _unsafe_pairs(result: Survival) -> Iterator[str]:
         yield f"{share} {plural(len(pairs), 'causes', 'cause')} {outages}" + worst + "."
 
 
-def _list_assumed(result: Survival) -> Iterator[str]:
+def _list_assumed(result: Survival, risks: Sequence[Risk]) -> Iterator[str]:
     yield from drift_caveats(result.drift)
-    yield from assumed_caveats(_find_assumption(result))
+    # The row of an overload that has no block says itself that its load is assumed.
+    has_block = any(impact.is_overload for risk in risks[:MAX_BLOCKS] for impact in risk.impacts)
+    sentences = assumed_caveats(_find_assumption(result))
+    yield from sentences if has_block or not risks else map(Detail, sentences)
     if result.beginning is not None and result.beginning.lacks_pods:
-        yield "The snapshot has no pods, so gxsim placed them."
+        yield "The snapshot has no pods, so gxsim placed them, and other nodes may matter in your cluster."
 
 
 def _list_unchecked(result: Survival) -> Iterator[str]:
     if IGNORES_REPAIR in result.warnings:
         yield as_sentence(IGNORES_REPAIR)
     if not result.has_services:
-        yield f"{result.namespace or 'The input'} has no Services."
+        yield f"{result.namespace or 'The input'} has no Services, so outages of their clients are not found."
     if not result.lacks_nodes:
         yield from coverage_caveats(result)
     if result.has_untried_orders or result.uncompared:
