@@ -53,6 +53,7 @@ ALLOWANCES = (
     _Allowance(4, 1, 6, full_blocks=0),
     _Allowance(3, 3, 10),
     _Allowance(3, 3, 10, full_blocks=1),
+    _Allowance(3, 2, 8, full_blocks=1),
     _Allowance(3, 3, 10, full_blocks=0),
     _Allowance(3, 2, 8, full_blocks=0),
     _Allowance(3, 1, 6, full_blocks=0),

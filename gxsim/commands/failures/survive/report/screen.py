@@ -295,7 +295,7 @@ def _unsafe_areas(result: Survival) -> list[str]:
 def _count_share(count: int, total: int, noun: str) -> str:
     if count < total:
         return f"{count} of {counted(total, noun)}"
-    return f"the only {noun}" if total == 1 else f"all {counted(total, noun)}"
+    return {1: f"the only {noun}", 2: f"both {noun}s"}.get(total, f"all {counted(total, noun)}")
 
 
 def _reservation(result: Survival) -> str:

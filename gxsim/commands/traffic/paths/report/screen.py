@@ -60,7 +60,6 @@ from gxsim.report.common.document import tables_document
 from gxsim.report.common.ranges import request_range_grids
 from gxsim.report.common.risk import Risk
 from gxsim.report.failures.arrange_risks import attach_fixes
-from gxsim.report.failures.overloads import with_load
 from gxsim.report.sections import request_grids
 from gxsim.report.sections.connections import connections_grid
 from gxsim.report.sections.denied_calls import denied_calls_grid
@@ -70,7 +69,7 @@ from gxsim.report.text.formatting import approximate_duration, duration, latency
 from gxsim.report.text.grid import Grid, Heading, headings, row
 from gxsim.traffic.results.tables import QUANTILES, is_endless
 from gxsim.traffic.run import ASSUMPTIONS
-from gxsim.util.sentences import Option, Sentence
+from gxsim.util.sentences import Option, Sentence, with_remark
 
 MIN_EXPLAINED_SHARE = 0.001  # of all requests, for their failure to be explained beside a slowdown
 QUEUEING_PROBLEMS = (ProblemKind.OVERLOAD, ProblemKind.RETRY_STORM, ProblemKind.GROWING_QUEUE)
@@ -110,7 +109,8 @@ def paths_answer(result: PathsAnswer) -> Answer:
         answer = _with_input_blocks_only(answer, result, headline, list(_describe_bottleneck(result)))
     if result.traced:
         return _relate_to_traces(answer, result, result.traced)
-    return replace(answer, headline=with_load(headline, result.case.cluster.load))
+    factor = result.case.cluster.load.cluster
+    return replace(answer, headline=headline if factor == 1 else with_remark(headline, f"at {factor:g}x load"))
 
 
 def _with_input_blocks_only(answer: Answer, result: PathsAnswer, headline: str, checked: Sequence[str]) -> Answer:
