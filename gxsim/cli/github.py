@@ -26,7 +26,7 @@ def annotations(findings: Mapping[str, list[Any]]) -> Iterator[str]:
     rows = (dict(zip(findings, row, strict=True)) for row in zip(*findings.values(), strict=True))
     for row in itertools.islice((row for row in rows if row["severity"] in ("error", "warning")), MAX_ANNOTATIONS):
         place = {"file": row["file"], "line": row["line"]} if row["file"] else {}
-        message = f"{row['object']}: {row['message']}. Fix: {row['fix']}."
+        message = f"{row['object']}: {row['message']}. {row['fix_label']}: {row['fix']}."
         yield _command(row["severity"], message, **place, title=f"gxsim: {row['rule']}")
 
 

@@ -70,13 +70,13 @@ def check(
     run = partial(check_cluster, case, namespace=view.namespace, fail_on=fail_on, allow_unrendered=allow_unrendered)
     checked = run(suite=suite, max_downtime=max_downtime)
     view = view.with_changes({"--suite": suite or (), "--max-downtime": [max_downtime] if max_downtime else ()})
-    show_answer(check_answer(checked, try_fixes=not (view.quiet or view.is_data)), view)
+    show_answer(check_answer(checked, with_fixes=not view.quiet), view)
     files.write(checked.findings, checked.beginning.file_names, command="check", fail_on=fail_on)
     if out:
         from gxsim.commands.changes.check.proposed_exceptions import propose_for_check
 
         _write_exceptions(propose_for_check(checked, lambda extended: run(suite=extended)), out, case)
-    raise typer.Exit(exit_code(checked.findings, fail_on) or int(checked.fails))
+    raise typer.Exit(exit_code(checked.all_findings, fail_on) or int(checked.fails))
 
 
 def _write_exceptions(proposed: "ProposedExceptions", folder: Path, case: "Case") -> None:

@@ -190,7 +190,7 @@ def diff(
     scoped = review.in_namespace(view.namespace)
     assert review.beginning is not None
     files.write(scoped.findings, None if base else review.beginning.file_names, command="diff", fail_on=fail_on)
-    raise typer.Exit(exit_code(scoped.findings, fail_on) or int(scoped.fails))
+    raise typer.Exit(exit_code(scoped.all_findings, fail_on) or int(scoped.fails))
 
 
 def _print_unchanged(equal: EqualDocuments, node_shapes: list[str], fail_on: str, view: View) -> None:

@@ -2,13 +2,14 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping
 from pathlib import Path
 from typing import TYPE_CHECKING, Annotated, NamedTuple
 
 import typer
 
 if TYPE_CHECKING:
+    from gxsim.commands.changes.review.findings import Finding
     from gxsim.model.base.table import Table
 
 Sarif = Annotated[Path | None, typer.Option(metavar="FILE", help="Write the findings as SARIF, for code scanning.")]
@@ -23,7 +24,7 @@ AllowUnrendered = Annotated[
 ]
 
 
-def exit_code(findings: Table, fail_on: str) -> int:
+def exit_code(findings: Iterable[Finding], fail_on: str) -> int:
     """Return 1 if one of *findings* fails under *fail_on*, or else 2 if releases could not be rendered, or else 0."""
     from gxsim.commands.changes.review.findings import UNRENDERED, failing_rules
 

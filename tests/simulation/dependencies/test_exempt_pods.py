@@ -107,5 +107,5 @@ def test_a_host_network_pod_is_the_endpoint_of_a_port_that_it_declares(tmp_path)
 @pytest.mark.slow
 def test_the_control_plane_and_its_etcd_are_one_root_cause(tmp_path):
     checked = gxsim.check(write(tmp_path, *control_plane(zones=("east", "east", "west"))))
-    risks = check_answer(checked, try_fixes=False).risks
+    risks = check_answer(checked, with_fixes=False).risks
     assert [risk.name for risk in risks if risk.root_cause] == ["the control plane"]

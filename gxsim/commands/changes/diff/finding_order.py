@@ -15,9 +15,13 @@ from gxsim.commands.changes.review.findings import (
 from gxsim.model.spec.suite import Disruption
 
 REJECTED = "refused"
+ANY_RESTART = "any restart"  # the subject of a fix for downtime that is no finding, because the change does not add it
 # These rules report what happens to this rollout or the next, without any failure.
 DEPLOY_RULES = frozenset({REJECTED, "duplicate", "quota", "strategy", NOT_READY, NO_ENDPOINT})
 FAILURE_RULES = frozenset({"node-loss", "zone-loss"})
+PRICE_RULES = frozenset({"capacity", "headroom", "cost"})  # what a change uses up
+# These rules report an edit itself, and others what follows from it.
+EDIT_RULES = frozenset({"replicas", "anti-affinity", "spread", "budget", "priority", "probe", "toleration"})
 
 
 def is_about_deploying(finding: Finding) -> bool:
@@ -48,3 +52,18 @@ def order_findings(findings: Sequence[Finding]) -> list[Finding]:
         return SEVERITIES.index(finding.severity), not is_about_deploying(finding), finding.rule != REJECTED
 
     return sorted(order_by_stake(findings), key=rank)
+
+
+def is_outage(finding: Finding) -> bool:
+    """Return True if *finding* reports downtime, for which another finding may give the cause."""
+    return finding.is_symptom or finding.downtime is not None or finding.misses_target
+
+
+def order_by_cause(findings: Sequence[Finding]) -> list[Finding]:
+    """Sort *findings* by severity. Within one, edits come first, and outages and prices follow their causes."""
+
+    def rank(finding: Finding) -> tuple[int, bool, bool, bool]:
+        is_price = finding.rule in PRICE_RULES
+        return SEVERITIES.index(finding.severity), finding.rule not in EDIT_RULES, is_price, is_outage(finding)
+
+    return sorted(findings, key=rank)

@@ -5,6 +5,7 @@ from dataclasses import dataclass, field, replace
 from typing import Any, NamedTuple
 
 from gxsim.analysis.base.assumed_load import Assumption
+from gxsim.analysis.base.fix_table import Fix, Label, list_fixes
 from gxsim.analysis.base.verdict import Verdict, derive_verdict
 from gxsim.analysis.gaps.unknown_processes import notes_on_processes
 from gxsim.analysis.outage.impact import Impact
@@ -503,10 +504,12 @@ FINDINGS = TableSchema(
         Column("after", str, "State after the change", "After"),
         Column("message", str, "Full description, without the object's name"),
         Column("summary", str, "Short description that names the object"),
+        Column("downtime_s", float, "The downtime if a node or zone fails after the change; inf if it is permanent"),
         Column("cause", str, "Kind, namespace and name of the object that causes the finding; empty if unknown"),
         Column("reason", str, "Reason given by the exception that accepts the finding"),
         Column("last_day", str, "Last day of that exception"),
-        Column("fix", str, "Suggested remediation", "Fix"),
+        Column("fix", str, "The text of its row in the table fixes; empty if it needs no action", "Fix"),
+        Column("fix_label", str, "The label of that row: Fix only if the change was tried"),
         *IMPORTANCE_COLUMNS,
     ),
     given_by=("gxsim diff", "gxsim whatif", "gxsim check"),
@@ -646,9 +649,14 @@ class Finding:
         return namespace_in(self.object) if self.target_namespace is None else self.target_namespace
 
     @property
-    def needs_decision(self) -> bool:
-        """True if ``remediation`` only gives the cause."""
-        return isinstance(self.fix, Proposal) and self.fix.is_decision
+    def key(self) -> str:
+        """Return the name by which a fix refers to the finding."""
+        return f"{self.rule} {self.object}: {self.message}"
+
+    @property
+    def needs_action(self) -> bool:
+        """True for an error or a warning."""
+        return self.severity in (ERROR, WARNING)
 
     @property
     def remediation(self) -> str:
@@ -711,13 +719,12 @@ def is_failing(rule: str, severity: str, fail_on: str) -> bool:
     return severity in FAIL_ON[fail_on] or (rule, severity) == (UNRENDERED, ERROR)
 
 
-def failing_rules(findings: Table, fail_on: str) -> set[str]:
+def failing_rules(findings: Iterable[Finding], fail_on: str) -> set[str]:
     """Return the rules of the findings that fail the command under *fail_on*."""
-    pairs = zip(findings.columns["rule"], findings.columns["severity"], strict=True)
-    return {rule for rule, severity in pairs if is_failing(rule, severity, fail_on)}
+    return {finding.rule for finding in findings if is_failing(finding.rule, finding.severity, fail_on)}
 
 
-def has_failing_finding(findings: Table, fail_on: str) -> bool:
+def has_failing_finding(findings: Iterable[Finding], fail_on: str) -> bool:
     """Return True if any finding fails the command under *fail_on*."""
     return bool(failing_rules(findings, fail_on))
 
@@ -754,19 +761,36 @@ def rank_findings(findings: Iterable[Finding]) -> list[Finding]:
     return sorted(findings, key=rank)
 
 
-def findings_table(findings: Iterable[Finding], *, by_rule: bool = True) -> Table:
-    """Build the table ``findings``, sorted by severity.
+def findings_table(findings: Iterable[Finding], fixes: Table, *, by_rule: bool = True) -> Table:
+    """Build the table ``findings``, sorted by severity. It reads the table *fixes* only once it is read itself.
 
     Within a severity, rows are ranked by damage and rule if *by_rule* is set, and otherwise keep their order.
     """
-    if by_rule:
-        findings = rank_findings(findings)
-    return FINDINGS.table(map(_row, sorted(findings, key=lambda finding: SEVERITIES.index(finding.severity))))
+    ordered = sorted(rank_findings(findings) if by_rule else findings, key=lambda item: SEVERITIES.index(item.severity))
+
+    def build() -> Table:
+        by_finding = index_fixes(fixes)
+        return FINDINGS.table(_row(finding, by_finding.get(finding.key)) for finding in ordered)
+
+    return FINDINGS.deferred(build)
 
 
-def _row(finding: Finding) -> dict[str, Any]:
-    row = {
-        column.name: getattr(finding, column.name) for column in FINDINGS.columns if column not in IMPORTANCE_COLUMNS
+def index_fixes(fixes: Table) -> dict[str, Fix]:
+    """Return the first of *fixes* for each finding, by its key. An action takes precedence over ``No fix``."""
+    by_finding: dict[str, Fix] = {}
+    for fix in sorted(list_fixes(fixes), key=lambda fix: fix.label is Label.NO_FIX):
+        for subject in fix.subjects:
+            by_finding.setdefault(subject, fix)
+    return by_finding
+
+
+def _row(finding: Finding, fix: Fix | None) -> dict[str, Any]:
+    row = finding.rating.cells | {
+        "cause": f"{finding.cause[0]} {qualified_name(finding.cause)}" if finding.cause else "",
+        "message": finding.full_message,
+        "downtime_s": finding.downtime.after_s if finding.downtime else None,
+        "fix": fix.text.removesuffix(".") if fix else "",
+        "fix_label": str(fix.label) if fix else "",
     }
-    row["cause"] = f"{finding.cause[0]} {qualified_name(finding.cause)}" if finding.cause else ""
-    return row | {"message": finding.full_message, "fix": finding.remediation} | finding.rating.cells
+    names = (column.name for column in FINDINGS.columns if column.name not in row)
+    return row | {name: getattr(finding, name) for name in names}

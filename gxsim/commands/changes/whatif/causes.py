@@ -1,16 +1,23 @@
 """Find the causes and the victims of the outages that a change brings about."""
 
-from typing import NamedTuple
+from dataclasses import replace
+from typing import TYPE_CHECKING, NamedTuple
 
+from gxsim.analysis.advice.adviser import Adviser
+from gxsim.analysis.drain.blockers import Obstacle
+from gxsim.analysis.drain.impacts import find_obstacle_impact
 from gxsim.analysis.outage.effects import Effect
 from gxsim.analysis.outage.find_impacts import find_impacts
-from gxsim.analysis.outage.impact import Impact, is_route
+from gxsim.analysis.outage.impact import Impact, is_route, object_ref
+from gxsim.analysis.outage.impact_classes import ImpactClassifier
 from gxsim.analysis.remediation.proposal import Proposal
 from gxsim.analysis.runs.reschedule import pods_on_nodes
 from gxsim.analysis.targets.judge import Judge, Judgement
 from gxsim.analysis.targets.mechanisms import Mechanism
 from gxsim.analysis.targets.root_causes import JudgedFailure, RootCause, find_root_causes, find_workload
-from gxsim.commands.changes.whatif.whatif import WhatIf
+from gxsim.analysis.targets.severe_harm import SevereHarm, classify_severe_harm
+from gxsim.commands.changes.review.finding_stakes import DRAIN_RULE, find_subject
+from gxsim.commands.changes.review.findings import ERROR, NO_ENDPOINT, NOT_READY, Finding
 from gxsim.kube.state import pod_workload_key
 from gxsim.model.base.object_ref import ObjectRef
 from gxsim.model.spec.suite import Disruption
@@ -19,6 +26,10 @@ from gxsim.simulation.dependencies.propagation import FAILS, MAY_FAIL, propagate
 from gxsim.simulation.reasons import Reason, ReasonCode
 from gxsim.simulation.results.pod_reasons import volume_blocker
 
+if TYPE_CHECKING:
+    from gxsim.commands.changes.whatif.whatif import WhatIf
+
+POOL_SUBJECT, ORDER_SUBJECT = "node pools", "other orders"  # of the fixes that belong to no finding
 MOVE_DATA = "move its data to a volume on another node before you remove {node}"
 
 
@@ -29,7 +40,86 @@ class LostVolumeCause(NamedTuple):
     proposal: Proposal
 
 
-def explain_lost_volume(result: WhatIf, workload: ObjectRef) -> LostVolumeCause | None:
+class ChangeCauses:
+    """Traces the findings of *result* to what the change does, in the cluster ``before`` and ``after`` it."""
+
+    def __init__(self, result: "WhatIf"):
+        assert result.review.acceptance is not None
+        self._result, self.after = result, result.review.acceptance.judge
+        # What is down after the change has no pods there, and so neither Services nor clients that show its reach.
+        self.before = Judge(self.after.suite, ImpactClassifier(result.before.case, result.before.state))
+
+    def choose_judge(self, subject: ObjectRef) -> Judge:
+        """Return the judge of the side on which *subject* has workloads, preferring the old one."""
+        return self.before if self.before.applications.workloads(subject) else self.after
+
+    def with_old_workloads(self, finding: Finding) -> Finding:
+        """Give the outage *finding* its workloads before the change. A Service for a role may have no pod left."""
+        if not (finding.is_symptom and finding.rule == NO_ENDPOINT):
+            return finding
+        workloads = self.before.applications.workloads(object_ref(finding.object, SERVICE))
+        return replace(finding, workloads=tuple(workloads) or finding.workloads)
+
+    def list_obstacles(self, finding: Finding) -> list[Impact]:
+        """Return the harmful obstacles that *finding* stands for, if it is about the drain of a removed node."""
+        if finding.rule != DRAIN_RULE or finding.is_symptom:
+            return []
+        rows = (row for row in self._result.difference.drain_obstacles.typed_rows() if row["node"] == finding.object)
+        impacts = (find_obstacle_impact(self._result.before.state, Obstacle(**row)) for row in rows)
+        harmful = [impact for impact in impacts if impact.is_harm and not impact.missing_pods]
+        if finding.severity != ERROR:  # its other side effects are left to -v
+            harmful = [impact for impact in harmful if impact.loses_files]
+        return list(map(self.before.classifier.classify_impact, harmful))
+
+    def find_lost_volume(self, finding: Finding) -> LostVolumeCause | None:
+        """Explain *finding* if it is about a pod that does not start because its volume was on a removed node."""
+        if finding.rule != NOT_READY:
+            return None
+        judge = self.choose_judge(find_subject(self.before, finding))
+        return explain_lost_volume(self._result, find_subject(judge, finding))
+
+    def find_erased_volume(self, obstacle: Impact) -> LostVolumeCause | None:
+        """Explain *obstacle* if its pod loses its data with a volume on a removed node."""
+        if classify_severe_harm(self.before.classifier.state, obstacle) is not SevereHarm.LOST_DATA:
+            return None
+        return explain_lost_volume(self._result, find_workload(self.before, obstacle.object))
+
+    def propose(self, finding: Finding, adviser: Adviser) -> Proposal | str:
+        """Return the fix for the cause of *finding*, or else that of its rule."""
+        if lost := self.find_lost_volume(finding):
+            return lost.proposal
+        if is_eviction(finding) and finding.needs_action:
+            return adviser.propose(explain_eviction(self.before, finding.impacts[0])[1])[0]
+        return finding.fix
+
+    def propose_for_obstacle(self, obstacle: Impact, adviser: Adviser) -> Proposal:
+        """Return the fix for one of ``list_obstacles``."""
+        lost = self.find_erased_volume(obstacle)
+        return lost.proposal if lost else adviser.propose(obstacle)[0]
+
+
+def name_obstacle(impact: Impact) -> str:
+    """Return the key by which a fix refers to the obstacle *impact*."""
+    assert impact.obstacle is not None
+    return f"{impact.obstacle.node} {impact.obstacle.pod}: {impact.obstacle.cause}"
+
+
+def get_downtime_s(finding: Finding) -> float:
+    """Return how long the object of *finding* is down, or 0."""
+    return finding.downtime_s or max((impact.downtime_s or 0.0 for impact in finding.impacts), default=0.0)
+
+
+def lacks_dependency(finding: Finding) -> bool:
+    """Return True for the outage of something that keeps its own pods. Only a direct outage has a weight."""
+    return finding.is_symptom and get_downtime_s(finding) > 0 and not finding.weight
+
+
+def is_eviction(finding: Finding) -> bool:
+    """Return True for an outage that begins when a drain evicts the object's own pods."""
+    return finding.is_symptom and finding.failure is Disruption.DRAIN and not lacks_dependency(finding)
+
+
+def explain_lost_volume(result: "WhatIf", workload: ObjectRef) -> LostVolumeCause | None:
     """Explain a pod of *workload* whose local volume is on a node that *result* removes. Return None for none."""
     state = result.before.state
     removed = [row for name, row in state.node_index.items() if name not in result.after.state.node_index]

@@ -17,4 +17,4 @@ def test_the_next_command_follows_the_first_risk(tmp_path, others, first, expect
     web = b.deployment("shop/web", 1, pod_spec={"nodeSelector": {"disk": "ssd"}})
     nodes = [b.node("a", cpu="4", labels={"disk": "ssd"}), b.node("b", cpu="8")]
     answer = render(gxsim.check(b.write_yaml(tmp_path / "c.yaml", [*nodes, web, b.service("shop/web"), *others])))
-    assert (answer.risks[0].name, list(answer.next_command)) == (first, expected)
+    assert (answer.risks[0].name, list(answer.foot.next_step.command.arguments)) == (first, expected)

@@ -62,15 +62,15 @@ def test_a_noisy_rule_hides_no_other(check):
     checked = check(*(builders.node(f"n{n}") for n in range(20)), *noise, agent)
     text = screen(checked)
     assert_fits_screen(text)
-    assert "Security: 1 warning, for agent" in text
+    assert "security: 1 warning" in text
 
 
 def test_one_fix_closes_all_escalation_paths(check):
     workloads = [security.deployment(name) for name in ("shop/web", "ops/admin")]
     grants = [security.binding("ops/admin", "cluster-admin"), *security.granted("shop/web", "ops", "create pods/exec")]
-    first_fix = render(check(*workloads, *grants)).fixes[0].text
-    assert "admin-cluster-admin" in first_fix
-    assert "2 paths" in first_fix
+    [block] = render(check(*workloads, *grants)).blocks
+    assert "admin-cluster-admin" in block.fixes[0].text
+    assert "2 paths" in block.title
 
 
 @pytest.mark.slow
@@ -81,7 +81,7 @@ def test_fits_the_screen(name):
         pytest.skip("the snapshots are not beside this checkout")
     checked = gxsim.check(name if name == "gx" else path)
     assert_fits_screen(screen(checked))
-    assert [risk.title for risk in risks(checked) if not (risk.why and risk.fix)] == []
+    assert [risk.title for risk in risks(checked) if not (risk.why and risk.fixes)] == []
 
 
 @pytest.mark.slow
@@ -121,8 +121,8 @@ def test_a_crash_loop_in_a_tool_precedes_an_outage_and_names_its_pod(check):
         check(*snapshot(*NODES, *ADD_ON, *crashing, *running(deployment("shop/web"), "a"), service("shop/web")))
     )
     assert (first.name, second.name) == ("monitoring/prometheus", "shop/web")
-    assert "12 times" in first.why
-    assert f"kubectl logs --previous -n monitoring {pod['metadata']['name']}" in first.fix
+    assert "12 restarts" in first.why
+    assert f"kubectl logs --previous {pod['metadata']['name']} -c main" in first.fixes[0].text
 
 
 def test_an_outage_of_a_small_cluster_has_its_duration(check):
@@ -173,4 +173,4 @@ def test_a_stalling_rollout_is_named_unless_it_has_a_block(check, others, is_nam
         objects += [service(f"shop/app{number}"), pdb(f"shop/app{number}", minAvailable=number + 1)]
     answer = render(check(*snapshot(*NODES, *large, *ADD_ON, *objects)))
     assert ("the next rollout stalls" in screen(answer)) is not is_named
-    assert ("Rollouts that can stall: shop/web." in screen(answer)) is is_named
+    assert ("The next rollout of shop/web can stall." in screen(answer)) is is_named

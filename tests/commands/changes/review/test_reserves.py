@@ -102,9 +102,9 @@ def test_bench_names_a_pool_that_the_average_hides(replicas, expect, hidden):
     result = bench(replicas, *expect)
     assert result.passed
     assert [level.pool_name for level in result.measured[0].hidden_pools] == hidden
-    assert any("pool apps" in fact for fact in render(result).facts) == bool(hidden)
+    assert any("pool apps" in fact for fact in render(result).foot.checked) == bool(hidden)
 
 
 def test_lose_says_that_it_ignores_a_reserve():
     result = gxsim.lose(cluster(3), "apps-0", suite=suite("cpu_percent(apps) < 10"), advise=False)
-    assert any("cpu_percent(apps) < 10" in caveat for caveat in render(result).caveats)
+    assert any("cpu_percent(apps) < 10" in caveat for caveat in render(result).foot.not_checked)

@@ -1,21 +1,21 @@
 """The report of ``gxsim check``: its errors and warnings as risks, most important first."""
 
 from collections import defaultdict
-from collections.abc import Hashable, Iterator, Sequence
+from collections.abc import Iterator, Sequence
 
-from gxsim.analysis.advice.adviser import Adviser
+from gxsim.analysis.base.fix_table import list_fixes
 from gxsim.analysis.base.verdict import Verdict
 from gxsim.analysis.targets.assessment import Assessment
 from gxsim.analysis.targets.stakes import Urgency
 from gxsim.analysis.targets.tiers import Tier
 from gxsim.commands.changes.check.check import CheckResult
-from gxsim.commands.changes.check.failure_causes import assess_failures
 from gxsim.commands.changes.check.report.risks import FindingRisk, list_risks
-from gxsim.commands.changes.review.findings import ACCEPTED, ERROR, UNRENDERED, WARNING, Finding
+from gxsim.commands.changes.review.findings import ACCEPTED, ERROR, UNRENDERED, WARNING
 from gxsim.commands.changes.review.report.findings import (
     count_severities,
     findings_grid,
     format_headline,
+    format_location,
     idle_exceptions,
     name_suites,
     suite_document,
@@ -26,17 +26,18 @@ from gxsim.commands.changes.review.report.unrendered import name_releases, unren
 from gxsim.kube.state import ClusterState, pod_workload_key
 from gxsim.model.base.notes import CAPACITY_NOT_JUDGED, GapReason
 from gxsim.report.capacity.names import MAX_TWO_LINES, first_that_fits, join_names
-from gxsim.report.common.advice import as_sentence
-from gxsim.report.common.answer import Answer, Detail, Essential, FixLine
+from gxsim.report.common.answer import Answer, Essential
 from gxsim.report.common.assumed import assumed_caveats
+from gxsim.report.common.block import Block, Foot, NextStep
 from gxsim.report.common.document import tables_document
 from gxsim.report.common.risk import Risk, split_risks
 from gxsim.report.common.risk_list import RiskList
 from gxsim.report.common.short_node_names import with_short_node_names
-from gxsim.report.failures.arrange_risks import arrange_risks
+from gxsim.report.failures.arrange_risks import merge_risks
 from gxsim.report.failures.cause_headlines import describe_leading_failures, name_lose_target
 from gxsim.report.failures.risks import GENERATED_SUFFIX
 from gxsim.report.text.grid import Grid, Heading, row
+from gxsim.util.sentences import Option, Sentence, gxsim_command
 from gxsim.util.units import counted
 
 # What is found in spite of these gaps still holds.
@@ -48,56 +49,45 @@ ONLY_HIDE_FINDINGS = (
     GapReason.UNKNOWN_CONTROLLER,
 )
 MAX_ROLLOUT_NAMES_WIDTH = 72
-SHARED_NODES = "The node counts of these fixes may overlap; gxsim size gives the total."
-
-Group = list[Finding]  # findings that share a root cause, worst first
 
 
-def check_answer(checked: CheckResult, *, try_fixes: bool = True) -> Answer:
-    """Report the errors and warnings of *checked* as risks."""
-    assert checked.acceptance is not None
-    judge = checked.acceptance.judge
-    causes = _group_by_root_cause(checked.all_findings)
-    failures = assess_failures(judge, checked.node_damages, checked.all_findings, checked.namespace)
-    ranked = list_risks(checked, failures, causes)
-    problems = [group[0] for group in causes if group[0].severity in (ERROR, WARNING)]
+def check_answer(checked: CheckResult, *, with_fixes: bool = True) -> Answer:
+    """Report the errors and warnings of *checked* as risks. A headline alone needs no fixes, whose trials take time."""
+    failures = checked.problems.failures
+    state = failures.judge.classifier.state
+    ranked = list_risks(checked, list_fixes(checked.fixes) if with_fixes else ())
     scope = counted(checked.workloads, "workload") + (f" in {checked.namespace}" if checked.namespace else "")
-    accepted = [group[0] for group in causes if group[0].severity == ACCEPTED]
-    counts = count_severities([*(item.finding for item in ranked), *accepted])
     headline = _headline(checked, failures, ranked) if ranked else f"No errors or warnings in {scope}."
     bound = ""
     if checked.is_unseen and checked.verdict is Verdict.UNKNOWN:
         seen = f"Only {scope} checked" if checked.workloads else "No workload was checked"
         headline, bound = f"{seen}: {name_releases(checked.unrendered)} could not be rendered.", f"{seen}."
-    elif problems and checked.gaps and all(gap.reason in ONLY_HIDE_FINDINGS for gap in checked.gaps):
+    elif ranked and checked.gaps and all(gap.reason in ONLY_HIDE_FINDINGS for gap in checked.gaps):
         bound = with_accepted_risks(headline, checked.all_findings)
-    facts = [f"In total: {counts}."] if counts else []
-    facts += [Essential(f"{CAPACITY_NOT_JUDGED}.")] if checked.has_assumed_nodes and checked.workloads else []
-    facts += [*name_suites(checked.suite), *idle_exceptions(checked.exceptions)]
-    is_gap_reported = any(finding.rule == UNRENDERED for finding in problems) or any(
-        gap.reason is GapReason.UNRENDERED for gap in checked.gaps
-    )
-    risks, fixes = [item.risk for item in ranked], _describe_best_cut(checked, ranked)
+    risks, more = [item.risk for item in ranked], []
     if checked.verdict is Verdict.UNKNOWN and any(gap.reason is GapReason.UNRENDERED for gap in checked.gaps):
         # The gaps already say how to render each release.
         risks = [item.risk for item in ranked if item.finding.rule != UNRENDERED]
-        fixes.append(FixLine("To accept releases that are not rendered, add --allow-unrendered."))
-    arranged = arrange_risks(risks, Adviser(judge), try_fixes=try_fixes)
-    facts += [*map(Essential, arranged.notes), *_describe_shared_nodes(arranged.risks)]
-    facts += _describe_stalling_rollouts(checked, ranked, arranged.risks)
+        more.append(Sentence("To accept releases that are not rendered, add ", Option("--allow-unrendered"), "."))
+    risks = merge_risks(risks)
     answer = Answer(
         verdict=checked.verdict,
         headline=with_accepted_risks(headline, checked.all_findings),
         bound=bound,
-        risks=arranged.risks,
-        facts=facts,
-        fixes=fixes,
-        next_command=_next_command(checked, ranked[0], judge.classifier.state) if ranked else [],
-        caveats=[
-            *assumed_caveats(_find_deciding(ranked).finding.assumption if ranked else None),
-            *unrendered_caveat(() if is_gap_reported else checked.unrendered),
-            *(f"{text}." for text in checked.unknown if text not in (CAPACITY_NOT_JUDGED, *checked.access_gaps)),
-        ],
+        risks=risks,
+        blocks=_list_best_cut(checked) if ranked and ranked[0].risk.tier is Tier.SECURITY else (),
+        foot=Foot(
+            checked=[
+                *_count_findings(checked, ranked, scope),
+                *_describe_stalling_rollouts(checked, ranked, risks),
+                *idle_exceptions(checked.exceptions),
+                *name_suites(checked.suite),
+            ],
+            assumed=assumed_caveats(_find_deciding(ranked).finding.assumption if ranked else None),
+            not_checked=list(_list_gaps(checked)),
+            more=more,
+            next_step=_choose_next_step(checked, ranked[0], state) if ranked else None,
+        ),
         details=lambda: _detail_grids(checked),
         document=lambda: tables_document(
             "CheckResult",
@@ -115,7 +105,23 @@ def check_answer(checked: CheckResult, *, try_fixes: bool = True) -> Answer:
         reports_baseline=True,
         is_namespace_filtered=True,
     )
-    return with_short_node_names(answer, judge.classifier.state)
+    return with_short_node_names(answer, state)
+
+
+def _count_findings(checked: CheckResult, ranked: Sequence[FindingRisk], scope: str) -> list[str]:
+    """Count the errors and warnings by their causes, and the accepted findings by their objects."""
+    accepted = {(item.rule, item.object): item for item in checked.all_findings if item.severity == ACCEPTED}
+    counts = count_severities([*(item.finding for item in ranked), *accepted.values()])
+    return [f"gxsim checked {scope}, and found {counts}."] if counts else []
+
+
+def _list_gaps(checked: CheckResult) -> Iterator[str]:
+    if checked.has_assumed_nodes and checked.workloads:
+        yield Essential(f"{CAPACITY_NOT_JUDGED}.")
+    has_finding = any(finding.rule == UNRENDERED and finding.needs_action for finding in checked.all_findings)
+    if not (has_finding or any(gap.reason is GapReason.UNRENDERED for gap in checked.gaps)):
+        yield from unrendered_caveat(checked.unrendered)
+    yield from (f"{text}." for text in checked.unknown if text not in (CAPACITY_NOT_JUDGED, *checked.access_gaps))
 
 
 def _find_deciding(ranked: Sequence[FindingRisk]) -> FindingRisk:
@@ -158,36 +164,30 @@ def _find_failure(ranked: Sequence[FindingRisk]) -> FindingRisk | None:
     return next((item for item in failures if not item.risk.stake.is_minor or item is ranked[0]), None)
 
 
-def _next_command(checked: CheckResult, first: FindingRisk, state: ClusterState) -> list[str]:
+def _choose_next_step(checked: CheckResult, first: FindingRisk, state: ClusterState) -> NextStep | None:
     """Suggest the command that says more about the *first* risk, if one does. Assumed nodes have no names."""
     if checked.has_assumed_nodes:
-        return []
+        return None
     cause, subject = first.risk.root_cause, str(first.risk.subject)
-    if cause is not None and cause.failed:
-        return ["lose", name_lose_target(cause)]
-    if first.finding.failed_node:
-        return ["lose", first.finding.failed_node]
+    if target := name_lose_target(cause) if cause is not None and cause.failed else first.finding.failed_node:
+        return NextStep("See what that failure stops", gxsim_command("lose", target))
     if first.risk.stake.urgency is Urgency.BLOCKS_ANY_DRAIN:
         pods = (pod for pod in state.bound_pods().tolist() if pod_workload_key(state, pod) == subject)
-        pod = next(pods, None)
-        return [] if pod is None else ["drain", state.node_name(int(state.pod_node[pod]))]
-    is_pending = any(pod_workload_key(state, pod) == subject for pod in state.pending_pods())
-    return ["explain", subject] if is_pending else []
+        node = next((state.node_name(int(state.pod_node[pod])) for pod in pods), None)
+        return NextStep("Simulate a drain that is blocked", gxsim_command("drain", node)) if node else None
+    if any(pod_workload_key(state, pod) == subject for pod in state.pending_pods()):
+        return NextStep("See why no node takes the pod", gxsim_command("explain", subject))
+    return None
 
 
-def _describe_best_cut(checked: CheckResult, ranked: Sequence[FindingRisk]) -> list[FixLine]:
-    """Word the one change that closes several paths to cluster-admin. It is left to ``-v`` beside other risks."""
+def _list_best_cut(checked: CheckResult) -> list[Block]:
+    """Return a block on the one step that several paths to cluster-admin share."""
     cut = checked.best_cut
     if cut is None or cut.workloads < 2:
         return []
-    text = as_sentence(f"{cut.advice} (closes {counted(cut.workloads, 'path')} to cluster-admin)")
-    return [FixLine(text if ranked[0].risk.tier is Tier.SECURITY else Detail(text))]
-
-
-def _describe_shared_nodes(risks: Sequence[Risk]) -> list[str]:
-    """Say that the new nodes of several blocks do not add up, because each fix was found alone."""
-    with_nodes = [risk for risk in RiskList.of(risks).blocks if risk.proposal and risk.proposal.new_nodes]
-    return [Essential(SHARED_NODES)] if len(with_nodes) > 1 else []
+    title = f"{counted(cut.workloads, 'path')} to cluster-admin: they share one step"
+    why = "Each of these workloads needs that step to escalate."
+    return [Block(title=title, why=why, fixes=[cut.fix], place=format_location(cut.file, cut.line))]
 
 
 def _describe_stalling_rollouts(
@@ -201,22 +201,11 @@ def _describe_stalling_rollouts(
         return []
     stalls.sort(key=lambda finding: finding.rating.rank)
     names = join_names([finding.object for finding in stalls], MAX_ROLLOUT_NAMES_WIDTH)
-    return [Essential(f"Rollouts that can stall: {names}.")]
-
-
-def _group_by_root_cause(findings: Sequence[Finding]) -> list[Group]:
-    """Group errors and warnings by root cause, and all remaining *findings* by severity, rule and object."""
-    groups = defaultdict[Hashable, Group](list)
-    for finding in findings:
-        if finding.root_cause is not None and finding.severity in (ERROR, WARNING):
-            groups[finding.root_cause].append(finding)
-        else:
-            groups[finding.severity, finding.rule, finding.object].append(finding)
-    return list(groups.values())
+    return [Essential(f"The next rollout of {names} can stall.")]
 
 
 def _detail_grids(checked: CheckResult) -> Iterator[Grid]:
-    yield findings_grid(checked.all_findings)
+    yield findings_grid(checked.all_findings, checked.fixes)
     yield table_grid(checked.not_restartable, "Pods that cannot be recreated", "pod", "stage", "field")
     yield _single_points_grid(checked)
     yield table_grid(checked.escalation_paths, "Paths to cluster-admin", "workload", "step", "how")
@@ -261,7 +250,7 @@ def _pod_security_grid(checked: CheckResult) -> Grid:
     return Grid(
         name=checked.pod_security.name,
         title="Pod Security violations",
-        legend="-o csv --table pod_security lists every workload and field.",
+        legend=Sentence("Add ", Option("-o", "csv"), " ", Option("--table", "pod_security"), " for all fields."),
         columns=(Heading("Level"), Heading("Check"), Heading("Workloads", numeric=True), Heading("Example")),
         rows=tuple(row(*key, str(len(names)), names[0]) for key, names in sorted(workloads.items())),
     )

@@ -6,14 +6,13 @@ from math import inf
 from typing import NamedTuple
 
 from gxsim.commands.changes.diff.diff import DiffResult
-from gxsim.commands.changes.diff.finding_order import order_findings
+from gxsim.commands.changes.diff.finding_order import order_by_cause, order_findings
 from gxsim.commands.changes.review.base.edits import pod_spec_path
 from gxsim.commands.changes.review.base.object_changes import ChangeType, FieldChange, ObjectChange
 from gxsim.commands.changes.review.findings import (
     ACCEPTED,
     CLUSTER,
     ERROR,
-    SEVERITIES,
     UNRENDERED,
     Downtime,
     Finding,
@@ -75,7 +74,7 @@ def changes_grid(review: DiffResult, *, is_complete: bool) -> Grid:
                 rows.append(_merged_row(merged))
         if is_complete or len(rows) <= MAX_ROWS:
             break
-    columns = (Heading(""), Heading("Change", keep_if_constant=True))
+    columns = (Heading(""), Heading("Changed object", keep_if_constant=True))
     return Grid(name=CHANGES_TABLE, title="Changes", columns=columns, rows=tuple(rows))
 
 
@@ -105,10 +104,10 @@ def _merged_row(entries: Sequence[ChangeRow]) -> tuple[Cell, ...]:
 
 def _object_row(key: Key | None, change: ObjectChange | None, findings: Sequence[Finding]) -> tuple[Cell, ...]:
     """Build the row that introduces a changed object: ``+``, ``~`` or ``-``, then its kind, name, file and line."""
-    return row(SIGNS[change.action if change else ChangeType.UPDATE], describe_object(key, change, findings))
+    return row(SIGNS[change.action if change else ChangeType.UPDATE], _describe_object(key, change, findings))
 
 
-def describe_object(key: Key | None, change: ObjectChange | None, findings: Sequence[Finding]) -> str:
+def _describe_object(key: Key | None, change: ObjectChange | None, findings: Sequence[Finding]) -> str:
     """Name the changed object *key*, with the file and line of the first of its *findings* or else of its *change*."""
     sources: list[Finding | ObjectChange] = [*findings, change] if change else [*findings]
     location = next((format_location(source.file, source.line) for source in sources if source.file), "")
@@ -127,20 +126,21 @@ def _field_rows(change: ObjectChange, findings: Sequence[Finding], limit: int) -
     return [row("", Cell(f"{INDENT}{text}", "quiet")) for text in texts]
 
 
-def format_field(kind: str, field: FieldChange) -> str:
-    """Format a changed *field* of an object of *kind*, as in ``containers[0].image: web:1 → web:2``.
-
-    The path starts at the pod spec or the spec.
-    """
-    path = field.path
+def name_field(kind: str, field: FieldChange) -> str:
+    """Return the path of a *field* of an object of *kind*, from its pod spec or its spec."""
     for prefix in (pod_spec_path(kind), ("spec",)):
-        if prefix and len(path) > len(prefix) and path[: len(prefix)] == prefix:
-            path = path[len(prefix) :]
-            break
+        if prefix and len(field.path) > len(prefix) and field.path[: len(prefix)] == prefix:
+            return dotted_path(field.path[len(prefix) :])
+    return dotted_path(field.path)
+
+
+def format_field(kind: str, field: FieldChange) -> str:
+    """Format a changed *field* of an object of *kind*, as in ``containers[0].image: web:1 → web:2``."""
+    name = name_field(kind, field)
     if field.old or field.new:
-        return f"{dotted_path(path)}: {field.old or '(none)'} → {field.new or '(none)'}"
+        return f"{name}: {field.old or '(none)'} → {field.new or '(none)'}"
     outcome = {ChangeType.ADD: "added", ChangeType.UPDATE: "changed", ChangeType.REMOVE: "removed"}[field.action]
-    return f"{dotted_path(path)}: {outcome}"
+    return f"{name}: {outcome}"
 
 
 def _finding_rows(findings: Sequence[Finding], limit: int | None) -> Rows:
@@ -152,7 +152,7 @@ def _finding_rows(findings: Sequence[Finding], limit: int | None) -> Rows:
         return _complete_rows(findings)
     shown = findings if len(findings) <= limit + 1 else findings[:limit]
     # A Service and its quorum often share a name, and then read the same.
-    lines = dict.fromkeys((finding.severity, _consequence(finding, is_brief=True)) for finding in edits_first(shown))
+    lines = dict.fromkeys((finding.severity, _consequence(finding, is_brief=True)) for finding in order_by_cause(shown))
     rows = [row(LEVELS[severity], f"{INDENT}{text}") for severity, text in lines]
     if hidden := findings[len(shown) :]:
         rows.append(row(LEVELS[hidden[0].severity], Cell(f"{INDENT}… plus {count_severities(hidden)} (-v)", "quiet")))
@@ -161,7 +161,7 @@ def _finding_rows(findings: Sequence[Finding], limit: int | None) -> Rows:
 
 def _complete_rows(findings: Sequence[Finding]) -> Rows:
     by_rule = defaultdict[tuple[str, str], list[Finding]](list)
-    for finding in edits_first(findings):
+    for finding in order_by_cause(findings):
         by_rule[finding.severity, finding.rule].append(finding)
     rows: Rows = []
     for (severity, _), repeats in by_rule.items():
@@ -189,11 +189,11 @@ def _consequence(finding: Finding, *, is_brief: bool) -> str:
 
 
 def describe_downtime(downtime: Downtime) -> str:
-    """Return a phrase such as ``losing worker-3 takes it down for ~6m (was none)``."""
+    """Return a phrase such as ``down for ~6m if worker-3 fails``."""
     failure, before_s, after_s = downtime
     duration = "until repair" if after_s == inf else f"for {approximate_duration(after_s)}"
-    before = "new" if before_s is None else f"was {approximate_duration(before_s)}"
-    return f"losing {failure} takes it down {duration} ({before})"
+    before = f" (before the change: {approximate_duration(before_s)})" if before_s else ""
+    return f"down {duration} if {failure} fails{before}"
 
 
 def _shorten(finding: Finding, text: str, *, is_implied: bool) -> str:
@@ -206,8 +206,3 @@ def _shorten(finding: Finding, text: str, *, is_implied: bool) -> str:
         subject = "" if is_implied else f"{finding.object}: "
         return f"{subject}{finding.problem}: {short_refusal(finding.why)}"
     return min(text, finding.summary, key=len)
-
-
-def edits_first(findings: Sequence[Finding]) -> list[Finding]:
-    """Sort the findings of the rule ``replicas`` before the others of their severity."""
-    return sorted(findings, key=lambda finding: (SEVERITIES.index(finding.severity), finding.rule != "replicas"))

@@ -7,16 +7,15 @@ from itertools import islice
 from math import inf
 from typing import Any
 
+from gxsim.analysis.base.fix_table import Fix, list_fixes, select_fixes
 from gxsim.analysis.base.verdict import Verdict
 from gxsim.analysis.inputs.input_summary import InputSummary
 from gxsim.commands.changes.diff.diff import DiffResult
-from gxsim.commands.changes.diff.finding_order import find_lead, order_findings
-from gxsim.commands.changes.diff.report.change_risks import list_change_risks
+from gxsim.commands.changes.diff.finding_order import ANY_RESTART, find_lead
+from gxsim.commands.changes.diff.report.cause_blocks import CauseBlock, list_cause_blocks
 from gxsim.commands.changes.diff.report.changes_table import (
     CHANGES_TABLE,
-    MAX_REPEATS,
     changes_grid,
-    edits_first,
     format_field,
 )
 from gxsim.commands.changes.diff.report.comment import format_acceptance, format_comment
@@ -41,13 +40,12 @@ from gxsim.commands.changes.review.report.findings import (
     format_headline,
     format_location,
     idle_exceptions,
-    keep_on_screen,
     name_suites,
     suite_document,
     table_grid,
-    top_fixes,
     with_accepted_risks,
 )
+from gxsim.commands.changes.review.report.unchecked import describe_unchecked
 from gxsim.commands.changes.review.report.unrendered import name_releases, unrendered_caveat, unrendered_document
 from gxsim.commands.changes.review.suite.expectation_rules import AS_BEFORE, HOLDS, NO_OBJECT, UNDECIDED
 from gxsim.loader.render.placeholders import ABOUT_PLACEHOLDERS
@@ -55,8 +53,9 @@ from gxsim.model.base.notes import ASSUMED, CAPACITY_NOT_JUDGED
 from gxsim.model.k8s.names import namespace_in
 from gxsim.report.capacity.placement import moves_grids, totals_by_node_grid
 from gxsim.report.capacity.scale_down import drift_facts, drift_grids
-from gxsim.report.common.answer import Answer, Detail, Essential, FixLine
+from gxsim.report.common.answer import Answer, Detail, Essential
 from gxsim.report.common.assumed import assumed_caveats
+from gxsim.report.common.block import Foot
 from gxsim.report.common.caveats import notes_grid
 from gxsim.report.common.cost import cost_lines
 from gxsim.report.common.document import tables_document
@@ -70,8 +69,10 @@ from gxsim.report.text.name_lists import current_name_lists, use_name_lists
 from gxsim.util.units import counted
 
 MAX_NAMED = 3
+MAX_BLOCKS = 4  # the table of changes has the other findings
 ROLLOUT_RULES = ("refused", "no-endpoint", "not-ready", "held", "duplicate", NOT_JUDGED, UNRENDERED)
 STOPPED_STATES = (("replicas", "0"), ("pod-security", "refused"))  # rule, and state after the change
+VERBS = {ChangeType.ADD: "adds", ChangeType.UPDATE: "edits", ChangeType.REMOVE: "removes"}
 DRIFT_TITLES = ("different", "only in the manifests", "only in the snapshot")
 
 
@@ -79,30 +80,16 @@ def diff_answer(review: DiffResult, namespace: str = "", *, is_complete: bool = 
     """Report what a change does to *namespace*, or to the whole cluster. *is_complete* lists every finding in full."""
     is_complete = is_complete or current_name_lists().is_complete
     scoped = review.in_namespace(namespace)
+    causes = list_cause_blocks(scoped)[: None if is_complete else MAX_BLOCKS]
     drift, pools = _drift(review, namespace), (scoped.new_nodes, scoped.pool_refusals)
     is_unsafe = scoped.verdict.is_error and scoped.verdict is not Verdict.DATA_LOSS
     return Answer(
         verdict=scoped.verdict,
         status="UNSAFE" if is_unsafe else "",
         headline=with_accepted_risks(_headline(scoped, namespace), scoped.all_findings),
-        table=changes_grid(scoped, is_complete=is_complete),
-        facts=[
-            fact
-            for fact in (
-                _plan(scoped),
-                *describe_objectives(scoped.objectives),
-                _rollout(scoped),
-                *(Detail(f"To avoid the downtime: {fix}.") for fix in scoped.downtime_fixes[:1]),
-                _side_effects(scoped),
-                *drift_facts(scoped.drifted_nodes),
-                *pool_facts(*pools, with_price=False),
-                *_cost(scoped),
-                *name_suites(review.suite),
-            )
-            if fact
-        ],
-        fixes=_fixes(order_findings(scoped.all_findings)),
-        caveats=list(_caveats(review, scoped, drift)),
+        blocks=[cause.block for cause in causes],
+        table=changes_grid(_without_findings_of(causes, scoped), is_complete=is_complete),
+        foot=_build_foot(review, scoped, drift),
         details=lambda: [
             *_detail_grids(scoped, drift, is_complete=is_complete),
             *drift_grids(scoped.drifted_nodes),
@@ -120,24 +107,44 @@ def diff_answer(review: DiffResult, namespace: str = "", *, is_complete: bool = 
 
 @use_name_lists(None)
 def diff_comment(review: DiffResult, namespace: str = "") -> str:
-    """Return the pull request comment. If findings fail the gate, it ends with the exceptions that accept them."""
+    """Return the pull request comment. If findings fail the gate, it has the exceptions that accept them."""
     exceptions = review.propose_exceptions(namespace)
     acceptance = format_acceptance(exceptions, review.suite_file) if exceptions else ""
     if review.has_assumed_nodes and review.beginning:  # the settings of a made-up cluster tell a reviewer nothing
         notes = tuple(note for note in review.beginning.notes if note.category != ASSUMED or note.first)
         review = replace(review, beginning=replace(review.beginning, notes=notes))
-    answer = explain_gaps(diff_answer(review, namespace, is_complete=True))
-    scoped = review.in_namespace(namespace)
-    if risks := list_change_risks(scoped):
-        remarks = tuple(finding for finding in scoped.all_findings if finding.severity in (INFO, ACCEPTED))
-        in_blocks = _fixes(order_findings(scoped.all_findings))
-        answer = replace(
-            answer,
-            risks=risks,
-            table=changes_grid(replace(scoped, all_findings=remarks), is_complete=True),
-            fixes=[fix for fix in answer.fixes if fix not in in_blocks],
-        )
-    return format_comment(answer, namespace, acceptance)
+    return format_comment(explain_gaps(diff_answer(review, namespace, is_complete=True)), namespace, acceptance)
+
+
+def _without_findings_of(causes: Sequence[CauseBlock], review: DiffResult) -> DiffResult:
+    shown = {finding.key for cause in causes for finding in cause.findings}
+    return replace(review, all_findings=tuple(item for item in review.all_findings if item.key not in shown))
+
+
+def _build_foot(review: DiffResult, scoped: DiffResult, drift: dict[str, list[str]]) -> Foot:
+    """Say what was simulated, and what was not. For the arguments, see ``_document``."""
+    checked = [
+        *_describe_other_namespaces(review, scoped),
+        _plan(scoped),
+        *describe_objectives(scoped.objectives),
+        _rollout(scoped),
+        *(Detail("To avoid the downtime: ", fix.text) for fix in _list_restart_fixes(scoped)[:1]),
+        _side_effects(scoped),
+        *drift_facts(scoped.drifted_nodes),
+        *pool_facts(scoped.new_nodes, scoped.pool_refusals, with_price=False),
+        *_cost(scoped),
+        *_describe_expectations(review, AS_BEFORE, "Before this change, the cluster already missed {}."),
+        *idle_exceptions(review.exceptions, is_change=True),
+        *name_suites(review.suite),
+    ]
+    assumed = assumed_caveats(scoped.worst_finding.assumption if scoped.worst_finding else None)
+    if drifted := [name for names in drift.values() for name in names]:
+        assumed.append(f"The old manifests are applied, although the snapshot differs in {listed(drifted, 2)}.")
+    return Foot(checked=list(filter(None, checked)), assumed=assumed, not_checked=list(_list_gaps(review, scoped)))
+
+
+def _list_restart_fixes(review: DiffResult) -> Sequence[Fix]:
+    return select_fixes(list_fixes(review.fixes), [ANY_RESTART]) if review.downtime_fixes else ()
 
 
 def _document(review: DiffResult, scoped: DiffResult, drift: dict[str, list[str]]) -> dict[str, Any]:
@@ -218,21 +225,6 @@ def _unknown_headline(unchecked: Sequence[str]) -> str:
     return next((text for text in headlines if len(text) <= MAX_HEADLINE_LENGTH), f"{summary}.")
 
 
-def _fixes(findings: Sequence[Finding]) -> list[FixLine]:
-    """Return fixes for the errors in *findings*, or for the first finding if there is no error.
-
-    An outage gets no fix of its own if the changed object that causes it has another error to fix.
-    """
-    errors = [finding for finding in findings if finding.severity == ERROR]
-    explained = {finding.cause for finding in errors if not _is_outage(finding)}
-    causes = [finding for finding in errors if not _is_outage(finding) or finding.cause not in explained]
-    return keep_on_screen(top_fixes(edits_first(causes) or findings[:1]))
-
-
-def _is_outage(finding: Finding) -> bool:
-    return finding.is_symptom or finding.downtime is not None or finding.misses_target
-
-
 def _unready_workloads(review: DiffResult) -> list[str]:
     return [str(rollout["workload"].ref) for rollout in review.unready_rollouts.typed_rows()]
 
@@ -242,12 +234,10 @@ def _plan(review: DiffResult) -> str:
     counts = Counter(change.action for change in review.object_changes)
     sentences = []
     if counts:
-        sentences.append(
-            f"Plan: {counts[ChangeType.ADD]} to add, {counts[ChangeType.UPDATE]} to change, "
-            f"{counts[ChangeType.REMOVE]} to remove."
-        )
+        actions = [f"{verb} {counted(counts[action], 'object')}" for action, verb in VERBS.items() if counts[action]]
+        sentences.append(f"The change {listed(actions)}.")
     if severities := count_severities(review.all_findings):
-        sentences.append(f"{severities}.")
+        sentences.append(f"It has {severities}." if counts else f"The change has {severities}.")
     if held := sum(verdict == HOLDS for verdict in review.expected.columns["verdict"]):
         sentences.append(f"{counted(held, 'expectation')} {plural(held, 'holds', 'hold')}.")
     return " ".join(sentences)
@@ -263,33 +253,33 @@ def _rollout(review: DiffResult) -> str:
     if len(review.unready_rollouts):
         return ""
     if effects := list(_describe_rollout_effects(review)):
-        return Essential(f"Rollout: {'; '.join(effects)}.")
+        return Essential(" ".join(effects))
     if review.unprobed_services:
         return describe_unprobed(review.unprobed_services)
     if not review.has_effect:
-        return f"Rollout: restarts {listed(review.replaced, MAX_NAMED)} without downtime." if review.replaced else ""
+        return f"The rollout restarts {listed(review.replaced, MAX_NAMED)} without downtime." if review.replaced else ""
     # Beside a finding on the next rollout, "no downtime" would read as its denial.
     if not review.rolled_out or any(finding.rule == "strategy" for finding in review.all_findings):
         return ""
     is_timed = review.rollout_s >= 10 and not review.has_argo_rollout
-    duration = f", done in {approximate_duration(review.rollout_s)}" if is_timed else ""
+    duration = f", and takes {approximate_duration(review.rollout_s)}" if is_timed else ""
     is_qualified = review.interrupted_anyway or any(finding.rule == "removed" for finding in review.all_findings)
-    return f"Rollout: no {'other ' if is_qualified else ''}downtime{duration}."
+    return f"The rollout causes no {'other ' if is_qualified else ''}downtime{duration}."
 
 
 def _describe_rollout_effects(review: DiffResult) -> Iterator[str]:
-    """Yield a phrase each on the Services that go down, the other workloads that stop, and the rollouts that wait."""
+    """Yield a sentence each on the Services that go down, the other workloads that stop, and the rollouts that wait."""
     if len(review.down_services):
         gaps = [
             f"{gap['service']} ({approximate_duration(inf if gap['none_s'] is None else gap['none_s'])})"
             for gap in review.down_services.rows()
         ]
-        remark = "as in any restart" if len(review.unexcused_interruptions) else "which the suite allows"
-        yield f"downtime for {listed(gaps, 2)}, {remark}"
+        remark = "as any restart would" if len(review.unexcused_interruptions) else "which the suite allows"
+        yield f"The rollout takes down {listed(gaps, 2)}, {remark}."
     if review.stopped:
-        yield f"all pods of {listed(review.stopped, 2)} stop before new ones start"
+        yield f"All pods of {listed(review.stopped, 2)} stop before new ones start."
     for held in islice(review.held_rollouts.typed_rows(), MAX_NAMED):
-        yield f"{held['workload'].ref} keeps old pods ({held['why']})"
+        yield f"{held['workload'].ref} keeps old pods ({held['why']})."
 
 
 def _concerns_rollout(finding: Finding) -> bool:
@@ -304,55 +294,45 @@ def _side_effects(review: DiffResult) -> str:
     pairs = Counter[str]()
     for change in review.connection_changes.rows():
         pairs[change["change"]] += change["pairs"]
-    sentences = [f"Connections: {pairs[OPENS]:,} opened, {pairs[CLOSES]:,} closed."] if pairs else []
+    sentences = (
+        [f"The change opens {counted(pairs[OPENS], 'connection')} and closes {pairs[CLOSES]:,}."] if pairs else []
+    )
     if review.gain:
         sentences.append(f"{review.gain}.")
     return " ".join(sentences)
 
 
 def _cost(review: DiffResult) -> list[str]:
-    """Return sentences on how the cost of the nodes changes, or none if a finding already reports that.
-
-    Assumed nodes have neither cost nor capacity, and the sentence says so.
-    """
-    if review.has_assumed_nodes:
-        return [f"{CAPACITY_NOT_JUDGED}."]
-    return [] if "cost" in review.findings.columns["rule"] else cost_lines(review.cost, unknown=False)
+    """Return sentences on how the cost of the nodes changes, or none if a finding already reports that."""
+    if review.has_assumed_nodes or any(finding.rule == "cost" for finding in review.all_findings):
+        return []
+    return cost_lines(review.cost, unknown=False)
 
 
-def _caveats(review: DiffResult, scoped: DiffResult, drift: dict[str, list[str]]) -> Iterator[str]:
-    """Yield caveats on errors in other namespaces, skipped checks, exceptions, expectations and *drift*.
-
-    *review* is the cluster-wide result and *scoped* is its part in the requested namespace. *drift* lists the objects
-    in which the snapshot and the old manifests differ.
-    """
+def _describe_other_namespaces(review: DiffResult, scoped: DiffResult) -> Iterator[str]:
+    """Yield a sentence on the errors of *review* that its part *scoped* lacks."""
     kept = set(map(id, scoped.all_findings))
     hidden = (finding for finding in review.all_findings if finding.severity == ERROR and id(finding) not in kept)
     if namespaces := sorted({finding.namespace for finding in hidden}):
         yield Essential(f"The change also causes errors in {listed(namespaces, MAX_NAMED)}.")
+
+
+def _list_gaps(review: DiffResult, scoped: DiffResult) -> Iterator[str]:
+    """Yield a sentence on each part of *review* that was skipped. *scoped* is its part in the requested namespace."""
     if all(finding.rule != UNRENDERED for finding in scoped.all_findings):
         yield from unrendered_caveat(scoped.changed_unrendered)
-    if scoped.worst_finding:
-        yield from assumed_caveats(scoped.worst_finding.assumption)
-    if review.unjudged:
-        yield f"Not checked (not simulated): {listed(review.unjudged, MAX_NAMED)}."
-    if review.lacking:
-        yield f"Not checked (not in the input): {listed(review.lacking, MAX_NAMED)}."
-    if scoped.unmeasured_limits:
-        yield f"Not checked (no usage): the new memory limit of {listed(scoped.unmeasured_limits, 1)}."
+    yield from describe_unchecked(review.unjudged, review.lacking, scoped.unmeasured_limits)
+    if review.has_assumed_nodes:
+        yield f"{CAPACITY_NOT_JUDGED}."
     changed = {entry.key for entry in review.changed_unrendered}
     yield from unrendered_caveat([entry for entry in scoped.unrendered if entry.key not in changed], "unchanged")
-    yield from idle_exceptions(review.exceptions, is_change=True)
-    labels = {
-        AS_BEFORE: "Not met before this change either",
-        UNDECIDED: "Not fully checked",
-        NO_OBJECT: "No longer matches anything",
-    }
-    for verdict, label in labels.items():
-        if texts := [cells["expectation"] for cells in review.expected.rows() if cells["verdict"] == verdict]:
-            yield f"{label}: {listed(texts, 2)}."
-    if drifted := [name for names in drift.values() for name in names]:
-        yield f"The old manifests differ from the snapshot: {listed(drifted, 2)}."
+    yield from _describe_expectations(review, UNDECIDED, "Part of {} could not be simulated, so it may not hold.")
+    yield from _describe_expectations(review, NO_OBJECT, "Nothing matches {} any more.")
+
+
+def _describe_expectations(review: DiffResult, verdict: str, template: str) -> Iterator[str]:
+    if texts := [cells["expectation"] for cells in review.expected.rows() if cells["verdict"] == verdict]:
+        yield template.format(listed(texts, 2))
 
 
 def _drift(review: DiffResult, namespace: str) -> dict[str, list[str]]:
@@ -366,8 +346,7 @@ def _drift(review: DiffResult, namespace: str) -> dict[str, list[str]]:
 
 
 def _detail_grids(review: DiffResult, drift: dict[str, list[str]], *, is_complete: bool) -> Iterator[Grid]:
-    if not is_complete or len(review.all_findings) > MAX_REPEATS:  # the main table may have merged some
-        yield findings_grid(review.all_findings)
+    yield findings_grid(review.all_findings, review.fixes)
     fields = [(change.key, field) for change in review.object_changes for field in change.fields]
     yield Grid(
         name="fields",

@@ -97,4 +97,5 @@ def _finding(kind: str, cause: Key | None, message: str, summary: str) -> Findin
         summary=summary,
         fix=propose_control_plane(is_zonal=kind == ZONE),
         cause=cause,
+        root_cause=CONTROL_PLANE,
     )

@@ -11,6 +11,7 @@ from gxsim.analysis.outage.effects import Effect
 from gxsim.analysis.outage.failure_sweep import MAX_EXHAUSTIVE
 from gxsim.analysis.outage.impact import Impact, is_election, sort_impacts
 from gxsim.analysis.remediation.causes import NodeOutOfMemory, Preempted, Unschedulable
+from gxsim.analysis.remediation.chooser import list_reason_codes
 from gxsim.analysis.remediation.proposal import Proposal
 from gxsim.analysis.runs.failures import FailureKey
 from gxsim.analysis.runs.work_budget import skipped_failure_notes
@@ -32,9 +33,14 @@ from gxsim.commands.changes.review.findings import ERROR, SEE_SURVIVE, WARNING, 
 from gxsim.model.base.notes import ASSUMED, Note
 from gxsim.model.base.object_ref import ObjectRef
 from gxsim.simulation.dependencies.graph import CONTROL_PLANE, GROUP, SERVICE, Vertex
+from gxsim.simulation.reasons import ReasonCode
 from gxsim.util.progress import SIMULATE, step
 from gxsim.util.units import counted, listed
 
+NO_CONTROL_PLANE = "That failure also takes down the control plane, so no pod is replaced or failed over."
+WAITS_FOR_API = frozenset(
+    {ReasonCode.NO_CONTROL_PLANE, ReasonCode.FAILOVER_WAITS_FOR_API, ReasonCode.FAILOVER_WAITS_FOR_OPERATOR}
+)
 PLACEMENT_REMARK = "No rule keeps the scheduler from placing its pods there"
 CUT_OFF = "replacement pods cannot reach their dependencies"
 OUTAGE_CAUSES = {SERVICE: "no endpoint", GROUP: "no quorum"}
@@ -90,7 +96,10 @@ def failure_findings(scope: ChangeScope, known: Sequence[Finding], suite: Suite)
                 sweep.evaluate(change.new.failures[key])
             else:
                 skipped[key] = rating
-        findings = [*control_plane, *_weigh(comparison.outage_findings()), *comparison.side_effect_findings(known)]
+        outages = list(_weigh(comparison.outage_findings()))
+        if control_plane:
+            outages = [comparison.blame_control_plane(outage, control_plane[0]) for outage in outages]
+        findings = [*control_plane, *outages, *comparison.side_effect_findings(known)]
     return findings, list(_notes(scope, skipped))
 
 
@@ -137,6 +146,22 @@ class FailureComparison:
             if self._is_worse(outage, before):
                 reported.add(outage.subject)
                 yield self._finding(outage, before)
+
+    def blame_control_plane(self, finding: Finding, weakness: Finding) -> Finding:
+        """Give *finding* the cause and the fix of *weakness* if it lasts only because the control plane is down too.
+
+        No pod is replaced and no operator acts then, so more replicas of either would be the wrong fix.
+        """
+        [impact], downtime, sweep = finding.impacts, finding.downtime, self.change.new.sweep
+        if downtime is None or downtime.after_s < inf or impact.object.kind == GROUP:
+            return finding
+        damages = (sweep.evaluate(self.change.new.failures[key]) for key in self.domains)
+        down = next((damage.down for damage in damages if impact in damage.down), ())
+        if not any(other.vertex == CONTROL_PLANE and other.is_permanent for other in down):
+            return finding
+        if not downtime.before_s and WAITS_FOR_API.isdisjoint(list_reason_codes(impact.reason)):
+            return finding
+        return replace(finding, fix=weakness.fix, root_cause=weakness.root_cause, explanation=NO_CONTROL_PLANE)
 
     def side_effect_findings(self, known: Sequence[Finding]) -> Iterator[Finding]:
         """Warn of new side effects, except the overloads and denied connections that *known* reports already."""

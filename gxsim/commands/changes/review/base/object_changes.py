@@ -69,6 +69,11 @@ def list_object_changes(edits: ObjectEdits) -> list[ObjectChange]:
     return changes
 
 
+def is_public_kind(kind: str) -> bool:
+    """Return True if a report may show the values of an object of *kind*, apart from its ``SENSITIVE_FIELDS``."""
+    return kind in PUBLIC_KINDS or bool(pod_spec_path(kind))
+
+
 def _is_metadata(field: FieldChange) -> bool:
     """Return True for a label or annotation. They are listed last, because charts change them with every version."""
     return "metadata" in field.path
@@ -82,7 +87,6 @@ def _action(old: object, new: object) -> ChangeType:
 
 def _changed_fields(kind: str, old: Document, new: Document) -> Iterator[FieldChange]:
     """Yield the fields that differ between *old* and *new*, without their values if those may be secret."""
-    is_public_kind = kind in PUBLIC_KINDS or bool(pod_spec_path(kind))
     for path, before, after in _differences(old.value, new.value, (), compares_status=kind == "Node"):
         action = _action(before, after)
         # A live object has defaults that its manifest does not repeat.
@@ -90,7 +94,7 @@ def _changed_fields(kind: str, old: Document, new: Document) -> Iterator[FieldCh
             continue
         if path[-1:] == (ROLLOUT_STRATEGY,):
             yield FieldChange(("spec", "strategy"), action)
-        elif is_public_kind and SENSITIVE_FIELDS.isdisjoint(path):
+        elif is_public_kind(kind) and SENSITIVE_FIELDS.isdisjoint(path):
             yield FieldChange(path, action, _scalar_text(before), _scalar_text(after))
         else:
             yield FieldChange(path, action)

@@ -131,7 +131,7 @@ def _rows(findings: Table) -> Iterator[dict[str, Any]]:
 
 
 def _message(row: dict[str, Any]) -> str:
-    fix = f" Fix: {row['fix']}." if row["severity"] in (ERROR, WARNING) else ""
+    fix = f" {row['fix_label']}: {row['fix']}." if row["severity"] in (ERROR, WARNING) and row["fix"] else ""
     return f"{row['object']}: {row['message']}.{fix}"
 
 

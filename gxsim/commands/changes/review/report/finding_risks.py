@@ -5,6 +5,7 @@ from dataclasses import replace
 from gxsim.analysis.remediation.proposal import Proposal
 from gxsim.analysis.targets.judge import Judge
 from gxsim.analysis.targets.mechanisms import Mechanism, MechanismFinder, find_protected_workload
+from gxsim.analysis.targets.risk_records import list_keys
 from gxsim.commands.changes.review.finding_stakes import CAPACITY_RULE, DRAIN_RULE, find_subject, weigh_finding
 from gxsim.commands.changes.review.findings import CATALOGUE, CLUSTER, ERROR, Finding
 from gxsim.model.base.object_ref import ObjectRef
@@ -19,7 +20,7 @@ from gxsim.report.failures.mechanisms import (
     describe_reason,
     mechanism_key,
 )
-from gxsim.report.failures.risks import list_keys, name_subject
+from gxsim.report.failures.risks import name_subject
 
 # Their names alone would pass for workloads.
 KIND_NOUNS = {
@@ -56,7 +57,6 @@ def finding_risk(judge: Judge, finding: Finding, mechanisms: MechanismFinder | N
         why=why,
         breaks=f"{finding.victims}." if finding.victims else "",
         level=finding.severity,
-        trouble=finding.fix if isinstance(finding.fix, Proposal) else Proposal.from_text(finding.remediation, subject),
         mechanism=mechanism,
         cause_key=(finding.rule, mechanism_key(mechanism) if mechanism else why),
         keys=list_keys(judge, [subject]) | (set() if victim else {finding.object}),

@@ -1,17 +1,23 @@
 """Text and tables that ``check``, ``diff`` and ``bench`` share."""
 
 from collections import Counter
-from collections.abc import Iterable, Iterator, Sequence
-from dataclasses import replace
+from collections.abc import Iterable, Iterator
 from typing import Any
 
+from gxsim.analysis.base.fix_table import Fix
 from gxsim.analysis.targets.exceptions import EXPIRED, UNUSED
 from gxsim.analysis.targets.suite import Suite
-from gxsim.commands.changes.review.findings import ACCEPTED, ERROR, INFO, WARNING, Finding, align_quota_fixes
+from gxsim.commands.changes.review.findings import (
+    ACCEPTED,
+    ERROR,
+    INFO,
+    WARNING,
+    Finding,
+    index_fixes,
+)
 from gxsim.commands.changes.review.suite.expectation_rules import HOLDS, ExpectedRow
 from gxsim.loader.scenario.kinds import bundled_name
 from gxsim.model.base.table import Table
-from gxsim.report.common.answer import Detail, Essential, FixLine
 from gxsim.report.common.assumed import mark_assumed
 from gxsim.report.common.scheduler_reasons import filter_error, short_refusal
 from gxsim.report.text.formatting import listed, plural
@@ -25,7 +31,6 @@ LEVELS = {
     ACCEPTED: Cell("ACCEPTED", "quiet"),
 }
 COUNT_NOUNS = {ERROR: "error", WARNING: "warning", ACCEPTED: "accepted finding"}
-MAX_FIXES = 3  # the findings table has the others
 MAX_HEADLINE_LENGTH = 88
 LOWER_CASE_WORDS = ("kubectl", "helm")
 
@@ -58,45 +63,21 @@ def count_severities(findings: Iterable[Finding]) -> str:
     return listed(parts) if parts else ""
 
 
-def top_fixes(findings: Iterable[Finding]) -> list[FixLine]:
-    """Return the fixes of the first errors and warnings."""
-    problems = align_quota_fixes(finding for finding in findings if finding.severity in (ERROR, WARNING))
-    fixes = dict.fromkeys(
-        FixLine(f"{finding.remediation}.", is_decision=finding.needs_decision) for finding in problems
-    )
-    return limit_fixes(list(fixes), len(fixes))
-
-
-def keep_on_screen(fixes: Sequence[FixLine]) -> list[FixLine]:
-    """Mark the *fixes* of a few errors as Essential, so that a reader who follows the screen ends them all."""
-    if not 1 < len(fixes) <= MAX_FIXES or any(fix.omitted for fix in fixes):
-        return list(fixes)
-    return [fix if isinstance(fix.text, Detail) else replace(fix, text=Essential(fix.text)) for fix in fixes]
-
-
-def limit_fixes(fixes: Sequence[FixLine], needed: int) -> list[FixLine]:
-    """Return the first of *fixes*. The last of these counts how many of the *needed* ones only the findings list."""
-    shown = list(fixes[:MAX_FIXES])
-    if shown and needed > len(shown):
-        shown[-1] = replace(shown[-1], omitted=needed - len(shown))
-    return shown
-
-
-def findings_grid(findings: Iterable[Finding]) -> Grid:
-    """Tabulate every finding with its full message, location and fix."""
-    rows = tuple(
-        row(LEVELS[finding.severity], finding.rule, _describe(finding), format_location(finding.file, finding.line))
-        for finding in findings
-    )
+def findings_grid(findings: Iterable[Finding], fixes: Table) -> Grid:
+    """Tabulate every finding with its full message, its location and its row of *fixes*."""
+    by_finding, rows = index_fixes(fixes), []
+    for finding in findings:
+        text = _describe(finding, by_finding.get(finding.key))
+        rows.append(row(LEVELS[finding.severity], finding.rule, text, format_location(finding.file, finding.line)))
     columns = tuple(Heading(title, keep_if_constant=True) for title in ("Level", "Rule", "Finding", "Where"))
-    return Grid(name="findings", title="All findings", columns=columns, rows=rows)
+    return Grid(name="findings", title="All findings", columns=columns, rows=tuple(rows))
 
 
-def _describe(finding: Finding) -> str:
+def _describe(finding: Finding, fix: Fix | None) -> str:
     text = f"{finding.object}: {format_message(finding)}."
     if finding.severity == ACCEPTED:
         return f"{text} {format_exception(finding)}."
-    return text if finding.severity == INFO else f"{text} Fix: {finding.remediation}."
+    return f"{text} {fix.label}: " + fix.text if fix and finding.needs_action else text
 
 
 def format_exception(finding: Finding) -> str:
@@ -107,13 +88,13 @@ def format_exception(finding: Finding) -> str:
 def describe_objectives(rows: Iterable[ExpectedRow]) -> Iterator[str]:
     """Yield a sentence with the values of the objectives that hold."""
     if held := [f"{entry.expectation} at {entry.observed}" for entry in rows if entry.verdict == HOLDS]:
-        yield f"Met: {listed(held, 2)}."
+        yield f"The suite's objectives hold: {listed(held, 2)}."
 
 
 def name_suites(suite: Suite) -> list[str]:
     """Return a sentence that names the files of *suite*, if it has any."""
     names = suite_document(suite).get("suites")
-    return [f"{plural(len(names), 'Suite', 'Suites')}: {', '.join(names)}."] if names else []
+    return [f"The targets and exceptions come from {listed(names, len(names))}."] if names else []
 
 
 def suite_document(suite: Suite) -> dict[str, Any]:

@@ -21,7 +21,7 @@ def unrendered_caveat(entries: Sequence[Unrendered], adjective: str = "") -> Ite
         [(cause, _)] = Counter(entry.cause for entry in entries).most_common(1)
         files = sorted({file for entry in entries for file in entry.changed_files if file != entry.file})
         readers = f", which may read {listed(files, 2)}" if files else ""
-        yield f"Not rendered, so not checked: {name_releases(entries, adjective)}{readers}; {cause.fix}."
+        yield f"gxsim could not render {name_releases(entries, adjective)}{readers}; " + cause.fix + "."
 
 
 def unrendered_document(entries: Sequence[Unrendered]) -> list[dict[str, Any]]:

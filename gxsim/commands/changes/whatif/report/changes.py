@@ -9,8 +9,10 @@ from gxsim.analysis.edits.rollouts import UNREADY_ROLLOUTS
 from gxsim.commands.changes.whatif.whatif import EMPTYING, FIGURES_BY_CHANGE, STEPS, WhatIf
 from gxsim.model.spec.placement_metrics import FIGURE_KEYS, HIGHER, LOWER, METRICS
 from gxsim.report.capacity.placement import change_tone
+from gxsim.report.common.answer import Essential
 from gxsim.report.text.formatting import approximate_duration, counted, listed, plural
 from gxsim.report.text.grid import Cell, Grid, Heading, headings, row
+from gxsim.util.sentences import Option
 
 MAX_STEPS = 4  # that get a column each
 EMPTYING_OBSTACLES = {
@@ -23,12 +25,12 @@ EMPTYING_OBSTACLES = {
 
 
 def in_other_namespaces(difference: Difference, namespace: str) -> Iterator[str]:
-    """Yield a caveat if the change harms other namespaces than *namespace*."""
+    """Yield a sentence if the change harms other namespaces than *namespace*."""
     sides = {name: difference.of_namespaces([name]) for name in sorted(difference.namespaces - {namespace})}
     if harmed := [
         name for name, side in sides.items() if side.fails or len(side.preempted) or len(side.drain_obstacles)
     ]:
-        yield f"The change also harms {listed(harmed)}; omit -n to see how."
+        yield Essential(f"The change also harms {listed(harmed)}. Omit ", Option("-n"), " to see how.")
 
 
 def moves_phrase(difference: Difference) -> str:
@@ -135,7 +137,7 @@ def emptying_grid(result: WhatIf) -> Grid:
     )
     columns = (
         *headings(EMPTYING, "node", "to_move"),
-        Heading("Can empty", keep_if_constant=True),
+        Heading("Can be emptied", keep_if_constant=True),
         Heading("Pods in the way"),
     )
     return Grid(name=EMPTYING.name, title="Nodes that can be emptied", columns=columns, rows=rows)

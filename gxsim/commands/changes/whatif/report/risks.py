@@ -5,37 +5,46 @@ from collections.abc import Iterator, Sequence
 from dataclasses import replace
 from typing import NamedTuple
 
+from gxsim.analysis.base.fix_table import list_fixes, select_fixes
 from gxsim.analysis.base.verdict import Verdict
-from gxsim.analysis.comparison.placement_diff import Difference
-from gxsim.analysis.drain.blockers import Obstacle
-from gxsim.analysis.drain.impacts import find_obstacle_impact
 from gxsim.analysis.outage.effects import Effect
-from gxsim.analysis.outage.impact import Impact, object_ref
-from gxsim.analysis.outage.impact_classes import ImpactClassifier
+from gxsim.analysis.outage.impact import Impact
+from gxsim.analysis.outage.outages import CONTROL_PLANE
 from gxsim.analysis.runs.races import find_blocked_share, find_outage_share, find_pending_share
 from gxsim.analysis.targets.judge import Judge, Status
 from gxsim.analysis.targets.mechanisms import Mechanism, MechanismFinder, find_protected_workload, split_reason
+from gxsim.analysis.targets.risk_records import list_keys
 from gxsim.analysis.targets.severe_harm import SevereHarm, classify_severe_harm
 from gxsim.analysis.targets.stakes import Urgency, weigh_impact
 from gxsim.commands.changes.diff.diff import DiffResult
 from gxsim.commands.changes.diff.finding_order import FAILURE_RULES
-from gxsim.commands.changes.diff.report.change_risks import with_block_texts
-from gxsim.commands.changes.review.finding_stakes import DRAIN_RULE, find_subject
-from gxsim.commands.changes.review.findings import ERROR, NO_ENDPOINT, NOT_READY, WARNING, Downtime, Finding
+from gxsim.commands.changes.diff.report.cause_blocks import with_block_texts
+from gxsim.commands.changes.review.finding_stakes import find_subject
+from gxsim.commands.changes.review.findings import ERROR, NOT_READY, WARNING, Downtime, Finding
 from gxsim.commands.changes.review.report.finding_risks import finding_risk
-from gxsim.commands.changes.whatif.causes import explain_eviction, explain_lost_volume, find_victims
+from gxsim.commands.changes.whatif.causes import (
+    POOL_SUBJECT,
+    ChangeCauses,
+    explain_eviction,
+    find_victims,
+    get_downtime_s,
+    is_eviction,
+    lacks_dependency,
+    name_obstacle,
+)
 from gxsim.commands.changes.whatif.whatif import WhatIf
 from gxsim.model.base.object_ref import ObjectRef
 from gxsim.model.spec.suite import Disruption
 from gxsim.report.common.risk import Risk
 from gxsim.report.failures.impact_rows import describe_row
 from gxsim.report.failures.mechanisms import describe_mechanism, describe_preemption, mechanism_key
-from gxsim.report.failures.risks import build_risk, describe_victims, list_keys, name_subject
-from gxsim.report.text.formatting import UNTIL_REPAIR, approximate_duration
-from gxsim.simulation.dependencies.graph import GROUP, SERVICE
+from gxsim.report.failures.risks import build_risk, describe_victims, name_subject
+from gxsim.report.text.formatting import UNTIL_REPAIR, approximate_duration, listed
+from gxsim.simulation.dependencies.graph import GROUP
 from gxsim.simulation.reasons import Reason, ReasonCode
 
 REPLICAS_RULE = "replicas"
+MAX_LATER_NAMES = 3
 # The warnings that are more than a cost or a reminder.
 HARMFUL_WARNINGS = ("hpa-at-max", "overload", "preempted", NOT_READY)
 
@@ -48,26 +57,25 @@ class ChangeRisk(NamedTuple):
 
 
 class ChangeRisks:
-    """Words the errors of *review*, which like *difference* is that of *result* within one namespace or all."""
+    """Words the errors of *review*, which is that of *result* within one namespace or all."""
 
-    def __init__(self, result: WhatIf, review: DiffResult, difference: Difference, judge: Judge):
-        self._result, self._difference, self._after = result, difference, judge
-        # What is down after the change has no pods there, and so neither Services nor clients that show its reach.
-        self._before = Judge(judge.suite, ImpactClassifier(result.before.case, result.before.state))
-        self._mechanisms = MechanismFinder(judge)
+    def __init__(self, result: WhatIf, review: DiffResult):
+        self._result, self._causes, self._fixes = result, ChangeCauses(result), list_fixes(review.fixes)
+        self._before, self._after = self._causes.before, self._causes.after
+        self._mechanisms = MechanismFinder(self._after)
         harms = [finding for finding in review.all_findings if is_harm(finding)]
         self._findings = [finding for finding in harms if not _follows_quorum(self._before, finding, harms)]
 
     def list_risks(self) -> list[ChangeRisk]:
-        """Return the risks without their fixes, most important first."""
+        """Return the risks, most important first."""
         by_subject: dict[str, list[ChangeRisk]] = {}
         for finding in self._findings:
             for risk in self._describe(finding):
                 by_subject.setdefault(risk.name, []).append(ChangeRisk(risk, finding))
         risks = [item for group in by_subject.values() for item in self._join(group)]
-        victims = {key for item in risks if not _lacks_dependency(item.finding) for key in item.risk.victims}
+        victims = {key for item in risks if not lacks_dependency(item.finding) for key in item.risk.victims}
         risks = [item for item in risks if not (_is_only_symptom(item) and item.risk.keys & victims)]
-        risks = [ChangeRisk(_complete(item), item.finding) for item in risks]
+        risks = _with_later_outages([ChangeRisk(_complete(item), item.finding) for item in risks])
         return sorted(map(self._with_order_share, risks), key=lambda item: item.risk.stake.rank)
 
     def _with_order_share(self, item: ChangeRisk) -> ChangeRisk:
@@ -85,56 +93,50 @@ class ChangeRisks:
 
     def _describe(self, finding: Finding) -> Iterator[Risk]:
         """Yield the risk of *finding*, or one for each obstacle if it stands for those to the drain of a node."""
-        if finding.rule == DRAIN_RULE and not finding.is_symptom:
-            rows = (row for row in self._difference.drain_obstacles.typed_rows() if row["node"] == finding.object)
-            impacts = (find_obstacle_impact(self._result.before.state, Obstacle(**row)) for row in rows)
-            harmful = [impact for impact in impacts if impact.is_harm and not impact.missing_pods]
-            if finding.severity != ERROR:  # its other side effects are left to -v
-                harmful = [impact for impact in harmful if impact.loses_files]
-            if harmful:
-                yield from map(self._describe_obstacle, harmful)
-                return
-        if finding.is_symptom and finding.rule == NO_ENDPOINT:  # a Service for a role may have no pod left to show it
-            workloads = self._before.applications.workloads(object_ref(finding.object, SERVICE))
-            finding = replace(finding, workloads=tuple(workloads) or finding.workloads)
-        judge = self._after if finding.downtime else self._choose_judge(find_subject(self._before, finding))
+        if obstacles := self._causes.list_obstacles(finding):
+            yield from map(self._describe_obstacle, obstacles)
+            return
+        finding = self._causes.with_old_workloads(finding)
+        judge = self._after if finding.downtime else self._causes.choose_judge(find_subject(self._before, finding))
         risk = finding_risk(judge, with_block_texts(finding), self._mechanisms)
         risk = replace(risk, level="", stake=replace(risk.stake, rating=judge.importance.of(risk.subject)))
+        risk = replace(risk, fixes=select_fixes(self._fixes, [finding.key]))
+        if finding.rule == NOT_READY:
+            pools = select_fixes(select_fixes(self._fixes, [POOL_SUBJECT]), risk.keys)
+            risk = replace(risk, fixes=(*risk.fixes, *pools))
+        if finding.root_cause == finding.object == CONTROL_PLANE and finding.verdict is Verdict.AT_RISK:
+            risk = replace(risk, stake=replace(risk.stake, is_down=True, is_permanent=True))
         if finding.failed_node or finding.rule in FAILURE_RULES:
             risk = _after_failure(risk, finding.downtime)
         elif finding.verdict is Verdict.DATA_LOSS and not finding.failure:
             risk = _with_lost_data(risk)
-        if finding.rule == NOT_READY and (lost := explain_lost_volume(self._result, risk.subject)):
-            yield replace(_with_mechanism(risk, lost.mechanism), trouble=lost.proposal)
-        elif finding.is_symptom and finding.failure is Disruption.DRAIN and not _lacks_dependency(finding):
-            mechanism, cause = explain_eviction(self._before, finding.impacts[0])
-            yield replace(_with_mechanism(risk, mechanism), trouble=cause)
+        if lost := self._causes.find_lost_volume(finding):
+            yield _with_mechanism(risk, lost.mechanism)
+        elif is_eviction(finding):
+            yield _with_mechanism(risk, explain_eviction(self._before, finding.impacts[0])[0])
         elif isinstance(finding.why, Reason) and not finding.explanation:
             yield _with_mechanism(risk, Mechanism(tuple(split_reason(finding.why))))
         else:
             yield risk
 
-    def _choose_judge(self, subject: ObjectRef) -> Judge:
-        return self._before if self._before.applications.workloads(subject) else self._after
-
     def _describe_obstacle(self, impact: Impact) -> Risk:
         judge = self._before
-        impact = judge.classifier.classify_impact(impact)
         row = describe_row(impact, "", self._mechanisms.of_impact(impact))
         stake = weigh_impact(judge, impact, Status.UNTARGETED)
         risk = build_risk(judge, [impact], stake, harm=row.effect, mechanism=row.mechanism)
+        risk = replace(risk, fixes=select_fixes(self._fixes, [name_obstacle(impact)]))
         if protected := find_protected_workload(judge, row.mechanism):
             return replace(risk, subject=protected, name=name_subject(judge, protected))
         if classify_severe_harm(judge.classifier.state, impact) is not SevereHarm.LOST_DATA:
             return risk
         risk = _with_lost_data(risk)
-        lost = explain_lost_volume(self._result, risk.subject)
-        return replace(_with_mechanism(risk, lost.mechanism), trouble=lost.proposal) if lost else risk
+        lost = self._causes.find_erased_volume(impact)
+        return _with_mechanism(risk, lost.mechanism) if lost else risk
 
     def _join(self, group: Sequence[ChangeRisk]) -> Iterator[ChangeRisk]:
         """Join the risks of one workload: its longest outage, what causes that, and what else follows."""
         outages = sorted(
-            (item for item in group if item.finding.is_symptom), key=lambda item: -_downtime_s(item.finding)
+            (item for item in group if item.finding.is_symptom), key=lambda item: -get_downtime_s(item.finding)
         )
         others = [item for item in group if not item.finding.is_symptom]
         blockers = [item for item in others if item.risk.stake.urgency is Urgency.BLOCKS_DRAIN]
@@ -145,14 +147,14 @@ class ChangeRisks:
         if scaling and len(group) > 1:
             harm = next(item for item in (*outages, *others) if item is not scaling)
             why = f"The change lowers replicas from {scaling.finding.before} to {scaling.finding.after}."
-            risk = replace(harm.risk, why=why, mechanism=None, cause_key=why, trouble=scaling.risk.trouble)
+            risk = replace(harm.risk, why=why, mechanism=None, cause_key=why, fixes=scaling.risk.fixes)
             yield ChangeRisk(self._with_outage(risk, harm.finding) if outages else risk, harm.finding)
             return
         causes = [item for item in others if loses_data(item.risk) or item.finding.rule == NOT_READY]
         causes.sort(key=lambda item: not loses_data(item.risk))
         if not outages and causes and loses_data(causes[0].risk):  # the lost volume also keeps its pod Pending
             others = [item for item in others if item.finding.rule != NOT_READY]
-        if outages and (_downtime_s(outages[0].finding) == math.inf or not causes):
+        if outages and (get_downtime_s(outages[0].finding) == math.inf or not causes):
             lead = causes[0] if causes else outages[0]
             risk = _after_preemption(lead.risk, outages[0].finding) if causes else lead.risk
             yield ChangeRisk(self._with_outage(risk, outages[0].finding), lead.finding)
@@ -163,13 +165,13 @@ class ChangeRisks:
 
     def _with_outage(self, risk: Risk, outage: Finding) -> Risk:
         """Give *risk* the downtime that the finding *outage* reports, and what that takes down."""
-        downtime_s = _downtime_s(outage)
+        downtime_s = get_downtime_s(outage)
         if not downtime_s:  # such as a Service that selects no pod
             return risk
         harm, downtimes_s = ("down permanently", ()) if downtime_s == math.inf else ("down", (downtime_s,))
         if loses_data(risk):
             harm = f"{risk.harm}, and {harm}"
-        judge = self._choose_judge(risk.subject)
+        judge = self._causes.choose_judge(risk.subject)
         dependants = find_victims(judge, risk.subject, downtime_s)
         impact = Impact(risk.subject, Effect.DOWN, downtime_s=downtime_s)
         stake = weigh_impact(judge, impact, risk.stake.status, (item.impact for item in dependants))
@@ -183,6 +185,33 @@ class ChangeRisks:
             victims=list_keys(judge, (item.impact.object for item in dependants)),
             dependants=tuple(dependants),
         )
+
+
+def _with_later_outages(risks: Sequence[ChangeRisk]) -> list[ChangeRisk]:
+    """Name under Breaks of each of *risks* the outages after a later failure that share its cause and its fix."""
+    leads = {item.finding.key for item in risks if not item.finding.downtime}
+    later: dict[str, list[ChangeRisk]] = {}
+    kept = []
+    for item in risks:
+        lead = item.risk.fixes[0].subjects[0] if item.risk.fixes else ""
+        if item.finding.downtime and lead in leads:
+            later.setdefault(lead, []).append(item)
+        else:
+            kept.append(item)
+    for position, (risk, finding) in enumerate(kept):
+        if outages := sorted(later.pop(finding.key, []), key=lambda item: item.risk.stake.rank):
+            breaks = f"{risk.breaks} {_describe_later_outages(outages)}".strip()
+            kept[position] = ChangeRisk(replace(risk, breaks=breaks), finding)
+    return kept
+
+
+def _describe_later_outages(outages: Sequence[ChangeRisk]) -> str:
+    names = list(dict.fromkeys(item.risk.name for item in outages))
+    downtimes = [item.finding.downtime for item in outages if item.finding.downtime]
+    longest_s = max(downtime.after_s for downtime in downtimes)
+    failure = downtimes[0].failure if len({downtime.failure for downtime in downtimes}) == 1 else "a node or zone"
+    duration = UNTIL_REPAIR if longest_s == math.inf else f"for {approximate_duration(longest_s)}"
+    return f"A later failure of {failure} takes down {listed(names, MAX_LATER_NAMES)} {duration}."
 
 
 def _list_codes(risk: Risk) -> list[ReasonCode]:
@@ -228,9 +257,7 @@ def _after_failure(risk: Risk, downtime: Downtime | None) -> Risk:
     risk = replace(risk, stake=replace(risk.stake, urgency=Urgency.OUTAGE, needs_later_failure=True))
     if downtime is None:
         return risk
-    before = (
-        "" if downtime.before_s is None else f" (downtime before the change: {approximate_duration(downtime.before_s)})"
-    )
+    before = f" (before the change: {approximate_duration(downtime.before_s)})" if downtime.before_s else ""
     if downtime.after_s == math.inf:
         risk = replace(risk, harm=f"down {UNTIL_REPAIR}")
     else:
@@ -245,19 +272,10 @@ def is_harm(finding: Finding) -> bool:
     return finding.severity == ERROR
 
 
-def _downtime_s(finding: Finding) -> float:
-    return finding.downtime_s or max((impact.downtime_s or 0.0 for impact in finding.impacts), default=0.0)
-
-
-def _lacks_dependency(finding: Finding) -> bool:
-    """Return True for the outage of something that keeps its own pods. Only a direct outage has a weight."""
-    return finding.is_symptom and _downtime_s(finding) > 0 and not finding.weight
-
-
 def _is_only_symptom(item: ChangeRisk) -> bool:
     """Return True for an outage that no finding on its own workload explains, and that no eviction does."""
     finding = item.finding
-    return finding.is_symptom and (_lacks_dependency(finding) or finding.failure is not Disruption.DRAIN)
+    return finding.is_symptom and (lacks_dependency(finding) or finding.failure is not Disruption.DRAIN)
 
 
 def loses_data(risk: Risk) -> bool:

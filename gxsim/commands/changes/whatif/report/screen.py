@@ -5,7 +5,7 @@ from collections import defaultdict
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import replace
 
-from gxsim.analysis.advice.adviser import Adviser
+from gxsim.analysis.base.fix_table import list_fixes, select_fixes
 from gxsim.analysis.base.verdict import Verdict
 from gxsim.analysis.comparison.moves import PENDING_LABEL
 from gxsim.analysis.comparison.placement_diff import Difference
@@ -13,6 +13,7 @@ from gxsim.analysis.outage.user_harms import has_modelled_outage
 from gxsim.analysis.runs.races import Outcome, race_objects, races_in_namespace
 from gxsim.analysis.targets.stakes import Urgency
 from gxsim.commands.changes.diff.diff import DiffResult
+from gxsim.commands.changes.diff.report.cause_blocks import list_cause_blocks
 from gxsim.commands.changes.review.findings import ERROR, FINDINGS, NO_ENDPOINT, NOT_READY, WARNING, Finding
 from gxsim.commands.changes.review.report.findings import (
     LEVELS,
@@ -21,12 +22,12 @@ from gxsim.commands.changes.review.report.findings import (
     findings_grid,
     format_headline,
     idle_exceptions,
-    keep_on_screen,
     name_suites,
     suite_document,
-    top_fixes,
     with_accepted_risks,
 )
+from gxsim.commands.changes.review.report.unchecked import describe_unchecked
+from gxsim.commands.changes.whatif.causes import ORDER_SUBJECT
 from gxsim.commands.changes.whatif.report.changes import (
     effects_grid,
     emptying_grid,
@@ -40,6 +41,7 @@ from gxsim.commands.changes.whatif.report.risks import ChangeRisk, ChangeRisks, 
 from gxsim.commands.changes.whatif.user_outages import find_change_harms
 from gxsim.commands.changes.whatif.whatif import WhatIf
 from gxsim.model.base.notes import UNKNOWN
+from gxsim.model.base.table import Table
 from gxsim.model.k8s.names import name_in, namespace_in
 from gxsim.model.spec.placement_metrics import FIGURE_KEYS
 from gxsim.report.capacity.names import MAX_TWO_LINES, first_that_fits, join_names
@@ -53,19 +55,20 @@ from gxsim.report.capacity.scale_down import (
     scale_down_headline,
     settled_facts,
 )
-from gxsim.report.common.answer import Answer, Essential, FixLine
+from gxsim.report.common.answer import Answer, Essential
+from gxsim.report.common.block import Block, Foot, NextStep
 from gxsim.report.common.cost import cost_lines
 from gxsim.report.common.document import tables_document
 from gxsim.report.common.risk import Risk, split_risks
 from gxsim.report.common.risk_list import RiskList
 from gxsim.report.common.scheduler_reasons import short_refusal
 from gxsim.report.common.short_node_names import with_short_node_names
-from gxsim.report.failures.arrange_risks import arrange_risks
+from gxsim.report.failures.arrange_risks import merge_risks
 from gxsim.report.failures.headlines import describe_outage
-from gxsim.report.failures.races import race_clause, race_facts, race_fixes, race_grids
+from gxsim.report.failures.races import race_clause, race_facts, race_grids
 from gxsim.report.failures.unknown_starts import describe_unprobed
 from gxsim.report.failures.user_harms import describe_user_harms
-from gxsim.report.sections.node_pools import pool_facts, pool_fixes, pool_grids
+from gxsim.report.sections.node_pools import pool_facts, pool_grids
 from gxsim.report.terminal import DEFAULT_WIDTH
 from gxsim.report.text.formatting import approximate_duration, approximate_range, counted, duration, listed, plural
 from gxsim.report.text.grid import Grid, Heading, row
@@ -73,10 +76,14 @@ from gxsim.report.text.name_lists import current_name_lists
 from gxsim.simulation.dependencies.build import DNS_SERVICES
 from gxsim.simulation.reasons import Cause
 from gxsim.simulation.results.node_pools import uncertain_workloads
+from gxsim.util.sentences import Option, Sentence, gxsim_command
 
 MAX_SIMILAR_FINDINGS = 2
 COLUMN_GAPS = 4
-NO_CHANGE_HINT = "Describe a change with --scale, --set, --apply, --add-node or --remove-node."
+NO_CHANGE_HINT = Sentence(
+    *("Describe a change with ", Option("--scale"), ", ", Option("--set"), ", ", Option("--apply"), ", "),
+    *(Option("--add-node"), " or ", Option("--remove-node"), "."),
+)
 
 
 def whatif_answer(result: WhatIf, namespace: str = "") -> Answer:
@@ -98,11 +105,10 @@ def whatif_answer(result: WhatIf, namespace: str = "") -> Answer:
             answer,
             headline=scale_down_headline(result.scale_down),
             table=scale_down_grid(result.scale_down),
-            facts=[
-                *settled_facts(result.scale_down, result.cost),
-                *scale_down_facts(result.scale_down),
-                NO_CHANGE_HINT,
-            ],
+            foot=Foot(
+                checked=settled_facts(result.scale_down, result.cost),
+                more=[*scale_down_facts(result.scale_down), NO_CHANGE_HINT],
+            ),
             details=lambda: [emptying_grid(result)],
         )
     if not len(result.steps):
@@ -111,43 +117,45 @@ def whatif_answer(result: WhatIf, namespace: str = "") -> Answer:
             answer,
             headline=f"No change was given. {counted(emptiable, 'node').capitalize()} can be emptied.",
             table=emptying_grid(result),
-            facts=[NO_CHANGE_HINT],
+            foot=Foot(more=[NO_CHANGE_HINT]),
         )
-    risks = _list_risks(result, review, difference)
-    arranged, table = _arrange(review, risks), None
-    shown_down = _name_shown_outages(risks, arranged)
-    if not risks:
-        table = (
-            _summary_grid(review, difference)
-            if len(review.findings)
-            else next(iter(moves_grids(difference.moves.rows())), None)
-        )
+    has_errors = any(finding.severity == ERROR for finding in review.all_findings)
+    risks = ChangeRisks(result, review).list_risks() if has_errors else []
+    arranged, table = merge_risks(item.risk for item in risks), None
+    if not risks and review.all_findings:
+        table = _summary_grid(review, difference)
+    elif not risks:
+        table = next(iter(moves_grids(difference.moves.rows())), None)
+    checked = [
+        *(in_other_namespaces(result.difference, namespace) if namespace else ()),
+        *race_facts(races, shown=_name_shown_outages(risks, arranged)),
+        *(() if risks else _cause_facts(difference)),
+        *drift_facts(difference.drifted_nodes),
+        *pool_facts(difference.new_nodes, difference.pool_refusals, with_price=False),
+        *(() if risks else _describe_brief_outages(difference)),
+        *_describe_held(difference),
+        *describe_objectives(review.objectives),
+        *_cost_facts(result),
+        *_capacity_facts(result, () if risks else [finding.rule for finding in review.all_findings]),
+        *idle_exceptions(review.exceptions, is_change=True),
+        *name_suites(result.suite),
+    ]
+    unprobed = [describe_unprobed(difference.unprobed_services)] if difference.unprobed_services else []
     answer = replace(
         answer,
         verdict=verdict,
         status="UNSAFE" if verdict.is_error and verdict is not Verdict.DATA_LOSS else "",
         headline=with_accepted_risks(_headline(result, review, difference, namespace, risks), review.all_findings),
         risks=arranged,
+        blocks=[*(() if risks else _list_warning_blocks(review)), *_list_race_blocks(result, races)],
         table=table,
-        facts=[
-            *race_facts(races, shown=shown_down),
-            *(_count_warnings(review) if risks else _cause_facts(difference)),
-            *drift_facts(difference.drifted_nodes),
-            *pool_facts(difference.new_nodes, difference.pool_refusals, with_price=False),
-            *_outage_facts(difference, with_outages=not risks),
-            *describe_objectives(review.objectives),
-            *_capacity_facts(result, () if risks else review.findings.columns["rule"]),
-            *_cost_facts(result),
-            *name_suites(result.suite),
-        ],
-        fixes=[*keep_on_screen(list(_fixes(review, difference, arranged))), *race_fixes(races, shown_down)],
-        next_command=_next_command(review, difference),
-        caveats=[
-            *_removal_caveats(result, verdict),
-            *_pool_caveats(result, review),
-            *_caveats(review, difference),
-            *(in_other_namespaces(result.difference, namespace) if namespace else ()),
-        ],
+        foot=Foot(
+            checked=checked,
+            assumed=[*_removal_caveats(result, verdict), *_pool_caveats(result, review)],
+            not_checked=[*describe_unchecked(review.unjudged, review.lacking, review.unmeasured_limits), *unprobed],
+            more=list(_count_warnings(review)) if risks else [],
+            next_step=_choose_next_step(review, difference),
+        ),
         details=lambda: [
             *race_grids(races),
             *drift_grids(difference.drifted_nodes),
@@ -159,16 +167,21 @@ def whatif_answer(result: WhatIf, namespace: str = "") -> Answer:
     return with_short_node_names(answer, result.before.state)
 
 
-def _list_risks(result: WhatIf, review: DiffResult, difference: Difference) -> list[ChangeRisk]:
-    """Return the risks of the change. There are none unless it has an error, and a table then shows its warnings."""
-    if review.acceptance is None or all(finding.severity != ERROR for finding in review.all_findings):
+def _list_warning_blocks(review: DiffResult) -> list[Block]:
+    """Return the blocks for those warnings of *review* that are more than a cost or a reminder."""
+    if not any(map(is_harm, review.all_findings)):
         return []
-    return ChangeRisks(result, review, difference, review.acceptance.judge).list_risks()
+    return [cause.block for cause in list_cause_blocks(review) if any(map(is_harm, cause.findings))]
 
 
-def _arrange(review: DiffResult, risks: Sequence[ChangeRisk]) -> list[Risk]:
-    adviser = Adviser(review.acceptance.judge) if review.acceptance and risks else None
-    return arrange_risks((item.risk for item in risks), adviser, try_fixes=False).risks
+def _list_race_blocks(result: WhatIf, races: Table) -> list[Block]:
+    """Return a block on the Services that go down only in other orders of pods than the one shown."""
+    services = race_objects(races.where(lambda race: not race["value"]), Outcome.GOES_DOWN)
+    fixes = select_fixes(list_fixes(result.fixes), [ORDER_SUBJECT]) if services else ()
+    if not fixes:
+        return []
+    why = "New pods compete for capacity, and the order in which they reach the scheduler decides who gets it."
+    return [Block(title=f"{listed(services, 2)}: may go down during the change", why=why, fixes=fixes)]
 
 
 def _name_shown_outages(risks: Sequence[ChangeRisk], arranged: Sequence[Risk]) -> set[str]:
@@ -182,7 +195,7 @@ def _count_warnings(review: DiffResult) -> Iterator[str]:
     """Yield a sentence on the warnings that have no risk."""
     warnings = [finding for finding in review.all_findings if finding.severity == WARNING and not is_harm(finding)]
     if warnings:
-        yield f"The change also has {counted(len(warnings), 'warning')}, which -v lists."
+        yield Sentence("Add ", Option("-v"), f" for details and {counted(len(warnings), 'more warning')}.")
 
 
 def _headline(
@@ -317,7 +330,7 @@ def _summary_grid(review: DiffResult, difference: Difference) -> Grid:
     rows = []
     for (severity, rule, _), findings in groups.items():
         is_merged = len(findings) > max(MAX_SIMILAR_FINDINGS, current_name_lists().min_names)
-        others = f" ({len(findings) - 1} more: -o wide)" if is_merged else ""
+        others = f" (and {len(findings) - 1} similar)" if is_merged else ""
         for finding in findings[:1] if others else findings:
             summary = _rounded_summary(finding, difference)
             name = name_in(finding.object)
@@ -349,21 +362,26 @@ def _cost_facts(result: WhatIf) -> list[str]:
 def _cause_facts(difference: Difference) -> Iterator[str]:
     """Yield the message behind the first rejected object, or else the first unready workload."""
     if update := next(difference.refused_updates.rows(), None):
-        yield f"API server: {update['why']}"
+        yield f"The API server answers: {update['why']}"
     elif rollout := next((rollout for rollout in difference.unready_rollouts.typed_rows() if rollout["why"]), None):
-        yield f"{name_in(str(rollout['workload']))}: {short_refusal(rollout['why'], all_nodes=False).rstrip('.')}."
+        why = short_refusal(rollout["why"], all_nodes=False).rstrip(".")
+        yield f"Pods of {name_in(str(rollout['workload']))} do not become Ready: {why}."
 
 
-def _outage_facts(difference: Difference, *, with_outages: bool) -> Iterator[str]:
+def _describe_brief_outages(difference: Difference) -> Iterator[str]:
     """Yield a sentence on the Services that are temporarily down while the change is applied, and for how long."""
-    outages = [*difference.drain_gaps.rows(), *difference.down_services.rows()] if with_outages else []
+    outages = [*difference.drain_gaps.rows(), *difference.down_services.rows()]
     temporary = [outage for outage in outages if outage["none_s"] and not outage.get("for_good")]
     if temporary:
         temporary.sort(key=lambda outage: -outage["none_s"])
         names = join_names([outage["service"] for outage in temporary], 58)
-        yield f"Down during the change: {names} ({approximate_range([outage['none_s'] for outage in temporary])})."
-    if unprobed := difference.unprobed_services:
-        yield describe_unprobed(unprobed)
+        times = approximate_range([outage["none_s"] for outage in temporary])
+        yield Essential(f"The change takes down {names} for {times}.")
+
+
+def _describe_held(difference: Difference) -> Iterator[str]:
+    if held := difference.held_rollouts.columns["workload"]:
+        yield Essential(f"{join_names(held, 50)} {plural(len(held), 'does', 'do')} not roll out to all pods.")
 
 
 def _capacity_facts(result: WhatIf, rules: Sequence[str]) -> Iterator[str]:
@@ -373,66 +391,47 @@ def _capacity_facts(result: WhatIf, rules: Sequence[str]) -> Iterator[str]:
     survival = result.difference.survival.columns
     old, new = (max(filter(None, survival[f"{side}_pending"]), default=0) for side in ("old", "new"))
     if old > new or (old < new and "capacity" not in rules):
-        yield f"Afterwards, the worst node failure leaves {counted(new, 'pod')} Pending (was {old})."
+        yield f"Afterwards, the worst node failure leaves {counted(new, 'pod')} Pending (before the change: {old})."
     metrics = {metric["figure"]: metric for metric in result.figures.rows()}
     now, n_minus_1 = (metrics[FIGURE_KEYS[name]] for name in ("headroom", "headroom_n1"))
     before, after = ([now[step], n_minus_1[step]] for step in (result.names[0], result.names[-1]))
     if before != after and None not in (*before, *after) and "headroom" not in rules:
         yield (
-            f"Headroom: {after[0]:.0f} more pods of median size fit (was {before[0]:.0f}), "
-            f"or {after[1]:.0f} with one node down (was {before[1]:.0f})."
+            f"Afterwards, {after[0]:.0f} more pods of median size fit (before: {before[0]:.0f}), "
+            f"or {after[1]:.0f} with one node down (before: {before[1]:.0f})."
         )
 
 
-def _fixes(review: DiffResult, difference: Difference, risks: Sequence[Risk]) -> Iterator[FixLine]:
-    """Yield the fixes that belong to none of *risks*: for node pools, and for harmful warnings."""
-    if difference.newly_pending:
-        yield from pool_fixes(difference.pool_refusals)
-    if not risks:
-        yield from top_fixes([finding for finding in review.all_findings if is_harm(finding)])
-
-
-def _next_command(review: DiffResult, difference: Difference) -> Sequence[str]:
+def _choose_next_step(review: DiffResult, difference: Difference) -> NextStep | None:
     """Suggest ``place`` if pods end up Pending or unready, or else ``survive`` if the change puts something at risk.
 
     Both commands accept the same change flags as ``whatif``.
     """
     if difference.newly_pending or len(difference.unready_rollouts):
-        return ("place",)
-    return ("survive",) if review.verdict is Verdict.AT_RISK else ()
+        return NextStep("See where the pods run after the change", gxsim_command("place"))
+    if review.verdict is Verdict.AT_RISK:
+        return NextStep("See what failures do after the change", gxsim_command("survive"))
+    return None
 
 
 def _removal_caveats(result: WhatIf, verdict: Verdict) -> Iterator[str]:
     """Say that manifests are deployed before a node is removed, if data is lost because of that."""
     removed = result.before.state.node_index.keys() - result.after.state.node_index.keys()
     if removed and verdict is Verdict.DATA_LOSS and not result.before.case.cluster.pods:
-        yield "Assumed: pods run on the node first. If it never existed, delete it in a Scenario's patches."
+        yield "Pods run on the node before it is removed. If it never existed, delete it in a Scenario's patches."
 
 
 def _pool_caveats(result: WhatIf, review: DiffResult) -> Iterator[str]:
     """Say that an added node is not replaced, if a finding is about its failure."""
     failed_nodes = {finding.failed_node for finding in review.all_findings}
     if not failed_nodes.isdisjoint(result.new_nodes_without_pool):
-        yield Essential(
-            "Assumed: no node pool replaces a new node that fails. To grow a pool, use --add-node pool/NAME."
-        )
-
-
-def _caveats(review: DiffResult, difference: Difference) -> Iterator[str]:
-    yield from idle_exceptions(review.exceptions, is_change=True)
-    if review.unjudged:
-        yield f"Not simulated: {join_names(review.unjudged, 80)}."
-    if review.lacking:
-        yield f"Not in the input: {join_names(review.lacking, 80)}."
-    if review.unmeasured_limits:
-        yield f"Not checked (no usage): the new memory limit of {join_names(review.unmeasured_limits, 40)}."
-    if held := difference.held_rollouts.columns["workload"]:
-        yield f"{join_names(held, 50)} {plural(len(held), 'does', 'do')} not roll out to all pods."
+        option = Option("--add-node", "pool/NAME")
+        yield Essential("No node pool replaces a new node that fails. To grow a pool, use ", option, ".")
 
 
 def _details(result: WhatIf, review: DiffResult) -> Iterator[Grid]:
-    if len(review.findings):
-        yield findings_grid(review.all_findings)
+    if review.all_findings:
+        yield findings_grid(review.all_findings, review.fixes)
         yield from moves_grids(result.difference.moves.rows())
     if len(result.steps) > 1:
         yield steps_grid(result)

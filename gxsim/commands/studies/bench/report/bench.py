@@ -3,8 +3,10 @@
 from collections.abc import Sequence
 from pathlib import Path
 
+from gxsim.analysis.base.fix_table import tabulate_fixes
 from gxsim.commands.changes.review.findings import ERROR, EXPECTATION, findings_table
 from gxsim.commands.changes.review.findings import Finding as ChangeFinding
+from gxsim.commands.changes.review.fixes import list_untried_fixes
 from gxsim.commands.studies.bench.bench import MetricComparison, direction_and_title, has_failure
 from gxsim.commands.studies.bench.bench_measurement import OBJECTIVE_FIGURES, RESERVE_FIGURES
 from gxsim.loader.scenario.suites import read_suite_file
@@ -45,7 +47,7 @@ def failures_table(findings: Sequence[MetricComparison], suite: Path) -> Table:
     """Return the failures as a ``findings`` table, each at the line of its case in *suite*."""
     policy, document = read_suite_file(suite)
     lines = {case.name: document.file_and_line(("spec", "cases", index))[1] for index, case in enumerate(policy.cases)}
-    return findings_table(
+    failures = [
         ChangeFinding(
             object=finding.case,
             rule=EXPECTATION if finding.verdict in ("broken", "undecided") else "baseline",
@@ -59,7 +61,8 @@ def failures_table(findings: Sequence[MetricComparison], suite: Path) -> Table:
         )
         for finding in findings
         if has_failure([finding])
-    )
+    ]
+    return findings_table(failures, tabulate_fixes(list_untried_fixes(failures)))
 
 
 def junit(suite: str, findings: Sequence[MetricComparison]) -> str:

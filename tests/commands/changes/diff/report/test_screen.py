@@ -8,10 +8,9 @@ import pytest
 import gxsim
 from gxsim.analysis.base.verdict import Verdict
 from gxsim.commands.changes.diff.report import comment
-from gxsim.commands.changes.diff.report.change_risks import list_change_risks
+from gxsim.commands.changes.diff.report.cause_blocks import list_cause_blocks
 from gxsim.commands.changes.diff.report.screen import diff_answer, diff_comment
 from gxsim.commands.changes.review.base.object_changes import ChangeType
-from gxsim.report.text.markdown import escape_markdown
 from tests.support import builders
 from tests.support.answers import assert_fits_screen, assert_transcript, screen
 from tests.support.cases.capacity import constrained_deployment
@@ -63,7 +62,7 @@ def test_repeated_findings_are_merged(tmp_path):
     old, new = ([builders.deployment(f"app{number}", 2, cpu=cpu) for number in range(12)] for cpu in ("1", "2"))
     review = diff_objects(tmp_path, old, new)
     assert len(review.findings) == 12
-    assert diff_comment(review).partition("<details>")[0].count("**INFO**") == 3
+    assert diff_comment(review).count("**INFO**") == 3
 
 
 def test_new_image(diff, request):
@@ -96,13 +95,13 @@ def test_errors_in_other_namespaces_are_a_caveat(diff):
     other = "---\n{apiVersion: v1, kind: Namespace, metadata: {name: blog}}\n"
     answer = diff_answer(diff(FREE + other, ONE_REPLICA + other), "blog")
     assert answer.verdict is Verdict.OK
-    assert "shop" in answer.caveats[0]
+    assert "shop" in answer.foot.checked[0]
 
 
 @pytest.mark.slow
 def test_a_long_comment_loses_its_details_before_its_findings(diff, monkeypatch):
     answer = diff_answer(diff(FREE, ONE_REPLICA), is_complete=True)
-    summary = comment.format_comment(answer).partition("\n\n<details>")[0]
+    summary = comment.format_comment(answer).partition("\n\n<details><summary>All")[0]
     monkeypatch.setattr(comment, "MAX_CHARACTERS", len(summary) + 110)
     assert comment.format_comment(answer) == summary
     monkeypatch.setattr(comment, "MAX_CHARACTERS", len(summary) - 10)
@@ -152,19 +151,27 @@ def test_daemons_on_added_nodes_are_not_growth(tmp_path):
 def test_a_lower_cost_is_stated(tmp_path):
     nodes = [builders.node(name, labels={"node.kubernetes.io/instance-type": "m6i.xlarge"}) for name in "abc"]
     web = builders.deployment("web", 1)
-    facts = diff_answer(diff_objects(tmp_path, [*nodes, web], [*nodes[:2], web])).facts
+    facts = diff_answer(diff_objects(tmp_path, [*nodes, web], [*nodes[:2], web])).foot.checked
     assert any(fact.startswith("Monthly cost:") for fact in facts)
 
 
 @pytest.mark.slow
-def test_the_comment_has_a_block_for_each_finding_and_the_worst_first(diff):
+def test_the_comment_has_one_block_for_each_cause_and_the_worst_first(diff):
     old = FREE + "---\n" + builders.dump_yaml([builders.deployment("shop/api", 3)])
     review = diff(old, ONE_REPLICA + "---\n" + builders.dump_yaml([builders.deployment("shop/api", 2)]))
-    risks = list_change_risks(review)
-    assert [(risk.name, risk.level) for risk in risks] == [*[("shop/web", "error")] * 3, ("shop/api", "warning")]
-    assert all(risk.why and risk.fix and risk.place.startswith(f"Deployment {risk.name} (new.yaml:") for risk in risks)
-    blocks = diff_comment(review).partition("**Changes**")[0]
-    assert (blocks.count("**Why:**"), blocks.count("**Fix:**")) == (4, 4)
+    web, api = list_cause_blocks(review)
+    assert [finding.rule for finding in web.findings] == ["replicas", "drain", "node-loss"]
+    assert [(finding.object, finding.severity) for finding in api.findings] == [("shop/api", "warning")]
+    opening = diff_comment(review).partition("<details>")[0]
+    assert (opening.count("**Why:**"), opening.count("**Fix:**"), opening.count("new.yaml:")) == (2, 2, 2)
+
+
+@pytest.mark.slow
+def test_the_comment_folds_the_causes_beyond_its_first_words(tmp_path):
+    old, new = ([builders.deployment(f"app{number}", replicas) for number in range(8)] for replicas in (3, 1))
+    opening, _, folded = diff_comment(diff_objects(tmp_path, old, new)).partition("<details>")
+    assert 100 < len(re.findall(r"\S*\w\S*", opening)) <= comment.MAX_OPEN_WORDS
+    assert opening.count("**Why:**") + folded.count("**Why:**") == 8
 
 
 @pytest.mark.slow
@@ -177,23 +184,23 @@ def test_a_rejection_leads_the_outage_that_follows_from_it(tmp_path):
     review = diff_objects(tmp_path, objects("web"), objects("store"))
     assert review.verdict is Verdict.PERMANENT_OUTAGE
     assert diff_answer(review).headline.startswith("The API server rejects")
-    rejection, outage = list_change_risks(review)[:2]
-    assert (rejection.cause_key[0], outage.cause_key[0]) == ("refused", "no-endpoint")
-    assert rejection.fix.startswith("Revert the edit to spec.selector of shop/web")
+    [(block, findings), *_] = list_cause_blocks(review)
+    assert findings[0].rule == "refused"
+    assert block.fixes[0].text.startswith("Revert the edit to spec.selector of shop/web")
 
 
 @pytest.mark.slow
 def test_the_fix_of_a_new_workload_points_to_it_and_not_to_its_service(tmp_path):
     old = [builders.deployment("shop/web", 2, cpu="100m")]
     review = diff_objects(tmp_path, old, [*old, builders.deployment("shop/ui", 1), builders.service("shop/ui")])
-    assert [risk.place.partition(" (")[0] for risk in list_change_risks(review)] == ["Deployment shop/ui"]
+    [added] = [change for change in review.object_changes if change.key[0] == "Deployment"]
+    assert [cause.block.place for cause in list_cause_blocks(review)] == [f"{added.file}:{added.line}"]
 
 
 @pytest.mark.slow
-def test_the_comment_gives_the_repeats_of_one_edit_no_block():
+def test_the_repeats_of_one_edit_share_a_block():
     review = gxsim.diff("gx/operated", "gx/before/2025-11-17-taint")
-    pinned = [risk for risk in list_change_risks(review) if risk.cause_key[0] == "pinned"]
-    text = diff_comment(review).partition("**Changes**")[0]
-    assert len(pinned) > 10
-    assert sum(f"**{escape_markdown(risk.title)}**" in text for risk in pinned) == 3
-    assert all(risk.name in text for risk in pinned)
+    pinned = [
+        [finding for finding in cause.findings if finding.rule == "pinned"] for cause in list_cause_blocks(review)
+    ]
+    assert max(map(len, pinned)) > 10

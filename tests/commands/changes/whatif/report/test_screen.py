@@ -46,7 +46,7 @@ def test_a_blocked_drain_is_unsafe(tmp_path):
     [risk] = risks(answer)
     assert (answer.verdict, risk.short_name) == (Verdict.BLOCKED, "web")
     assert reason_codes(risk) == [ReasonCode.PDB_ALLOWS_NOTHING]
-    assert "maxUnavailable" in risk.fix
+    assert "maxUnavailable" in risk.fixes[0].text
 
 
 def test_safe_change(request, tmp_path):
@@ -63,14 +63,13 @@ def test_unsafe_change(request, tmp_path):
 def test_default_output_fits_one_screen(name):
     case = load_real_cluster(name)
     change = {"remove_node": busiest_node(case)} if len(case.cluster.nodes) > 1 else {"grow": "50%"}
-    # The line "Changed:" displaces no fact, so it comes on top of the closing lines.
-    assert_fits_screen(screen(gxsim.whatif(case, **change)), extra_closing_lines=1)
+    assert_fits_screen(screen(gxsim.whatif(case, **change)))
 
 
 @pytest.mark.slow
 def test_removing_needed_capacity_asks_for_a_node(tmp_path):
     answer = render(gxsim.whatif(cluster(tmp_path, 11), remove_node="node-0"))
-    assert risks(answer)[0].fix.startswith("Add a node like")
+    assert risks(answer)[0].fixes[0].text.startswith("Add a node like")
 
 
 def test_scaling_to_zero_is_the_cause_of_its_outage(tmp_path):
@@ -114,7 +113,7 @@ def test_the_scale_down_is_shown_only_if_the_change_affects_it(change, line):
     objects = [*map(karpenter_node, ("a", "b", "empty")), node_pool(), *app("web", "ab")]
     result = gxsim.whatif(objects, **change)
     assert "remove" in result.scale_down.columns["action"]
-    assert next((fact for fact in render(result).facts if "scale-down" in fact), None) == line
+    assert next((fact for fact in render(result).foot.checked if "scale-down" in fact), None) == line
 
 
 @pytest.mark.slow

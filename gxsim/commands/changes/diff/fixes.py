@@ -1,0 +1,182 @@
+"""Choose and try the fixes for the findings on a change, for ``diff`` and ``whatif``. Start with ``ChangeFixes``."""
+
+from collections import Counter
+from collections.abc import Callable, Iterator, Sequence
+from dataclasses import replace
+from typing import TYPE_CHECKING
+
+from gxsim.analysis.advice.candidate import Candidate
+from gxsim.analysis.advice.candidate import Finding as TrialFinding
+from gxsim.analysis.advice.fix_sentences import describe_untried
+from gxsim.analysis.advice.question import ChangedCluster, Question, Reply
+from gxsim.analysis.advice.try_fix import TrialBudget, try_fix
+from gxsim.analysis.base.change import WITH, Change
+from gxsim.analysis.base.fix_table import Fix, Label
+from gxsim.analysis.edits.revisions import Revision
+from gxsim.analysis.remediation.fixes import find_copied_node
+from gxsim.analysis.remediation.proposal import MAX_CANDIDATES, Proposal
+from gxsim.analysis.remediation.remedy import Remedy
+from gxsim.analysis.runs.work_budget import is_large_cluster
+from gxsim.commands.changes.diff.finding_order import (
+    ANY_RESTART,
+    EDIT_RULES,
+    PRICE_RULES,
+    is_about_deploying,
+    is_outage,
+    order_by_cause,
+    order_findings,
+)
+from gxsim.commands.changes.diff.old_values import propose_old_values
+from gxsim.commands.changes.review.findings import ERROR, INFO, Finding, align_quota_fixes
+from gxsim.commands.changes.review.fixes import (
+    as_plain_candidate,
+    build_trial_finding,
+    find_new_harm,
+    list_candidates,
+    list_untried_fixes,
+    tabulate_measures,
+)
+from gxsim.util.units import counted
+
+if TYPE_CHECKING:
+    from gxsim.commands.changes.diff.diff import DiffResult
+
+# Each trial repeats the whole review, so there are fewer of them than of the rollouts that other commands get.
+SMALL_CLUSTER_PODS = 150
+ROLLOUTS_IF_SMALL, ROLLOUTS = 7, 2
+
+
+class ChangeFixes:
+    """Finds the fixes for *review*. With *prefers_old_values*, to undo an edit comes before buying nodes for it."""
+
+    def __init__(self, review: "DiffResult", *, prefers_old_values: bool):
+        assert review.acceptance is not None
+        self._review, self._prefers_old_values = review, prefers_old_values
+        self._classifier = review.acceptance.judge.classifier
+        problems = [finding for finding in order_findings(review.all_findings) if finding.needs_action]
+        self.findings = align_quota_fixes(order_by_cause(problems))
+        self._leads: list[tuple[Finding, Candidate]] = []  # each finding so far, with its first candidate
+        self._guesses: set[tuple[tuple[str, ...], tuple[Change, ...]]] = set()  # whose failure says nothing
+
+    def prepare(self, finding: Finding) -> TrialFinding:
+        """Give *finding* its candidates. The fix for its cause comes first, so pass the ``findings`` in order."""
+        own = [with_nodes_first(item) for item in list_candidates(finding, self._classifier.case.cluster)]
+        old_values = self._propose_old_values(finding, own[0])
+        guesses = [item for item in own if _comes_too_late(finding, item)] + old_values
+        is_undone = not isinstance(finding.fix, Proposal) or (self._prefers_old_values and _buys_nodes(own[0]))
+        if old_values and old_values[0].changes[0].option == "scale" and _buys_nodes(own[0]):
+            is_undone = False  # more replicas are meant to take more capacity
+        candidates = [*old_values, *own] if is_undone else [*own, *old_values]
+        if lead := next((pair for pair in self._leads if _may_end(*pair, finding)), None):
+            if lead[0].rule == "replicas" and _scales(finding):  # another count would contradict that of the lead
+                candidates = [as_plain_candidate(replace(finding, fix=""))]
+            candidates.insert(0, lead[1])
+            guesses.append(lead[1])
+        else:
+            self._leads.append((finding, candidates[0]))
+        self._guesses.update(((finding.key,), guess.changes) for guess in guesses)
+        trial_finding = build_trial_finding(finding, list(dict.fromkeys(candidates))[:MAX_CANDIDATES])
+        return replace(trial_finding, describe_shared_gain=self._count_cleared)
+
+    def find(
+        self,
+        findings: Sequence[TrialFinding],
+        apply: Callable[[Sequence[Change]], Revision],
+        ask: Callable[[ChangedCluster], Reply],
+        reply: Reply,
+        budget: TrialBudget | None = None,
+    ) -> list[Fix]:
+        """Try the candidates of *findings*, and return all fixes of the review. The others are as in ``Question``."""
+        question = Question(self._classifier.case, reply, ask, apply=apply, checks_cluster=False)
+        fixes = try_fix(question, findings, budget or self._choose_budget())
+        fixes = [fix for fix in fixes if not self._is_failed_guess(fix)]
+        advised = {subject for fix in fixes for subject in fix.subjects}
+        remarks = (finding for finding in self._review.all_findings if finding.severity == INFO and finding.fix)
+        others = [finding for finding in (*self.findings, *remarks) if finding.key not in advised]
+        return [*fixes, *list_untried_fixes(others), *self._list_restart_fixes()]
+
+    def _is_failed_guess(self, fix: Fix) -> bool:
+        return fix.label is Label.NO_FIX and (fix.subjects, fix.changes) in self._guesses
+
+    def _choose_budget(self) -> TrialBudget:
+        state = self._classifier.state
+        if is_large_cluster(state):
+            return TrialBudget(0, 0)
+        return TrialBudget(ROLLOUTS_IF_SMALL if state.pod_active.sum() <= SMALL_CLUSTER_PODS else ROLLOUTS, 0)
+
+    def _propose_old_values(self, finding: Finding, own: Candidate) -> list[Candidate]:
+        """Return the undoing of the edit behind *finding*, unless its rule knows a better step that cannot be tried."""
+        review = self._review
+        is_blamed = finding.rule in EDIT_RULES or finding.severity == ERROR
+        if review.edits is None or not is_blamed or (finding.fix and not own.can_be_tried):
+            return []
+        return list(filter(None, [propose_old_values(finding, review.edits, review.object_changes)]))
+
+    def _count_cleared(self, subjects: Sequence[str]) -> str:
+        """Say how many findings a fix ends, as in "clears 3 of the 4 errors"."""
+        severities = Counter(finding.severity for finding in self.findings if finding.key in subjects)
+        severity = next(iter(severities))
+        count, total = severities.pop(severity), sum(finding.severity == severity for finding in self.findings)
+        if severities:
+            return f"clears {counted(count, severity)} and {counted(severities.total(), 'warning')}"
+        return f"clears {count} of the {total} {severity}s" if count < total else f"clears {counted(count, severity)}"
+
+    def _list_restart_fixes(self) -> Iterator[Fix]:
+        """Yield how to avoid the downtime of the rollout, if any restart has it and so no finding reports it."""
+        if not any(finding.is_symptom for finding in self.findings):
+            for proposal in self._review.downtime_fixes:
+                yield describe_untried(Candidate(str(proposal)), [TrialFinding((ANY_RESTART,), (), ())])
+
+
+def fix_diff(review: "DiffResult", repeat: Callable[[Sequence[Change]], "DiffResult"]) -> list[Fix]:
+    """Return the fixes for *review*. *repeat* compares both sides again, with further changes to the new one."""
+    assert review.acceptance is not None
+    classifier = review.acceptance.judge.classifier
+    unchanged = Revision.first(classifier.case, known_state=classifier.state)  # *repeat* applies the changes itself
+
+    def ask(changed: ChangedCluster) -> Reply:
+        again = repeat(changed.changes)
+        harm = find_new_harm(review.all_findings, again.all_findings)
+        return Reply(tabulate_measures(again.all_findings), again.verdict, harm=harm)
+
+    fixes = ChangeFixes(review, prefers_old_values=True)
+    reply = Reply(tabulate_measures(review.all_findings), review.verdict)
+    return fixes.find(list(map(fixes.prepare, fixes.findings)), lambda _: unchanged, ask, reply)
+
+
+def _may_end(lead: Finding, candidate: Candidate, finding: Finding) -> bool:
+    """Return True if the *candidate* for *lead* may end *finding* too, because that follows from the same cause."""
+    if finding.root_cause is not None:
+        return lead.root_cause == finding.root_cause
+    shares_workload = not set(lead.workloads).isdisjoint(finding.workloads)
+    follows_edit = lead.rule in EDIT_RULES and shares_workload and (is_outage(finding) or finding.rule == "drain")
+    if follows_edit and candidate.can_be_tried:
+        return True
+    if finding.cause is None or lead.cause != finding.cause or is_outage(lead) or lead.rule == finding.rule:
+        return False
+    if finding.rule in PRICE_RULES:
+        return candidate.can_be_tried and is_about_deploying(lead)
+    is_related = shares_workload or lead.object == finding.object or not lead.workloads
+    return is_outage(finding) and lead.severity == ERROR and is_related and lead.rule != "drain"
+
+
+def with_nodes_first(candidate: Candidate) -> Candidate:
+    """Add the nodes of *candidate* with ``--add-node``, because ``--with`` would add them only after the rollout."""
+    likes = Counter(filter(None, map(find_copied_node, candidate.changes)))
+    nodes = (Change("add_node", f"like={like},count={count}") for like, count in likes.items())
+    return replace(candidate, changes=(*nodes, *(item for item in candidate.changes if not find_copied_node(item))))
+
+
+def _buys_nodes(candidate: Candidate) -> bool:
+    return any(change.option == "add_node" for change in candidate.changes)
+
+
+def _comes_too_late(finding: Finding, candidate: Candidate) -> bool:
+    """Return True if *finding* is about the rollout, which is over before a trial applies the ``--with`` of a fix."""
+    is_in_rollout = finding.is_symptom or is_about_deploying(finding)
+    return is_in_rollout and any(change.option == WITH for change in candidate.changes)
+
+
+def _scales(finding: Finding) -> bool:
+    steps = finding.fix.steps if isinstance(finding.fix, Proposal) else ()
+    return any(step.replicas or any(fix.kind is Remedy.REPLICA for fix in step.fixes) for step in steps)

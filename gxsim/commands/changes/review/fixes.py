@@ -1,0 +1,96 @@
+"""Turn findings into what ``try_fix`` needs: their measures, their candidates, and the reply to a repeated question."""
+
+from collections.abc import Iterable, Mapping, Sequence
+from dataclasses import replace
+
+from gxsim.analysis.advice.candidate import Candidate
+from gxsim.analysis.advice.candidate import Finding as TrialFinding
+from gxsim.analysis.advice.fix_sentences import describe_downtime, describe_untried
+from gxsim.analysis.base.fix_locations import FixLocation
+from gxsim.analysis.base.fix_table import Fix, Label, Measure, tabulate_fixes
+from gxsim.analysis.remediation.fixes import Objection, ObjectionCode
+from gxsim.analysis.remediation.proposal import Proposal
+from gxsim.commands.changes.review.findings import (
+    ERROR,
+    FINDINGS,
+    NO_ENDPOINT,
+    NOT_JUDGED,
+    NOT_READY,
+    UNRENDERED,
+    Finding,
+    findings_table,
+)
+from gxsim.model.base.table import Table
+from gxsim.model.k8s.cluster import Cluster
+from gxsim.model.spec.suite import DATA_LOSS
+
+ASKS_FOR_INPUT = (NOT_JUDGED, UNRENDERED)
+# A new warning of these rules rejects a fix. The others name a price, such as the cost of a node.
+HARMFUL_WARNINGS = frozenset({NO_ENDPOINT, NOT_READY, DATA_LOSS, "preempted", "overload", "quota", "refused"})
+GAINS = {
+    NOT_READY: "its pods become Ready",
+    "drain": "the PDB no longer blocks a drain",
+    "strategy": "the next rollout succeeds",
+    "capacity": "the pods fit with one node down",
+    "restart": "its pods can restart",
+    "quota": "admission accepts its pods",
+}
+
+
+def measure_finding(finding: Finding) -> Measure:
+    """Return the rows of the table ``findings`` that a fix for *finding* must remove, or whose downtime it must cut."""
+    where = (("object", finding.object), ("rule", finding.rule))
+    if finding.downtime:
+        return Measure(FINDINGS.name, "downtime_s", where)
+    return Measure(FINDINGS.name, "", (*where, ("severity", finding.severity)))
+
+
+def build_trial_finding(finding: Finding, candidates: Sequence[Candidate]) -> TrialFinding:
+    """Return *finding* with its *candidates*, as ``try_fix`` takes it."""
+
+    def describe_gain(before: float, after: float) -> str:
+        if finding.downtime:
+            return describe_downtime(before, after)
+        if finding.rule == "drain" and finding.impacts:
+            return "the drain no longer does this harm"
+        return GAINS.get(finding.rule, f"clears this {finding.severity}")
+
+    return TrialFinding((finding.key,), (measure_finding(finding),), candidates, describe_gain)
+
+
+def list_candidates(finding: Finding, cluster: Cluster) -> list[Candidate]:
+    """Return what the rule of *finding* proposes for *cluster*, cheapest first."""
+    if isinstance(finding.fix, Proposal):
+        return [Candidate.from_proposal(proposal, cluster) for proposal in finding.fix.candidates]
+    return [as_plain_candidate(finding)]
+
+
+def as_plain_candidate(finding: Finding) -> Candidate:
+    """Return the fix of *finding* as text that is not tried."""
+    return Candidate(finding.remediation, label=Label.NEEDS if finding.rule in ASKS_FOR_INPUT else Label.TO_DO)
+
+
+def list_untried_fixes(findings: Iterable[Finding]) -> list[Fix]:
+    """Return the fix of each of *findings* without a trial."""
+    return [describe_untried(as_plain_candidate(item), [build_trial_finding(item, ())]) for item in findings]
+
+
+def with_places(fix: Fix, places: Mapping[str, Sequence[FixLocation]]) -> Fix:
+    """Give *fix* the *places* of its subjects, or only that of the first if it was tried, and so ends the others."""
+    subjects = fix.subjects[:1] if fix.changes else fix.subjects
+    return replace(fix, places=tuple(dict.fromkeys(place for subject in subjects for place in places.get(subject, ()))))
+
+
+def tabulate_measures(findings: Iterable[Finding]) -> dict[str, Table]:
+    """Return the table in which a trial measures *findings*. It has no fixes, since those would need further trials."""
+    return {FINDINGS.name: findings_table(findings, tabulate_fixes(()))}
+
+
+def find_new_harm(before: Iterable[Finding], after: Iterable[Finding]) -> Objection | None:
+    """Object to a fix that turns the findings *before* into those *after*, if that adds an error or a disruption."""
+    known = {(finding.object, finding.rule, finding.severity) for finding in before}
+    for finding in after:
+        is_harm = finding.severity == ERROR or (finding.needs_action and finding.rule in HARMFUL_WARNINGS)
+        if is_harm and known.isdisjoint((finding.object, finding.rule, level) for level in (finding.severity, ERROR)):
+            return Objection(ObjectionCode.HARMFUL, finding.summary)
+    return None
