@@ -132,7 +132,7 @@ def _assess_worst_order(sweep: FailureSweep, damage: Damage, runs: OrderRuns) ->
     if worst.shown != runs.shown:
         damage = sweep.in_order(worst.shown).evaluate(damage.failure)
     races = races_in_namespace(worst.races, sweep.namespace)
-    return replace(damage, impacts=with_order_shares(damage.impacts, races), races=races)
+    return replace(damage, impacts=with_order_shares(damage.impacts, races), races=races, pod_order=worst.shown)
 
 
 def _list_other_outages(damage: Damage) -> tuple[str, ...]:

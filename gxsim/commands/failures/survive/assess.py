@@ -298,7 +298,7 @@ class _Stages:
             self._on_verdict = None
 
         if singles.has_advice and singles.single_points():
-            search.budget.reserve(DEFAULT_WORK)  # ``Survival.explain`` asks ``lose`` for the fix
+            search.budget.reserve(DEFAULT_WORK)  # for the trials of fixes
         if not self._most:
             search.simulate_other_nodes(nodes, decides_verdict=False)
         search.simulate(simulated_areas, "zone failures")
