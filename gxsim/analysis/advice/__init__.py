@@ -1,15 +1,19 @@
-"""Try the fixes that ``remediation`` proposes, and give each risk the one that helps. ``edits`` applies them.
+"""Try the fixes that ``remediation`` proposes, and give each finding the one that helps. ``edits`` applies them.
 
-Start with ``adviser``, which gives each risk on a screen its fix. It ranks the known remedies and the proposals, and
-``risk_trials`` has the ``planner`` try them against the failures of ``risk_scope``. ``stopgap`` measures the
-out-of-service taint, and ``settings`` chooses the entries that ``--out`` writes.
+Start with ``try_fix``, the one trial behind every table ``fixes``. It takes a ``question`` and each finding with its
+``candidate`` list, looks for harm with ``trial_checks``, and words the result with ``fix_sentences``.
 
-For a whole plan, ``problems`` keeps the safe candidates, and ``goals`` says what needs a fix. A ``trial`` applies the
-options of the fixes, and ``scopes`` asks the evaluator for its outcomes.
+For failures and drains, ``adviser`` proposes the candidates, ``risk_fixes`` groups the risks that share one, and
+``failure_trials`` asks the question again. ``stopgap`` says what to do during an outage.
+
+``whole_plan`` joins the tried fixes for ``plan.yaml``. The ``planner`` searches jointly for the patches of ``advise``
+and ``--out``: ``problems`` keeps the safe candidates, ``goals`` says what needs a fix, a ``trial`` applies the options,
+and ``scopes`` asks the evaluator for its outcomes.
 
 This package decides:
 
-- Which steps do the Pending pods of a run get? ``pending_fixes``, and ``plan_nodes`` for those of the planner.
-- When does the default screen leave out the trials? ``skip_trials_if_large`` in ``advice_tables``.
-- Which outages need a fix? ``Goals`` in ``goals``.
+- Does a fix help, and is it safe with the others? ``try_fix``.
+- When does the default screen leave out the trials? ``choose_budget`` in ``try_fix``.
+- Which steps do the Pending pods of a run get? ``pending_fixes``, and ``plan_nodes`` for those of a trial.
+- Which outages need a patch? ``Goals`` in ``goals``.
 """

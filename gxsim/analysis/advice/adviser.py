@@ -1,6 +1,6 @@
 """The one source of the fixes of ``survive``, ``check``, ``lose``, ``drain``, ``run``, ``paths`` and ``whatif``.
 
-Start with ``Adviser.propose``. ``Adviser.recommend`` adds the place of each fix and what it gains.
+Start with ``Adviser.propose``. ``Adviser.list_candidates`` prepares the proposals for ``try_fix``.
 """
 
 import math
@@ -8,7 +8,6 @@ from collections.abc import Iterator, Sequence
 from dataclasses import replace
 
 from gxsim.analysis.advice.candidate import Candidate
-from gxsim.analysis.advice.risk_trials import RiskTrials
 from gxsim.analysis.advice.try_fix import join_changes
 from gxsim.analysis.base.fix_locations import FixLocation, find_fix_location
 from gxsim.analysis.outage.effects import FailedConnections
@@ -27,17 +26,14 @@ from gxsim.analysis.remediation.effect_remedies import (
     propose_for_orphaned_webhook,
     propose_for_traffic_policy,
 )
-from gxsim.analysis.remediation.fixes import Objection, ObjectionCode, ambiguous_workloads
-from gxsim.analysis.remediation.plan import Gain
+from gxsim.analysis.remediation.fixes import ObjectionCode
 from gxsim.analysis.remediation.preemption import propose_for_preemption
 from gxsim.analysis.remediation.proposal import MAX_CANDIDATES, DrainRemedy, Proposal
-from gxsim.analysis.remediation.recommendation import Recommendations, RiskFix, Untried
 from gxsim.analysis.remediation.remedy import Remedy
 from gxsim.analysis.remediation.remedy_finder import RemedyFinder
 from gxsim.analysis.remediation.store_declarations import propose_for_question, propose_unsealing
 from gxsim.analysis.runs.preemption import Preemptor
 from gxsim.analysis.runs.races import Outcome
-from gxsim.analysis.runs.runner import SimulationStart
 from gxsim.analysis.targets.judge import Judge
 from gxsim.analysis.targets.root_causes import (
     Harm,
@@ -58,7 +54,6 @@ from gxsim.util.units import listed
 Trouble = RootCause | Impact | Proposal  # a finding brings its own Proposal
 HITS_ANY_POD = frozenset({ReasonCode.PREEMPTED_BY, ReasonCode.PVC_NOT_FOUND})  # so more pods would not help
 MAX_NAMES = 3
-EACH = "each of them"  # the title of a merged risk has the names
 PLACEMENT_REMEDIES = frozenset(
     {
         Remedy.SPREAD,
@@ -116,8 +111,6 @@ class Adviser:
 
     Parameters
     ----------
-    start
-        The initial state of the runs, if it is at hand.
     event
         The nodes that fail or are drained, if all trouble stems from one event.
     unrecovered
@@ -130,12 +123,11 @@ class Adviser:
         self,
         judge: Judge,
         *,
-        start: SimulationStart | None = None,
         event: Unavailability | None = None,
         unrecovered: Table | None = None,
         for_pending: Proposal | None = None,
     ):
-        self._judge, self._start, self._event = judge, start, event
+        self._judge, self._event = judge, event
         self._unrecovered = unrecovered or UNRECOVERED.table(())
         self._for_pending = for_pending
         self._case, self._state = judge.classifier.case, judge.classifier.state
@@ -190,32 +182,6 @@ class Adviser:
             workloads=frozenset[str]().union(*(part.workloads for part in parts)),
         )
 
-    def recommend_plainly(self, troubles: Sequence[Trouble]) -> Recommendations:
-        """Return the fix of the first of *troubles* for all of them, without a trial or a joint count of nodes."""
-        troubles = self._without_parts(troubles)
-        return Recommendations((self._recommend(troubles, self.propose(troubles[0])[0]),))
-
-    def recommend(
-        self, risks: Sequence[Sequence[Trouble]], others: Sequence[Trouble] = (), *, try_fixes: bool = True
-    ) -> Recommendations:
-        """Return one fix for each of *risks*, which lists the troubles that share a cause and a fix.
-
-        A fix may also end some of the *others*, which the screen does not show. Without *try_fixes*, nothing is
-        simulated.
-        """
-        risks = [self._without_parts(troubles) for troubles in risks]
-        leads = [troubles[0] for troubles in risks]
-        proposals = [self._propose_for_all(troubles) for troubles in risks]
-        fixes = list(map(self._recommend, risks, proposals))
-        causes = {at: self._find_cause(lead) for at, lead in enumerate(leads) if not isinstance(lead, Proposal)}
-        if not (try_fixes and causes):
-            return Recommendations(tuple(fixes))
-        trials = RiskTrials(self._start or SimulationStart(self._case, state=self._state), self._judge, self._event)
-        wanted = [(cause, proposals[position]) for position, cause in causes.items()]
-        for position, outcome in zip(causes, trials.run(wanted), strict=True):
-            fixes[position] = replace(fixes[position], outcome=outcome)
-        return Recommendations(self._count_shared(fixes, others), None, ambiguous_workloads(self._case.cluster))
-
     def _propose_for_all(self, troubles: Sequence[Trouble]) -> Proposal:
         """Return the proposal for the first of *troubles*. If that only adds nodes, count them for all together."""
         first = self.propose(troubles[0])[0]
@@ -237,33 +203,6 @@ class Adviser:
             if members.isdisjoint(find_workload(self._judge, item.impact.object) for item in cause.dependants):
                 outermost.append(cause)
         return outermost or troubles
-
-    def _recommend(self, troubles: Sequence[Trouble], proposal: Proposal) -> RiskFix:
-        """Recommend *proposal*, which is for the first of *troubles*, for all of them."""
-        proposals = [proposal, *(self.propose(trouble)[0] for trouble in troubles[1:])]
-        places = tuple(dict.fromkeys(filter(None, map(self._find_place, troubles, proposals))))
-        outcome = Untried.NOT_ASKED if proposal.changes or proposal.known else None
-        names = {other.name for other in proposals[1:]}
-        if names - {proposal.name} and not (len(proposal.workloads) > 1 and names <= proposal.workloads):
-            proposal = proposal.rename({proposal.name: EACH})
-        return RiskFix(proposal.rename(self._judge.applications.deployment_keys), places, outcome)
-
-    def _count_shared(self, fixes: Sequence[RiskFix], others: Sequence[Trouble]) -> tuple[RiskFix, ...]:
-        """Mark the *fixes* that repeat an earlier one, and count the workloads among *others* that each one covers."""
-        counted = []
-        for position, fix in enumerate(fixes):
-            known = fix.proposal.known
-            first = next(at for at, other in enumerate(fixes) if other.proposal.known == known)
-            if known and first < position:
-                # The earlier fix does not cover a risk that it did not help in the trial.
-                fails_only_here = isinstance(fix.outcome, Objection) and isinstance(fixes[first].outcome, Gain)
-                fix = fix if fails_only_here else replace(fix, same_as=first)
-            elif known:
-                proposals = (self.propose(trouble)[0] for trouble in others)
-                names = {other.name for other in proposals if other.known == known} - {fix.proposal.name}
-                fix = replace(fix, further=len(names.difference(workload.key for workload in known.workloads)))
-            counted.append(fix)
-        return tuple(counted)
 
     def _find_cause(self, trouble: RootCause | Impact) -> RootCause:
         if isinstance(trouble, RootCause):

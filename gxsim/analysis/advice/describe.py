@@ -10,7 +10,6 @@ from gxsim.analysis.advice.plan_nodes import find_nodes_for_failures
 from gxsim.analysis.advice.problems import Problem
 from gxsim.analysis.advice.scopes import OneRun, Scope
 from gxsim.analysis.advice.trial import Trial
-from gxsim.analysis.inputs.missing_kinds import has_preempted
 from gxsim.analysis.outage.comparison import DOWNTIME_NOISE_S
 from gxsim.analysis.outage.outages import QUORUM, RunSubjects
 from gxsim.analysis.remediation.changes import ValueChange, list_changes
@@ -19,7 +18,6 @@ from gxsim.analysis.remediation.decisions import Grounds, find_grounds
 from gxsim.analysis.remediation.fixes import (
     CONTROL_PLANE_FIXES,
     KINDS_WITHOUT_ROLLOUT,
-    NOT_SIMULATED,
     TEMPLATE_FIXES,
     TOLERATION_S,
     TOPOLOGY_KEYS,
@@ -145,9 +143,7 @@ class FixDescriber:
         advice.options = format_options(dict.fromkeys((*nodes, *advice.fixes)), self._ambiguous) if advice.fixes else ""
         advice.tried = "; ".join(f"{self.phrase(fixes)} ({objection})" for fixes, objection in advice.rejected.items())
         after = scope.simulate(trial) if advice.is_tried and advice.fixes and isinstance(scope, OneRun) else None
-        if advice.is_proposed and advice.target:
-            advice.caveats = (NOT_SIMULATED, *self._workload_caveats(problem, advice.target, None))
-        elif advice.is_tried and advice.target:
+        if advice.is_tried and advice.target:
             advice.caveats = tuple(self._workload_caveats(problem, advice.target, after))
             advice.caveats += tuple(self._list_further_steps(problem, trial, after)) if after and not grounds else ()
         elif advice.is_tried:
@@ -218,7 +214,8 @@ class FixDescriber:
             is_dependent = advice.obstacle is not None and advice.obstacle.code is ObjectionCode.DEPENDENT
             is_ended = advice in helped or (advice.is_met_by(advice.after_s) and set(advice.fixes) <= set(plan.fixes))
             is_ended |= _identify_workload(problem)[1] in with_setting or advice.subject.name in with_setting
-            if not (is_dependent or is_ended or advice.is_proposed or advice.is_left_alone):
+            is_over_budget = not (advice.is_tried or advice.obstacle)
+            if not (is_dependent or is_ended or is_over_budget or advice.is_left_alone):
                 groups.setdefault(_identify_workload(problem), []).append(problem)
         decisions = []
         for (_, name), group in groups.items():
@@ -319,12 +316,10 @@ class FixDescriber:
             and is_assumed_stateless(self.cluster, workload)
         ):
             yield STATELESS_CONDITION
-        if advice.is_proposed and Remedy.REPLICA in kinds and has_preempted(candidates.run.timeline):
-            yield "check the capacity first, because this failure already preempts pods"
         if advice.awaits_confirmation and Remedy.FASTER_EVICTION in kinds:
             yield CONFIRM_HINT
         is_patch = any(fix.target == target for fix in advice.fixes) and self.has_patches(advice.fixes)
-        if (after or advice.is_proposed) and is_patch and (release := self._find_release(target)):
+        if after and is_patch and (release := self._find_release(target)):
             yield f"set it in {release.label}, not with kubectl"
         if kinds & {Remedy.FASTER_EVICTION, *TEMPLATE_FIXES}:
             if workload.kind in KINDS_WITHOUT_ROLLOUT:

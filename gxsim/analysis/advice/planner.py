@@ -1,10 +1,10 @@
-"""The planner behind all advice on outages: propose from causes, roll out together, simulate, compare.
+"""The joint search for the patches of ``advise`` and ``--out``: propose, roll out together, simulate, compare.
 
 Each workload has a queue of safe candidates. All current candidates are tried at once. One that fails a check gives way
 to the next, unless a new node removes the objection. This repeats until the whole set passes, so the number of
 simulations depends on the length of the queues and not on the number of workloads.
 
-If the trials exceed the work budget, as after a zone failure in a large cluster, the fixes are only proposed.
+If the trials exceed the work budget, as after a zone failure in a large cluster, the plan has no patches.
 """
 
 from __future__ import annotations
@@ -30,7 +30,6 @@ from gxsim.analysis.advice.scopes import AllFailures, Scope
 from gxsim.analysis.advice.trial import Trial
 from gxsim.analysis.outage.comparison import DOWNTIME_NOISE_S
 from gxsim.analysis.outage.outages import API, QUORUM
-from gxsim.analysis.placement.required_quotas import RequiredQuotas, find_required_quotas
 from gxsim.analysis.remediation.causes import Unavailability
 from gxsim.analysis.remediation.fixes import (
     IN_PLACE_FIXES,
@@ -43,25 +42,17 @@ from gxsim.analysis.remediation.fixes import (
     without_serials,
 )
 from gxsim.analysis.remediation.plan import Advice, MeasuredTrial, Plan, PlannedSetting, Verification
-from gxsim.analysis.remediation.redundancy import adds_replica
 from gxsim.analysis.remediation.remedy import Remedy
-from gxsim.analysis.remediation.safety import check_quota
-from gxsim.analysis.runs.work_budget import WORK_PER_FIX, WORK_PER_SWEPT_FIX, WorkBudget, estimate_work
+from gxsim.analysis.runs.work_budget import WORK_PER_SWEPT_FIX, WorkBudget, estimate_work
 from gxsim.errors import ScenarioError
-from gxsim.kube.apiserver.pod_requests import Quantities
 from gxsim.loader.case import Case
 from gxsim.loader.scenario.targets import ObjectTarget
-from gxsim.model.k8s.names import namespace_in
 from gxsim.util.progress import SIMULATE, ProgressStep, step
 
 REDUNDANCY_FIXES = frozenset({Remedy.REPLICA, *TOPOLOGY_KEYS})
 ROLLOUT_RUNS = 2  # a rollout and its new initial state cost about as much as this many node failures
 MIN_TRIALS = 2  # the first candidates rarely all pass
 WORK_PER_EDITED_POD = 4  # fitted at 400 pods: a remedy edits documents, so the cluster is built again
-# After these objections to a candidate, a stronger one may be proposed without a simulation.
-TOO_WEAK = frozenset({ObjectionCode.MOVES_RISK, ObjectionCode.NO_GAIN})
-# Harm of all candidates together that more nodes may remove. A proposed fix mentions it.
-LACK_OF_CAPACITY = frozenset({ObjectionCode.PREEMPTS, ObjectionCode.USES_HEADROOM, ObjectionCode.WORSE})
 
 
 class Candidate(NamedTuple):
@@ -76,22 +67,18 @@ class Candidate(NamedTuple):
 class _Task:
     """The search for the fixes of one workload, or of the control plane.
 
-    ``nodes`` were added for the ``current`` candidate, and ``quotas`` raised. ``fallback`` is the best one that only
-    shortens an outage. ``joint_harm`` was found in a trial with other tasks, and the budget ended before it was traced
-    to one.
+    ``nodes`` were added for the ``current`` candidate. ``fallback`` is the best one that only shortens an outage.
     """
 
     problems: list[Problem]
     queue: Iterator[Candidate] = field(default_factory=lambda: iter(()))
     current: Candidate | None = None
     nodes: Shorthands = ()
-    quotas: Shorthands = ()
     fallback: tuple[Candidate, Shorthands] | None = None
     to_beat_s: dict[Advice, float] = field(default_factory=dict)
     rejected: dict[Shorthands, Objection] = field(default_factory=dict)
     is_settled: bool = False
     is_cut_short: bool = False
-    joint_harm: Objection | None = None
 
     @property
     def target(self) -> ObjectTarget | None:
@@ -99,7 +86,7 @@ class _Task:
 
     @property
     def fixes(self) -> Shorthands:
-        return (*self.quotas, *self.nodes, *self.current.fixes) if self.current else ()
+        return (*self.nodes, *self.current.fixes) if self.current else ()
 
     @property
     def is_zonal(self) -> bool:
@@ -110,18 +97,6 @@ class _Task:
     def goals(self) -> list[Advice]:
         """The outages that a candidate must end: those in node failures, or else those in zone failures."""
         return [problem.advice for problem in self.problems if problem.is_zonal == self.is_zonal]
-
-    def raise_quotas(self, required: RequiredQuotas) -> bool:
-        """Include the *required* limits of the target's namespace in the fixes. Return True if any is new."""
-        namespace = self.target.namespace if self.target else None
-        own = {quota: limits for quota, limits in required.items() if namespace_in(quota) == namespace}
-        for problem in self.problems:
-            problem.advice.quota_limits.update(own)
-        earlier = self.quotas
-        self.quotas = tuple(
-            Shorthand.for_quota(quota, *limit) for quota, limits in own.items() for limit in limits.items()
-        )
-        return self.quotas != earlier
 
     def advance(self, *, can_continue: bool = True) -> None:
         """Move on to the next candidate, or back to the fallback if there is none."""
@@ -162,8 +137,7 @@ class Planner:
     Parameters
     ----------
     budget
-        Once it is spent, rejected candidates get no successor. The steps of the plan are always simulated. For a
-        single failure, the remaining outages get a proposed fix, whose advice has ``is_tried`` False.
+        Once it is spent, rejected candidates get no successor. The steps of the plan are always simulated.
     guard
         Further simulations that the patches must not make worse.
     shortens
@@ -174,10 +148,6 @@ class Planner:
         Change at most this many workloads.
     unscalable
         The workloads whose source takes no second replica or spread. They try faster eviction first.
-    charges_fixes
-        Also count the work that each fix adds to a trial, so that a fix for many workloads may only be proposed.
-    has_trials
-        With False, the fixes for a single failure are all proposed, whatever the budget.
     settings
         Changes to operators that have passed their own trial. Every trial includes them, and so does the plan.
     """
@@ -193,8 +163,6 @@ class Planner:
         simulates_decisions: bool = True,
         most: int | None = None,
         unscalable: Collection[ObjectTarget] = (),
-        charges_fixes: bool = False,
-        has_trials: bool = True,
         settings: Sequence[PlannedSetting] = (),
     ):
         self.base, self.scope, self.budget, self.guard = base, scope, budget, guard
@@ -204,68 +172,27 @@ class Planner:
         self._twins = WeakValueDictionary[Shorthands, Trial]()  # equal new nodes are interchangeable
         self._displaced: dict[Shorthands, list[str]] = {}  # outlasts the trials, as bisections repeat steps
         self._settled: list[_Task] = []  # the tasks that every further trial includes
-        self._has_trials, self._settings = has_trials, tuple(settings)
-        self._work_per_fix = WORK_PER_FIX if charges_fixes else 0
+        self._settings = tuple(settings)
         self._progress, self._trial_count = ProgressStep(SIMULATE), 0
-        self._fix_work = 0  # not in the budget, so that it can end the search but never steers it to other fixes
 
     def plan(self) -> Plan:
         """Search for the plan, then measure what is left to decide. Call it once."""
         with step(SIMULATE, "fixes") as self._progress:
             return self._search()
 
-    def try_candidates(self, candidates: Sequence[Candidate]) -> None:
-        """Roll out *candidates* together, with the quota and the nodes that they need, and fill in their advice.
-
-        Unlike ``plan``, this seeks no better candidate. Only with a ``guard`` does it look for harm in other failures.
-        """
-        tasks: dict[Shorthands, _Task] = {}
-        for candidate in candidates:
-            task = tasks.setdefault(candidate.fixes, _Task([], current=candidate, is_settled=True))
-            task.problems.append(candidate.problem)
-        checks: list[Check] = [self._check_rollout, self._check_placement, self._check_preemption]
-        if self.guard:
-            checks += self._check_replacements, self._check_headroom, partial(self._check_harm, self.guard)
-        with step(SIMULATE, "fixes") as self._progress:
-            self._raise_quotas(list(tasks.values()))
-            trial = self._solve(list(tasks.values()), checks, drops_spare_nodes=self.guard is not None)
-            for task in tasks.values():
-                task.rejected.pop(task.fixes, None)
-                for advice in (problem.advice for problem in task.problems):
-                    advice.fixes, advice.rejected, advice.is_tried = task.fixes, task.rejected, not task.is_cut_short
-                    if task.current:
-                        advice.after_s = self._direct_downtime_s(trial, advice)
-
-    def _raise_quotas(self, tasks: Sequence[_Task]) -> None:
-        """Raise the quotas that reject the new pods of *tasks* to the limits that they need, also in their advice."""
-        if not self.base.case.cluster.quotas:
-            return
-        before = find_required_quotas(self.base.start.state)
-        required: dict[str, Quantities] = {}
-        while self._can_afford(1, tasks):  # Pods that were rejected may in turn create others.
-            trial = self._try(tasks)
-            if self._check_rollout(trial, tasks):
-                return
-            for quota, limits in find_required_quotas(trial.start.state).items():
-                if limits != before.get(quota):
-                    required[quota] = required.get(quota, {}) | limits
-            raised = [task for task in tasks if task.raise_quotas(required)]
-            if not raised:
-                return
-
     def _search(self) -> Plan:
         problems = self.scope.list_problems()
         apply_evidence(problems)
         tasks = _group_into_tasks(problems)[: self.most]
-        if self._can_afford(MIN_TRIALS, ()):  # Listing the candidates takes time too.
-            for task in tasks:
-                self._start(task, self._patch_candidates(task))
-        if not self._can_afford(MIN_TRIALS, tasks):
-            self._propose(tasks)
+        if not self._can_afford(MIN_TRIALS):
+            for problem in (problem for task in tasks for problem in task.problems if problem.advice.subject != API):
+                problem.advice.obstacle = problem.find_obstacle()
             plan = self.describer.build_plan(
                 problems, self.base, self._verifier(self.base, ()), self.scope.get_importance
             )
             return replace(plan, decisions=self.describer.list_decisions(problems, plan))
+        for task in tasks:
+            self._start(task, self._patch_candidates(task))
         trial = self._solve(tasks, self._checks(with_guard=True))
         self._record(tasks, trial, problems)
         plan = self.describer.build_plan(problems, trial, self._verifier(trial, tasks), self.scope.get_importance)
@@ -279,47 +206,17 @@ class Planner:
             self._start(task, self._other_candidates(task))
         if any(task.current for task in undecided):
             self._record(undecided, self._solve(undecided, self._checks(with_guard=False)), ())
-        if not isinstance(self.scope, AllFailures):
-            self._propose(task for task in tasks if (task.is_cut_short or task.joint_harm) and not task.current)
         return replace(plan, decisions=self.describer.list_decisions(problems, plan))
 
-    def _can_afford(self, trials: int, tasks: Iterable[_Task]) -> bool:
-        """Return True if so many more *trials* of *tasks* may run. A plan for all failures has no such limit."""
+    def _can_afford(self, trials: int) -> bool:
+        """Return True if so many more *trials* may run. A plan for all failures has no such limit."""
         if isinstance(self.scope, AllFailures):
             return True
-        fixes = {fix for task in (*self._settled, *tasks) for fix in task.fixes}
-        trial_work = self._rollout_work + self.scope.work + 2 * self._work_per_fix * len(fixes)
-        return self._has_trials and self.budget.can_overdraw(self._fix_work + trials * trial_work)
+        return self.budget.can_overdraw(trials * (self._rollout_work + self.scope.work))
 
     @property
     def _rollout_work(self) -> int:
         return ROLLOUT_RUNS * estimate_work(self.base.start.state)
-
-    def _propose(self, tasks: Iterable[_Task]) -> None:
-        """Give *tasks* the safe fix that follows from the cause of each outage, without simulating it."""
-        for task in tasks:
-            rejected: dict[Shorthands, ObjectionCode] = {
-                fixes: why.code for fixes, why in task.rejected.items() if why.code is not ObjectionCode.OVER_BUDGET
-            }
-            is_harmful = task.joint_harm is not None and task.joint_harm.code not in LACK_OF_CAPACITY
-            if is_harmful or not TOO_WEAK.issuperset(rejected.values()):
-                continue
-            for problem in task.problems:
-                advice = problem.advice
-                proposals = [*filter(self.describer.has_patches, problem.routine_fixes()), *problem.faster_eviction()]
-                replicas = list(filter(adds_replica, proposals))
-                workload = self.describer.workloads[task.target] if task.target and replicas else None
-                if workload and (quota := check_quota(self.base.start.state, workload)):
-                    advice.rejected |= dict.fromkeys(replicas, quota)
-                    rejected |= dict.fromkeys(replicas, quota.code)
-                advice.fixes = next((fixes for fixes in proposals if fixes not in rejected), ())
-                if advice.fixes:
-                    advice.is_tried, advice.obstacle, advice.after_s = False, None, None
-                    self.describer.describe(problem, self.base, self.scope)
-                    if task.joint_harm:
-                        advice.caveats += (f"all fixes together failed a trial ({task.joint_harm})",)
-                elif not task.rejected and advice.subject != API:
-                    advice.obstacle = problem.find_obstacle()
 
     @property
     def _sweep(self) -> AllFailures | None:
@@ -372,9 +269,8 @@ class Planner:
         self.budget.charge(self._rollout_work)
         if any(fix.kind is Remedy.KNOWN for fix in fixes):
             self.budget.charge(WORK_PER_EDITED_POD * len(self.base.case.cluster.pods))
-        if isinstance(self.scope, AllFailures):  # for a single failure, see ``_fix_work``
+        if isinstance(self.scope, AllFailures):
             self.budget.charge(WORK_PER_SWEPT_FIX * len(fixes))
-        self._fix_work += self._work_per_fix * len(fixes)
         all_fixes = (*self.base.fixes, *fixes)
         key = without_serials(all_fixes)
         trial = Trial(self.base.case, all_fixes, origin=self.base.origin, twin=self._twins.get(key))
@@ -401,10 +297,10 @@ class Planner:
         scopes = [self.scope, *([self.guard] if with_guard and self.guard else [])]
         return checks + [partial(self._check_harm, scope) for scope in scopes]
 
-    def _solve(self, tasks: Sequence[_Task], checks: Sequence[Check], *, drops_spare_nodes: bool = True) -> Trial:
+    def _solve(self, tasks: Sequence[_Task], checks: Sequence[Check]) -> Trial:
         """Advance *tasks* until their candidates pass all *checks* together, and return that trial."""
         while active := [task for task in tasks if task.current]:
-            if not self._can_afford(1, active):
+            if not self._can_afford(1):
                 for task in active:
                     task.current, task.nodes, task.is_cut_short = None, (), True
                 break
@@ -412,7 +308,7 @@ class Planner:
             stage, setback = _first_setback(checks, trial, active)
             if setback is None:
                 if not self._seek_better(trial, active):
-                    return self._drop_spare_nodes(trial, active, checks) if drops_spare_nodes else trial
+                    return self._drop_spare_nodes(trial, active, checks)
             elif yielding := _find_yielding(setback, active):
                 for task in yielding:
                     task.rejected[task.fixes] = setback.harm or setback.objections[task]
@@ -483,8 +379,6 @@ class Planner:
         """Find the first of *tasks* with which *check* finds harm. Without a budget, give up the less critical half."""
         assert setback.harm is not None
         if len(tasks) > 1 and not self._can_retry:
-            for task in tasks:
-                task.joint_harm = setback.harm
             return dict.fromkeys(tasks[len(tasks) // 2 :], Objection(ObjectionCode.OVER_BUDGET))
         harm_by_count = {len(tasks): setback.harm}
 
@@ -597,7 +491,6 @@ class Planner:
     def _check_gain(self, trial: Trial, tasks: Sequence[_Task]) -> _Setback | None:
         """Simulate the failures, and check that each candidate shortens an outage without moving it elsewhere."""
         self.budget.charge(self.scope.work)
-        self._fix_work += self._work_per_fix * len(trial.fixes)
         for is_zonal in (True, False):  # the few zone failures can spare the many node failures
             judged = ((task, self._judge_gain(trial, task)) for task in tasks if task.is_zonal == is_zonal)
             if objections := {task: objection for task, objection in judged if objection}:

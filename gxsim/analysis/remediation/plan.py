@@ -18,12 +18,10 @@ from gxsim.analysis.remediation.remedy import Remedy
 from gxsim.analysis.runs.failures import FailureKey
 from gxsim.analysis.targets.importance import Importance
 from gxsim.analysis.targets.suite import Target
-from gxsim.kube.apiserver.pod_requests import Quantities
 from gxsim.kube.controllers.admission.sidecar_injection import inject_sidecars
 from gxsim.loader.case import Case
 from gxsim.loader.scenario.targets import ObjectTarget
 from gxsim.model.base.applied_change import ClusterTotals
-from gxsim.model.base.object_ref import ObjectRef
 from gxsim.model.base.table import TypedCell
 from gxsim.model.k8s.names import name_in
 from gxsim.model.k8s.node import Node
@@ -86,11 +84,9 @@ class Advice:
     awaits_confirmation
         A second replica would be safe if the workload can run twice, but nothing shows that.
     is_tried
-        Whether candidates were simulated. If not, any *fixes* are only proposed, and are no step of the Plan.
+        Whether candidates were simulated.
     fixes, rejected, obstacle
         What helps, the other candidates with the reason against each, and why none could be tried.
-    quota_limits
-        The limits that the new pods of *fixes* need, by the key of their ResourceQuota.
     change, options
         *fixes* in words, and as options of a command. The options include all new nodes, which the fixes share.
     caveats
@@ -111,7 +107,6 @@ class Advice:
     fixes: Shorthands = ()
     rejected: dict[Shorthands, Objection] = field(default_factory=dict)
     obstacle: Objection | None = None
-    quota_limits: dict[str, Quantities] = field(default_factory=dict)
     change: FixCell = field(default_factory=FixCell)
     options: str = ""
     tried: str = ""  # ``rejected`` in words
@@ -125,27 +120,6 @@ class Advice:
     def is_met_by(self, downtime_s: float | None) -> bool:
         """Return True if *downtime_s* leaves nothing to fix."""
         return downtime_s == 0 or bool(self.goal and downtime_s and self.goal.allows(downtime_s))
-
-    @property
-    def is_proposed(self) -> bool:
-        """True if it has fixes that were not simulated."""
-        return bool(self.fixes) and not self.is_tried
-
-
-@dataclass(frozen=True, slots=True, kw_only=True)
-class Gain:
-    """The downtime of the *victim* without and with a fix: inf if it is permanent, and None if it is unknown.
-
-    *fixes* repeat the trial. They include the new nodes, and raise the quotas to the *quota_limits*.
-    Several fixes can share these.
-    """
-
-    victim: ObjectRef
-    before_s: float | None
-    after_s: float
-    remaining_errors: RemainingErrors = RemainingErrors.NONE
-    fixes: Shorthands = ()
-    quota_limits: Mapping[str, Quantities] = field(default_factory=dict, hash=False)
 
 
 class PlannedSetting(NamedTuple):

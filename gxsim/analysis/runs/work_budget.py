@@ -22,8 +22,6 @@ WORK_PER_DISPLACED_POD = 6
 WORK_PER_PENDING_POD = 30  # estimated: its preemption, and its retries until the run ends
 WORK_PER_JOB = 8  # estimated: the Events of a Job and its pod
 WORK_PER_REFUSAL_STEP = 4  # fitted to a blocked upgrade, in which a retry wakes the controllers but adds no Event
-# Fitted to trials of 29 to 126 fixes at 20 nodes: a fix costs this in the rollout, and again in the run after it.
-WORK_PER_FIX = 40
 WORK_PER_SWEPT_FIX = 10  # fitted to the rollouts alone, of the 64 to 127 fixes for all failures at 20 nodes
 
 DEFAULT_WORK = 12_000 * LIMIT_FACTOR  # a few CPU seconds

@@ -115,7 +115,7 @@ def fix_unpatched_causes(plan: Plan, assessment: Assessment, before: Outcomes) -
     patched = (advice for advice in plan.advice if advice.fixes and not advice.change.grounds and _has_gain(advice))
     helped = {advice.target.key for advice in patched if advice.target}
     undecided = {advice.target.key for advice in plan.advice if advice.target and advice.change.grounds}
-    adviser = Adviser(assessment.judge, start=before.start)
+    adviser = Adviser(assessment.judge)
     causes, worst_remedy = dict[ObjectRef, RootCause](), None
     for cause in assessment.open_causes[:1]:
         proposal = adviser.propose(cause)[0]

@@ -41,7 +41,7 @@ def list_survival_risks(result: Survival) -> list[RiskRecord]:
 def find_survival_fixes(result: Survival, sweep: FailureSweep, budget: TrialBudget | None) -> list[Fix]:
     """Return the fixes of *result*, whose failures *sweep* has evaluated."""
     trials = FailureTrials(result.assessment, sweep.start, sweep)
-    adviser = Adviser(result.judge, start=result.start)
+    adviser = Adviser(result.judge)
     fixes = RiskFixes(list_survival_risks(result), result.assessment, adviser, trials, budget)
     return fixes.find(list(_list_other_findings(result, fixes, trials)))
 
