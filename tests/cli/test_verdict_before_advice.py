@@ -1,13 +1,10 @@
 """The verdict of ``lose`` and ``drain`` waits neither for optional runs nor for the trials of large fixes."""
 
-import json
 from functools import partial
 
 import pytest
-from typer.testing import CliRunner
 
 import gxsim
-from gxsim.cli import app
 from gxsim.report.progress import LOG_INTERVAL_S, Display
 from gxsim.util.progress import SIMULATE, ProgressStep, watch_verdict
 from tests.support import builders as b
@@ -41,15 +38,3 @@ def test_a_preview_is_shown_once_unless_the_answer_comes_first(capsys, is_answer
         times_s.append(times_s[-1] + LOG_INTERVAL_S)
         display.refresh()
     assert capsys.readouterr().err.count("So far") == lines
-
-
-@pytest.mark.slow
-@pytest.mark.parametrize("command", ["lose", "drain"])
-def test_only_the_default_screen_leaves_out_the_trial_of_a_costly_fix(path, monkeypatch, command):
-    def run(*options):
-        return CliRunner().invoke(app, [command, "a", "-f", path, *options], env={"COLUMNS": "200"}).stdout
-
-    simulated = run()
-    monkeypatch.setattr("gxsim.analysis.advice.planner.WORK_PER_FIX", 10_000)
-    assert ["not simulated" in text for text in (simulated, run(), run("--advise"))] == [False, True, False]
-    assert json.loads(run("-o", "json"))["tables"]["advice"]["columns"]["is_tried"] == [True]

@@ -12,6 +12,7 @@ from gxsim.analysis.remediation.remedy import Remedy
 from gxsim.commands.report.render import render
 from gxsim.model.k8s.node import zone_of
 from gxsim.simulation.reasons import ReasonCode
+from tests.support.answers import advises, fix_of, options_of
 from tests.support.builders import deployment, document, node, running, service, snapshot, write_yaml
 from tests.support.node_pools import autoscaler_status, eks_node, karpenter_node, node_pool
 
@@ -158,7 +159,7 @@ def test_draining_a_whole_pool_blames_the_pool_for_the_pods_that_need_it(path):
     assert (plan.pool, sorted(plan.nodes.columns["node"]), list_pool_causes(plan)) == ("jobs", JOBS, {"jobs"})
     [risk] = render(plan).risks
     assert risk.subjects == ["shop/worker"]
-    assert "pool/jobs --all --surge 1" in risk.fix
+    assert "pool/jobs --all --surge 1" in fix_of(risk)
 
 
 @pytest.mark.parametrize(
@@ -178,7 +179,7 @@ def test_an_upgrade_of_one_pool_leaves_the_others_alone(path, only):
 
 def test_spreading_over_nodes_is_no_fix_for_the_failure_of_a_pool(path):
     [risk] = render(gxsim.lose(path, "pool/jobs", advise=False)).risks
-    assert (risk.name, risk.proposal.remedy) == ("shop/worker", Remedy.POOL_SPREAD)
+    assert (risk.name, advises(risk, Remedy.POOL_SPREAD)) == ("shop/worker", True)
 
 
 @pytest.mark.parametrize("services", [[], [service("shop/single")]])
@@ -186,9 +187,9 @@ def test_spreading_over_nodes_is_no_fix_for_the_failure_of_a_pool(path):
 def test_a_second_replica_needs_a_second_pool_only_if_the_pool_fails(tmp_path, services, target, needs_pool):
     objects = [*build_objects(), *running(deployment("shop/single", 1, cpu="100m"), ["web-1"]), *services]
     risks = render(gxsim.lose(write_yaml(tmp_path / "c.yaml", objects), target, advise=False)).risks
-    [proposal] = (risk.proposal for risk in risks if risk.name == "shop/single")
-    assert proposal.has_step(Remedy.POOL_SPREAD) == needs_pool
-    assert any(fix.kind is Remedy.SPREAD for fix in proposal.fixes) == bool(services and not needs_pool)
+    [single] = (risk for risk in risks if risk.name == "shop/single")
+    assert advises(single, Remedy.POOL_SPREAD) == needs_pool
+    assert ("spread=shop/single" in options_of(single)) == bool(services and not needs_pool)
 
 
 @pytest.mark.slow

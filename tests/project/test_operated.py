@@ -20,7 +20,7 @@ from gxsim.model.base.notes import NO_EFFECT
 from gxsim.simulation.dependencies.health import Health
 from gxsim.simulation.dependencies.probe_controller import ProbeController
 from gxsim.util.rng import Streams
-from tests.support.answers import risks
+from tests.support.answers import advises, fix_of, risks
 from tests.support.loading import scenario_case, scenario_result, two_scheduling_orders
 
 OPERATED = "gx/operated"
@@ -194,14 +194,14 @@ def test_a_drain_names_the_database_as_the_cause_of_failed_requests(worker_drain
 @pytest.mark.slow
 def test_a_quorum_on_one_node_is_told_to_move_its_members(worker_drained) -> None:
     (risk,) = (risk for risk in render(worker_drained).risks if risk.name == "testnet-orderers")
-    assert risk.proposal.remedy is Remedy.SPREAD_MEMBERS
+    assert advises(risk, Remedy.SPREAD_MEMBERS)
 
 
 @pytest.mark.slow
 def test_advice_begins_with_the_database_whose_other_pods_lack_its_data(worker_drained) -> None:
     first = next(row for row in worker_drained.tables["advice"].rows() if row["is_tried"])
-    assert (first["object"], first["change"]) == ("backend-mainnet/postgres-primary", "")
-    assert any("postgres" in risk.name and "failover" in risk.fix for risk in render(worker_drained).risks)
+    assert first["object"] == "backend-mainnet/postgres-primary"
+    assert any("postgres" in risk.name and "failover" in fix_of(risk) for risk in render(worker_drained).risks)
 
 
 @pytest.mark.slow

@@ -71,7 +71,7 @@ from gxsim.report.common.faults import describe_fault
 from gxsim.report.page import files
 from gxsim.report.text.formatting import counted, listed, percent, time_of_day
 from gxsim.simulation.results.unrecovered import UNRECOVERED
-from tests.support.answers import grid_rows, outcomes, risks, screen
+from tests.support.answers import fix_of, grid_rows, outcomes, risks, screen
 from tests.support.cases.network_policies import NODES, SHOP, written
 
 GIB = 2**30
@@ -395,7 +395,7 @@ def test_what_does_not_recover_stands_with_its_cause_and_what_helps(result: Resu
     answer = run_answer(with_impacts(stuck))
     assert answer.verdict is Verdict.DEGRADED
     expected = {("0/3 nodes.", "Add a node."), ("Volume of claim x lies on node-0.", "Wait.")}
-    assert expected <= {(risk.why, risk.fix) for risk in risks(answer)}
+    assert expected <= {(risk.why, fix_of(risk)) for risk in risks(answer)}
 
 
 # ---- pictures -------------------------------------------------------------------------------------------------------
@@ -658,6 +658,7 @@ def test_a_run_without_requests_and_ledger_loads_no_more_than_it_needs(
     program = f"""
 import sys
 from gxsim import cli
+from tests.support.answers import fix_of, fix_of
 sys.argv = ["gxsim", "run", {scenario!r}, {option!r}, "--out", {str(tmp_path / "out")!r}]
 try:
     cli.main()

@@ -48,6 +48,22 @@ def fixes(result):
     return " ".join(dict.fromkeys([*advice(answer), *(fix.text for fix in answer.fixes)])).strip()
 
 
+def fix_of(risk):
+    """Return the text of the fixes of a risk, with their commands."""
+    return " ".join(str(part) for fix in risk.fixes for part in (fix.text, *fix.safeguard, *fix.commands))
+
+
+def options_of(risk):
+    """Return the values of the change options in the first fix of a risk."""
+    return [change.value for change in risk.fixes[0].changes]
+
+
+def advises(risk, remedy):
+    """Return True if a fix of *risk* has the action of *remedy*, whatever its names and values."""
+    pattern = ".+".join(map(re.escape, re.split(r"\{\w+\}", remedy.action)))
+    return bool(re.search(pattern, fix_of(risk), re.IGNORECASE))
+
+
 def reason_codes(risk):
     """Return the codes of the reasons behind the Why of a risk."""
     return [reason.code for reason in risk.mechanism.reasons]

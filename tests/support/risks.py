@@ -1,5 +1,6 @@
 """Build risks without a cluster."""
 
+from gxsim.analysis.base.fix_table import Fix, Label
 from gxsim.analysis.targets.applications import Application, ApplicationKind
 from gxsim.analysis.targets.importance import ORDINARY, Evidence, ImportanceClass, Rating
 from gxsim.analysis.targets.stakes import Stake, Urgency
@@ -14,7 +15,8 @@ STAGING = Rating(ImportanceClass.NOT_PRODUCTION, Evidence.NAMESPACE_NAME)
 def risk(key, rating=ORDINARY, urgency=Urgency.OUTAGE, stake=None, **fields):
     """Return a risk to the Deployment *key*. *stake* has further fields of its Stake."""
     namespace, _, name = key.partition("/")
-    defaults = {"name": key, "harm": "down", "why": "It has one pod.", "fix": "Add a pod.", "keys": frozenset([key])}
+    defaults = {"name": key, "harm": "down", "why": "It has one pod.", "keys": frozenset([key])}
+    defaults["fixes"] = (Fix(Label.TO_DO, "Add a pod."),)
     return Risk(
         subject=ObjectRef("Deployment", namespace, name),
         application=Application(ApplicationKind.APP, namespace, name),

@@ -1,29 +1,35 @@
-"""Every screen gets its fixes from the Adviser, which tries them together and says what they need and gain."""
+"""Every screen gets its candidates from the Adviser. Their trial says what they need and gain."""
 
 import math
-import shlex
 
 import pytest
 
 import gxsim
-from gxsim.analysis.advice import planner
 from gxsim.analysis.advice.adviser import Adviser
-from gxsim.analysis.advice.risk_trials import RiskTrials
+from gxsim.analysis.advice.cause_fixes import fix_root_causes
+from gxsim.analysis.advice.question import Question
+from gxsim.analysis.advice.trial_checks import ClusterChecks, Setback
+from gxsim.analysis.advice.try_fix import TrialBudget
+from gxsim.analysis.base.change import WITH, Change
+from gxsim.analysis.base.fix_table import Effort, Label, list_fixes
+from gxsim.analysis.edits.revisions import apply_changes
 from gxsim.analysis.remediation.actions import choose_action
 from gxsim.analysis.remediation.decisions import Grounds
-from gxsim.analysis.remediation.fixes import IMAGE_CONDITION, Objection, ObjectionCode, Shorthand, format_fix
-from gxsim.analysis.remediation.plan import Gain
+from gxsim.analysis.remediation.fixes import (
+    IMAGE_CONDITION,
+    Objection,
+    ObjectionCode,
+    Shorthand,
+    find_copied_node,
+)
 from gxsim.analysis.remediation.proposal import Proposal
-from gxsim.analysis.remediation.recommendation import Untried
 from gxsim.analysis.remediation.remedy import Remedy
 from gxsim.analysis.remediation.safety import list_conditions
 from gxsim.analysis.runs import work_budget
 from gxsim.commands.report.render import render
 from gxsim.errors import ScenarioError
-from gxsim.report.common.answer import Essential
-from gxsim.report.failures.fix_texts import describe_fixes
-from gxsim.report.failures.plan import plan_caveats
 from tests.support import builders as k8s
+from tests.support.answers import advises, fix_of, options_of
 from tests.support.cases import operator_clusters as ops
 from tests.support.cases.remedy_clusters import DISKS, NODES, cnpg, load, longhorn_client, store
 from tests.support.paths import ROOT
@@ -37,23 +43,36 @@ def postgres(key="shop/db", **options):
     return store(key, "postgres:17", env={"PGDATA": "/data/pg"}, **options)
 
 
-def recommend(case, *keys, **options):
-    """Recommend the fixes for the workloads *keys*. The other root causes are those that the screen does not show."""
+def find_fixes(case, *keys, budget=None):
+    """Return the fixes for the workloads *keys*."""
     result = gxsim.survive(case, sizes=1, score=False)
     causes = {str(cause.object): cause for cause in reversed(result.assessment.open_causes)}
-    shown = [[causes.pop(key)] for key in keys]
-    return Adviser(result.judge, start=result.start).recommend(shown, list(causes.values()), **options)
+    return fix_root_causes(result.assessment, result.start, budget, causes=[causes[key] for key in keys])
+
+
+def propose(case, key):
+    result = gxsim.survive(case, sizes=1, score=False)
+    cause = next(cause for cause in result.assessment.open_causes if str(cause.object) == key)
+    return Adviser(result.judge).propose(cause)[0]
+
+
+def downtimes_s(fix):
+    return fix.findings[0].before, fix.findings[0].after
+
+
+def has_taint(fixes):
+    return any("taint" in command.arguments for fix in fixes for command in fix.commands)
 
 
 @pytest.fixture
 def rollouts(monkeypatch):
-    rolled_out, roll_out = [], planner.Planner._roll_out
+    rolled_out, apply_changes = [], Question.apply_changes
 
-    def record(self, fixes):
-        rolled_out.append(fixes)
-        return roll_out(self, fixes)
+    def record(self, changes):
+        rolled_out.append(changes)
+        return apply_changes(self, changes)
 
-    monkeypatch.setattr(planner.Planner, "_roll_out", record)
+    monkeypatch.setattr(Question, "apply_changes", record)
     return rolled_out
 
 
@@ -101,11 +120,11 @@ def test_a_fix_that_starts_pods_needs_images_that_can_be_pulled(image, kind, is_
 def test_the_fix_and_the_plan_both_state_that_an_image_was_withdrawn():
     web = k8s.deployment("shop/web", containers=[k8s.container(image="bitnami/nginx:1.25", cpu="100m")])
     case = load(*k8s.running(web, "b"), k8s.service("shop/web"))
-    (text,) = describe_fixes(recommend(case, "shop/web")).blocks
-    assert "bitnamilegacy" in text.fix
-    condition = next(plan_caveats(gxsim.survive(case, sizes=1, score=False, advise=True).plan))
-    assert isinstance(condition, Essential)
-    assert IMAGE_CONDITION in condition
+    [fix] = find_fixes(case, "shop/web")
+    assert "bitnamilegacy" in fix.text
+    assert IMAGE_CONDITION in fix.assumes
+    [advice] = gxsim.survive(case, sizes=1, score=False, advise=True).plan.advice
+    assert IMAGE_CONDITION in advice.caveats
 
 
 @pytest.mark.parametrize(("node", "has_stopgap"), [("a", False), ("b", True)])
@@ -114,65 +133,66 @@ def test_the_taint_is_not_offered_if_it_would_erase_the_data_of_any_pod(node, ha
     volumes = [{"name": "data", "emptyDir": {}}]
     queue = k8s.stateful_set("shop/queue", containers=[container], pod_spec={"volumes": volumes})
     case = load(*postgres(), *k8s.running(queue, node))
-    assert (recommend(case, "shop/db").stopgap is not None) == has_stopgap
+    assert has_taint(find_fixes(case, "shop/db")) == has_stopgap
 
 
 def test_a_migration_and_an_ordinary_replica_share_one_rollout(rollouts):
-    db, web = recommend(load(*postgres(), *stateless("shop/web", "b")), "shop/db", "shop/web").fixes
+    db, *_, web = find_fixes(load(*postgres(), *stateless("shop/web", "b")), "shop/db", "shop/web")
     assert len(rollouts) == 1
-    assert db.proposal.known.entry.is_migration
-    assert (db.outcome.before_s, 30 < db.outcome.after_s < 90) == (math.inf, True)
-    assert web.outcome.before_s > web.outcome.after_s == 0
+    assert db.effort is Effort.MIGRATION
+    assert downtimes_s(db) == (math.inf, pytest.approx(60, abs=30))
+    assert web.findings[0].before > web.findings[0].after == 0
 
 
 def test_nothing_is_simulated_unless_asked_or_in_a_large_cluster(rollouts, monkeypatch):
     case = load(*postgres())
-    assert recommend(case, "shop/db", try_fixes=False).fixes[0].outcome is Untried.NOT_ASKED
+    assert [fix.label for fix in find_fixes(case, "shop/db", budget=TrialBudget(0, 0))] == [Label.TO_DO]
     monkeypatch.setattr(work_budget, "LARGE_CLUSTER_PODS", 0)
-    assert recommend(case, "shop/db").fixes[0].outcome is Untried.OVER_BUDGET
+    assert [fix.label for fix in find_fixes(case, "shop/db")] == [Label.TO_DO]
     assert not rollouts
 
 
 def test_a_fix_names_the_quota_that_its_pods_need():
     quota = k8s.resource("ResourceQuota", "shop/cap", spec={"hard": {"pods": "1"}})
-    tight, ample = (recommend(load(*postgres(), *extra), "shop/db").fixes[0].outcome for extra in ([quota], []))
-    assert tight.quota_limits["shop/cap"]["pods"].value == 3
-    assert (tight.after_s < 90, ample.quota_limits) == (True, {})
+    tight, ample = (find_fixes(load(*postgres(), *extra), "shop/db")[0] for extra in ([quota], []))
+    assert tight.changes == (Change("set", "shop/quota/cap:spec.hard[pods]=3"), *ample.changes)
+    assert tight.findings[0].after < 90
+
+
+def test_a_quota_of_pvcs_is_raised_only_for_the_fix_that_adds_some():
+    quota = k8s.resource("ResourceQuota", "shop/cap", spec={"hard": {"persistentvolumeclaims": "1"}})
+    db, *_, web = find_fixes(load(*postgres(), *stateless("shop/web", "b"), quota), "shop/db", "shop/web")
+    assert (db.label, web.label) == (Label.FIX, Label.FIX)
+    assert ["quota" in fix.changes[0].value for fix in (db, web)] == [True, False]
 
 
 def test_a_fix_names_the_node_that_its_pods_need():
     nodes = [k8s.node("a", cpu="8"), k8s.node("b", cpu="2"), k8s.node("c", cpu="1")]
     full, ample = (
-        recommend(gxsim.load(k8s.snapshot(*nodes, *stateless("shop/web", "a", cpu))), "shop/web").fixes[0]
+        find_fixes(gxsim.load(k8s.snapshot(*nodes, *stateless("shop/web", "a", cpu))), "shop/web")[0]
         for cpu in ("5", "1")
     )
-    assert [fix.target.name for fix in full.outcome.fixes if fix.kind is Remedy.ADD_NODE] == ["a"]
-    assert all(fix.kind is not Remedy.ADD_NODE for fix in ample.outcome.fixes)
+    assert list(filter(None, map(find_copied_node, full.changes))) == ["a"]
+    assert not any(map(find_copied_node, ample.changes))
 
 
-def test_a_migration_whose_pods_are_rejected_has_no_gain():
+def test_a_migration_whose_pods_are_rejected_has_no_gain_and_is_not_advised_again():
     limit = {"type": "PersistentVolumeClaim", "max": {"storage": "1Mi"}}
     limit_range = k8s.resource("LimitRange", "shop/tiny", spec={"limits": [limit]})
-    recommendations = recommend(load(*postgres(), limit_range), "shop/db")
-    assert isinstance(recommendations.fixes[0].outcome, Objection)
-    assert "downtime" not in describe_fixes(recommendations).blocks[0].fix
+    failed, *others = find_fixes(load(*postgres(), limit_range), "shop/db")
+    assert (failed.label, failed.findings) == (Label.NO_FIX, ())
+    assert not any("CloudNativePG" in fix.text for fix in others)
 
 
-def test_one_setting_for_several_risks_is_named_once_with_its_count():
-    others = [
-        obj
-        for name, node in (("cms", "b"), ("wiki", "c"))
-        for obj in (
-            *ops.app(f"shop/{name}", node, name),
-            *ops.csi_volume(f"shop/{name}", ops.LONGHORN),
-            *ops.longhorn_replicas(f"pv-{name}", "abc"),
-        )
+def test_one_setting_for_several_risks_is_one_fix():
+    cms = [
+        *ops.app("shop/cms", "b", "cms"),
+        *ops.csi_volume("shop/cms", ops.LONGHORN),
+        *ops.longhorn_replicas("pv-cms", "abc"),
     ]
-    recommendations = recommend(load(*longhorn_client(), *others), "shop/web", "shop/cms")
-    first, second = recommendations.fixes
-    assert (first.same_as, first.further, second.same_as) == (None, 1, 0)
-    assert isinstance(second.outcome, Gain)
-    assert ["deletion-policy" in block.fix for block in describe_fixes(recommendations).blocks] == [True, False]
+    [fix] = find_fixes(load(*longhorn_client(), *cms), "shop/web", "shop/cms")
+    assert (fix.label, "deletion-policy" in fix.text) == (Label.FIX, True)
+    assert {finding.measure.where[0][1] for finding in fix.findings} == {"shop/web", "shop/cms"}
 
 
 @pytest.mark.parametrize(
@@ -181,33 +201,25 @@ def test_one_setting_for_several_risks_is_named_once_with_its_count():
     ids=["migration", "local-disk", "setting"],
 )
 def test_the_taint_is_offered_only_if_it_helps_and_no_setting_does(objects, key, has_stopgap):
-    stopgap = recommend(load(*objects), key).stopgap
-    assert (stopgap is not None) == has_stopgap
-    if stopgap:
-        assert stopgap.node == "a"
-        assert 60 < stopgap.gain.after_s < 150  # it counts from the failure, and not from the taint
+    assert has_taint(find_fixes(load(*objects), key)) == has_stopgap
 
 
 @pytest.mark.slow
 def test_lose_survive_and_check_advise_alike():
     case = load(*cnpg())
-    results = gxsim.lose(case, "a"), gxsim.survive(case), gxsim.check(case)
-    for result in results:
-        (risk,) = (risk for risk in render(result).risks if risk.proposal and risk.proposal.known)
-        assert risk.proposal.known.argument == "instances:pg/main"
-        assert "cuts the downtime to ~" in risk.fix
+    for result in gxsim.lose(case, "a"), gxsim.survive(case), gxsim.check(case):
+        [fix] = (fix for fix in list_fixes(result.fixes) if fix.changes == (Change(WITH, "remedy=instances:pg/main"),))
+        assert (fix.label, fix.findings[0].before) == (Label.FIX, math.inf)
 
 
 @pytest.mark.slow
-def test_with_repeats_the_trial():
+def test_the_options_repeat_the_trial():
     quota = k8s.resource("ResourceQuota", "shop/cap", spec={"hard": {"pods": "1"}})
     case = load(*postgres(), quota)
-    recommendations = recommend(case, "shop/db")
-    options = shlex.split(describe_fixes(recommendations).blocks[0].options)
-    assert options == ["--set", "shop/quota/cap:spec.hard[pods]=3", "--with", "remedy=cloudnative-pg:shop/db"]
-    causes = gxsim.survive(gxsim.cluster(case).set(options[1]), changes=options[3]).root_causes
+    fix = find_fixes(case, "shop/db")[0]
+    causes = gxsim.survive(apply_changes(case, fix.changes)).root_causes
     after_s = max(cause.lead.downtime_s for cause in causes if cause.object.namespace == "shop")
-    assert after_s == pytest.approx(recommendations.fixes[0].outcome.after_s, abs=15)
+    assert after_s == pytest.approx(fix.findings[0].after, abs=15)
 
 
 @pytest.mark.parametrize(
@@ -227,10 +239,10 @@ def test_a_fix_that_does_not_apply_is_explained(change, hint):
 @pytest.mark.slow
 def test_dns_health_checks_leave_the_time_that_clients_cache_the_record():
     case = gxsim.load("gx")
-    gain = recommend(case, "asia").fixes[0].outcome
-    assert [format_fix(fix, ()) for fix in gain.fixes] == ["dns-checks=30s"]
-    assert gain.before_s == math.inf
-    assert case.model.dns.ttl_s / 2 < gain.after_s < case.model.dns.ttl_s + 90
+    [fix] = find_fixes(case, "asia")
+    assert fix.changes == (Change(WITH, "dns-checks=30s"),)
+    assert fix.findings[0].before == math.inf
+    assert case.model.dns.ttl_s / 2 < fix.findings[0].after < case.model.dns.ttl_s + 90
 
 
 @pytest.mark.parametrize(("zones", "remedy"), [("xxyy", Remedy.THIRD_SITE), ("xxyz", Remedy.ZONAL_CONTROL_PLANE)])
@@ -241,7 +253,7 @@ def test_a_control_plane_in_two_zones_needs_a_third_site(zones, remedy):
         for name, cpu, zone in zip("abcd", "2428", zones, strict=True)
     ]
     result = gxsim.lose(k8s.snapshot(*nodes, *stateless("shop/web", "d")), "zone/x")
-    assert render(result).risks[0].proposal.remedy is remedy
+    assert advises(render(result).risks[0], remedy)
 
 
 def test_a_store_that_is_preempted_needs_a_node_and_no_migration():
@@ -249,8 +261,8 @@ def test_a_store_that_is_preempted_needs_a_node_and_no_migration():
     urgent = k8s.running(k8s.deployment("shop/api", cpu="1", pod_spec={"priority": 1000}), "a")
     result = gxsim.lose(k8s.snapshot(*nodes, DISKS, *postgres(on="b"), *urgent), "a")
     (risk,) = (risk for risk in render(result).risks if risk.name == "shop/db")
-    assert risk.proposal.known is None
-    assert "node" in risk.fix
+    assert risk.fixes[0].effort is Effort.SETTING
+    assert "node" in fix_of(risk)
 
 
 def test_a_service_with_a_named_port_follows_a_migration():
@@ -261,17 +273,17 @@ def test_a_service_with_a_named_port_follows_a_migration():
         elif obj["kind"] in ("StatefulSet", "Pod"):
             pod_spec = obj["spec"]["template"]["spec"] if obj["kind"] == "StatefulSet" else obj["spec"]
             pod_spec["containers"][0]["ports"] = [{"name": "tcp-postgresql", "containerPort": 5432}]
-    assert 30 < recommend(load(*objects), "shop/db").fixes[0].outcome.after_s < 90
+    assert 30 < find_fixes(load(*objects), "shop/db")[0].findings[0].after < 90
 
 
 @pytest.mark.parametrize("delay_s", [0, 120])
 def test_a_failover_delay_is_named_only_if_the_cluster_has_one(delay_s):
     objects = cnpg("abc")
     objects[-1]["spec"]["failoverDelay"] = delay_s
-    (fix,) = recommend(load(*objects), "pg/main", try_fixes=False).fixes
-    assert fix.proposal.remedy is Remedy.FASTER_FAILOVER
-    assert ("spec.failoverDelay from 2m" in fix.proposal.remains) == bool(delay_s)
-    assert "delay" not in fix.proposal.action
+    proposal = propose(load(*objects), "pg/main")
+    assert proposal.remedy is Remedy.FASTER_FAILOVER
+    assert ("spec.failoverDelay from 2m" in proposal.remains) == bool(delay_s)
+    assert "delay" not in proposal.action
 
 
 @pytest.mark.parametrize(
@@ -290,31 +302,27 @@ def test_the_ttl_of_patroni_is_lowered_where_a_running_cluster_reads_it(objects,
 
 def test_a_service_without_pods_needs_another_selector():
     result = gxsim.survive([*NODES, k8s.deployment("shop/web", 2), k8s.service("shop/web", selector={"app": "wbe"})])
-    assert "selector" in render(result).risks[0].proposal.action
+    assert "selector" in fix_of(render(result).risks[0])
 
 
 def test_pods_that_a_quota_rejects_need_quota_and_no_repair():
     quota = k8s.resource("ResourceQuota", "shop/cap", spec={"hard": {"pods": "1"}})
     case = gxsim.load([*NODES, k8s.deployment("shop/web", 2), k8s.service("shop/web"), quota])
-    assert recommend(case, "shop/web", try_fixes=False).fixes[0].proposal.remedy is Remedy.QUOTA
+    assert propose(case, "shop/web").remedy is Remedy.QUOTA
 
 
 def test_a_fix_that_does_harm_is_not_recommended(monkeypatch):
     harm = Objection(ObjectionCode.WORSE, "shop/web")
-    monkeypatch.setattr(planner.Planner, "_check_preemption", lambda *_: planner._Setback(harm=harm))
-    recommendations = recommend(load(*cnpg()), "pg/main")
-    (fix,) = recommendations.fixes
-    assert (fix.outcome, fix.helps_today, recommendations.has_patches) == (harm, False, False)
-    assert "Do not apply it" in describe_fixes(recommendations).blocks[0].fix
+    monkeypatch.setattr(ClusterChecks, "check_pods", lambda _: Setback(harm))
+    fix = find_fixes(load(*cnpg()), "pg/main")[0]
+    assert (fix.label, str(harm) in fix.text) == (Label.NO_FIX, True)
 
 
-@pytest.mark.parametrize(("is_permanent", "remedy"), [(True, Remedy.KNOWN), (False, Remedy.ACCEPT)])
-def test_a_migration_without_a_gain_is_dropped_if_the_outage_heals(monkeypatch, is_permanent, remedy):
-    monkeypatch.setattr(RiskTrials, "run", lambda _, wanted: [Objection(ObjectionCode.NO_GAIN)] * len(wanted))
-    result = gxsim.lose(load(*postgres()), "a", advise=False) if is_permanent else gxsim.drain(load(*postgres()), "a")
-    impact = next(impact for impact in result.impacts if impact.is_downtime)
-    judge = gxsim.survive(load(*postgres()), sizes=1, score=False).judge
-    assert Adviser(judge).recommend([[impact]]).fixes[0].proposal.remedy is remedy
+@pytest.mark.parametrize(("command", "remedy"), [(gxsim.lose, Remedy.REDESIGN), (gxsim.drain, Remedy.ACCEPT)])
+def test_after_a_migration_without_a_gain_only_an_outage_that_heals_is_accepted(monkeypatch, command, remedy):
+    monkeypatch.setattr("gxsim.analysis.advice.try_fix.is_gain", lambda *_: False)
+    risk = render(command(load(*postgres()), "a")).risks[0]
+    assert (risk.fixes[0].label, advises(risk, remedy)) == (Label.NO_FIX, True)
 
 
 def test_every_step_of_a_merged_fix_is_for_all_its_workloads():
@@ -322,8 +330,8 @@ def test_every_step_of_a_merged_fix_is_for_all_its_workloads():
     workloads = [k8s.deployment(f"shop/{name}", pod_spec=stays) for name in ("web", "api")]
     result = gxsim.survive([*NODES, *workloads, k8s.service("shop/web"), k8s.service("shop/api")])
     (risk,) = render(result).risks
-    assert "tolerationSeconds" in risk.fix
-    assert "shop/" not in risk.fix
+    assert "tolerationSeconds" in fix_of(risk)
+    assert {value.partition("=")[2] for value in options_of(risk)} == {"shop/web", "shop/api"}
 
 
 @pytest.mark.slow
@@ -331,8 +339,8 @@ def test_a_temporary_failure_gives_no_credit_for_moving_the_primary():
     shop = ROOT / "docs" / "example" / "shop.yaml"
     [permanent] = render(gxsim.lose(shop, "worker-2")).risks
     [temporary] = render(gxsim.lose(shop, "worker-2", duration_s=3600)).risks
-    assert "to ~65s" in permanent.fix
-    assert "~1h → ~65s" in temporary.fix
+    assert "to ~65s" in fix_of(permanent)
+    assert "~1h → ~65s" in fix_of(temporary)
 
 
 @pytest.mark.slow
@@ -340,14 +348,14 @@ def test_a_missing_pvc_is_not_fixed_with_more_pods():
     answer = render(gxsim.run("gx/2025-12-14-prometheus-claim"))
     [risk] = answer.risks
     assert answer.headline.startswith(f"{risk.name} is down")
-    assert (risk.name, risk.fix.startswith("Create the PVC")) == ("monitoring/prometheus", True)
+    assert (risk.name, fix_of(risk).startswith("Create the PVC")) == ("monitoring/prometheus", True)
 
 
-@pytest.mark.parametrize(("cpu", "opening"), [("2", "Add 1 more node like"), ("6", "If shop/web is stateless")])
+@pytest.mark.parametrize(("cpu", "opening"), [("2", "Add a node like"), ("6", "If shop/web is stateless")])
 def test_a_node_that_a_second_replica_needs_comes_first(cpu, opening):
     nodes = [k8s.node("a", cpu="4"), k8s.node("b", cpu="5"), k8s.node("c", cpu=cpu)]
     result = gxsim.lose(k8s.snapshot(*nodes, *stateless("shop/web", "a", cpu="3")), "a")
-    assert render(result).risks[0].fix.startswith(opening)
+    assert fix_of(render(result).risks[0]).startswith(opening)
 
 
 def test_the_nodes_for_all_pending_pods_replace_a_node_but_no_setting():

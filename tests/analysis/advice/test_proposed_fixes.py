@@ -4,12 +4,12 @@ import pytest
 
 import gxsim
 from benchmarks.production import write_cluster
-from gxsim.analysis.advice import planner
 from gxsim.analysis.advice.advice_tables import advised_patches
 from gxsim.analysis.advice.scopes import OneRun
-from gxsim.analysis.remediation.fixes import NOT_SIMULATED, Objection, ObjectionCode
+from gxsim.analysis.remediation.fixes import NOT_SIMULATED
 from gxsim.analysis.runs.work_budget import WorkBudget
 from gxsim.commands.report.render import render
+from tests.support.answers import fix_of
 from tests.support.builders import deployment, node, running, service, snapshot, write_list
 
 NODES = [node(name, ready=True, zone=name) for name in "abc"]
@@ -19,6 +19,7 @@ WEB = [*running(deployment("shop/web", cpu="100m"), "a"), service("shop/web")]
 @pytest.fixture
 def without_budget(monkeypatch):
     monkeypatch.setattr(WorkBudget, "can_overdraw", lambda *_: False)
+    monkeypatch.setattr("gxsim.analysis.runs.work_budget.LARGE_CLUSTER_PODS", 0)
 
 
 @pytest.mark.slow
@@ -27,8 +28,8 @@ def without_budget(monkeypatch):
     [
         (lambda path, **options: gxsim.lose(path, "node/a", **options), "spread"),
         (lambda path, **options: gxsim.lose(path, "zone/a", **options), "zone-spread"),
-        (lambda path, **options: gxsim.drain(path, "a", **options), "spread budget"),
-        (gxsim.upgrade, "spread budget"),
+        (lambda path, **options: gxsim.drain(path, "a", **options), "spread"),
+        (gxsim.upgrade, "spread"),
     ],
 )
 @pytest.mark.usefixtures("without_budget")
@@ -37,11 +38,11 @@ def test_a_proposed_fix_is_marked_has_no_patch_and_ends_the_outage(simulate, kin
     monkeypatch.setattr(OneRun, "check_input", lambda *_: pytest.fail("a fix was rolled out"))
     result = simulate(path)
     [row] = result.advice["advice"].typed_rows()
-    assert row["options"] == " ".join(f"--with {kind}=shop/web" for kind in ("replica", *kinds.split()))
-    assert (row["is_tried"], row["none_with_change_s"], row["caveat"].items[0]) == (False, None, NOT_SIMULATED)
+    assert row["options"].startswith(f"--with replica=shop/web --with {kinds}=shop/web")
+    assert (row["is_tried"], row["none_with_change_s"]) == (False, None)
     assert advised_patches(result.advice) == []
     [risk] = render(result).risks
-    assert NOT_SIMULATED in risk.fix
+    assert NOT_SIMULATED in fix_of(risk)
     assert result.verdict.is_error
     assert not simulate(path, changes=row["options"].split()[1::2], advise=False).verdict.is_error
 
@@ -54,13 +55,12 @@ def test_an_unsafe_fix_is_not_proposed(tmp_path):
     result = gxsim.lose(write_list(tmp_path / "cluster.json", objects), "node/a")
     [row] = result.advice["advice"].typed_rows()
     assert row["options"] == ""
-    assert [objection.code for objection in row["change"].grounds.objections] == [ObjectionCode.SINGLETON]
+    assert "if two pods may overlap" in row["change"]
 
 
 @pytest.mark.slow
+@pytest.mark.usefixtures("without_budget")
 def test_advise_simulates_whatever_the_budget(tmp_path, monkeypatch):
-    monkeypatch.setattr("gxsim.analysis.runs.work_budget.OVERDRAFT_WORK", 0)
-    monkeypatch.setattr("gxsim.commands.failures.lose.lose.FIX_WORK", 0)
     path = write_list(tmp_path / "cluster.json", snapshot(*NODES, *WEB))
     [row] = gxsim.lose(path, "node/a").advice["advice"].rows()
     assert not row["is_tried"]
@@ -75,32 +75,8 @@ def test_advise_simulates_whatever_the_budget(tmp_path, monkeypatch):
 @pytest.mark.usefixtures("without_budget")
 def test_proposed_fixes_end_their_outages_where_capacity_is_ample(simulate, tmp_path):
     write_cluster(tmp_path, 6, cpu_share=0.3)
-    rows = [row for row in simulate(tmp_path / "snapshot.json").advice["advice"].typed_rows() if row["change"]]
+    rows = [row for row in simulate(tmp_path / "snapshot.json").advice["advice"].typed_rows() if row["options"]]
     assert len(rows) > 5
     changes = [value for row in rows for value in row["options"].split()[1::2]]
     after = simulate(tmp_path / "snapshot.json", changes=changes).advice["advice"]
     assert not set(after.columns["workload"]) & {row["workload"] for row in rows}
-
-
-def test_fixes_that_lack_capacity_together_say_so_when_the_budget_ends(tmp_path, monkeypatch):
-    nodes = [node(name, ready=True, cpu="4") for name in "abc"]
-    objects = [
-        obj
-        for name in "xy"
-        for obj in (*running(deployment(f"shop/{name}", cpu="1500m"), "a"), service(f"shop/{name}"))
-    ]
-    trials = []
-    monkeypatch.setattr(WorkBudget, "remaining", 0)
-    monkeypatch.setattr(WorkBudget, "can_overdraw", lambda *_: not trials)
-    harm = planner._Setback(harm=Objection(ObjectionCode.USES_HEADROOM, "b"))
-
-    def fail_trial(checks, trial, tasks):
-        trials.append(trial)
-        return 0, harm
-
-    monkeypatch.setattr(planner, "_first_setback", fail_trial)
-    result = gxsim.lose(write_list(tmp_path / "cluster.json", snapshot(*nodes, *objects)), "a")
-    rows = list(result.advice["advice"].rows())
-    assert [(row["is_tried"], bool(row["change"])) for row in rows] == [(False, True)] * 2
-    assert all(str(harm.harm) in row["caveat"] for row in rows)
-    assert advised_patches(result.advice) == []

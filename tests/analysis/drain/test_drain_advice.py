@@ -1,17 +1,15 @@
 """A drain gives advice only on the outages that it reports."""
 
 import sys
-from dataclasses import replace
 
 import pytest
 
-from gxsim.analysis.advice.advice_tables import skip_trials
 from gxsim.analysis.drain.drain import drain
 from gxsim.analysis.drain.upgrade import upgrade
 from gxsim.analysis.remediation.remedy import Remedy
 from gxsim.commands.failures.drain.report.screen import drain_answer, upgrade_answer
 from gxsim.simulation.reasons import ReasonCode
-from tests.support.answers import reason_codes
+from tests.support.answers import advises, fix_of, options_of, reason_codes
 from tests.support.builders import deployment, node, running, service, snapshot, write_list
 from tests.support.cases.remedy_clusters import load, store
 
@@ -35,7 +33,7 @@ def test_a_workload_without_a_service_gets_no_advice_if_it_recovers(tmp_path, si
 def test_a_workload_without_a_service_gets_advice_if_it_stays_down(tmp_path):
     plan = drain(write_cluster(tmp_path, nodeSelector={"kubernetes.io/hostname": "a"}), "a", advise=True)
     assert set(plan.advice["advice"].columns["object"]) == {"shop/web", "shop/controller"}
-    [fix] = [risk.fix for risk in drain_answer(plan).risks if risk.short_name == "controller"]
+    [fix] = [fix_of(risk) for risk in drain_answer(plan).risks if risk.short_name == "controller"]
     assert "cuts the downtime to" in fix
 
 
@@ -54,11 +52,11 @@ def test_an_upgrade_leads_with_a_spare_node_for_its_longest_outage(tmp_path):
     plan = upgrade_full_cluster(tmp_path)
     first, second = plan.advice["advice"].typed_rows()
     assert (first["object"], second["object"]) == ("shop/search", "shop/web")
-    assert [fix.kind for fix in first["change"].fixes] == [Remedy.ADD_NODE]
+    assert first["options"] == "--with node=a"
     assert first["none_with_change_s"] < 60 < 900 < first["none_s"]
     answer = upgrade_answer(plan)
-    assert answer.risks[0].proposal.new_nodes == ["a"]
-    assert not any("No fix" in fact for fact in answer.facts)
+    assert options_of(answer.risks[0]) == ["node=a"]
+    assert "No fix" not in plan.fixes.columns["label"]
 
 
 @pytest.mark.slow
@@ -66,7 +64,7 @@ def test_a_pinned_workload_gets_no_replica_that_would_stay_pending_too(tmp_path)
     answer = upgrade_answer(upgrade_full_cluster(tmp_path, nodeSelector={"kubernetes.io/hostname": "a"}))
     pinned, web, _ = answer.risks
     assert ReasonCode.SELECTOR_MATCHES_NO_NODE in reason_codes(pinned)
-    assert ("replicas" in pinned.fix, "replicas" in web.fix) == (False, True)
+    assert ("replicas" in fix_of(pinned), "replicas" in fix_of(web)) == (False, True)
 
 
 def test_a_pod_that_only_the_run_leaves_pending_gets_its_cause_and_a_node(tmp_path, monkeypatch):
@@ -76,21 +74,21 @@ def test_a_pod_that_only_the_run_leaves_pending_gets_its_cause_and_a_node(tmp_pa
     plan = drain(write_list(tmp_path / "cluster.json", snapshot(*nodes, *api, service("shop/api"))), "a")
     [risk] = drain_answer(plan).risks
     assert "free CPU" in risk.why
-    assert len(risk.proposal.new_nodes) == 1
+    assert [value.partition("=")[0] for value in options_of(risk)] == ["node"]
 
 
 def test_a_member_on_a_local_volume_waits_for_its_node(tmp_path):
     members = store("shop/files", "minio/minio:1", "abcd", is_local=True)
     [risk] = drain_answer(drain(load(*members), "a")).risks
-    assert risk.proposal.remedy is Remedy.AWAIT_NODE
+    assert advises(risk, Remedy.AWAIT_NODE)
 
 
 def test_an_outage_for_lack_of_capacity_needs_a_node_even_without_a_trial(tmp_path):
     nodes = [node("a", ready=True, cpu="4"), node("b", ready=True, cpu="1")]
     api = running(deployment("shop/api", cpu="2"), "a")
-    plan = drain(write_list(tmp_path / "cluster.json", snapshot(*nodes, *api, service("shop/api"))), "a")
-    [risk] = drain_answer(replace(plan, advice=skip_trials(plan.advice))).risks
-    assert risk.proposal.new_nodes == ["a"]
+    plan = drain(write_list(tmp_path / "cluster.json", snapshot(*nodes, *api, service("shop/api"))), "a", advise=False)
+    [risk] = drain_answer(plan).risks
+    assert options_of(risk) == ["node=a"]
 
 
 def test_outages_for_lack_of_capacity_share_the_nodes_for_all_pending_pods(tmp_path):
@@ -100,4 +98,4 @@ def test_outages_for_lack_of_capacity_share_the_nodes_for_all_pending_pods(tmp_p
         objects += [*running(deployment(name, cpu="2"), "a"), service(name)]
     plan = drain(write_list(tmp_path / "cluster.json", objects), "a", advise=False)
     [risk] = drain_answer(plan).risks
-    assert (risk.proposal.workloads, risk.proposal.new_nodes) == ({"shop/api", "shop/search"}, ["a"])
+    assert (set(risk.subjects), options_of(risk)) == ({"shop/api", "shop/search"}, ["node=a"])

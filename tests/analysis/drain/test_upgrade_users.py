@@ -6,6 +6,7 @@ import gxsim
 from gxsim.analysis.base.verdict import Verdict
 from gxsim.commands.report.render import render
 from gxsim.simulation.dependencies.graph import CHANNEL, PATH, SERVICE
+from tests.support.answers import fix_of
 from tests.support.builders import pdb
 from tests.support.cases.capacity import PROBE, workers, workload
 from tests.support.cases.fabric_network import network
@@ -48,14 +49,14 @@ def test_the_reboot_of_an_entry_node_has_the_verdict_of_its_failure(options, lim
 def test_the_answer_leads_with_the_users_and_their_fix():
     answer = render(gxsim.upgrade(cluster()))
     assert "locks out users in east and west for ~5m" in answer.headline
-    assert "health checks" in answer.risks[0].fix
+    assert "health checks" in fix_of(answer.risks[0])
 
 
 def test_health_checks_are_no_fix_if_a_surge_deletes_the_entry_nodes():
     plan = gxsim.upgrade(cluster(), surge=1)
     risk = render(plan).risks[0]
     assert plan.verdict is Verdict.PERMANENT_OUTAGE
-    assert "--surge" in risk.fix
+    assert "--surge" in fix_of(risk)
 
 
 def test_a_path_is_down_as_long_as_its_service_although_a_drain_is_blocked():

@@ -10,7 +10,6 @@ from gxsim.analysis.outage.connection_errors import ErrorTolerance
 from gxsim.analysis.outage.effects import Effect, ErrorCause
 from gxsim.analysis.outage.failure_sweep import FailureSweep
 from gxsim.analysis.remediation.chooser import propose_for_errors
-from gxsim.analysis.remediation.plan import RemainingErrors
 from gxsim.analysis.remediation.remedy import Remedy
 from gxsim.analysis.runs.runner import SimulationStart
 from gxsim.commands.report import write as writing
@@ -335,17 +334,17 @@ def test_errors_do_not_take_down_a_caller():
 @pytest.mark.parametrize(
     ("command", "has_probe", "errors"),
     [
-        (gxsim.lose, True, RemainingErrors.DEAD_ENDPOINTS),
-        (gxsim.drain, True, RemainingErrors.NONE),
-        (gxsim.drain, False, RemainingErrors.UNPROBED_START),
+        (gxsim.lose, True, "brief errors"),
+        (gxsim.drain, True, "none"),
+        (gxsim.drain, False, "none, if it also gets a readiness probe"),
     ],
 )
 def test_a_fix_promises_no_downtime_only_if_no_errors_remain(command, has_probe, errors):
     unprobed = [*b.running(b.deployment("shop/web", 1), ["a"]), b.live(b.service("shop/web"))]
     result = command(as_input([*NODES, *(tier("web", "a") if has_probe else unprobed)]), "a")
     (advice,) = result.tables["advice"].typed_rows()
-    assert (advice["none_with_change_s"], advice["change"].remaining_errors) == (0, errors)
-    assert ("→ none)" in " ".join(screen(result).split())) == (errors is RemainingErrors.NONE)
+    assert advice["none_with_change_s"] == 0
+    assert f"→ {errors})" in advice["change"]
 
 
 @pytest.mark.slow

@@ -14,7 +14,7 @@ from gxsim.analysis.runs.failures import fail_nodes
 from gxsim.analysis.runs.runner import SimulationStart
 from gxsim.analysis.targets.judge import Status
 from tests.support import builders as b
-from tests.support.answers import fixes, risks, screen
+from tests.support.answers import fix_of, fixes, risks, screen
 from tests.support.cases import datastores as d
 from tests.support.cases.effects import apart
 
@@ -221,7 +221,7 @@ def test_a_slow_failover_names_its_timeout(tmp_path, objects):
     result = lose(case)
     [risk] = risks(result)
     assert "down-after-milliseconds, which is 3m" in risk.why
-    assert "down-after-milliseconds" in risk.fix.lower().replace("_", "-")
+    assert "down-after-milliseconds" in fix_of(risk).lower().replace("_", "-")
     assert not fixes(gxsim.lose(case, "a", advise=False, max_downtime=300))
 
 

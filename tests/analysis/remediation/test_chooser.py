@@ -10,6 +10,7 @@ from gxsim.analysis.remediation.remedy import Remedy
 from gxsim.commands.report.render import render
 from gxsim.simulation.dependencies.graph import NODE, WRONG_ADDRESS, Vertex
 from tests.support import builders
+from tests.support.answers import options_of
 
 
 @pytest.mark.parametrize(
@@ -39,5 +40,4 @@ def test_the_proposed_control_plane_outlasts_the_nodes_that_fail(members, failed
     nodes = [builders.node(f"n{index}", control_plane=index < members, ready=True) for index in range(7)]
     objects = builders.snapshot(*nodes, *builders.running(builders.deployment("shop/web"), ["n6"]))
     answer = render(gxsim.lose(objects, [f"n{index}" for index in range(failed)]))
-    proposal = answer.risks[0].proposal
-    assert (proposal.remedy, proposal.fixes[0].size) == (Remedy.CONTROL_PLANE, size)
+    assert options_of(answer.risks[0]) == [f"servers={size}"]

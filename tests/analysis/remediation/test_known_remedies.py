@@ -7,7 +7,6 @@ import pytest
 
 import gxsim
 from gxsim.analysis.edits.revisions import apply_changes
-from gxsim.analysis.remediation.recommendation import Gain
 from gxsim.analysis.remediation.remedy_edits import build_remedy_patch
 from gxsim.analysis.remediation.remedy_finder import NO_STAND_IN, NO_WORKLOAD, RemedyFinder
 from gxsim.analysis.runs.runner import SimulationStart
@@ -65,16 +64,14 @@ def apply(case, remedies):
 def test_the_printed_keys_give_the_printed_gain(name, edited):
     objects, namespace, nodes = SETTINGS[name, edited]
     case = load(*objects)
-    fix = clusters.recommend(case, name)
-    remedy, gain = fix.proposal.known, fix.outcome
-    assert isinstance(gain, Gain)
-    assert gain.before_s > 300
+    remedy, before_s, after_s = clusters.try_remedy(case, name)
+    assert before_s > 300
     target = f"{remedy.target.namespace}/{remedy.target.kind.lower()}/{remedy.target.name}"
     changed = apply_changes(
         case, {"set": [f"{target}:{key}={json.dumps(value)}" for key, value in remedy.values.items()]}
     )
     assert [note.subject for note in changed.notes if note.gap and note not in case.notes] == []
-    assert clusters.worst_downtime_s(changed, namespace, nodes) == pytest.approx(gain.after_s, abs=15)
+    assert clusters.worst_downtime_s(changed, namespace, nodes) == pytest.approx(after_s, abs=15)
 
 
 def test_every_setting_that_is_simulated_has_such_a_test():
@@ -250,9 +247,9 @@ def test_a_remedy_in_the_profile_of_a_user_is_tried():
     pod["metadata"]["labels"] = service["spec"]["selector"] = {"queue": "jobs", "state": "active"}
     profile = k8s.document("OperatorProfile", "queue", title="Queue Operator", components=[component])
     case = load(workload, pod, service, *volume, also=[profile])
-    fix = clusters.recommend(case, "standby")
-    assert fix.proposal.known.action == "set spec.size: 2 in Queue mq/jobs"
-    assert (fix.outcome.before_s, fix.outcome.after_s) == (math.inf, pytest.approx(7))
+    fix = clusters.try_remedy(case, "standby")
+    assert fix.known.action == "set spec.size: 2 in Queue mq/jobs"
+    assert (fix.before_s, fix.after_s) == (math.inf, pytest.approx(7))
 
 
 def test_longhorn_does_not_delete_a_pod_that_a_custom_resource_owns():
@@ -282,7 +279,7 @@ def test_the_members_of_a_migrated_store_may_reach_each_other(sides):
     case = load(
         *store("shop/db", "redis:8"), k8s.resource("NetworkPolicy", "shop/deny", "networking.k8s.io/v1", spec=spec)
     )
-    assert clusters.recommend(case, "redis-ha").outcome.after_s == pytest.approx(15)
+    assert clusters.try_remedy(case, "redis-ha").after_s == pytest.approx(15)
 
 
 @pytest.mark.parametrize(

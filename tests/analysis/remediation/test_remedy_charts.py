@@ -237,7 +237,7 @@ def test_the_rendered_values_give_the_printed_gain(helm, tmp_path, folder, upgra
         manifests = render(helm, tmp_path, folder, upgrade.values | dict(values))
         return load([item for item in manifests if not item["metadata"]["name"].endswith("-metrics")])
 
-    fix = clusters.recommend(install({}), upgrade.remedy)
-    changed = install(fix.proposal.known.values)
-    assert fix.outcome.after_s < math.inf
-    assert clusters.worst_downtime_s(changed, "shop") == pytest.approx(fix.outcome.after_s, abs=15)
+    fix = clusters.try_remedy(install({}), upgrade.remedy)
+    changed = install(fix.known.values)
+    assert fix.after_s < math.inf
+    assert clusters.worst_downtime_s(changed, "shop") == pytest.approx(fix.after_s, abs=15)

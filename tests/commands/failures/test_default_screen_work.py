@@ -1,17 +1,13 @@
 """The default screens of ``survive`` and ``lose`` skip what they would hide. Verdicts and other outputs stay."""
 
-from dataclasses import replace
-
 import pytest
 from typer.testing import CliRunner
 
 import gxsim
 from gxsim import cli
-from gxsim.analysis.advice.advice_tables import skip_trials
 from gxsim.analysis.outage.damage import TWO_NODES, ZONES, EvaluationMethod
 from gxsim.analysis.runs.work_budget import WorkBudget
 from gxsim.commands.failures.survive.damage_search import DamageSearch
-from gxsim.commands.failures.survive.report import screen
 from gxsim.commands.failures.survive.report.table import coverage_caveats
 from gxsim.commands.failures.survive.result import Survival
 from tests.support import builders as b
@@ -37,15 +33,13 @@ def test_pairs_wait_until_single_failures_need_no_fix(tmp_path, nodes, brief, pa
     assert coverage_caveats(result) == []
 
 
-@pytest.mark.parametrize(
-    ("max_blocks", "is_default", "is_sized"), [(0, True, False), (1, True, True), (0, False, True)]
-)
-def test_no_nodes_are_sized_for_a_full_screen(tmp_path, monkeypatch, max_blocks, is_default, is_sized):
-    monkeypatch.setattr(screen, "MAX_BLOCKS", max_blocks)
+@pytest.mark.parametrize(("max_blocks", "advise", "is_sized"), [(0, None, False), (1, None, True), (0, True, True)])
+def test_no_nodes_are_sized_for_a_full_screen(tmp_path, monkeypatch, max_blocks, advise, is_sized):
+    monkeypatch.setattr("gxsim.commands.failures.survive.fixes.MAX_BLOCKS", max_blocks)
     sized = []
-    monkeypatch.setattr(Survival, "propose_for_pending", lambda result, advice: sized.append(result))
-    result = gxsim.survive(load(tmp_path, *app("web", "a")), sizes=1, score=False, advise=False)
-    screen.survive_answer(result.for_default_screen() if is_default else result)
+    monkeypatch.setattr(Survival, "propose_for_pending", lambda result: sized.append(result))
+    result = gxsim.survive(load(tmp_path, *app("web", "a")), sizes=1, score=False, advise=advise)
+    assert len(result.fixes)
     assert bool(sized) == is_sized
 
 
@@ -83,10 +77,10 @@ def test_a_large_failure_gets_no_search_for_nodes_without_trials(
     tmp_path, monkeypatch, max_moves, has_trials, is_found
 ):
     monkeypatch.setattr("gxsim.commands.failures.lose.result.MAX_SHARED_MOVES", max_moves)
+    monkeypatch.setattr("gxsim.analysis.runs.work_budget.LARGE_CLUSTER_PODS", 0)
     monkeypatch.setattr("gxsim.commands.failures.lose.result.propose_for_failures", lambda *arguments: "a node")
     result = gxsim.lose(load(tmp_path, *app("web", "a", "3")), "a")
-    result = result if has_trials else replace(result, advice=skip_trials(result.advice))
-    assert (result.propose_for_pending() == "a node") == is_found
+    assert (result.propose_for_pending(is_thorough=has_trials) == "a node") == is_found
 
 
 @pytest.mark.parametrize(

@@ -5,10 +5,9 @@ import math
 import pytest
 
 import gxsim
-from gxsim.analysis.remediation.recommendation import Gain
 from tests.support import builders as k8s
 from tests.support.cases import operator_clusters as ops
-from tests.support.cases.remedy_clusters import DELETE_BOTH, NODES, recommend, worst_downtime_s
+from tests.support.cases.remedy_clusters import DELETE_BOTH, NODES, try_remedy, worst_downtime_s
 
 MANAGER = k8s.daemon_set("lh/longhorn-manager", labels={"app": "longhorn-manager"})
 DATABASE = [
@@ -38,8 +37,7 @@ def test_the_policy_is_read_from_the_defaults_of_the_chart(settings, is_permanen
 
 
 def test_the_proposed_policy_has_the_gain_that_the_chart_value_gives():
-    gain = recommend(gxsim.load([*NODES, MANAGER, *DATABASE, defaults("do-nothing")]), "pod-deletion-policy").outcome
-    assert isinstance(gain, Gain)
+    gain = try_remedy(gxsim.load([*NODES, MANAGER, *DATABASE, defaults("do-nothing")]), "pod-deletion-policy")
     changed = gxsim.load([*NODES, MANAGER, *DATABASE, defaults(DELETE_BOTH)])
     assert gain.after_s == pytest.approx(worst_downtime_s(changed, "shop"), abs=15)
 

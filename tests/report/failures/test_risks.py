@@ -7,11 +7,10 @@ from dataclasses import replace
 import pytest
 
 import gxsim
-from gxsim.analysis.advice.adviser import Adviser
+from gxsim.analysis.base.fix_table import Fix, Label
 from gxsim.analysis.outage.effects import Effect, ErrorCause, FailedConnections
 from gxsim.analysis.outage.impact import HOST, Impact
 from gxsim.analysis.outage.impact_classes import ImpactClass, get_classifier
-from gxsim.analysis.remediation.fixes import ObjectionCode
 from gxsim.analysis.runs.runner import SimulationStart
 from gxsim.analysis.targets.assessment import Assessment
 from gxsim.analysis.targets.importance import ORDINARY
@@ -23,7 +22,7 @@ from gxsim.analysis.targets.suite import resolve_suite
 from gxsim.commands.report.render import render
 from gxsim.model.base.object_ref import ObjectRef
 from gxsim.model.spec.suite import Disruption
-from gxsim.report.failures.arrange_risks import arrange_risks
+from gxsim.report.failures.arrange_risks import merge_risks
 from gxsim.report.failures.cause_headlines import describe_leading_failures
 from gxsim.report.failures.cause_risks import CauseRisks
 from gxsim.report.failures.event_risks import EventRisks
@@ -32,7 +31,7 @@ from gxsim.report.failures.impact_rows import describe_row
 from gxsim.report.failures.risks import name_subject
 from gxsim.simulation.dependencies.error_series import ErrorSegment, ErrorSeries
 from tests.support import builders as b
-from tests.support.answers import assert_fits_screen, risks, screen, unwrapped
+from tests.support.answers import assert_fits_screen, fix_of, risks, screen, unwrapped
 from tests.support.cases.importance import DOMAIN, NAMES, app, company, many_tools, snapshot_of
 from tests.support.risks import KEY, TOOL, risk
 
@@ -71,8 +70,8 @@ def describe(judge, *impacts):
     return CauseRisks(assessment, None).describe(assessment.root_causes[0])
 
 
-def merge(judge, *unmerged):
-    return [item.subjects for item in arrange_risks(unmerged, Adviser(judge), try_fixes=False).risks]
+def merge(*unmerged):
+    return [item.subjects for item in merge_risks(unmerged)]
 
 
 @pytest.mark.parametrize(
@@ -80,23 +79,23 @@ def merge(judge, *unmerged):
     [
         ({}, True),
         ({"cause_key": "pinned"}, False),
-        ({"fix": "Add a node."}, False),
+        ({"fixes": (Fix(Label.TO_DO, "Add a node."),)}, False),
         ({"harm": "down until repair"}, False),
         ({"rating": KEY}, False),
         ({"victims": frozenset(["shop/web"])}, False),
         ({"victims": frozenset(["shop/a"])}, True),
     ],
 )
-def test_risks_share_a_block_only_with_the_same_cause_and_fix(judge, fields, is_merged):
+def test_risks_share_a_block_only_with_the_same_cause_and_fix(fields, is_merged):
     first, second = risk("shop/a", cause_key="one pod"), risk("shop/b", **{"cause_key": "one pod"} | fields)
-    assert (merge(judge, first, second) == [["shop/a", "shop/b"]]) == is_merged
+    assert (merge(first, second) == [["shop/a", "shop/b"]]) == is_merged
 
 
-def test_a_shared_block_has_the_range_of_the_downtimes_and_the_victims_of_each(judge):
+def test_a_shared_block_has_the_range_of_the_downtimes_and_the_victims_of_each():
     shared = {"cause_key": "one pod", "trigger": "if its node fails", "shared_trigger": "if their node fails"}
     first = risk("shop/a", downtimes_s=(300.0,), breaks="a.example.", **shared)
     second = risk("shop/b", downtimes_s=(480.0,), breaks="b.example.", **shared)
-    [merged] = arrange_risks([first, second], Adviser(judge), try_fixes=False).risks
+    [merged] = merge_risks([first, second])
     assert merged.title == "shop/a and shop/b: down for 5-8m if their node fails"
     assert merged.breaks == "For a: a.example. For b: b.example."
 
@@ -269,7 +268,7 @@ def test_lose_and_drain_lead_with_production():
         answer = render(result)
         assert names(answer)[:2] == ["orders", "blog"]
         assert "ip-1 takes down shop/orders" in answer.headline
-        assert "orders" in answer.risks[0].fix
+        assert "orders" in fix_of(answer.risks[0])
 
 
 @pytest.mark.slow
@@ -329,12 +328,12 @@ def export_only_pods(manifest, template_hash=""):
 def test_a_replica_set_without_its_deployment_is_named_after_that():
     objects = export_only_pods(b.deployment("shop/web"), "6986fbfdf")
     [risk] = render(gxsim.lose(objects, "a")).risks
-    assert (risk.name, risk.proposal.name) == ("shop/web", "shop/web")
+    assert (risk.name, "6986fbfdf" in fix_of(risk)) == ("shop/web", False)
 
 
 def test_a_stateful_set_that_the_input_lacks_is_no_operator():
     [risk] = render(gxsim.lose(export_only_pods(b.stateful_set("shop/db")), "a")).risks
-    assert not risk.proposal.has_objection(ObjectionCode.OPERATOR_OWNED)
+    assert "operator" not in fix_of(risk)
 
 
 @pytest.mark.parametrize(("namespace", "is_named"), [("shop", True), ("shop-staging", False)])

@@ -1,9 +1,13 @@
 """Small snapshots in which one remedy applies, on the unequal nodes a, b, c and d, and the answers about them."""
 
 import math
+from typing import NamedTuple
 
 import gxsim
 from gxsim.analysis.advice.adviser import Adviser
+from gxsim.analysis.advice.cause_fixes import fix_root_causes
+from gxsim.analysis.base.fix_table import Label
+from gxsim.analysis.remediation.known_remedies import KnownRemedy
 from gxsim.analysis.targets.root_causes import Harm
 from tests.support import builders as k8s
 from tests.support.cases import operator_clusters as ops
@@ -92,14 +96,24 @@ def owned(kind, api_version, image, field="replicas", **options):
     return [*store("ops/server", image, owner=(kind, "main"), **options), resource]
 
 
-def recommend(case, remedy_name):
-    """Return the recommendation of ``survive`` that holds the remedy of this name, after its trial."""
+class TriedRemedy(NamedTuple):
+    """A *known* remedy, and the downtime without and with it."""
+
+    known: KnownRemedy
+    before_s: float
+    after_s: float
+
+
+def try_remedy(case, remedy_name):
+    """Try the remedy of this name for the first outage of ``survive`` that gets it."""
     result = gxsim.survive(case)
-    adviser = Adviser(result.judge, start=result.start)
+    adviser = Adviser(result.judge)
     for cause in result.root_causes:
         known = adviser.propose(cause)[0].known
         if cause.harm is Harm.OUTAGE and known and known.name == remedy_name:
-            return adviser.recommend([[cause]]).fixes[0]
+            fix = fix_root_causes(result.assessment, result.start, causes=[cause])[0]
+            assert fix.label is Label.FIX, fix.text
+            return TriedRemedy(known, fix.findings[0].before, fix.findings[0].after)
     raise AssertionError(f"no root cause gets the remedy {remedy_name}")
 
 

@@ -9,9 +9,9 @@ import gxsim
 from gxsim.analysis.remediation.outcomes import list_harm
 from gxsim.commands.changes.advise import cost_changes
 from gxsim.commands.changes.advise.cost_changes import FEWER_NODES
+from gxsim.commands.changes.advise.fixes import describe_benefit
 from gxsim.commands.changes.advise.report import advise_answer
 from gxsim.commands.changes.advise.worker_traits import collect_worker_traits
-from gxsim.report.common.advice import describe_benefit
 from tests.support import builders
 from tests.support.cases import remedy_clusters
 from tests.support.cases.remediation import (
@@ -324,7 +324,7 @@ def test_a_pod_that_waits_for_the_disk_of_its_zone_leaves_the_others_their_room(
 def test_a_pod_with_a_disk_for_one_node_gets_a_standby_and_no_second_replica():
     gains = list(gxsim.advise(write("case.json", [*in_zones("cc"), *db_with_a_disk("c", "n1")])).gains.typed_rows())
     assert [row["options"] for row in gains] == ["--with standby=shop/db"]
-    assert describe_benefit(gains).endswith("→ the failover time")
+    assert describe_benefit(gains[0]).endswith("→ the failover time")
 
 
 @pytest.mark.slow

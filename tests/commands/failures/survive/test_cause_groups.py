@@ -14,7 +14,7 @@ from gxsim.report.common.outline import build_outline
 from gxsim.report.failures.applications import targets_sentence
 from gxsim.report.failures.plan import describe_decisions
 from tests.support import builders as b
-from tests.support.answers import assert_fits_screen, screen
+from tests.support.answers import assert_fits_screen, fix_of, screen
 from tests.support.suites import component, exception, ingress, suite
 
 NODES = [b.node(name, zone=f"zone-{name}") for name in "abc"]
@@ -187,7 +187,7 @@ def test_the_worst_cause_leads_the_fixes_even_without_a_search():
     result = survive([*pinned, model], advise=False)
     worst, *others = result.cause_groups
     assert (worst.mitigation, others[0].mitigation) == (Remedy.FAILOVER, Remedy.DNS_HEALTH_CHECKS)
-    assert render(result).risks[0].proposal.is_like(worst.choices[0].proposal)
+    assert worst.choices[0].proposal.action in fix_of(render(result).risks[0])
 
 
 @pytest.mark.slow

@@ -28,6 +28,7 @@ from gxsim.model.spec.model import Model
 from gxsim.model.spec.scenario import Scenario
 from gxsim.simulation.reasons import Cause
 from tests.support import builders
+from tests.support.answers import fix_of
 from tests.support.loading import scenario_case
 from tests.support.messages import Like
 from tests.support.model_builders import (
@@ -350,7 +351,7 @@ def test_a_worker_ends_with_its_parent() -> None:
 
 def test_the_first_fix_has_the_command_of_the_remedy() -> None:
     [risk] = render(drain(case(held_by(min_available=2)), ["a"], timeout_s=120.0)).risks
-    assert "kubectl scale --namespace default deployment/web --replicas=3" in risk.fix
+    assert "kubectl scale --namespace default deployment/web --replicas=3" in fix_of(risk)
 
 
 def test_a_cluster_without_zones_names_the_missing_label():

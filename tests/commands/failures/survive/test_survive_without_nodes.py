@@ -9,6 +9,7 @@ from gxsim.commands.report.render import render
 from gxsim.errors import ScenarioError
 from gxsim.model.k8s.snapshot_header import FORBIDDEN
 from tests.support import builders as b
+from tests.support.answers import advises
 
 WEB = [b.service("shop/web"), *b.running(b.deployment("shop/web", cpu="1"), ["n1", "n2"])]
 CART = [b.service("shop/cart"), *b.running(b.deployment("shop/cart", cpu="1"), ["n2"])]
@@ -31,7 +32,7 @@ def test_survive_and_lose_name_the_same_outages_without_a_downtime(tmp_path):
         answer = render(result)
         assert answer.headline.startswith("The snapshot has no Nodes")
         assert "pay.example.com" in answer.headline
-        assert answer.risks[0].proposal.remedy is Remedy.REPLICA_IF_STATELESS
+        assert advises(answer.risks[0], Remedy.REPLICA_IF_STATELESS)
     assert render(survive).risks[0].why.startswith("Its only replica runs on n2.")
 
 

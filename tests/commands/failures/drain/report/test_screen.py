@@ -12,7 +12,7 @@ from gxsim.commands.report.render import render
 from gxsim.report.text.formatting import time_range
 from gxsim.simulation.reasons import ReasonCode
 from tests.support import builders
-from tests.support.answers import assert_fits_screen, assert_transcript, outcomes, reason_codes, risks, screen
+from tests.support.answers import assert_fits_screen, assert_transcript, fix_of, outcomes, reason_codes, risks, screen
 from tests.support.cases.capacity import (
     FOUR,
     node,
@@ -63,7 +63,7 @@ def test_erased_data_gets_a_block_and_a_warning_before_the_drain_is_unblocked(tm
     path = written(tmp_path, *workers(2), store, *workload("web", 2), builders.pdb("web", minAvailable=2))
     answer = render(gxsim.drain(path, ["n1", "n2"], timeout_s="2m", advise=False))
     assert outcomes(answer)[:2] == [("web", "blocks the drain"), ("db", "data loss")]
-    assert "Back up" in answer.risks[1].fix
+    assert "Back up" in fix_of(answer.risks[1])
     assert "Before you unblock the drain, apply the fix for db." in screen(answer)
 
 

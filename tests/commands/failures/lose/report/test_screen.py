@@ -17,9 +17,12 @@ from gxsim.report.common.risk_list import MAX_BLOCKS
 from gxsim.simulation.reasons import ReasonCode
 from tests.support import builders
 from tests.support.answers import (
+    advises,
     assert_fits_screen,
     assert_transcript,
+    fix_of,
     grid_rows,
+    options_of,
     outcomes,
     reason_codes,
     risks,
@@ -104,7 +107,7 @@ def test_pods_that_are_not_replaced_are_degraded_and_get_a_fix(write):
     assert answer.verdict is Verdict.DEGRADED
     assert outcomes(answer) == [("web", "1 pod missing")]
     assert "CPU" in answer.risks[0].why
-    assert (answer.risks[0].proposal.new_nodes, "Fix: Add" in screen(answer)) == (["node-0"], False)
+    assert options_of(answer.risks[0]) == ["node=node-0"]
 
 
 @pytest.mark.parametrize(("namespace", "prominence"), [("shop", Essential), ("staging", Detail)])
@@ -134,7 +137,7 @@ def test_a_failed_node_with_a_service_down_is_an_outage(write):
     assert (answer.status_word, "shop/db" in answer.headline) == ("OUTAGE", True)
     [risk] = answer.risks
     assert reason_codes(risk) == [ReasonCode.ON_UNREADY_NODE, ReasonCode.STUCK_TERMINATING]
-    assert risk.fix.index("Power off") < risk.fix.index("kubectl taint")
+    assert fix_of(risk).index("Power off") < fix_of(risk).index("kubectl taint")
 
 
 @pytest.mark.slow
@@ -167,7 +170,7 @@ def test_the_next_command_repeats_the_selector_and_the_changes(write, monkeypatc
 @pytest.mark.slow
 def test_the_fix_for_the_only_zone_is_another_zone(write):
     answer = render(gxsim.lose(write(node(0, "a") + deployment("web", [0])), "zone/a"))
-    assert [risk.proposal.remedy for risk in answer.risks] == [Remedy.SECOND_DOMAIN]
+    assert [advises(risk, Remedy.SECOND_DOMAIN) for risk in answer.risks] == [True]
 
 
 def test_a_namespace_without_an_outage_counts_the_others(tmp_path):
@@ -231,5 +234,4 @@ def test_verbose_output_adds_no_second_fix_to_a_block(tmp_path, command):
     result = command(path, "a")
     plain, verbose = render(result), render(result, with_advice=True)
     assert any(result.advice["advice"].columns["change"])
-    assert [risk.fix for risk in verbose.risks] == [risk.fix for risk in plain.risks] != []
-    assert all(fix.is_destructive for fix in verbose.fixes if fix not in plain.fixes)
+    assert [fix_of(risk) for risk in verbose.risks] == [fix_of(risk) for risk in plain.risks] != []

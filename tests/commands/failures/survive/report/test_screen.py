@@ -11,7 +11,7 @@ from gxsim.cli.common.view import View
 from gxsim.commands.report.render import render
 from gxsim.report.terminal import VERBOSE_LINES
 from gxsim.report.text.name_lists import use_name_lists
-from tests.support.answers import assert_fits_screen, assert_transcript, grid_rows, screen
+from tests.support.answers import assert_fits_screen, assert_transcript, fix_of, grid_rows, screen
 from tests.support.builders import write_text
 from tests.support.cases.real_clusters import REAL_CLUSTERS, load_real_cluster
 from tests.support.cases.remediation import ZONE, node, pinned_app, store, written
@@ -139,4 +139,4 @@ def test_pairs_are_counted_as_additional_and_a_leftover_service_is_no_applicatio
 def test_the_first_fix_is_that_of_lose_for_the_worst_node(tmp_path):
     path = write_text(tmp_path / "cluster.yaml", NODES + store([1], volumes="local") + deployment("cart", [2]))
     first, lost = render(gxsim.survive(path, sizes=1)).risks[0], render(gxsim.lose(path, "node-1")).risks[0]
-    assert (first.name, first.why, first.fix) == (lost.name, lost.why, lost.fix)
+    assert (first.name, first.why, fix_of(first)) == (lost.name, lost.why, fix_of(lost))
