@@ -211,7 +211,7 @@ def test_a_toleration_that_returns_a_pod_to_its_failed_node_is_the_cause(tolerat
 def test_whatif_unblocks_every_pdb_of_a_removed_node():
     workloads = [obj for key in ("shop/web", "shop/api") for obj in (*app(3, key), k8s.pdb(key, minAvailable=3))]
     blocked = risks(gxsim.whatif([*MIXED, *workloads], remove_node="base"))
-    assert sorted(risk.name for risk in blocked if risk.fix) == ["shop/api", "shop/web"]
+    assert sorted(risk.name for risk in blocked if risk.fixes) == ["shop/api", "shop/web"]
 
 
 def test_diff_says_if_a_raised_quota_is_only_a_first_step(monkeypatch):

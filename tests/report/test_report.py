@@ -658,7 +658,6 @@ def test_a_run_without_requests_and_ledger_loads_no_more_than_it_needs(
     program = f"""
 import sys
 from gxsim import cli
-from tests.support.answers import fix_of, fix_of
 sys.argv = ["gxsim", "run", {scenario!r}, {option!r}, "--out", {str(tmp_path / "out")!r}]
 try:
     cli.main()

@@ -4,7 +4,7 @@ from collections.abc import Collection, Hashable, Iterable, Sequence
 from dataclasses import dataclass, field, replace
 from typing import TYPE_CHECKING
 
-from gxsim.analysis.base.fix_table import Fix, Label
+from gxsim.analysis.base.fix_table import Fix
 from gxsim.analysis.targets.tiers import Tier
 from gxsim.model.base.object_ref import ObjectRef
 from gxsim.report.common.block import Block
@@ -13,9 +13,7 @@ from gxsim.report.text.grid import Tone
 from gxsim.util.sentences import Sentence, capitalise, join_sentences
 
 if TYPE_CHECKING:  # the capacity commands do not load the simulator
-    from gxsim.analysis.advice.adviser import Trouble
     from gxsim.analysis.outage.impact import Impact
-    from gxsim.analysis.remediation.proposal import Proposal
     from gxsim.analysis.runs.races import OrderShare
     from gxsim.analysis.targets.applications import Application
     from gxsim.analysis.targets.judge import Judgement
@@ -33,7 +31,7 @@ USERS_PREFIX = "users in "
 class Risk:
     """A harm to *subject*, which belongs to *application*.
 
-    ``build_risk`` makes one from impacts. ``arrange_risks`` then merges those that are alike, and adds their fixes.
+    ``build_risk`` makes one from impacts. ``attach_fixes`` then adds their fixes, and merges those that are alike.
 
     Attributes
     ----------
@@ -52,16 +50,14 @@ class Risk:
         Follows either of them, and begins with its own punctuation.
     order_share
         How often the harm occurs, if that depends on the order in which pods are scheduled.
-    why, breaks, fix
-        Whole sentences: the mechanism, who else suffers (empty if nobody is known to), and one action.
+    why, breaks
+        Whole sentences: the mechanism, and who else suffers (empty if nobody is known to).
     fixes, key
         Its rows of the result's table ``fixes``, and the subject by which they refer to it.
     place
         Where the fix is made.
     level
         The severity of a finding. The title marks an error.
-    trouble
-        What the ``Adviser`` is asked about. None keeps the *fix* as it is.
     cause_key
         Equal for risks that have the same mechanism. With None, the risk is never merged.
     parts
@@ -70,9 +66,7 @@ class Risk:
         The names by which a fix or another risk refers to it, and those of the other workloads that it takes down.
     owners
         Empty unless the reader has asked for them.
-    has_patch, trial_options
-        Whether ``--out`` would write the fix, and the options of the command line that simulate it again.
-    mechanism, proposal, impacts, dependants, root_cause
+    mechanism, impacts, dependants, root_cause
         The records behind the texts, as far as there are any.
     """
 
@@ -89,21 +83,16 @@ class Risk:
     order_share: "OrderShare | None" = None
     why: str
     breaks: str = ""
-    fix: str = ""
     fixes: tuple[Fix, ...] = ()
     key: str = ""
     place: str = ""
     level: str = ""
-    trouble: "Trouble | None" = field(default=None, repr=False)
     cause_key: Hashable = None
     parts: tuple["Risk", ...] = field(default=(), repr=False)
     keys: frozenset[str] = frozenset()
     victims: frozenset[str] = frozenset()
     owners: tuple[str, ...] = ()
-    has_patch: bool = False
-    trial_options: str = ""
     mechanism: "Mechanism | None" = field(default=None, repr=False)
-    proposal: "Proposal | None" = field(default=None, repr=False)
     impacts: tuple["Impact", ...] = field(default=(), repr=False)
     dependants: tuple["Judgement", ...] = field(default=(), repr=False)
     root_cause: "RootCause | None" = field(default=None, repr=False)
@@ -148,11 +137,6 @@ class Risk:
         return "bad" if is_severe else "warn"
 
     @property
-    def where(self) -> str:
-        """The sentence that follows the fix; empty if the place is unknown."""
-        return f"Where: {self.place}." if self.place else ""
-
-    @property
     def summary(self) -> str:
         """The title and the advice in one paragraph."""
         advice = (
@@ -163,14 +147,11 @@ class Risk:
     @property
     def block(self) -> Block:
         """The risk as every output shows it."""
-        from gxsim.report.common.loose_sentences import UntriedFix
-
-        fixes = self.fixes or ((UntriedFix(Label.FIX, self.fix),) if self.fix else ())
         return Block(
             title=self.title,
             why=self.why,
             breaks=self.breaks,
-            fixes=fixes,
+            fixes=self.fixes,
             place=self.place,
             owners=self.owners,
             tone=self.tone,

@@ -90,7 +90,6 @@ def describe_record(
         mechanism=None if why else mechanism,
         breaks=breaks,
         key=record.key,
-        trouble=record.origin or impacts[0],
         cause_key=(impacts[0].effect, why or (mechanism_key(mechanism) if mechanism else None)),
         keys=record.keys,
         victims=record.victims,
