@@ -30,7 +30,7 @@ if TYPE_CHECKING:
     from gxsim.analysis.remediation.known_remedies import KnownRemedy
 
 MAX_CANDIDATES = 3
-HIDDEN_CAUSES = (Remedy.RELIEVE_NODE, Remedy.GIVE_UP_VOLUME)
+HIDDEN_CAUSES = (Remedy.RELIEVE_NODE, Remedy.STARTUP_TAINT, Remedy.REPAIR_NODE, Remedy.GIVE_UP_VOLUME)
 
 
 @dataclass(frozen=True, slots=True)

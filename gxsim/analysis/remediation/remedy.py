@@ -103,6 +103,7 @@ class Remedy(Enum):
     NODE = "Add a node"
     MATCHING_NODE = "Add a node that {name} may use"
     UNCORDON = "Uncordon {name}"
+    USE_CORDONED = "Uncordon {node} for {name}, unless its maintenance is still under way"
     AWAIT_NODE = "Uncordon {node} as soon as you can, and drain no other node until the pod is Ready again"
     MAX_PODS = "Raise the kubelet's maxPods on {nodes} to {limit}, and restart the kubelet"
     NODE_UP = "Repair {name}"
@@ -145,7 +146,18 @@ class Remedy(Enum):
     READ_LOGS = "Run {command} to read why {name} exits"
     DEPENDENCY_FIRST = (
         "Restore Service {service} first, which {name} needs and which has no ready pod. "
-        "If it still exits, run {command} to read why"
+        "If that does not help, run {command}"
+    )
+    IMAGE = (
+        "Correct the image {image} of {name}, or give it an imagePullSecret for that registry. "
+        "Run {command} to read the registry's answer"
+    )
+    WITHDRAWN_IMAGE = (
+        "Replace the image {image} of {name}, which Bitnami no longer publishes. "
+        "Its copy under docker.io/bitnamilegacy gets no updates"
+    )
+    CONFIGURATION = (
+        "Make sure that the keys which {name} reads exist in {objects}. Run {command} to see what the kubelet lacks"
     )
     OOM_LIMIT = "Raise the memory limit of container {container} in {name} above {limit}, or find the leak"
     OOM_REQUEST = "Give container {container} in {name} a memory request that covers its usage, or find the leak"
@@ -185,12 +197,20 @@ class Remedy(Enum):
         "every node that it selects is tainted",
     )
     RELIEVE_NODE = "{text}", "{node} has {condition}, so it takes no new pods"
+    STARTUP_TAINT = (
+        "Get {agent} working, so that the taint {taint} leaves {node}. Do not tolerate that taint",
+        "{node} keeps its startup taint {taint} until {agent} has set it up",
+    )
+    REPAIR_NODE = "Repair {node}", "{node} is NotReady, and is the only node that {name} can use"
     END_CORDON = "Uncordon {node} once its maintenance is over", "it is the only node that {name} can use"
     GIVE_UP_VOLUME = (
         "Bring {node} back, or else delete the PVC {pvc}, which gives up its data",
         "its volume is on the disk of {node}, which is not in the cluster",
     )
-    TOLERATE_TAINT = "Add a toleration to {name}, or add an untainted node", "every node that it selects is tainted"
+    TOLERATE_TAINT = (
+        "Add a toleration for the taint {taint} to {name}, or add an untainted node",
+        "every node is tainted",
+    )
     TAINTED_VOLUME_NODE = "Add a toleration for the taint {taint} to {name}", "its volume is on {node}"
     DEFAULT_CLASS = (
         "Give PVC {pvc} a default StorageClass: annotate {classes} with "

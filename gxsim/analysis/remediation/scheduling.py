@@ -9,34 +9,21 @@ from dataclasses import replace
 from gxsim.analysis.buying.copy_market import choose_node_to_copy
 from gxsim.analysis.placement.blocker_labels import describe_blockers, resource_label
 from gxsim.analysis.placement.new_node import NewNodePredictor
-from gxsim.analysis.remediation.causes import (
-    Confined,
-    Unschedulable,
-)
-from gxsim.analysis.remediation.changes import (
-    ValueChange,
-)
-from gxsim.analysis.remediation.fixes import (
-    Shorthand,
-    Shorthands,
-    target_of,
-)
+from gxsim.analysis.remediation.causes import Confined, Unschedulable
+from gxsim.analysis.remediation.changes import ValueChange
+from gxsim.analysis.remediation.fixes import Shorthand, Shorthands, target_of
 from gxsim.analysis.remediation.neighbours import find_neighbour
 from gxsim.analysis.remediation.node_copies import find_allowed_by_pod_rules, find_large_enough
 from gxsim.analysis.remediation.node_pressure import find_pressure, propose_for_condition
 from gxsim.analysis.remediation.proposal import Proposal
 from gxsim.analysis.remediation.remedy import Remedy
 from gxsim.analysis.remediation.replica_trials import find_scaled_owner
-from gxsim.analysis.remediation.safety import (
-    check_edit,
-)
+from gxsim.analysis.remediation.safety import check_edit
 from gxsim.analysis.remediation.unbound_claims import propose_for_unbound_claim
 from gxsim.analysis.remediation.usable_nodes import find_usable_nodes, lacks_on_demand_node, list_untolerated_keys
 from gxsim.kube.controllers.admission.node_name import allowed_nodes
-from gxsim.kube.state import (
-    ClusterState,
-    pod_workload_kind,
-)
+from gxsim.kube.scheduler.plugins.taint_toleration import first_untolerated
+from gxsim.kube.state import ClusterState, pod_workload_kind
 from gxsim.kube.state.volume_nodes import (
     describe_volume_topology,
     disk_nodes,
@@ -47,6 +34,7 @@ from gxsim.kube.state.volume_nodes import (
 from gxsim.loader.node_pools.membership import is_tainted_control_plane
 from gxsim.loader.nodes.cloned_nodes import new_node_like
 from gxsim.model.base.object_ref import ObjectRef
+from gxsim.model.catalogue.startup_taints import STARTUP_TAINTS
 from gxsim.model.k8s.cluster import Volume
 from gxsim.model.k8s.fit_error import INTER_POD_CONSTRAINTS, Constraint, FitError
 from gxsim.model.k8s.names import split_key
@@ -157,7 +145,7 @@ def _make_schedulable(cause: Unschedulable, state: ClusterState, model: Model) -
             return Proposal(Remedy.VOLUME_PLACE, name, {"place": place})
     if not eligible:
         return Proposal(Remedy.REACH_VOLUME, name)
-    if relief := _relieve_pressure(cause, state, eligible):
+    if relief := _repair_node(cause, state, eligible):
         return relief
     if Constraint.DEVICES in error.constraints and not is_bound:
         return Proposal(Remedy.DEVICES, name)
@@ -175,16 +163,23 @@ def _find_separate_places(state: ClusterState, volumes: Sequence[Volume]) -> lis
     return [] if shared_nodes else places
 
 
-def _relieve_pressure(cause: Unschedulable, state: ClusterState, eligible: set[int]) -> Proposal | None:
-    """Return the fix for one of the *eligible* nodes that has capacity for the pod, but reports pressure."""
+def _repair_node(cause: Unschedulable, state: ClusterState, eligible: set[int]) -> Proposal | None:
+    """Return the fix for one of the *eligible* nodes that has capacity for the pod, but is not fit to run it."""
     up = [row for row in eligible if row not in cause.failed and state.nodes[row].ready]
     requests = state.request_vector(cause.template, cause.template.requests)
     # The only node may still hold the pod that is to be replaced.
     nodes = [
         row for row in up if len(eligible) == 1 or (state.requested[row] + requests <= state.allocatable[row]).all()
     ]
-    pressure = find_pressure(state, cause.template, nodes, cause.fit_error)
-    return replace(propose_for_condition(state, *pressure), name=cause.name) if pressure else None
+    if pressure := find_pressure(state, cause.template, nodes, cause.fit_error):
+        return replace(propose_for_condition(state, *pressure), name=cause.name)
+    for row in sorted(nodes):
+        startup_taints = [taint for taint in state.taints[row] if taint.key in STARTUP_TAINTS]
+        if taint := first_untolerated(startup_taints, cause.template.tolerations):
+            node = state.nodes[row].name
+            details = {"node": node, "taint": taint.key, "agent": STARTUP_TAINTS[taint.key]}
+            return Proposal(Remedy.STARTUP_TAINT, cause.name, details, subject=ObjectRef("Node", "", node))
+    return None
 
 
 def _give_up_volume(cause: Unschedulable, state: ClusterState, volume: Volume, host: str) -> Proposal:
@@ -230,17 +225,21 @@ def _free_own_node(cause: Unschedulable, state: ClusterState, model: Model, elig
     if cause.is_daemon and is_full:
         return Proposal(Remedy.DAEMON_PRIORITY, name)
     if _are_unavailable(cause, state, eligible):
-        if node in cause.failed or not state.nodes[node].ready:
+        if not state.nodes[node].ready:
+            return Proposal(Remedy.REPAIR_NODE, name, details, subject=ObjectRef("Node", "", details["node"]))
+        if node in cause.failed or not state.nodes[node].unschedulable:
             return Proposal(Remedy.ONLY_NODE, name, details)
-        hint = Sentence("Run ", kubectl_command("uncordon", details["node"]), " to do so")
-        fixes = (Shorthand.for_node(Remedy.UNCORDON, details["node"]),)
-        return Proposal(
-            Remedy.END_CORDON, name, details, fixes, hint=hint, subject=ObjectRef("Node", "", details["node"])
-        )
+        return propose_uncordon(Remedy.END_CORDON, name, details["node"])
     if not is_full:
         return _relax_rules(cause)
     neighbour = find_neighbour(state, model, node, name, cause.template)
     return Proposal(Remedy.FREE_NODE, name, details, alternative=str(neighbour or ""))
+
+
+def propose_uncordon(remedy: Remedy, name: str, node: str) -> Proposal:
+    """Return the *remedy* that uncordons *node* for the pods of *name*."""
+    fixes, command = (Shorthand.for_node(Remedy.UNCORDON, node),), kubectl_command("uncordon", node)
+    return Proposal(remedy, name, {"node": node}, fixes, subject=ObjectRef("Node", "", node), commands=(command,))
 
 
 def _propose_first_node(cause: Unschedulable, state: ClusterState, eligible: set[int]) -> Proposal:
@@ -307,7 +306,12 @@ def _describe_new_nodes(cause: Unschedulable, state: ClusterState, like: Node, r
 
 
 def _are_unavailable(cause: Unschedulable, state: ClusterState, nodes: Iterable[int]) -> bool:
-    return all(row in cause.failed or state.nodes[row].unschedulable or not state.nodes[row].ready for row in nodes)
+    for row in nodes:
+        node = state.nodes[row]
+        is_tainted = first_untolerated(node.taints, cause.template.tolerations)  # as before it is deleted
+        if node.ready and not (row in cause.failed or node.unschedulable or is_tainted):
+            return False
+    return True
 
 
 def _relax_rules(cause: Unschedulable) -> Proposal:
@@ -348,14 +352,27 @@ def _admit_to_nodes(cause: Unschedulable, state: ClusterState, model: Model) -> 
     name, template = cause.name, cause.template
     selected = allowed_nodes(template, state.nodes)
     if not selected:
-        return Proposal(Remedy.NODE_SELECTION, name)
+        return Proposal(Remedy.NODE_SELECTION, name, hint=_describe_missing_label(template, state.nodes))
     workers = selected.difference(control_plane_roles(state, model).nodes)
     node = state.nodes[min(workers or selected)]
     # A pod that asks for these very nodes would not use any other that is added.
     labels = {key: value for key, value in new_node_like(node).labels.items() if not key.startswith(ROLE_PREFIX)}
     if len(selected) < len(state.nodes) or not allowed_nodes(template, [replace(node, labels=labels)]):
         return _tolerate(Remedy.SELECTED_TAINT, cause, state, node)
-    if not workers:
-        return Proposal(Remedy.UNTAINTED_NODE, name)
     keys = list_untolerated_keys(template, node)
-    return Proposal(Remedy.TOLERATE_TAINT, name, blocker=f"untolerated taint {listed(keys)}", taints=keys)
+    if workers:
+        return Proposal(Remedy.TOLERATE_TAINT, name, {"taint": listed(keys)}, taints=keys)
+    hint = ""
+    if len(state.nodes) == 1:  # as "Control plane node isolation" in the guide to kubeadm advises
+        command = kubectl_command("taint", "node", node.name, *(f"{key}-" for key in keys))
+        hint = Sentence("If the cluster is meant to have one node, run ", command, " instead")
+    return Proposal(Remedy.UNTAINTED_NODE, name, hint=hint)
+
+
+def _describe_missing_label(template: PodTemplate, nodes: Sequence[Node]) -> str:
+    """Name a label in the nodeSelector of *template* that none of *nodes* has, and the values that they do have."""
+    for key, value in template.node_selector.items():
+        values = sorted({node.labels[key] for node in nodes if key in node.labels})
+        if value not in values:
+            return f"No node has the label {key}={value}" + (f", only {listed(values, 3)}" if values else "")
+    return ""

@@ -43,8 +43,9 @@ from gxsim.analysis.remediation.replica_trials import (
 )
 from gxsim.analysis.remediation.rollout_settings import offer_strategy
 from gxsim.analysis.remediation.safety import find_single_node_volume
-from gxsim.analysis.remediation.scheduling import STAYS_ATTACHED, propose_new_nodes
+from gxsim.analysis.remediation.scheduling import STAYS_ATTACHED, propose_new_nodes, propose_uncordon
 from gxsim.analysis.remediation.spread_settings import propose_honoring, try_settings
+from gxsim.analysis.remediation.usable_nodes import find_usable_nodes
 from gxsim.analysis.runs.parallel import Nodes
 from gxsim.analysis.runs.reschedule import (
     NodeDisruption,
@@ -55,17 +56,21 @@ from gxsim.kube.controllers.admission.node_name import selects_node
 from gxsim.kube.scheduler import Decision, SchedulerProfile
 from gxsim.kube.state import ClusterState, pod_workload_key
 from gxsim.kube.state.volume_nodes import disk_nodes, pinning_volumes
+from gxsim.loader.nodes.cloned_nodes import CORDON
+from gxsim.loader.scenario.targets import map_replica_sets
 from gxsim.model.catalogue.reservations import is_placeholder
 from gxsim.model.k8s.cluster import Workload
 from gxsim.model.k8s.fit_error import Constraint
 from gxsim.model.k8s.names import namespace_in
 from gxsim.model.spec.model import Model
+from gxsim.simulation.raft.control_plane_roles import control_plane_roles
 from gxsim.util.units import counted, listed
 
 MAX_POD_COPIES = 150_000  # each trial copies the state
 MIN_TRIALS, MAX_TRIALS = 4, 60
 MAX_SHARED_MOVES = 800  # pods rescheduled in all searches for single workloads, each of which repeats a failure
 MAX_REPLICA_SEARCHES = 12  # for single workloads; each copies the state, even if it finds nothing
+MAX_UNCORDON_TRIALS = 2
 MAX_DECISIONS = 3  # that a fix spells out
 MAX_NAMES = 2  # of the workloads that need a node
 UNCHECKED = "More may be needed; gxsim size counts the nodes"
@@ -76,6 +81,7 @@ MAY_MISS_VOLUME = (
     "The surge pod of {} can then still get a Multi-Attach error. "
     "Strategy Recreate needs no surge pod, but each rollout is an outage"
 )
+NODE_REPAIRS = (Remedy.RELIEVE_NODE, Remedy.STARTUP_TAINT)  # their sentences name no workload
 FOR_ONE_WORKLOAD = (Remedy.SPARE_NODE, Remedy.VOLUME_NODE)  # their sentences take one name
 
 Likes = tuple[str, ...]  # for each new node, the name of the node that it copies
@@ -172,7 +178,7 @@ class Unblocker:
             surging = map(trial.get_scaled, trial.surge_pods)
             stuck = [workload for workload in surging if workload.key in for_surge.workloads or for_surge.is_decision]
             return offer_strategy(for_surge, self.state, self.profile, stuck)
-        if len(for_surge.new_nodes) <= len(for_replicas.new_nodes) or for_surge.remains:
+        if for_replicas.fallbacks or for_surge.remains or len(for_surge.new_nodes) <= len(for_replicas.new_nodes):
             return for_replicas
         return replace(for_surge, remains=WITH_SURGE) if for_surge.workloads >= for_replicas.workloads else for_replicas
 
@@ -571,8 +577,8 @@ class _StepSearch:
         proposals = [propose_honoring(honoring)] if honoring else []
         proposals += self._propose_nodes()
         for decision, names in self._decisions.values():
-            is_shared = names[1:] and decision.remedy is not Remedy.RELIEVE_NODE  # that names no workload
-            others = f"the same holds for {_list_names(names[1:])}" if is_shared else ""
+            is_shared = names[1:] and decision.remedy not in NODE_REPAIRS
+            others = f"the same holds for {self._list_workloads(names[1:])}" if is_shared else ""
             proposals.append(replace(decision, blocker="; ".join(filter(None, [decision.blocker, others]))))
         if not proposals:
             return None
@@ -581,8 +587,39 @@ class _StepSearch:
         if all(step.remedy is Remedy.POD_LIMIT for step in proposals) and not (left or self._unmet):
             shortages = [(need.cause, len(need.shortage.pods)) for need in self._needs]
             if setting := propose_max_pods(self._state, shortages):
-                return replace(setting, name=proposal.name, workloads=workloads).or_else(proposal)
+                proposal = replace(setting, name=proposal.name, workloads=workloads).or_else(proposal)
+        if all(step.like for step in proposals) and not left and (node := self._find_node_to_uncordon()):
+            uncordon = propose_uncordon(Remedy.USE_CORDONED, proposal.name, node)
+            proposal = replace(uncordon, workloads=workloads).or_else(proposal)
         return proposal
+
+    def _find_node_to_uncordon(self) -> str:
+        """Return a cordoned node that would take all pods that are Pending now, or "" if there is none.
+
+        No reserve for a failure may count on such a node.
+        """
+        if not self._needs or any(failure.nodes for failure in self._binding):
+            return ""
+        state, disruption = self._state, self._unblocker.disruption
+        usable = (row for row in find_usable_nodes(state, self._needs[0].cause.template) if state.node_exists[row])
+        cordoned = [row for row in sorted(usable) if state.nodes[row].unschedulable and state.nodes[row].ready]
+        for row in cordoned[:MAX_UNCORDON_TRIALS]:
+            if row in control_plane_roles(state, self._unblocker.model).nodes:
+                continue
+            opened = state.copy()
+            opened.uncordon(row)
+            opened.untaint(row, CORDON, "NoSchedule")
+            trial = MixTrial(opened, self._profile, disruption, self._added)
+            outcomes = ((trial.reschedule(failure, awaits_repair=False), failure) for failure in self._binding)
+            if not any(
+                self._needs_fix(after.state, item, failure) for after, failure in outcomes for item in after.pending
+            ):
+                return state.nodes[row].name
+        return ""
+
+    def _list_workloads(self, keys: Iterable[str]) -> str:
+        deployments = map_replica_sets(self._state)
+        return _list_names(dict.fromkeys(deployments.get(key, key) for key in keys))
 
     def _list_served(self, like: str) -> list[_Need]:
         return [need for need in self._served[like] if need.cause.name not in self._decided]
@@ -613,7 +650,7 @@ class _StepSearch:
         if step.remedy in FOR_ONE_WORKLOAD:
             return step
         names = (self._name_workload(need.shortage.state, pod) for need in needs for pod in need.shortage.pods)
-        return replace(step, name=_list_names(dict.fromkeys(names)))
+        return replace(step, name=self._list_workloads(names))
 
     def _list_remainders(self, left: Sequence[Unavailability]) -> Iterator[str]:
         unresolved = list(self._unlisted)
@@ -621,7 +658,7 @@ class _StepSearch:
             shortage = self._unmet.shortage
             unresolved += dict.fromkeys(self._name_workload(shortage.state, pod) for pod in shortage.pods)
         if unresolved:
-            yield f"Pods of {_list_names(unresolved)} still stay Pending; gxsim size counts the nodes"
+            yield f"Pods of {self._list_workloads(unresolved)} still stay Pending; gxsim size counts the nodes"
         elif self._unmet:
             yield UNCHECKED
         elif left:

@@ -1,9 +1,10 @@
 """Find why a pod that a snapshot shows on a node is not Ready, where its status names only the symptom."""
 
 from gxsim.kube.controllers.admission.node_name import selects_node
+from gxsim.kube.kubelet.pod_network import find_network_daemon_sets
 from gxsim.kube.state import PENDING, ClusterState, pod_top_owner, pod_workload_kind
 from gxsim.kube.state.selection import service_pod_mask
-from gxsim.model.k8s.pod import STARTING, Pod
+from gxsim.model.k8s.pod import CONFIG_ERROR, PULL_ERRORS, STARTING, Container, Pod
 from gxsim.model.spec.model import Model
 from gxsim.simulation.bootstrap.snapshot import is_crash_looping
 from gxsim.simulation.dependencies.build import get_graph
@@ -25,8 +26,18 @@ def explain_unready(state: ClusterState, pod: Pod) -> Reason | None:
     """
     if is_crash_looping(state, pod):
         return _explain_crash_loop(pod)
+    if container := find_container(pod, pod.waiting_container):
+        details = {"container": container.name, "image": container.image, "status": pod.waiting}
+        if pod.waiting in PULL_ERRORS:
+            return Reason(ReasonCode.CANNOT_PULL, pod.name, details)
+        if pod.waiting == CONFIG_ERROR:
+            return Reason(ReasonCode.CANNOT_CONFIGURE, pod.name, details)
     if pod.waiting not in STARTING or pod.node_name not in state.node_index:
         return None
+    return _explain_missing_driver(state, pod) or _explain_missing_network(state, pod)
+
+
+def _explain_missing_driver(state: ClusterState, pod: Pod) -> Reason | None:
     claims = filter(None, map(state.storage.claims.get, pod.template.claim_keys))
     for volume in filter(None, (state.storage.volumes.get(claim.volume) for claim in claims)):
         if volume.csi_driver and pod.node_name in state.cluster.nodes_without_driver(volume.csi_driver):
@@ -38,12 +49,29 @@ def explain_unready(state: ClusterState, pod: Pod) -> Reason | None:
     return None
 
 
+def _explain_missing_network(state: ClusterState, pod: Pod) -> Reason | None:
+    if pod.template.host_network or pod.ips:
+        return None
+    is_broken = state.pod_active & ~state.pod_ready & (state.pod_node == state.node_index[pod.node_name])
+    for plugin in is_broken.nonzero()[0].tolist():
+        if state.pod_owner[plugin] in find_network_daemon_sets(state) and state.details.pod_stuck[plugin]:
+            reason = Reason(ReasonCode.NO_SANDBOX, pod.name, {"node": pod.node_name})
+            return reason.wrap(ReasonCode.PLUGIN_NOT_READY, state.pod_key(plugin), plugin=plugin)
+    return None
+
+
+def find_container(pod: Pod, name: str) -> Container | None:
+    """Return the container or init container of *pod* with this *name*, if it has one."""
+    containers = (*pod.template.containers, *pod.template.init_containers)
+    return next((container for container in containers if container.name == name), None)
+
+
 def find_missing_dependency(state: ClusterState, model: Model, pod: int) -> str:
     """Return the key of a Service that *pod* calls and whose pods are all unready, or "" if there is none."""
     graph = get_graph(state, model)
     workload = graph.workloads_by_owner.get(pod_top_owner(state, pod))
     edges = graph.direct_dependencies(workload) if workload else []
-    called = {edge.target.key for edge in edges if edge.target.kind == SERVICE and edge.need is None}
+    called = {edge.target.key for edge in edges if edge.target.kind == SERVICE}
     for service in state.cluster.services:
         if service.key in called:
             is_behind = service_pod_mask(state, service) & state.pod_active
@@ -64,10 +92,8 @@ def _explain_crash_loop(pod: Pod) -> Reason:
 
 def describe_exceeded_limit(pod: Pod) -> str:
     """Return the memory limit of the OOMKilled container of *pod*, or "" if it has none."""
-    for container in (*pod.template.containers, *pod.template.init_containers):
-        if container.name == pod.oom_killed_container and "memory" in container.limits:
-            return human_bytes(container.limits["memory"])
-    return ""
+    container = find_container(pod, pod.oom_killed_container)
+    return human_bytes(container.limits["memory"]) if container and "memory" in container.limits else ""
 
 
 def _find_node_plugin(state: ClusterState, node: int, driver: str) -> int | None:

@@ -11,6 +11,7 @@ from gxsim.analysis.base.application_names import ApplicationNames
 from gxsim.analysis.gaps.unseen_workloads import UnseenWorkload, find_api_groups, find_unseen_workloads
 from gxsim.analysis.outage.impact import HOST
 from gxsim.analysis.outage.impact_classes import ImpactClassifier
+from gxsim.loader.scenario.targets import map_replica_sets
 from gxsim.model.base.notes import GapReason
 from gxsim.model.base.object_ref import ObjectRef
 from gxsim.model.k8s.cluster import Workload
@@ -182,13 +183,7 @@ class Applications:
     @cached_property
     def deployment_keys(self) -> dict[str, str]:
         """The key of each Deployment that the input lacks, by the key of each ReplicaSet that stands in for it."""
-        keys = {}
-        for vertex, rows in self._graph.workloads.items():
-            for row in rows:
-                owner = self._classifier.state.owners[row]
-                if owner.kind == "ReplicaSet" and owner.key != vertex.key:
-                    keys[owner.key] = vertex.key
-        return keys
+        return map_replica_sets(self._classifier.state)
 
     def _identify(self, ref: ObjectRef) -> Application:
         vertex = Vertex(ref.kind, ref.namespace, ref.name)

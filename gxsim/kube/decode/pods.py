@@ -134,6 +134,7 @@ def build_pod(obj: Object, decoded: kubernetes.Pod, shared_fields: dict[str, Any
         restarted_container=restarted.name or "" if restarted and restarted.restart_count else "",
         last_run_s=_last_run_s(restarted) if restarted else None,
         waiting=containers.waiting,
+        waiting_container=containers.waiting_name,
         unschedulable=read_message(unschedulable.message) or "Unschedulable" if unschedulable else "",
         unschedulable_since_unix_s=epoch_s(unschedulable.last_transition_time) if unschedulable else None,
         ips=tuple(dict.fromkeys(filter(None, ips))),
@@ -175,7 +176,15 @@ class _Conditions:
 class _ContainerStates:
     """The states of a pod's containers and waiting init containers, read in one pass. Times are Unix seconds."""
 
-    __slots__ = ("exited_s", "most_restarted", "oom_killed_name", "oom_killed_s", "started_s", "waiting")
+    __slots__ = (
+        "exited_s",
+        "most_restarted",
+        "oom_killed_name",
+        "oom_killed_s",
+        "started_s",
+        "waiting",
+        "waiting_name",
+    )
 
     def __init__(self, status: kubernetes.PodStatus) -> None:
         containers = candidates = status.container_statuses or []
@@ -193,7 +202,7 @@ class _ContainerStates:
             killed_s = _oom_killed_s(container)
             if killed_s is not None and (self.oom_killed_s is None or killed_s > self.oom_killed_s):
                 self.oom_killed_s, self.oom_killed_name = killed_s, container.name or ""
-        started, exited, self.waiting = [], [], ""
+        started, exited, self.waiting, self.waiting_name = [], [], "", ""
         for container in containers:
             if state := container.state:
                 if state.running:
@@ -203,7 +212,7 @@ class _ContainerStates:
                 if state.waiting:
                     reason = state.waiting.reason or "Waiting"
                     if not self.waiting or (self.waiting in STARTING and reason not in STARTING):
-                        self.waiting = reason
+                        self.waiting, self.waiting_name = reason, container.name or ""
             if container.last_state and container.last_state.terminated:
                 exited.append(container.last_state.terminated.finished_at)
         self.started_s, self.exited_s = _latest(started), _latest(exited)

@@ -13,6 +13,7 @@ from gxsim.loader.nodes.node_shape import SOURCE, split_shape
 from gxsim.loader.nodes.zone_labels import move_to_zone
 from gxsim.loader.objects.node_autoscalers import TAINTS
 from gxsim.model.base.input_limits import format_limit
+from gxsim.model.catalogue.startup_taints import STARTUP_TAINTS
 from gxsim.model.k8s.cluster import Cluster
 from gxsim.model.k8s.devices import RESOURCE_SLICE
 from gxsim.model.k8s.node import Node, labels_for_clone, provider_scheme
@@ -26,6 +27,7 @@ _TRANSIENT_TAINT_PREFIXES = (
     "node.cloudprovider.kubernetes.io/",
     "karpenter.sh/disrupt",
     *TAINTS,
+    *STARTUP_TAINTS,
 )
 
 

@@ -229,6 +229,12 @@ def workload_target(owner: Owner) -> ObjectTarget:
     return top_controller(owner) if owner.kind == "ReplicaSet" else _owner_target(owner)
 
 
+def map_replica_sets(state: ClusterState) -> dict[str, str]:
+    """Return the key of each Deployment that the input lacks, by the key of each ReplicaSet that stands in for it."""
+    orphans = (owner for owner in state.owners if owner.kind == "ReplicaSet" and owner.parent == NO_OWNER)
+    return {owner.key: key for owner in orphans if (key := top_controller(owner).key) != owner.key}
+
+
 def _absent_controllers(state: ClusterState) -> Iterator[ObjectTarget]:
     """Yield the controllers that own workloads but are not in the input, such as the Rollout of ReplicaSets."""
     top_level = ((index, owner) for index, owner in enumerate(state.owners) if owner.parent == NO_OWNER)

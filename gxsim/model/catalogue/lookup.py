@@ -121,9 +121,13 @@ def list_image_names(template: PodTemplate) -> list[str]:
 
 def has_withdrawn_image(template: PodTemplate) -> bool:
     """Return True if a container of *template* has an image that its vendor no longer serves from that address."""
-    containers = (*template.init_containers, *template.containers)
-    images = (container.image for container in containers if container.image_name not in STILL_PUBLISHED_IMAGES)
-    return any(fnmatchcase(image, pattern) for image in images for pattern in WITHDRAWN_IMAGES)
+    return any(is_withdrawn_image(container.image) for container in (*template.init_containers, *template.containers))
+
+
+def is_withdrawn_image(image: str) -> bool:
+    """Return True if the vendor of *image* no longer serves it from that address."""
+    is_published = Container(name="", image=image).image_name in STILL_PUBLISHED_IMAGES
+    return not is_published and any(fnmatchcase(image, pattern) for pattern in WITHDRAWN_IMAGES)
 
 
 def guess_datastore(template: PodTemplate) -> Software | None:

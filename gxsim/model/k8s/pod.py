@@ -24,6 +24,7 @@ TEMPLATE_ANNOTATIONS = {  # the annotations of a workload that its PodTemplate c
 }
 CONFIG_ERROR = "CreateContainerConfigError"  # pkg/kubelet/kuberuntime/kuberuntime_container.go
 BACK_OFF = "CrashLoopBackOff"
+PULL_ERRORS = ("ErrImagePull", "ImagePullBackOff")  # pkg/kubelet/images/types.go
 STARTING = ("ContainerCreating", "PodInitializing")  # transient waiting reasons of containers
 # The pod controllers that gxsim simulates.
 KNOWN_CONTROLLERS = ("ReplicaSet", "ReplicationController", "StatefulSet", "DaemonSet", "Job")
@@ -483,8 +484,8 @@ class Pod:
         How long the containers of a succeeded pod ran.
     restarts, restarted_container, last_run_s
         The highest restart count of any container, that container's name, and the duration of its last run.
-    waiting
-        The reason why a container is not running, such as CrashLoopBackOff, or "".
+    waiting, waiting_container
+        The reason why a container is not running, such as CrashLoopBackOff, and that container's name; or "".
     ips
         The pod's addresses, which are the node's with host networking.
     placed
@@ -522,6 +523,7 @@ class Pod:
     restarted_container: str = ""
     last_run_s: float | None = None
     waiting: str = ""
+    waiting_container: str = ""
     unschedulable: str = ""
     unschedulable_since_unix_s: float | None = None
     ips: tuple[str, ...] = ()

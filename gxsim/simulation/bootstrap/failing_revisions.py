@@ -10,10 +10,9 @@ from gxsim.kube.state import NO_OWNER, PENDING, PHASE_RUNNING, PHASES, ClusterSt
 from gxsim.model.base.notes import ASSUMED, UNKNOWN, Gap, GapReason, Note
 from gxsim.model.base.object_ref import ObjectRef
 from gxsim.model.k8s.cluster import CONFIGURING_KINDS
-from gxsim.model.k8s.pod import BACK_OFF, CONFIG_ERROR, STARTING, Pod
+from gxsim.model.k8s.pod import BACK_OFF, CONFIG_ERROR, PULL_ERRORS, STARTING, Pod
 from gxsim.simulation.bootstrap.snapshot import is_crash_looping, is_plain_running
 
-IMAGE_PULL_ERRORS = ("ErrImagePull", "ImagePullBackOff")  # pkg/kubelet/images/types.go
 REPLACEMENT_AGE_S = 300.0  # a pod created this long after its StatefulSet is not the first of its ordinal
 FIRST_STATUS_S = 2.0  # the kubelet first reports a pod, as not Ready, within this time
 
@@ -45,7 +44,7 @@ def mark_failing_revision(state: ClusterState, row: int, pods: Mapping[int, Pod]
         crashes, reason = False, "no pod of the current revision has become Ready; assumed to stay that way"
         state.details.pod_stuck[list(current)] = True
     else:
-        _note_pull_failures(state, [row for row, pod in current.items() if pod.waiting in IMAGE_PULL_ERRORS])
+        _note_pull_failures(state, [row for row, pod in current.items() if pod.waiting in PULL_ERRORS])
         return
     ordinals = frozenset(int(state.pod_ordinal[index]) for index in current)
     state.records.get_or_create(FailingTemplates).owners[row] = TemplateFailure(

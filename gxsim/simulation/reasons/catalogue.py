@@ -135,6 +135,9 @@ class ReasonCode(Enum):
         "{container} of pod {object} has no memory limit, and keeps being OOMKilled as its node runs out of memory "
         "(CrashLoopBackOff), after {restarts:count=restart}"
     )
+    CANNOT_PULL = "pod {object} cannot pull the image {image} ({status})"
+    CANNOT_CONFIGURE = "the kubelet cannot configure container {container} of pod {object} ({status})"
+    NO_SANDBOX = "pod {object} gets no network on {node}"
     NO_CSI_DRIVER = "its volume needs the CSI driver {object}, which is not registered on {node}"
     PLUGIN_NOT_READY = "{reason}, because the node plugin {object} is not Ready"
 

@@ -19,7 +19,7 @@ from gxsim.analysis.remediation.causes import Unschedulable
 from gxsim.analysis.remediation.proposal import Proposal
 from gxsim.analysis.remediation.remedy import Remedy
 from gxsim.analysis.remediation.rollout_settings import propose_for_multi_attach
-from gxsim.analysis.remediation.unready_pods import propose_for_unready
+from gxsim.analysis.remediation.unready_pods import propose_for_unready, propose_reading_events
 from gxsim.analysis.runs.reschedule import belongs_to_node, pending_reason
 from gxsim.analysis.state.service_status import ServiceStatus
 from gxsim.analysis.state.unready_pods import explain_unready
@@ -47,7 +47,7 @@ from gxsim.loader.source_locations import ObjectField
 from gxsim.model.base.object_ref import ObjectRef
 from gxsim.model.k8s.denial import POD_SECURITY, QUOTA_UNSPECIFIED
 from gxsim.model.k8s.node_pool import RefusalCause
-from gxsim.model.k8s.pod import BACK_OFF, STARTING, Pod, PodTemplate
+from gxsim.model.k8s.pod import BACK_OFF, CONFIG_ERROR, PULL_ERRORS, STARTING, Pod, PodTemplate
 from gxsim.simulation.bootstrap.snapshot import is_crash_looping
 from gxsim.simulation.dependencies.graph import Vertex
 from gxsim.simulation.dependencies.outages import Outage, OutageKind
@@ -437,9 +437,13 @@ class _PodDiagnoser:
         """Explain why *pod*, which is bound to *node*, is not Ready. Both are row indices."""
         state = self._state
         template, reported = state.templates[state.pod_template[pod]], self._reported.get(state.pod_key(pod))
-        if reported and (problem := self._diagnose_symptom(pod, reported)):
+        image = state.records.get_or_create(Images).unpullable(state, template, node)
+        is_explained = reported and image and reported.waiting in PULL_ERRORS
+        if reported and reported.waiting == CONFIG_ERROR:  # the input may show what it lacks, or may supply that
+            is_explained = not state.details.pod_stuck[pod] or bool(_why_template_fails(self._inspection, template))
+        if reported and not is_explained and (problem := self._diagnose_symptom(pod, reported)):
             return problem
-        if image := state.records.get_or_create(Images).unpullable(state, template, node):
+        if image:
             return _Problem(status="not Ready", why=image.why, severity=None)  # reported by image_rules
         if not state.pod_running[pod] and template.claims and self._volumes.take(pod) is not None:
             return self._diagnose_multi_attach(pod, template)
@@ -454,7 +458,8 @@ class _PodDiagnoser:
             is_unexplained = why in (symptom, reported and reported.waiting)
             fix = propose_for_unready(state, self._inspection.case, pod) if is_unexplained else None
             return _Problem(status="not Ready", why=why, fix=fix or "")
-        return _Problem(status="starting", why="pods are starting", severity=None, is_transient=True)
+        reading = propose_reading_events(reported, qualified_name(workload_key(state, pod))) if reported else ""
+        return _Problem(status="starting", why="pods are starting", severity=None, is_transient=True, fix=reading)
 
     def _diagnose_multi_attach(self, pod: int, template: PodTemplate) -> _Problem:
         cluster = self._inspection.cluster
