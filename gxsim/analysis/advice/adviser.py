@@ -28,7 +28,7 @@ from gxsim.analysis.remediation.effect_remedies import (
 )
 from gxsim.analysis.remediation.fixes import ObjectionCode
 from gxsim.analysis.remediation.preemption import propose_for_preemption
-from gxsim.analysis.remediation.proposal import MAX_CANDIDATES, DrainRemedy, Proposal
+from gxsim.analysis.remediation.proposal import MAX_CANDIDATES, Proposal
 from gxsim.analysis.remediation.remedy import Remedy
 from gxsim.analysis.remediation.remedy_finder import RemedyFinder
 from gxsim.analysis.remediation.store_declarations import propose_for_question, propose_unsealing
@@ -284,7 +284,7 @@ class Adviser:
             ref = proposal.changes[0].object
         if ref is None and not isinstance(trouble, Proposal):
             ref = trouble.object
-        if ref is None:
+        if ref is None or ref.kind == "Node":
             return None
         workloads = self._judge.applications.workloads(ref)
         return find_fix_location(self._case, ObjectRef(*workloads[0]) if workloads else ref)
@@ -324,6 +324,4 @@ def _propose_waiting(impact: Impact) -> Proposal | None:
 
 
 def _convert_recorded_remedy(remedy: TypedCell | str, subject: ObjectRef) -> Proposal:
-    if isinstance(remedy, Proposal):
-        return remedy
-    return remedy.as_proposal(subject) if isinstance(remedy, DrainRemedy) else Proposal.from_text(str(remedy), subject)
+    return remedy if isinstance(remedy, Proposal) else Proposal.from_text(str(remedy), subject)

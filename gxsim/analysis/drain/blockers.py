@@ -2,7 +2,6 @@
 
 import shlex
 from collections.abc import Iterable, Iterator, Mapping, Sequence
-from dataclasses import dataclass
 from typing import Any, NamedTuple
 
 import numpy as np
@@ -23,7 +22,7 @@ from gxsim.analysis.placement.unschedulable import (
 )
 from gxsim.analysis.remediation.causes import Unschedulable, find_fit_error
 from gxsim.analysis.remediation.drain_remedies import pdb_remedy
-from gxsim.analysis.remediation.proposal import DrainRemedy, Proposal
+from gxsim.analysis.remediation.proposal import Proposal
 from gxsim.analysis.remediation.propose import propose_fix
 from gxsim.analysis.remediation.recovery_actions import taint_command
 from gxsim.analysis.remediation.safety import check_edit
@@ -114,7 +113,7 @@ class Obstacle(NamedTuple):
     pod: str
     cause: str
     why: Reason | str
-    remedy: Proposal | DrainRemedy | str
+    remedy: Proposal | str
     blocks: bool = False
     patches: tuple[Patch, ...] = ()
 
@@ -482,32 +481,18 @@ def with_scheduling_fixes(
     return [fixed.get(obstacle, obstacle) for obstacle in obstacles]
 
 
-@dataclass(frozen=True, slots=True)
-class BlockedEviction:
-    """A pod whose eviction a PDB blocked, temporarily or permanently, with the fix."""
-
-    obstacle: Obstacle
-    remedy: DrainRemedy
-
-
-def find_blocked_evictions(
-    state: ClusterState, order: Sequence[int], run: CompletedRun, case: Case
-) -> list[BlockedEviction]:
+def find_blocked_evictions(state: ClusterState, order: Sequence[int], run: CompletedRun, case: Case) -> list[Obstacle]:
     """Return the pods whose eviction a PDB blocked during *run*. *order* holds the indices of the drained nodes."""
     messages = {event.name: event.message for event in run.timeline.events if event.reason == "EvictionRefused"}
     evicted, blocked = find_evicted_pods(run), []
     for pod in np.flatnonzero(state.pod_active & np.isin(state.pod_node, order)).tolist():
         key, node = state.pod_key(pod), state.nodes[state.pod_node[pod]].name
-        if key not in messages:
-            continue
-        if pod in evicted:
-            remedy = DrainRemedy(WAITS_FOR_PDB)
-            obstacle = Obstacle(node, key, "budget", messages[key], WAITS_FOR_PDB)
-        else:
+        if key in messages and pod in evicted:
+            blocked.append(Obstacle(node, key, "budget", messages[key], WAITS_FOR_PDB))
+        elif key in messages:
             remedy = pdb_remedy(run.state, pod, order, case)
             why = explain_blocked_eviction(run.state, pod, messages[key])
-            obstacle = Obstacle(node, key, "budget", why, remedy, blocks=True, patches=remedy.patches)
-        blocked.append(BlockedEviction(obstacle, remedy))
+            blocked.append(Obstacle(node, key, "budget", why, remedy, blocks=True, patches=remedy.patches))
     return blocked
 
 

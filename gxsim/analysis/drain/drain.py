@@ -58,7 +58,7 @@ from gxsim.analysis.inputs.input_summary import SingleRun, get_summary
 from gxsim.analysis.inputs.missing_kinds import add_missing_kind_notes
 from gxsim.analysis.outage.impact_classes import get_classifier
 from gxsim.analysis.outage.quorum_loss import has_pending_voter
-from gxsim.analysis.remediation.proposal import DrainRemedy
+from gxsim.analysis.remediation.proposal import Proposal
 from gxsim.analysis.runs.races import OrderRuns, pending_at_end_table, try_orders
 from gxsim.analysis.runs.reschedule import pods_on_nodes
 from gxsim.analysis.runs.runner import SimulationStart, reuse_start
@@ -251,14 +251,14 @@ def _simulate_plan(
         *find_unpredicted_pods(predicted_obstacles, pods, drains.run),
         *find_lost_file_obstacles(observed),
         *unrecovered,
-        *(eviction.obstacle for eviction in blocked_evictions),
+        *blocked_evictions,
         *find_control_plane_blockers(drains.timed_out_s(order, timeout_s), health),
         *find_terminating_pods(state, drains.timed_out_s(order, timeout_s), drains.run),
         *find_side_effects(start, order, drains.run, health, pods, uncordoned),
     ]
     obstacles = with_pool_causes(obstacles, state, order, drains.run.state)
     obstacles = with_scheduling_fixes(obstacles, start, [order], drains.run.state)
-    blocking = [eviction.remedy for eviction in blocked_evictions if eviction.obstacle.blocks]
+    blocking = [obstacle.remedy for obstacle in blocked_evictions if isinstance(obstacle.remedy, Proposal)]
     moved = {row["pod"] for row in pods.rows() if row["successor_node"]}
     placed = [pod for pod in np.flatnonzero(np.isin(state.pod_node, order)).tolist() if state.pod_key(pod) in moved]
     evicts = len(pods) > 0
@@ -331,7 +331,7 @@ def _order_nodes(
 
 
 def _simulate_with_timings(
-    start: SimulationStart, order: Sequence[int], timeout_s: float, remedies: Sequence[DrainRemedy]
+    start: SimulationStart, order: Sequence[int], timeout_s: float, remedies: Sequence[Proposal]
 ) -> DrainPlan:
     """Simulate draining the nodes in *order* again, from an initial state *start* with different pod timings.
 

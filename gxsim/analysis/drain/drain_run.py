@@ -18,7 +18,8 @@ from gxsim.analysis.drain.blockers import (
 )
 from gxsim.analysis.drain.returning_pods import find_returning_pods
 from gxsim.analysis.edits.revisions import apply_changes
-from gxsim.analysis.remediation.proposal import DrainRemedy
+from gxsim.analysis.remediation.proposal import Proposal
+from gxsim.analysis.remediation.remedy import Remedy
 from gxsim.analysis.runs.runner import CompletedRun, RunSpec, SimulationStart, simulate_failures
 from gxsim.errors import ScenarioError
 from gxsim.model.base.table import Table
@@ -54,7 +55,7 @@ def find_drain_blockers(start: SimulationStart, nodes: Sequence[int]) -> list[Ob
         return None
     blocked_evictions = find_blocked_evictions(start.state, nodes, drains.run, start.case)
     return [
-        *(eviction.obstacle for eviction in blocked_evictions if eviction.obstacle.blocks),
+        *(obstacle for obstacle in blocked_evictions if obstacle.blocks),
         *find_control_plane_blockers(timed_out_s, Health(drains.run.timeline, start.case.model)),
         *find_terminating_pods(start.state, timed_out_s, drains.run),
     ]
@@ -88,26 +89,28 @@ def rerun_drains(order: Sequence[int], timeout_s: float, start: SimulationStart)
 
 
 def simulate_fixed_duration_s(
-    start: SimulationStart, order: Sequence[int], timeout_s: float, remedies: Sequence[DrainRemedy]
+    start: SimulationStart, order: Sequence[int], timeout_s: float, remedies: Sequence[Proposal]
 ) -> float | None:
     """Return how long draining the nodes in *order* takes once the fixes *remedies* are applied to the blockers.
 
     Return None if there is no fix, a fix cannot be simulated, or a drain still exceeds *timeout_s*.
     """
-    if not remedies or not all(remedy.workload or remedy.switch for remedy in remedies):
+    scaling = [remedy for remedy in remedies if remedy.replicas]
+    switchovers = [remedy for remedy in remedies if remedy.remedy is Remedy.SWITCHOVER]
+    if not remedies or len(scaling) + len(switchovers) < len(remedies):
         return None
-    switches = [change for remedy in remedies for change in remedy.switch]
+    switches = [change for remedy in switchovers for change in remedy.edits]
     try:
         fixed_start = SimulationStart(apply_changes(start.case, switches)) if switches else start
     except ScenarioError:  # a pod that an earlier change created has no document to edit
         return None
-    fixed = simulate_drains(fixed_start, order, timeout_s, [remedy for remedy in remedies if remedy.workload])
+    fixed = simulate_drains(fixed_start, order, timeout_s, scaling)
     ends = [ends_s for ends_s in fixed.ends if ends_s is not None]
     return ends[-1] - fixed.starts[0] if len(ends) == len(order) else None
 
 
 def simulate_drains(
-    start: SimulationStart, order: Sequence[int], timeout_s: float, remedies: Sequence[DrainRemedy] = ()
+    start: SimulationStart, order: Sequence[int], timeout_s: float, remedies: Sequence[Proposal] = ()
 ) -> DrainSequence:
     """Cordon the nodes in *order*, then simulate their drains one after another.
 
@@ -126,8 +129,9 @@ def simulate_drains(
     return DrainSequence(tuple(starts), tuple(ends), run)
 
 
-def _build_scale_operations(remedies: Sequence[DrainRemedy]) -> list[Fault]:
+def _build_scale_operations(remedies: Sequence[Proposal]) -> list[Fault]:
     """Build one ``scale`` operation at ``BEGIN_S`` per workload of *remedies*. Its last remedy sets the replicas."""
+    counts = {f"{ref.namespace}/{ref.kind}/{ref.name}": item.replicas for item in remedies if (ref := item.subject)}
     return [
         Fault(
             name=f"scale/{workload}",
@@ -137,7 +141,7 @@ def _build_scale_operations(remedies: Sequence[DrainRemedy]) -> list[Fault]:
             parameters={"replicas": replicas},
             at_s=BEGIN_S,
         )
-        for workload, replicas in {remedy.workload: remedy.replicas for remedy in remedies}.items()
+        for workload, replicas in counts.items()
     ]
 
 

@@ -116,7 +116,7 @@ def _is_uneventful(removal: NodeRemoval) -> bool:
         return False
     observed = observe_drain_run(start, run, tables.health, pods_on_nodes(state, order))
     obstacles = [*find_lost_file_obstacles(observed), *find_side_effects(start, order, run, tables.health, pods)]
-    obstacles += (blocked.obstacle for blocked in find_blocked_evictions(state, order, run, start.case))
+    obstacles += find_blocked_evictions(state, order, run, start.case)
     for pod in _find_displaced_pods(state, removal.names):
         obstacles += find_pod_obstacles(state, pod, order, None)
     return all(obstacle_verdict(state, obstacle) is Verdict.OK for obstacle in obstacles)

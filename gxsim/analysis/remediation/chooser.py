@@ -34,6 +34,7 @@ from gxsim.analysis.remediation.propose import (
     propose_fix,
     propose_for_overload,
     propose_for_target,
+    propose_pdb,
     propose_shorter_ttl,
     with_owner_scaled,
 )
@@ -367,6 +368,8 @@ class RemedyChooser:
             has_one_node = for_pods.has_objection(ObjectionCode.PINNED) or for_pods.remedy is Remedy.SECOND_NODE
             if has_one_node and (unpinned := self._propose_second_node(cause, too_few)):
                 return Choice(Remedy.MATCHING_NODE, unpinned)
+        elif cause.failure is Disruption.DRAIN and (pdb := self._propose_pdb(cause)):
+            choice = classify_proposal(pdb)
         if error := find_fit_error(cause.lead.impact.reason):
             is_full = not error.constraints.isdisjoint(CAPACITY_CONSTRAINTS)
             # Another pod of the workload would stay Pending too.
@@ -386,6 +389,12 @@ class RemedyChooser:
             if code in codes and not (choice and choice.kind is Remedy.QUOTA_AND_REPLICA and remedy is Remedy.QUOTA):
                 return self._with_failover_timeout(_choose_plainly(remedy, cause), cause)
         return None if choice and choice.kind in REPLACES_PODS and codes & REJECTS_PODS else choice
+
+    def _propose_pdb(self, cause: RootCause) -> Proposal | None:
+        """Return the PDB that makes a drain wait between the replicas of *cause*, if it has several and heals."""
+        pods = [pod for pod in self._state.bound_pods().tolist() if self._is_own_pod(pod, cause)]
+        heals = not (cause.lead.impact.is_permanent or find_fit_error(cause.lead.impact.reason))
+        return propose_pdb(self._state, self._case.model, pods[0]) if heals and pods[1:] else None
 
     def _with_failover_timeout(self, choice: Choice, cause: RootCause) -> Choice:
         """Add to a *choice* for a failover the setting that delays it, if there is one."""

@@ -13,10 +13,10 @@ from gxsim.analysis.placement.increments import ReplicaIncrement
 from gxsim.analysis.placement.resource_measures import REQUESTS, RequestRewriter
 from gxsim.analysis.remediation.changes import PDB, allow_one_eviction, format_changes, list_edits, scale_to, set_field
 from gxsim.analysis.remediation.patches import ONE_AT_A_TIME, hpa_patches
-from gxsim.analysis.remediation.proposal import DrainRemedy
+from gxsim.analysis.remediation.proposal import Proposal
 from gxsim.analysis.remediation.propose import propose_for_pinned_pdb, propose_narrower_pdb
+from gxsim.analysis.remediation.remedy import Remedy
 from gxsim.analysis.remediation.remedy_finder import RemedyFinder
-from gxsim.analysis.remediation.replica_trials import WantedReplicas
 from gxsim.analysis.remediation.safety import check_edit, list_replica_objections, list_start_conditions
 from gxsim.analysis.remediation.second_replica import is_assumed_stateless
 from gxsim.analysis.remediation.unblock import Unblocker
@@ -42,11 +42,19 @@ from gxsim.util.units import listed
 MAX_EXTRA_REPLICAS = 100  # a PDB with minAvailable 99% allows an eviction from 100 replicas on
 
 
-def pdb_remedy(state: ClusterState, pod: int, drained_nodes: Sequence[int], case: Case) -> DrainRemedy:
+def pdb_remedy(state: ClusterState, pod: int, drained_nodes: Sequence[int], case: Case) -> Proposal:
     """Find a safe way to evict *pod*, which a PDB blocks in *state*, while the nodes *drained_nodes* are cordoned.
 
     Repairing pods, a switchover and more replicas all come before relaxing the PDB.
     """
+    proposal, row = _choose_remedy(state, pod, drained_nodes, case), pod_top_owner(state, pod)
+    if proposal.name or row == NO_OWNER:
+        return proposal
+    target = workload_target(state.owners[row])
+    return replace(proposal, name=target.key, subject=ObjectRef(target.kind, target.namespace, target.name))
+
+
+def _choose_remedy(state: ClusterState, pod: int, drained_nodes: Sequence[int], case: Case) -> Proposal:
     pdbs = pdbs_for_pod(state, pod)
     group = state.template_of(pod).managed
     if len(pdbs) == 1 and group and group.maintains(pdbs[0].namespace, pdbs[0].name):
@@ -54,12 +62,12 @@ def pdb_remedy(state: ClusterState, pod: int, drained_nodes: Sequence[int], case
     if len(pdbs) == 1:
         return _unblock_pdb(state, pod, pdbs[0], drained_nodes, case)
     if not pdbs or group:
-        return DrainRemedy("keep only one of the PDBs that cover it")
+        return Proposal.from_text("keep only one of the PDBs that cover it")
     kept = choose_pdb_to_keep(state, pdbs)
-    text = f"keep only PDB {kept.name} of those that cover it"
+    only = Proposal.from_text(f"keep only PDB {kept.name} of those that cover it")
     if compute_pdb_status(state, kept).disruptions_allowed:
-        return DrainRemedy(text)
-    return DrainRemedy(f"{text}, and " + str(_unblock_pdb(state, pod, kept, drained_nodes, case)))
+        return only
+    return only.followed_by(_unblock_pdb(state, pod, kept, drained_nodes, case))
 
 
 def choose_pdb_to_keep(state: ClusterState, pdbs: Sequence[PodDisruptionBudget]) -> PodDisruptionBudget:
@@ -74,28 +82,28 @@ def choose_pdb_to_keep(state: ClusterState, pdbs: Sequence[PodDisruptionBudget])
 
 def _unblock_pdb(
     state: ClusterState, pod: int, pdb: PodDisruptionBudget, drained_nodes: Sequence[int], case: Case
-) -> DrainRemedy:
+) -> Proposal:
     """Return what makes *pdb* allow the eviction of *pod*."""
     row = pod_top_owner(state, pod)
     operator = check_edit(pdb)
     edit = f"relax PDB {pdb.name} through {operator.object}" if operator else f"edit PDB {pdb.name}"
     if failure := compute_pdb_status(state, pdb).failure:
         if row != NO_OWNER and (narrower := propose_narrower_pdb(state, pdb, state.owners[row].workload)):
-            return DrainRemedy.from_proposal(narrower)
-        return DrainRemedy(f"{edit}: its only limit must be an integer minAvailable here, because {failure}")
+            return narrower
+        return Proposal.from_text(f"{edit}: its only limit must be an integer minAvailable here, because {failure}")
     if not state.pod_ready[pod]:  # unhealthyPodEvictionPolicy in pkg/registry/core/pod/storage/eviction.go
         repair = "repair the pod, which is not Ready"
         if operator or pdb.unhealthy_pod_eviction_policy == "AlwaysAllow":
-            return DrainRemedy(repair)
+            return Proposal.from_text(repair)
         text = f"{repair}, or set unhealthyPodEvictionPolicy: AlwaysAllow in PDB {pdb.name}"
         return _patch_pdb(pdb, {"unhealthyPodEvictionPolicy": "AlwaysAllow"}, text)
     if row == NO_OWNER:
-        return DrainRemedy(f"{edit} during the drain: there is no controller to scale")
+        return Proposal.from_text(f"{edit} during the drain: there is no controller to scale")
     owner = state.owners[row]
     if is_always_blocking(pdb):
         text = f"{edit}: it allows no eviction, however many replicas there are"
         if operator or owner.replicas < 2:
-            return DrainRemedy(text)
+            return Proposal.from_text(text)
         changes = format_changes(allow_one_eviction(pdb))
         text = f"change {changes} in {pdb.name}" if pdb.min_available is None else f"{changes} {pdb.name}"
         return _patch_pdb(pdb, ONE_AT_A_TIME, text)
@@ -105,30 +113,31 @@ def _unblock_pdb(
     selects_role = pdb.selector and role_keys(state, pdb.selector, [pod])
     controller = top_controller(owner)
     if controller.kind not in KINDS and not selects_role:
-        return DrainRemedy(f"follow the node maintenance guide of the operator that owns it ({controller.kind})")
+        return Proposal.from_text(f"follow the node maintenance guide of the operator that owns it ({controller.kind})")
     if not selects_role and (hazards := list_replica_objections(state, pod)):
-        return DrainRemedy(f"{edit} during the drain: scaling is unsafe, because {'; '.join(map(str, hazards))}")
+        return Proposal.from_text(f"{edit} during the drain: scaling is unsafe, because {'; '.join(map(str, hazards))}")
     if owner.replicas < 2 and not selects_role and (pinned := propose_for_pinned_pdb(state, pdb, owner.workload)):
-        return DrainRemedy.from_proposal(pinned)
+        return pinned
     extra, problem = _count_extra_replicas(state, pdb, row, drained_nodes, case.profile)
-    if problem and owner.replicas > 1 and not (operator or selects_role):
+    during_drain = Proposal.from_text(f"{edit} during the drain: {problem}")
+    if selects_role:
+        return during_drain if problem else _add_standby_remedy(owner, extra)
+    scaled = _scale_up(state, owner, owner.replicas + extra)
+    if problem and owner.replicas > 1 and not operator:
         instead = "" if pdb.min_available is None else " instead of minAvailable"
-        text = f"give PDB {pdb.name} maxUnavailable: 1{instead}: {problem}"
-        return DrainRemedy(text, edits=list_edits(allow_one_eviction(pdb)))
-    if (
-        problem
-        and not selects_role
-        and (remedy := _scale_up_despite(state, WantedReplicas(row, owner.replicas + extra), drained_nodes, case))
-    ):
-        return remedy
-    if problem:
-        return DrainRemedy(f"{edit} during the drain: {problem}")
-    return _add_standby_remedy(owner, extra) if selects_role else _scale_up(state, owner, owner.replicas + extra)
+        relaxed = Proposal.from_text(f"give PDB {pdb.name} maxUnavailable: 1{instead}: {problem}")
+        return replace(relaxed, edits=list_edits(allow_one_eviction(pdb)))
+    # The trial of the fix adds the quota or the node that the new pod lacks. A patch alone would leave it Pending.
+    return (
+        replace(scaled, blocker=problem, replicas=0, patches=(), commands=()).or_else(during_drain)
+        if problem
+        else scaled
+    )
 
 
 def _operator_remedy(
     state: ClusterState, pod: int, group: ManagedGroup, drained_nodes: Sequence[int], case: Case
-) -> DrainRemedy:
+) -> Proposal:
     """Say what the operator of *group* waits for before it lets *pod* go. Its PDB is never to be edited."""
     title, role, pdbs = group.profile.title, group.component.role, group.component.pdbs
     [pdb] = pdbs_for_pod(state, pod)
@@ -137,30 +146,36 @@ def _operator_remedy(
     eviction = plan_copy_eviction(state, pod)
     if eviction.lacks_disk:
         pvc_names = listed(eviction.pvcs, 2)
-        return DrainRemedy(f"give {title} a disk on another uncordoned node that can take a copy of PVC {pvc_names}")
+        return Proposal.from_text(
+            f"give {title} a disk on another uncordoned node that can take a copy of PVC {pvc_names}"
+        )
     if eviction.is_rebuilding:
-        return DrainRemedy(f"wait until {title} has rebuilt the other copy of PVC {listed(eviction.pvcs, 2)}")
+        return Proposal.from_text(f"wait until {title} has rebuilt the other copy of PVC {listed(eviction.pvcs, 2)}")
     if eviction.cordoned_holders:
         holders = listed(eviction.cordoned_holders, 2)
-        return DrainRemedy(f"drain one node at a time, because {title} does not count the copies on cordoned {holders}")
+        return Proposal.from_text(
+            f"drain one node at a time, because {title} does not count the copies on cordoned {holders}"
+        )
     if pvcs := eviction.pvcs:
         bound = state.bound_pods().tolist()
         clients = [other for other in bound if set(pvcs) & set(state.template_of(other).persistent_claim_keys)]
         if setting := _describe_settings(state, case, clients, VOLUME_DOWN):
-            return DrainRemedy(f"{setting}, and wait until PVC {listed(pvcs, 2)} has a copy on another node")
-        return DrainRemedy(f"give PVC {listed(pvcs, 2)} a copy on another node first, through {title}")
+            return Proposal.from_text(f"{setting}, and wait until PVC {listed(pvcs, 2)} has a copy on another node")
+        return Proposal.from_text(f"give PVC {listed(pvcs, 2)} a copy on another node first, through {title}")
     if not is_operator_running(state, group):
-        return DrainRemedy(f"restore {title} first, because it has to release the pod")
+        return Proposal.from_text(f"restore {title} first, because it has to release the pod")
     if can_migrate(state, pod):
-        return DrainRemedy(f"free capacity for {group.name} on another node, so that it can migrate")
+        return Proposal.from_text(f"free capacity for {group.name} on another node, so that it can migrate")
     if group.component.migration:
-        return DrainRemedy(f"stop {group.name} first, because {title} does not migrate it")
+        return Proposal.from_text(f"stop {group.name} first, because {title} does not migrate it")
     if running := [state.pod_names[member] for member in unready if state.pod_node[member] != PENDING]:
-        return DrainRemedy(f"repair {listed(running, 2)} first, because the PDB counts healthy pods")
+        return Proposal.from_text(f"repair {listed(running, 2)} first, because the PDB counts healthy pods")
     if unready and len(drained_nodes) > 1:
-        return DrainRemedy("drain one node at a time, and wait until its pods are Ready again")
+        return Proposal.from_text("drain one node at a time, and wait until its pods are Ready again")
     if unready:
-        return DrainRemedy(f"move one of its pods to another node first, through {title}: the PDB allows one at a time")
+        return Proposal.from_text(
+            f"move one of its pods to another node first, through {title}: the PDB allows one at a time"
+        )
     if role and pod == current_leader(state, group):
         text = f"add a standby to {group.name} on another node first, through {title}"
         if setting := _describe_settings(state, case, [pod], NO_FAILOVER):
@@ -170,12 +185,12 @@ def _operator_remedy(
         standbys = (member for member in group_pods(state, group) if member in down and member != pod)
         if broken := [state.pod_names[other] for other in standbys if state.pod_node[other] != PENDING]:
             text = f"repair {listed(broken, 2)} first, so that {title} can switch over"
-        return _switchover_remedy(state, pod, pdb, drained_nodes) or DrainRemedy(text)
+        return _switchover_remedy(state, pod, pdb, drained_nodes) or Proposal.from_text(text)
     if pdbs and pdbs.release == AFTER_DETACH:
-        return DrainRemedy(f"unblock the pods that use {title} volumes on this node first")
+        return Proposal.from_text(f"unblock the pods that use {title} volumes on this node first")
     if returns_with_node(state.template_of(pod)) and len(drained_nodes) > 1:
-        return DrainRemedy("drain one node at a time, and uncordon it before the next")
-    return DrainRemedy(f"follow the node maintenance guide of {title}")
+        return Proposal.from_text("drain one node at a time, and uncordon it before the next")
+    return Proposal.from_text(f"follow the node maintenance guide of {title}")
 
 
 def _describe_settings(state: ClusterState, case: Case, pods: Sequence[int], risk: str) -> str:
@@ -187,18 +202,16 @@ def _describe_settings(state: ClusterState, case: Case, pods: Sequence[int], ris
     return listed(list(dict.fromkeys(actions)), 2) if actions else ""
 
 
-def _patch_pdb(pdb: PodDisruptionBudget, spec: Mapping[str, object], text: str) -> DrainRemedy:
+def _patch_pdb(pdb: PodDisruptionBudget, spec: Mapping[str, object], text: str) -> Proposal:
     """Return a remedy that patches *spec* into the PDB."""
-    patch, ref = (
-        Patch(PDB, pdb.namespace, pdb.name, spec, notes=(f"Fix: {text}",)),
-        ObjectRef(PDB, pdb.namespace, pdb.name),
-    )
-    return DrainRemedy(text, patches=(patch,), edits=tuple(set_field(ref, f"spec.{key}", spec[key]) for key in spec))
+    patch = Patch(PDB, pdb.namespace, pdb.name, spec, notes=(f"Fix: {text}",))
+    edits = tuple(set_field(ObjectRef(PDB, pdb.namespace, pdb.name), f"spec.{key}", spec[key]) for key in spec)
+    return replace(Proposal.from_text(text), patches=(patch,), edits=edits)
 
 
 def _repair_remedy(
     state: ClusterState, blocked_pod: int, pdb: PodDisruptionBudget, drained_nodes: Sequence[int], case: Case
-) -> DrainRemedy | None:
+) -> Proposal | None:
     """Advise repairing the unready pods that the PDB selects. Return None if that would not allow an eviction."""
     covered = np.array(
         [pdb in pdbs_for_labels(state, template.namespace, template.labels) for template in state.templates], bool
@@ -209,8 +222,7 @@ def _repair_remedy(
         return None
     if running := [pod for pod in unready if state.pod_node[pod] != PENDING]:
         text = f"repair {' and '.join(map(state.pod_key, running[:2]))} first, because the PDB counts healthy pods"
-        repair = propose_for_unready(state, case, running[0])
-        return DrainRemedy(f"{text}. " + str(repair) if repair else text)
+        return Proposal.from_text(text).followed_by(propose_for_unready(state, case, running[0]))
     cordoned = set(np.flatnonzero(state.unschedulable).tolist()) - {int(state.pod_node[blocked_pod])}
 
     def is_covered(after: ClusterState, pod: int) -> bool:
@@ -219,14 +231,14 @@ def _repair_remedy(
     unblocker = Unblocker(state, case.model, case.profile, NodeDisruption.DRAIN, is_covered)
     proposal = unblocker.propose_for_pending(unready, drained_nodes)
     if proposal and not (cordoned and proposal.new_nodes):
-        return DrainRemedy.from_proposal(proposal)
+        return proposal
     action = "uncordon or add a node" if cordoned else "add a node"
-    return DrainRemedy(f"{action} first: its PDB waits for a Pending pod")
+    return Proposal.from_text(f"{action} first: its PDB waits for a Pending pod")
 
 
 def _switchover_remedy(
     state: ClusterState, pod: int, pdb: PodDisruptionBudget, drained_nodes: Sequence[int]
-) -> DrainRemedy | None:
+) -> Proposal | None:
     """Advise moving the role that the PDB selects to another pod, if no PDB then blocks the eviction of *pod*."""
     if pdb.selector is None:
         return None
@@ -238,12 +250,9 @@ def _switchover_remedy(
         new_pdbs = pdbs_for_labels(state, template.namespace, labels)
         if pdb not in new_pdbs and all(compute_pdb_status(state, new_pdb).disruptions_allowed for new_pdb in new_pdbs):
             controller = top_controller(state.owners[pod_top_owner(state, pod)])
-            text = (
-                f"switch over {controller.kind} {controller.name} to another pod, such as {state.pod_names[other]}: "
-                "the PDB protects the pod with this role; some operators switch over once the node is cordoned"
-            )
+            details = {"controller": f"{controller.kind} {controller.name}", "pod": state.pod_names[other]}
             switch = *_copy_role_labels(state, other, pod, keys), *_copy_role_labels(state, pod, other, keys)
-            return DrainRemedy(text, switch=switch)
+            return Proposal(Remedy.SWITCHOVER, details=details, edits=switch)
     return None
 
 
@@ -259,50 +268,30 @@ def _replace_labels(labels: Mapping[str, str], others: Mapping[str, str], keys: 
     return unchanged | {key: others[key] for key in keys if key in others}
 
 
-def _scale_up(state: ClusterState, owner: Owner, replicas: int) -> DrainRemedy:
-    """Scale the object that decides the replica count: an HPA or the workload itself."""
+def _scale_up(state: ClusterState, owner: Owner, replicas: int) -> Proposal:
+    """Scale the object that decides the replica count, an HPA or the workload itself, for the time of the drain."""
     controller, patches = top_controller(owner), list(hpa_patches(state.cluster, owner.workload, replicas))
-    how = _describe_scale_up(state, owner, replicas)
-    command = None
+    changes, commands = scale_to(state.cluster, owner.workload, replicas), []
     if not patches:
         name = f"{controller.kind.lower()}/{controller.name}"
-        command = kubectl_command("scale", "--namespace", owner.namespace, name, f"--replicas={replicas}")
+        commands = [kubectl_command("scale", "--namespace", owner.namespace, name, f"--replicas={replicas}")]
         patches = [Patch(controller.kind, owner.namespace, controller.name, {"replicas": replicas})]
     notes = ("Fix: more replicas, so that the PDB allows an eviction. Undo it after the drain.",)
-    temporary = tuple(replace(patch, purpose="drain", notes=notes) for patch in patches)
-    return DrainRemedy(
-        how,
-        f"{owner.namespace}/{owner.kind}/{owner.name}",
-        replicas,
-        patches=temporary,
-        command=command,
-        edits=list_edits(scale_to(state.cluster, owner.workload, replicas)),
+    is_conditional = owner.replicas < 2 and is_assumed_stateless(state.cluster, owner.workload)
+    return Proposal(
+        Remedy.SCALE_FOR_DRAIN_IF_STATELESS if is_conditional else Remedy.SCALE_FOR_DRAIN,
+        workload_target(owner).key,
+        {"settings": format_changes(changes)},
         conditions=list_start_conditions(owner.workload),
+        patches=tuple(replace(patch, purpose="drain", notes=notes) for patch in patches),
+        replicas=replicas,
+        subject=ObjectRef(*owner.full_key),
+        edits=list_edits(changes),
+        commands=tuple(commands),
     )
 
 
-def _describe_scale_up(state: ClusterState, owner: Owner, replicas: int) -> str:
-    """Advise more *replicas* during the drain, with a condition if a second one is only assumed to be safe."""
-    text = f"change {format_changes(scale_to(state.cluster, owner.workload, replicas))}, and back after the drain"
-    if owner.replicas < 2 and is_assumed_stateless(state.cluster, owner.workload):
-        return f"if {workload_target(owner).key} is stateless, {text}"
-    return text
-
-
-def _scale_up_despite(
-    state: ClusterState, wanted: WantedReplicas, drained_nodes: Sequence[int], case: Case
-) -> DrainRemedy | None:
-    """Advise the quota and the nodes with which the *wanted* replicas start, if that is all it takes."""
-    steps = Unblocker(state, case.model, case.profile).propose_for_replicas([wanted], failed=tuple(drained_nodes))
-    if steps is None or any(step.is_decision for step in steps.steps):
-        return None
-    owner = state.owners[wanted.owner]
-    text, further = _describe_scale_up(state, owner, wanted.replicas), steps.list_options(state.cluster)
-    edits = (*list_edits(scale_to(state.cluster, owner.workload, wanted.replicas)), *further) if further else ()
-    return DrainRemedy(f"{text}. " + str(steps), edits=edits, conditions=list_start_conditions(owner.workload))
-
-
-def _add_standby_remedy(owner: Owner, extra: int) -> DrainRemedy:
+def _add_standby_remedy(owner: Owner, extra: int) -> Proposal:
     """Advise adding *extra* pods and switching the role over.
 
     A StatefulSet may have an operator that it does not name.
@@ -310,7 +299,7 @@ def _add_standby_remedy(owner: Owner, extra: int) -> DrainRemedy:
     controller = top_controller(owner)
     through = " through its operator, if it has one," if controller.kind in KINDS else ""
     pods = owner.replicas + extra
-    return DrainRemedy(
+    return Proposal.from_text(
         f"set {controller.kind} {controller.name} to {pods} pods{through} and switch over to the new one"
     )
 

@@ -14,6 +14,7 @@ from gxsim.kube.state.ownership import owners_with_key
 from gxsim.model.base.object_ref import ObjectRef
 from gxsim.simulation.dependencies.graph import SERVICE
 from gxsim.simulation.reasons import Reason, ReasonCode, list_reasons
+from gxsim.util.sentences import kubectl_command
 from gxsim.util.units import human_duration
 
 ACTIONS = {
@@ -41,8 +42,6 @@ DESCRIBE_PATHS = "describe populations and paths in a Model, and add dataPlane: 
 
 def _describe_repair(reason: Reason) -> str:
     """Say what ends an outage that is under way for *reason*, or return "" if that alone does not tell."""
-    if reason.code is ReasonCode.BACKEND_SCALED_TO_ZERO:
-        return f"scale {reason.object} up"
     if reason.code is ReasonCode.BACKEND_DOES_NOT_EXIST:
         return f"point the route at an existing Service, or create Service {reason.object}"
     if reason.code is ReasonCode.BACKEND_LACKS_PORT:
@@ -54,6 +53,13 @@ def _describe_repair(reason: Reason) -> str:
     if reason.code is ReasonCode.TERMINATING_AT_START:
         return f"find out why pod {reason.object} does not stop, from its logs and its finalizers"
     return describe_next_step(reason.details["report"]) if reason.code is ReasonCode.REPORTS_CONDITION else ""
+
+
+def propose_scale_up(workload: ObjectRef) -> Proposal:
+    """Return the decision on a *workload* that is scaled to zero. Someone may have meant that, so it is not tried."""
+    name = f"{workload.kind.lower()}/{workload.name}"
+    command = kubectl_command("scale", name, "--replicas=1", namespace=workload.namespace)
+    return Proposal(Remedy.SCALE_UP, str(workload), subject=workload, commands=(command,))
 
 
 def propose_for_orphaned_webhook(state: ClusterState, impact: Impact, workload: ObjectRef) -> Proposal | None:
@@ -86,6 +92,9 @@ def propose_for_effect(impact: Impact) -> Proposal | None:
     effect = Effect.NO_PODS if selects_no_pod and not impact.dependency else impact.effect
     action = ACTIONS.get(effect, "").format(name=impact.name)
     if impact.is_preexisting and (is_route(impact) or not impact.dependency):
+        for reason in list_reasons(impact.reason):
+            if reason.code is ReasonCode.BACKEND_SCALED_TO_ZERO:
+                return propose_scale_up(ObjectRef(*reason.details["workload"]))
         action = next(filter(None, map(_describe_repair, list_reasons(impact.reason))), action)
     if isinstance(impact.payload, TrafficProblem):
         action = impact.payload.fix

@@ -141,12 +141,12 @@ class Proposal(TypedCell):
         """The ``action`` with its reasons and conditions, but without the further steps and what remains."""
         remarks = [self._fill(self.remedy.objection), self.blocker]
         remarks += (NOT_SIMULATED, *self.conditions) if self.changes else self.conditions
-        return self._word([remark for remark in remarks if remark])
+        return self._word([*filter(None, remarks), *self.commands])
 
-    def _word(self, remarks: Sequence[str]) -> str:
+    def _word(self, remarks: Sequence[Part]) -> str:
         text = self._fill(self.remedy.action)
         if remarks:
-            text += f" ({'; '.join(remarks)})"
+            text += " (" + join_sentences(remarks, "; ") + ")"
         if self.purpose and not self.is_decision:
             text = f"{self.purpose}, " + _as_clause(text)
         if self.alternative:
@@ -285,43 +285,3 @@ def _join_group(first: Proposal, *others: Proposal) -> Proposal:
     blocker = "; ".join(filter(None, [first.blocker, f"{total} nodes in all" if total > 2 else ""]))
     details = {**first.details, "node": join_sentences(kinds[:-1], ", ") + " and " + kinds[-1]}
     return replace(first, details=details, blocker=blocker, alternative=others[-1].alternative or first.alternative)
-
-
-@dataclass(frozen=True, slots=True)
-class DrainRemedy(TypedCell):
-    """Advice for a blocked drain, and the *command* that carries it out, if there is one.
-
-    If it scales a *workload* (``namespace/kind/name``), *replicas* is the new count. *switch* has the edits of two
-    Pods that exchange their roles, and *edits* the options that make any other remedy. If the cause lies outside the
-    drain, as with a Pending pod, this only words the *proposal* for that cause.
-    """
-
-    text: str
-    workload: str = ""
-    replicas: int = 0
-    switch: tuple[Change, ...] = ()
-    patches: tuple[Patch, ...] = ()
-    command: Command | None = None
-    edits: tuple[Change, ...] = ()
-    conditions: tuple[str, ...] = ()
-    proposal: Proposal | None = None
-
-    @classmethod
-    def from_proposal(cls, proposal: Proposal) -> "DrainRemedy":
-        return cls(_as_clause(str(proposal)), patches=proposal.patches, proposal=proposal)
-
-    def as_proposal(self, subject: ObjectRef) -> Proposal:
-        """Return the same advice for the blocked workload *subject*, in the form that a trial takes."""
-        if self.proposal:
-            return self.proposal
-        return replace(
-            Proposal.from_text(self.text, subject),
-            patches=self.patches,
-            edits=(*self.switch, *self.edits),
-            conditions=self.conditions,
-            commands=(self.command,) if self.command else (),
-        )
-
-    def __str__(self) -> str:
-        action = Sentence(self.text, " (", self.command, ")") if self.command else self.text
-        return join_sentences([action, *self.conditions], "; ")

@@ -176,6 +176,16 @@ def propose_for_target(cause: Cause, state: ClusterState, model: Model, excess_s
     return _change(state, workload, fixes)
 
 
+def propose_pdb(state: ClusterState, model: Model, pod: int) -> Proposal | None:
+    """Return a PDB for the workload of *pod*, whose replicas a drain evicts all at once. None if that is unsafe."""
+    row = pod_top_owner(state, pod)
+    workload = None if row == NO_OWNER else state.owners[row].workload
+    if workload is None or check_replaceable(state, pod, workload) or check_spread(state, workload):
+        return None
+    fixes = (Shorthand(Remedy.PDB, target_of(workload)),)
+    return None if check_fixes(state, model, fixes, pod) else _change(state, workload, fixes)
+
+
 def propose_control_plane(*, is_zonal: bool = False, state: ClusterState | None = None, size: int = 3) -> Proposal:
     """Propose a control plane of *size* nodes. With *is_zonal*, it must survive each zone of *state*."""
     if is_zonal and state and lacks_third_zone(state):

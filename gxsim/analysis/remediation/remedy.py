@@ -29,6 +29,7 @@ class Remedy(Enum):
     SPREAD_RULE = "Spread the pods of {name} by a topologySpreadConstraint on {key} with maxSkew 1 and DoNotSchedule"
     MIN_REPLICAS = "Set {field}: {replicas} in {kind} {name}"
     PDB = "Add a PDB for {name}"
+    SCALE_UP = "Scale {name} up if it should run"
     NODE_SELECTOR = "Replace nodeName in {name} with the nodeSelector kubernetes.io/hostname: {node}"
     HONOR_TAINTS = "Set nodeTaintsPolicy: Honor in the topology spread of {name}"
     RAISE_QUOTA = "Raise {limits}"
@@ -40,6 +41,13 @@ class Remedy(Enum):
     ONE_UNAVAILABLE = "Use RollingUpdate with maxUnavailable: 1 for {name}, unless its pods share a ReadWriteOnce PVC"
     RECREATE = "Set strategy: Recreate in {name}, so that the old pod stops before the new one starts"
     ALLOW_UNAVAILABLE = "Set maxUnavailable: 1 in {name}, so that an old pod makes room for a new one"
+    # Drains
+    SCALE_FOR_DRAIN = "Change {name}: {settings}, and back after the drain"
+    SCALE_FOR_DRAIN_IF_STATELESS = "If {name} is stateless, change {settings}, and back after the drain"
+    SWITCHOVER = (
+        "Switch over {controller} to another pod, such as {pod}: the PDB protects the pod with this role; "
+        "some operators switch over once the node is cordoned"
+    )
     # Data
     OWN_PVC = "Give each pod of {name} its own PVC, or use a ReadWriteMany volume"
     OFF_DISK_BACKUP = "Store the backups of {name} off the disk that holds the data"

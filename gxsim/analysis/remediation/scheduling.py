@@ -44,7 +44,7 @@ from gxsim.model.k8s.pod import PodTemplate
 from gxsim.model.spec.model import Model
 from gxsim.simulation.raft.control_plane_roles import control_plane_roles
 from gxsim.simulation.reasons.pools import format_limit
-from gxsim.util.sentences import Sentence, kubectl_command
+from gxsim.util.sentences import NodeName, Sentence, kubectl_command
 from gxsim.util.units import listed
 
 ROLE_PREFIX = "node-role.kubernetes.io/"
@@ -151,7 +151,7 @@ def _make_schedulable(cause: Unschedulable, state: ClusterState, model: Model) -
         return Proposal(Remedy.DEVICES, name)
     if is_bound:
         return _free_own_node(cause, state, model, eligible)
-    return _propose_first_node(cause, state, eligible)
+    return _propose_first_node(cause, state, model, eligible)
 
 
 def _find_separate_places(state: ClusterState, volumes: Sequence[Volume]) -> list[str]:
@@ -242,7 +242,7 @@ def propose_uncordon(remedy: Remedy, name: str, node: str) -> Proposal:
     return Proposal(remedy, name, {"node": node}, fixes, subject=ObjectRef("Node", "", node), commands=(command,))
 
 
-def _propose_first_node(cause: Unschedulable, state: ClusterState, eligible: set[int]) -> Proposal:
+def _propose_first_node(cause: Unschedulable, state: ClusterState, model: Model, eligible: set[int]) -> Proposal:
     """Return a copy of one of the *eligible* nodes that takes the pod, or else why no copy would.
 
     This is only the first step. ``Unblocker`` buys the nodes for all pods from the same market.
@@ -252,7 +252,9 @@ def _propose_first_node(cause: Unschedulable, state: ClusterState, eligible: set
     if not models:
         zonal_volumes = filter(describe_volume_topology, cause.volumes)
         is_stranded = any(set(volume_nodes(state, volume)).issubset(cause.failed) for volume in zonal_volumes)
-        return Proposal(Remedy.FAILED_VOLUME_ZONE if is_stranded else Remedy.FAILED_ZONE, name)
+        if is_stranded:
+            return Proposal(Remedy.FAILED_VOLUME_ZONE, name)
+        return Proposal(Remedy.FAILED_ZONE, name, hint=_point_to_tainted_node(cause, state, model))
     models = {row for row in models if not cause.failure.takes_down(state, new_node_like(state.nodes[row]))}
     if not models:
         return _propose_other_nodes(state, name, cause.template)
@@ -270,6 +272,17 @@ def _propose_first_node(cause: Unschedulable, state: ClusterState, eligible: set
     like = choose_node_to_copy(state, of_full_pool or nodes)
     assert like is not None  # all are workers
     return _describe_new_nodes(cause, state, like, refusal)
+
+
+def _point_to_tainted_node(cause: Unschedulable, state: ClusterState, model: Model) -> str:
+    """Name a worker that survives the failure and that only its taints reserve. Its owner must allow the use of it."""
+    excluded = {*cause.failed, *control_plane_roles(state, model).nodes}
+    for row in sorted(allowed_nodes(cause.template, state.nodes) - excluded):
+        if keys := list_untolerated_keys(cause.template, state.nodes[row]):
+            return Sentence(
+                "If it may use ", NodeName(state.nodes[row].name), f", tolerate the taint {listed(keys)} instead"
+            )
+    return ""
 
 
 def _propose_other_nodes(state: ClusterState, name: str, template: PodTemplate) -> Proposal:

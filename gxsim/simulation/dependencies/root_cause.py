@@ -500,7 +500,7 @@ class RootCauseFinder:
             if service and (names := find_unresolved_target_ports(self.state, service)):
                 return _Cause(Reason(ReasonCode.NO_NAMED_PORT, details={"names": tuple(names)}))
             if idle := self._find_idle_backend(vertex):
-                return _Cause(Reason(ReasonCode.BACKEND_SCALED_TO_ZERO, idle.key))
+                return _Cause(Reason(ReasonCode.BACKEND_SCALED_TO_ZERO, idle.key, {"workload": idle}))
             return _Cause(Reason(ReasonCode.SELECTS_NO_POD) if vertex.kind == SERVICE else Reason(ReasonCode.NO_PODS))
         if not len(times_s) or times_s[0] > since_s:
             full = (disk for pod in self.intrinsic.pods(vertex) if (disk := self._full_disk(pod, since_s)))

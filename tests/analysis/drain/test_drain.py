@@ -64,7 +64,7 @@ def test_more_replicas_of_what_crashes_free_no_budget(tmp_path: Path) -> None:
     (remedy,) = remedies(drained(tmp_path, crashing(web, "web-abc-0", "web-abc-1") + pdb, "node-0"))
     assert "unhealthyPodEvictionPolicy: AlwaysAllow" in remedy
     (remedy,) = remedies(drained(tmp_path, crashing(web, "web-abc-1") + pdb, "node-0"))
-    assert "repair shop/web-abc-1" in remedy
+    assert "Repair shop/web-abc-1" in remedy
     always = yaml_stream(budget({"app": "web"}, minAvailable=1, unhealthyPodEvictionPolicy="AlwaysAllow"))
     assert drained(tmp_path, crashing(web, "web-abc-0", "web-abc-1") + always, "node-0").done
 
@@ -74,7 +74,7 @@ def test_a_switchover_frees_the_budget_of_a_primary(tmp_path: Path, kind: str) -
     database, role, other = PRIMARIES[kind]
     plan = drained(tmp_path, yaml_stream(*database(2), budget(role, minAvailable=1)), "node-0")
     (remedy,) = remedies(plan)
-    assert (f"switch over {kind} db" in remedy, other in remedy) == (True, True)
+    assert (f"Switch over {kind} db" in remedy, other in remedy) == (True, True)
     assert plan.helped_s is not None
     assert plan.helped_s < 60
 

@@ -19,7 +19,7 @@ def build_start(loose_owner=None):
 
 def test_a_drain_keeps_the_strictest_pdb_that_lets_a_pod_go():
     start = build_start()
-    assert str(pdb_remedy(start.state, 0, [0], start.case)) == "keep only PDB strict of those that cover it"
+    assert str(pdb_remedy(start.state, 0, [0], start.case)) == "Keep only PDB strict of those that cover it"
 
 
 def test_the_pdb_of_an_operator_is_kept():

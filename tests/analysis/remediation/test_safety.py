@@ -124,14 +124,15 @@ def test_all_commands_give_the_same_safe_advice(load, workload, expected):
 @pytest.mark.slow
 def test_full_workers_get_a_node_and_no_control_plane_toleration(load):
     case = load(k8s.deployment("app", cpu="3"), nodes=[k8s.node("a"), k8s.node("b", cpu="1"), CONTROL_PLANE])
-    assert gxsim.lose(case, "a").tables["advice"].columns["options"] == ["--with node=a --with replica=default/app"]
+    assert gxsim.lose(case, "a").tables["advice"].columns["options"] == ["--with node=a"]
 
 
 @pytest.mark.slow
-def test_other_taints_are_tolerated_where_a_new_node_cannot_help(load):
+def test_a_tainted_worker_is_named_where_a_copy_of_a_node_cannot_help(load):
     nodes = [k8s.node("a", zone="east"), k8s.node("b", zone="west", taints=[{"key": "gpu", "effect": "NoSchedule"}])]
-    (options,) = gxsim.lose(load(app(), nodes=nodes), "zone/east").tables["advice"].columns["options"]
-    assert options.startswith("--with taint=default/app:gpu --with replica=default/app")
+    (fix,) = gxsim.lose(load(app(), nodes=nodes), "zone/east").tables["fixes"].rows()
+    assert (fix["label"], fix["options"]) == ("To do", "")
+    assert "If it may use b, tolerate the taint gpu" in fix["text"]
 
 
 @pytest.mark.slow_variations

@@ -26,7 +26,7 @@ from gxsim.kube.node_pools.scale_up import can_trigger_scale_up, plan_scale_up
 from gxsim.kube.scheduler import Framework
 from gxsim.kube.state import PENDING, ClusterState
 from gxsim.kube.state.node_pools import Launch, PoolActivity
-from gxsim.loader.scenario.targets import find_node, find_pods
+from gxsim.loader.scenario.targets import find_node, find_pods, map_replica_sets
 from gxsim.model.base.notes import Action
 from gxsim.model.base.table import Column, Table, TableSchema
 from gxsim.model.k8s.pod import BACK_OFF
@@ -148,6 +148,7 @@ def explain(
         unblocker = WorkloadUnblocker(Unblocker(state, placed.case.model, framework.profile))
         fix = unblocker.propose(Unschedulable.of_pod(state, row, decision.fit_error), state.pending_pods())
     repair = propose_for_unready(placed.state, placed.case, pod) if reported else None
+    fix, repair = (proposal and proposal.rename(map_replica_sets(state)) for proposal in (fix, repair))
     return Explained(
         pod=key,
         runs_on=state.node_name(node_before),

@@ -16,6 +16,7 @@ from gxsim.analysis.placement.new_node import NewNodePrediction, NewNodePredicto
 from gxsim.analysis.placement.restarts import workload_key
 from gxsim.analysis.placement.unschedulable import explain_denial
 from gxsim.analysis.remediation.causes import Unschedulable
+from gxsim.analysis.remediation.effect_remedies import propose_scale_up
 from gxsim.analysis.remediation.proposal import Proposal
 from gxsim.analysis.remediation.remedy import Remedy
 from gxsim.analysis.remediation.rollout_settings import propose_for_multi_attach
@@ -183,7 +184,7 @@ def _explain_outage(
         explanation, fix, doubt = problem.explanation, problem.fix, problem.doubt
     elif workloads and all(is_scaled_to_zero(state, health.graph, Vertex(*workload)) for workload in workloads):
         why, root_cause = f"{qualified_name(workloads[0])} is scaled to zero", workloads[0]
-        is_error, fix = bool(dependents), f"Scale {qualified_name(workloads[0])} up"
+        is_error, fix = bool(dependents), propose_scale_up(ObjectRef(*workloads[0]))
         if outage.kind is OutageKind.SERVICE:
             is_error = inspection.service_statuses.get(vertex.key) is ServiceStatus.DOWN
             if not is_error:
@@ -238,7 +239,7 @@ def _switched_off_finding(inspection: Inspection, service: Vertex, workloads: Se
         "Service is switched off",
         summary=f"Service {service.key} is switched off",
         problem="scaled to zero, and unused" if is_unused else "scaled to zero",
-        fix=f"Scale {name} up if it should run",
+        fix=propose_scale_up(ObjectRef(*workloads[0])),
         why=f"{name} is scaled to zero",
         workloads=tuple(workloads),
         root_cause=workloads[0],

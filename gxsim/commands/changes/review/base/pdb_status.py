@@ -6,7 +6,7 @@ import numpy as np
 
 from gxsim.analysis.remediation.causes import BlockingPdb
 from gxsim.analysis.remediation.drain_remedies import choose_pdb_to_keep, pdb_remedy
-from gxsim.analysis.remediation.proposal import DrainRemedy, Proposal
+from gxsim.analysis.remediation.proposal import Proposal
 from gxsim.analysis.remediation.propose import propose_narrower_pdb
 from gxsim.commands.changes.review.base.change import ClusterView
 from gxsim.commands.changes.review.findings import Key, qualified_name
@@ -21,7 +21,6 @@ from gxsim.kube.controllers.disruption.pdb import (
 )
 from gxsim.kube.controllers.operators.pdb_release import is_released_on_cordon
 from gxsim.kube.state import NO_OWNER, ClusterState, pod_top_owners
-from gxsim.model.base.object_ref import ObjectRef
 from gxsim.model.k8s.cluster import SCALABLE_KINDS, PodDisruptionBudget
 from gxsim.simulation.dependencies.workloads import BATCH_KINDS
 from gxsim.util.units import listed
@@ -71,7 +70,7 @@ def find_pdb_fix(side: ClusterView, key: Key, coverage: PdbCoverage) -> Proposal
         alone, text = _coverage(side, [[kept]], coverage.pods), f"Keep only PDB {kept.name} for {qualified_name(key)}"
         return text if alone.allowed else f"{text}. {find_pdb_fix(side, key, alone)}"
     if remedy := _find_operator_remedy(side, key, coverage.pdbs[0]):
-        return remedy.as_proposal(ObjectRef(*key))
+        return remedy
     if operator := coverage.pdbs[0].owner:
         return f"Find out what PDB {names} protects; its operator ({operator.kind} {operator.name}) maintains it"
     if owner is None or owner.workload.operator_owner:
@@ -83,7 +82,7 @@ def find_pdb_fix(side: ClusterView, key: Key, coverage: PdbCoverage) -> Proposal
     return side.propose_fix(BlockingPdb(owner.workload, coverage.pdbs[0]))
 
 
-def _find_operator_remedy(side: ClusterView, key: Key, pdb: PodDisruptionBudget) -> DrainRemedy | None:
+def _find_operator_remedy(side: ClusterView, key: Key, pdb: PodDisruptionBudget) -> Proposal | None:
     """Return what ``drain`` advises for the pod of *key* that *pdb* holds, if a known operator maintains that."""
     state = side.state
     pods = side.pods.get(key) or [pod for pod, name in enumerate(state.pod_names) if name == key[2]]

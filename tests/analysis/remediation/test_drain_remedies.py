@@ -1,0 +1,45 @@
+"""The fixes for a drain that is blocked, or that evicts all replicas at once."""
+
+import pytest
+
+import gxsim
+from gxsim.analysis.remediation.drain_remedies import pdb_remedy
+from gxsim.analysis.remediation.fixes import IMAGE_CONDITION
+from gxsim.analysis.runs.runner import SimulationStart
+from tests.support import builders as k8s
+
+
+def build_cluster(on, *others, spare_cpu="2", image="web:1"):
+    web = k8s.deployment("shop/web", containers=[k8s.container(image=image, cpu="1")])
+    nodes = k8s.node("a", ready=True), k8s.node("b", cpu=spare_cpu, ready=True)
+    return k8s.snapshot(*nodes, *k8s.running(web, on), k8s.service("shop/web"), *others)
+
+
+def find_remedy(on, **options):
+    start = SimulationStart(gxsim.load(build_cluster(on, k8s.pdb("shop/web", minAvailable=len(on)), **options)))
+    return pdb_remedy(start.state, 0, [0], start.case)
+
+
+@pytest.mark.parametrize(("image", "conditions"), [("web:1", ()), ("bitnami/nginx:1.25", (IMAGE_CONDITION,))])
+def test_a_further_replica_needs_an_image_that_can_be_pulled(image, conditions):
+    remedy = find_remedy(["a"], image=image)
+    assert (remedy.replicas, remedy.conditions) == (2, conditions)
+
+
+def test_several_replicas_without_capacity_for_another_get_a_setting():
+    remedy = find_remedy(["a", "b"], spare_cpu="1")
+    assert remedy.edits[-1].value.endswith(":spec.maxUnavailable=1")
+
+
+@pytest.mark.slow
+def test_the_only_replica_gets_the_node_that_a_second_one_lacks():
+    plan = gxsim.drain(build_cluster(["a"], k8s.pdb("shop/web", minAvailable=1), spare_cpu="500m"), "a")
+    fix = next(plan.tables["fixes"].rows())
+    assert (fix["label"], "spec.replicas=2" in fix["options"], "--with node=a" in fix["options"]) == ("Fix", True, True)
+    assert plan.remedy_patches == ()
+
+
+@pytest.mark.slow
+def test_replicas_that_a_drain_evicts_together_get_a_pdb():
+    (fix,) = gxsim.drain(build_cluster(["a", "a"]), "a").tables["fixes"].rows()
+    assert (fix["label"], fix["options"], fix["after"]) == ("Fix", "--with budget=shop/web", 0)

@@ -1,0 +1,101 @@
+"""The cause behind a Pending pod, where the scheduler's message names only a taint or a shortage."""
+
+import pytest
+
+import gxsim
+from gxsim.analysis.remediation.causes import Unschedulable
+from gxsim.analysis.remediation.remedy import Remedy
+from gxsim.analysis.remediation.unblock import Unblocker, WorkloadUnblocker
+from gxsim.analysis.runs.runner import SimulationStart
+from gxsim.kube.scheduler import Framework
+from tests.support import builders as k8s
+
+SMALL = k8s.node("small", cpu="1", ready=True)
+LOCAL_VOLUME = [k8s.pvc("shop/data-web-0", bound_to="pv"), k8s.local_pv("pv", "big", bound_to="shop/data-web-0")]
+
+
+def big(*taints, ready=True, **options):
+    return k8s.node("big", ready=ready, taints=[{"key": key, "effect": "NoSchedule"} for key in taints], **options)
+
+
+def pending(manifest):
+    *owners, pod = k8s.running(manifest, ["big"])
+    del pod["spec"]["nodeName"]
+    return [*owners, pod | {"status": {"phase": "Pending"}}]
+
+
+def propose(*objects, failed=()):
+    start = SimulationStart(gxsim.load(k8s.snapshot(*objects)))
+    state, case = start.state, start.case
+    pod = state.pending_pods()[0]
+    error = Framework(state, case.profile).decide(pod).fit_error
+    cause = Unschedulable.of_pod(state, pod, error, [state.node_index[name] for name in failed])
+    return WorkloadUnblocker(Unblocker(state, case.model, case.profile)).propose(cause, state.pending_pods())
+
+
+@pytest.mark.parametrize(
+    ("taint", "remedy"),
+    [
+        ("node.kubernetes.io/disk-pressure", Remedy.RELIEVE_NODE),
+        ("node.cilium.io/agent-not-ready", Remedy.STARTUP_TAINT),
+        ("node.cloudprovider.kubernetes.io/uninitialized", Remedy.STARTUP_TAINT),
+    ],
+)
+def test_a_taint_that_only_shows_the_state_of_a_node_is_never_tolerated(taint, remedy):
+    proposal = propose(SMALL, big(taint), *pending(k8s.deployment("shop/web", cpu="2")))
+    assert (proposal.remedy, proposal.details["node"], proposal.fixes, proposal.taints) == (remedy, "big", (), ())
+
+
+@pytest.mark.parametrize(
+    ("nodes", "remedy"),
+    [
+        ([big("team")], Remedy.TAINTED_VOLUME_NODE),
+        ([big("node.kubernetes.io/disk-pressure")], Remedy.RELIEVE_NODE),
+        ([big("node.kubernetes.io/unreachable", ready="Unknown")], Remedy.REPAIR_NODE),
+        ([big(unschedulable=True)], Remedy.END_CORDON),
+        ([], Remedy.GIVE_UP_VOLUME),
+    ],
+)
+def test_a_local_volume_gets_the_remedy_of_its_node_and_never_a_new_one(nodes, remedy):
+    proposal = propose(SMALL, *nodes, *LOCAL_VOLUME, *pending(k8s.stateful_set("shop/web", storage=k8s.pvc_spec())))
+    assert (proposal.remedy, proposal.details["node"], proposal.new_nodes) == (remedy, "big", [])
+
+
+@pytest.mark.parametrize(
+    ("cordoned", "failed", "uncordons"),
+    [
+        (big(unschedulable=True), (), True),
+        (big(unschedulable=True), ["small"], False),
+        (big(cpu="1", unschedulable=True), (), False),
+    ],
+)
+def test_a_cordoned_node_comes_before_a_new_one_if_it_takes_the_pods_that_are_pending_now(cordoned, failed, uncordons):
+    full = [k8s.node("full", cpu="3", ready=True), *k8s.running(k8s.deployment("shop/api", cpu="2"), ["full"])]
+    proposal = propose(SMALL, cordoned, *full, *pending(k8s.deployment("shop/web", cpu="2")), failed=failed)
+    assert [len(candidate.new_nodes) for candidate in proposal.candidates] == ([0, 1] if uncordons else [1])
+    assert list(map(str, proposal.commands)) == (["kubectl uncordon big"] if uncordons else [])
+
+
+@pytest.mark.parametrize(("provider", "remedy"), [(None, Remedy.MAX_PODS), ("aws:///eu-west-1a/i-1", Remedy.POD_LIMIT)])
+def test_the_pod_limit_is_raised_before_a_node_is_added_unless_a_cloud_fixes_it(provider, remedy):
+    node = big(pods="1", **({"providerID": provider} if provider else {}))
+    proposal = propose(node, *k8s.running(k8s.deployment("shop/api"), ["big"]), *pending(k8s.deployment("shop/web")))
+    assert (proposal.remedy, proposal.candidates[-1].new_nodes) == (remedy, ["big"])
+
+
+def test_a_selector_that_matches_nothing_is_compared_with_the_labels():
+    manifest = k8s.deployment("shop/web", pod_spec={"nodeSelector": {"disk": "sdd"}})
+    proposal = propose(SMALL, big(labels={"disk": "ssd"}), *pending(manifest))
+    assert (proposal.remedy, proposal.hint) == (Remedy.NODE_SELECTION, "No node has the label disk=sdd, only ssd")
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("cpu", ["3", "7"])
+def test_an_export_of_only_pods_gets_advice_for_the_deployment(cpu):
+    objects = [SMALL, big(), *k8s.running(k8s.deployment("shop/api", cpu="3"), ["big"])]
+    objects += pending(k8s.deployment("shop/web", cpu=cpu))
+    exported = k8s.snapshot(*(obj for obj in objects if obj["kind"] in ("Node", "Pod")))
+    for result in (gxsim.explain(exported, "shop/web"), gxsim.survive(exported), gxsim.headroom(exported)):
+        texts = " ".join(result.tables["fixes"].columns["text"])
+        assert texts
+        assert "-5d9c" not in texts
