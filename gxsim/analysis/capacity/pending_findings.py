@@ -27,7 +27,6 @@ from gxsim.kube.scheduler import SchedulerProfile
 from gxsim.kube.state import ClusterState
 from gxsim.loader.nodes.machine_types import machine_type_of
 from gxsim.loader.nodes.prices import format_money
-from gxsim.loader.scenario.targets import map_replica_sets
 from gxsim.model.base.table import Table
 from gxsim.model.k8s.node import Node, zone_of
 from gxsim.model.k8s.node_names import shorten_node_names
@@ -89,7 +88,7 @@ def list_plain_nodes(proposal: Proposal, state: ClusterState) -> list[Node]:
 
 
 def _build_candidate(proposal: Proposal, state: ClusterState) -> Candidate:
-    candidate = Candidate.from_proposal(replace(proposal, moves=None).rename(map_replica_sets(state)), state.cluster)
+    candidate = Candidate.from_proposal(replace(proposal, moves=None), state.cluster)
     nodes = list_plain_nodes(proposal, state)
     return replace(candidate, text="Add " + describe_copies(nodes, state)) if nodes else candidate
 

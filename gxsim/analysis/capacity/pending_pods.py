@@ -14,7 +14,8 @@ from gxsim.analysis.runs.parallel import Nodes
 from gxsim.analysis.runs.pinned_pods import list_pods_needing_nodes, list_unplaced_pods
 from gxsim.analysis.runs.reschedule import choose_node_sets, simulate_rescheduling
 from gxsim.kube.scheduler import SchedulerProfile
-from gxsim.kube.state import ClusterState, pod_workload_key
+from gxsim.kube.state import NO_OWNER, ClusterState, pod_top_owner
+from gxsim.loader.scenario.targets import workload_target
 from gxsim.model.base.table import Column, Table, TableSchema
 from gxsim.model.catalogue.reservations import is_placeholder
 
@@ -46,7 +47,8 @@ class PendingCounts(NamedTuple):
 
 def name_workload(state: ClusterState, pod: int) -> str:
     """Return the key of the workload of *pod*, or of the one that it stands in for."""
-    key = pod_workload_key(state, pod)
+    row = pod_top_owner(state, pod)
+    key = state.pod_key(pod) if row == NO_OWNER else workload_target(state.owners[row]).key
     return find_original(key) or key
 
 

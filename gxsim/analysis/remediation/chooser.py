@@ -375,6 +375,7 @@ class RemedyChooser:
             # Another pod of the workload would stay Pending too.
             is_moot = choice is None or choice.kind in (*REPLACES_PODS, Remedy.REPLICA_IF_SAFE)
             is_moot |= ReasonCode.SELECTOR_MATCHES_NO_NODE in codes
+            is_moot |= choice is not None and choice.proposal.remedy is Remedy.SECOND_DOMAIN
             if (is_full or is_moot) and (proposal := self.propose_node(cause)):
                 if proposal.remedy is Remedy.HONOR_TAINTS and not proposal.then:
                     return Choice(Remedy.HONOR_TAINTS, proposal)

@@ -17,6 +17,7 @@ from gxsim.analysis.remediation.proposal import Proposal
 from gxsim.analysis.remediation.propose import propose_for_pinned_pdb, propose_narrower_pdb
 from gxsim.analysis.remediation.remedy import Remedy
 from gxsim.analysis.remediation.remedy_finder import RemedyFinder
+from gxsim.analysis.remediation.replica_trials import WantedReplicas
 from gxsim.analysis.remediation.safety import check_edit, list_replica_objections, list_start_conditions
 from gxsim.analysis.remediation.second_replica import is_assumed_stateless
 from gxsim.analysis.remediation.unblock import Unblocker
@@ -127,12 +128,14 @@ def _unblock_pdb(
         instead = "" if pdb.min_available is None else " instead of minAvailable"
         relaxed = Proposal.from_text(f"give PDB {pdb.name} maxUnavailable: 1{instead}: {problem}")
         return replace(relaxed, edits=list_edits(allow_one_eviction(pdb)))
-    # The trial of the fix adds the quota or the node that the new pod lacks. A patch alone would leave it Pending.
-    return (
-        replace(scaled, blocker=problem, replicas=0, patches=(), commands=()).or_else(during_drain)
-        if problem
-        else scaled
-    )
+    if not problem:
+        return scaled
+    unblocker = Unblocker(state, case.model, case.profile)
+    steps = unblocker.propose_for_replicas([WantedReplicas(row, scaled.replicas)], failed=tuple(drained_nodes))
+    if steps is None or any(step.is_decision for step in steps.steps):
+        return during_drain
+    # A patch or a command alone would leave the new pod Pending.
+    return replace(scaled, replicas=0, patches=(), commands=()).followed_by(steps).or_else(during_drain)
 
 
 def _operator_remedy(

@@ -197,6 +197,19 @@ def test_stateful_pods_are_not_forced_off_a_running_node(load, action, count):
 
 
 @pytest.mark.slow
+@pytest.mark.parametrize(("image", "is_tainted"), [("postgres:16", False), ("web:1", True)])
+def test_an_ongoing_outage_gets_no_taint_that_erases_the_empty_dir_of_a_neighbour(image, is_tainted):
+    mount = {"name": "data", "mountPath": "/var/lib/postgresql/data" if not is_tainted else "/tmp"}
+    containers, volumes = [k8s.container(image=image, volumeMounts=[mount])], [{"name": "data", "emptyDir": {}}]
+    neighbour = k8s.stateful_set("shop/db", containers=containers, pod_spec={"volumes": volumes})
+    stranded = [*k8s.running(k8s.stateful_set("shop/web"), "a"), k8s.service("shop/web"), *k8s.running(neighbour, "a")]
+    nodes = [k8s.node("a", ready="Unknown"), k8s.node("b", ready=True), k8s.node("c", cpu="2", ready=True)]
+    actions = gxsim.lose(k8s.snapshot(*nodes, *stranded), "c").tables["recovery_actions"].rows()
+    offered = {row["action"] for row in actions if row["object"] == "shop/web"}
+    assert ("forced deletion" in offered, "out-of-service taint" in offered) == (True, is_tainted)
+
+
+@pytest.mark.slow
 def test_a_new_replica_must_not_preempt_another_service(load):
     urgent = k8s.stateful_set("app", cpu="3", pod_spec={"priorityClassName": "high", "priority": 100})
     victim = [*k8s.running(k8s.deployment("blog", cpu="3"), "b"), k8s.service("blog")]

@@ -286,7 +286,7 @@ def held_by(**budget: int | str) -> Cluster:
 def test_a_blocked_drain_says_what_to_scale_and_how_long_it_takes_then() -> None:
     plan = drain(case(held_by(min_available=2)), ["a"], timeout_s=120.0)
     assert plan.obstacles.columns["remedy"] == [
-        "change replicas 2 → 3, and back after the drain "
+        "Change default/web: replicas 2 → 3, and back after the drain "
         "(kubectl scale --namespace default deployment/web --replicas=3)"
     ]
     assert not plan.done
@@ -297,18 +297,18 @@ def test_a_blocked_drain_says_what_to_scale_and_how_long_it_takes_then() -> None
 def test_a_budget_in_percent_allows_an_eviction_once_there_are_enough_replicas() -> None:
     plan = drain(case(held_by(min_available="80%")), ["a"], timeout_s=120.0)
     assert plan.obstacles.columns["remedy"] == [
-        "change replicas 2 → 5, and back after the drain "
+        "Change default/web: replicas 2 → 5, and back after the drain "
         "(kubectl scale --namespace default deployment/web --replicas=5)"
     ]
 
 
 def test_a_budget_that_no_replica_helps_has_to_be_edited() -> None:
     plan = drain(case(held_by(max_unavailable=0)), ["a"], timeout_s=120.0)
-    assert plan.obstacles.columns["remedy"] == ["change PDB maxUnavailable 0 → 1 in all"]
+    assert plan.obstacles.columns["remedy"] == ["Change PDB maxUnavailable 0 → 1 in all"]
     assert plan.helped_s is None
     full = dataclasses.replace(held_by(min_available=2), nodes=(node("a", 1500), node("b", 1500)))
     plan = drain(case(full), ["a"], timeout_s=120.0)
-    assert plan.obstacles.columns["remedy"][-1] == (Like("give PDB all maxUnavailable: 1 ...no capacity..."))
+    assert plan.obstacles.columns["remedy"][-1] == (Like("Give PDB all maxUnavailable: 1 ...no capacity..."))
 
 
 def test_a_drain_is_given_as_commands() -> None:
