@@ -81,7 +81,7 @@ def test_a_blocked_drain_comes_without_a_patch_for_the_operators_pdb(tmp_path):
     volume = ops.csi_volume("shop/files", ops.LONGHORN, numberOfReplicas="1")
     plan = drain(load(tmp_path, *ops.longhorn(), *ops.app("shop/web", "a", "files"), *volume), "a")
     [blocker] = (row for row in plan.obstacles.rows() if row["blocks"])
-    assert blocker["remedy"].startswith("set spec.numberOfReplicas: 3 in Volume lh/pv-files")
+    assert blocker["remedy"].startswith("Set spec.numberOfReplicas: 3 in Volume lh/pv-files")
 
 
 def test_a_single_postgres_instance_may_give_up_its_pdb(tmp_path):
