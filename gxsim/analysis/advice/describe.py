@@ -206,7 +206,7 @@ class FixDescriber:
         with_setting = {
             key
             for setting in plan.settings
-            for key in (*setting.victims, *(item.key for item in setting.known.workloads))
+            for key in (*setting.fix.subjects, *(item.key for item in setting.known.workloads))
         }
         groups: dict[tuple[str, str], list[Problem]] = {}
         for problem in problems:

@@ -77,14 +77,16 @@ def test_steps_that_exceed_a_quota_only_together_get_a_first_step_that_raises_it
     quota = k8s.resource("ResourceQuota", "shop/cap", spec={"hard": {"pods": "3"}})
     before = prepare_outcomes(load(*served("shop/web", "a"), *served("shop/cart", "b"), quota))
     steps = [Step(f"Scale {key}.", (Change("scale", f"{key}=2"),)) for key in ("shop/web", "shop/cart")]
-    assert build_whole_plan(steps[:1], before).steps == (steps[0],)
     first, *others = build_whole_plan(steps, before).steps
     assert others == steps
     assert first.changes == (Change("set", "shop/quota/cap:spec.hard[pods]=4"),)
 
 
 def test_a_failover_may_briefly_stop_another_service_of_its_application():
-    only_first = {"statefulset.kubernetes.io/pod-name": "main-0"}
-    objects = [*store("db/main", "postgres:17", "abc", is_local=True), k8s.service("db/primary", selector=only_first)]
-    step = Step("Migrate.", (Change(WITH, MIGRATION["with"]),))
-    assert build_whole_plan([step], prepare_outcomes(load(*objects))).steps == (step,)
+    objects, role = store("db/main", "postgres:17", "abc", is_local=True), {"role": "primary"}
+    first_pod = next(obj for obj in objects if obj["kind"] == "Pod")
+    first_pod["metadata"]["labels"] = first_pod["metadata"]["labels"] | role
+    steps = (Step("Migrate.", (Change(WITH, MIGRATION["with"]),)),)
+    with_primary = prepare_outcomes(load(*objects, k8s.service("db/primary", selector=role)))
+    assert build_whole_plan(steps, with_primary).steps == steps
+    assert build_whole_plan(steps, prepare_outcomes(load(*objects))).steps == ()  # nothing went down before

@@ -108,11 +108,14 @@ def _build_fix(gain: Recommendation) -> Fix:
     row, finding = gain.row, _measure(gain.row)
     is_tried = bool(gain.changes) and finding.after is not None
     remark = describe_benefit(row) if is_tried else f"{NOT_SIMULATED} as one list of options"
+    action = f"{describe_change(row)} ({remark})"
+    if is_tried and row["saved_per_month"] and row["goal"] == PRICE:
+        action = f"{describe_change(row)}, which {remark}"
     name = row["workload"] or row["object"]
     moves_data = row["goal"] == OUTAGE and any(fix.kind is Remedy.MOVE_VOLUME for fix in row["change"].fixes)
     return Fix(
         Label.FIX if is_tried else Label.TO_DO,
-        " ".join([_as_sentence(f"{describe_change(row)} ({remark})"), *list_conditions(row)]),
+        " ".join([_as_sentence(action), *list_conditions(row)]),
         tuple(filter(None, (row["workload"], row["object"], *row["also_helps"])))
         if row["goal"] == OUTAGE
         else (row["goal"],),
