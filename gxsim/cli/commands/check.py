@@ -6,7 +6,7 @@ from typing import TYPE_CHECKING, Annotated
 
 import typer
 
-from gxsim.cli.common.advice import check_out_folder
+from gxsim.cli.common.advice import check_out_folder, write_plan
 from gxsim.cli.common.edits import Edits, with_edits
 from gxsim.cli.common.finding_files import AllowUnrendered, CodeQuality, FindingFiles, Junit, Sarif, exit_code
 from gxsim.cli.common.output import FailOn, Files, NoAutoscaling, Scheduler, Shapes, Strict, Variables, echo
@@ -18,7 +18,7 @@ if TYPE_CHECKING:
     from gxsim.commands.changes.check.proposed_exceptions import ProposedExceptions
     from gxsim.loader.case import Case
 
-OUT_HELP = "Write exceptions.yaml.proposed, a Suite that accepts today's errors and warnings."
+OUT_HELP = "Write the tried fixes as plan.yaml, and a Suite that accepts today's findings as exceptions.yaml.proposed."
 
 
 @with_view()
@@ -76,11 +76,13 @@ def check(
         from gxsim.commands.changes.check.proposed_exceptions import propose_for_check
 
         _write_exceptions(propose_for_check(checked, lambda extended: run(suite=extended)), out, case)
+        for line in write_plan(checked, case, out):
+            echo(line, err=True)
     raise typer.Exit(exit_code(checked.all_findings, fail_on) or int(checked.fails))
 
 
 def _write_exceptions(proposed: "ProposedExceptions", folder: Path, case: "Case") -> None:
-    """Write the exceptions, and leave the rest of *folder* alone, since it may hold the plan of ``survive``."""
+    """Write the exceptions, and leave the rest of *folder* alone, since it may hold the patches of ``survive``."""
     from gxsim.report.common.answer import STATUS_WORDS
     from gxsim.report.common.patch_files import EXCEPTIONS, format_proposed_suite
     from gxsim.report.page.files import write_texts

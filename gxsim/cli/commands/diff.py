@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING, Annotated, Any
 
 import typer
 
+from gxsim.cli.common.advice import write_plan
 from gxsim.cli.common.after import AfterFolder, AfterOptions, By, SortBy
 from gxsim.cli.common.edits import Edits, with_edits
 from gxsim.cli.common.finding_files import AllowUnrendered, CodeQuality, FindingFiles, Junit, Sarif, exit_code
@@ -178,13 +179,15 @@ def diff(
     if after and review.has_assumed_nodes:
         raise typer.BadParameter("--by, --sort-by and --out need nodes; add a snapshot with -f, or --node-shape")
     answer, snapshots = after.apply(diff_answer(review, view.namespace), review, view)
+    written = [f"Written: {path}" for path in snapshots]
+    written += write_plan(review, review.final_state.case, out) if out else []
     if view.output == Format.markdown and not (view.quiet or after.wants_totals):
         use_utf8_output()
         echo(*diff_comment(review, view.namespace).split("\n"))
     else:
-        show_answer(answer, view, reserved_lines=len(snapshots))
-    for path in snapshots:
-        echo(f"Written: {path}", err=True)
+        show_answer(answer, view, reserved_lines=len(written))
+    for line in written:
+        echo(line, err=True)
     if markdown:
         append_to_file(markdown, f"{diff_comment(review, view.namespace)}\n".encode(errors="backslashreplace"))
     scoped = review.in_namespace(view.namespace)

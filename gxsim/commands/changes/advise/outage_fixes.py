@@ -1,7 +1,7 @@
 """Turn the plan against all node and zone failures into the rows of ``advise``."""
 
 import shlex
-from collections.abc import Iterator, Sequence
+from collections.abc import Hashable, Iterator, Sequence
 from typing import Any, NamedTuple
 
 from gxsim.analysis.advice.advice_tables import advice_row
@@ -38,7 +38,6 @@ from gxsim.commands.changes.advise.trials import (
     saving_cells,
 )
 from gxsim.loader.nodes.cloned_nodes import with_cloned_nodes
-from gxsim.model.base.object_ref import ObjectRef
 from gxsim.simulation.dependencies.graph import ENTRY
 
 
@@ -116,15 +115,15 @@ def fix_unpatched_causes(plan: Plan, assessment: Assessment, before: Outcomes) -
     helped = {advice.target.key for advice in patched if advice.target}
     undecided = {advice.target.key for advice in plan.advice if advice.target and advice.change.grounds}
     adviser = Adviser(assessment.judge)
-    causes, worst_remedy = dict[ObjectRef, RootCause](), None
+    causes, worst_remedy = dict[Hashable, RootCause](), None
     for cause in assessment.open_causes[:1]:
         proposal = adviser.propose(cause)[0]
         is_helped = str(cause.object) in helped and cause.harm is not Harm.DATA_LOSS
         if not (is_helped or proposal.changes or proposal.remedy in (Remedy.ACCEPT, Remedy.REDESIGN, Remedy.UNKNOWN)):
-            causes[cause.object], worst_remedy = cause, classify_proposal(proposal)
+            causes[cause.key], worst_remedy = cause, classify_proposal(proposal)
     for cause in assessment.open_causes:
         if cause.harm is Harm.OUTAGE and str(cause.object) in undecided:
-            causes.setdefault(cause.object, cause)
+            causes.setdefault(cause.key, cause)
     budget = TrialBudget.unlimited()
     fixes = fix_root_causes(assessment, before.start, budget, causes=causes.values(), sweep=before.sweep)
     return UnpatchedFixes(tuple(causes.values()), fixes, worst_remedy)

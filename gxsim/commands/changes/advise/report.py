@@ -115,8 +115,8 @@ def _list_blocks(result: Improvements, gains: Sequence[Row], fixes: Sequence[Fix
     words, outages = CauseRisks(result.assessment, result.beginning), list[Block]()
     patched = (cause for cause in result.assessment.open_causes if select_fixes(fixes, [str(cause.object)]))
     for cause in result.unpatched_causes or islice(patched, 1):
-        keys = record_cause(result.assessment, cause).key, str(cause.object)
-        outages.append(replace(words.describe(cause), fixes=select_fixes(fixes, keys)).block)
+        key = record_cause(result.assessment, cause).key if result.unpatched_causes else str(cause.object)
+        outages.append(replace(words.describe(cause), fixes=select_fixes(fixes, [key])).block)
     outages.sort(key=lambda block: all(fix.label is not Label.FIX for fix in block.fixes))
     yield from outages[:1]
     if for_nodes := select_fixes(fixes, [TOO_FEW_NODES]):

@@ -19,24 +19,20 @@ pytestmark = pytest.mark.usefixtures("terminal")
 TWO = "count=2,cpu=4,memory=8Gi"
 
 
-def commands(text):
-    """The words of each command in *text*, as a shell reads them."""
-    lines = text.replace("\\\n", "").splitlines()
-    return [shlex.split(line)[1:] for line in lines if line.strip().startswith("gxsim ")]
-
-
 @pytest.mark.slow
-def test_each_printed_command_runs_and_shows_the_same_figure(tmp_path):
+def test_the_command_of_each_gain_runs_and_shows_the_same_figure(tmp_path):
     (tmp_path / "top.csv").write_text(daily_usage(100, 64))
     apps = write("my app's.json", [*served("web", 2, cpu="1"), *served("cart")])
-    words = ["advise", "-f", apps, "-f", "top.csv", "--node-shape", "count=3,cpu=4,memory=8Gi,price=1", "--usage"]
-    words += ["--shape", "cpu=3,memory=8Gi,price=0.5"]
+    inputs = ["-f", apps, "-f", "top.csv", "--node-shape", "count=3,cpu=4,memory=8Gi,price=1"]
+    words = ["advise", *inputs, "--usage", "--shape", "cpu=3,memory=8Gi,price=0.5"]
 
     def tables(*command):
         return json.loads(printed(*command, "-o", "rows").stdout)["tables"]
 
-    outage, headroom, shape, fewer = tables(*words)["gains"]
-    lose, whatif, with_shape, with_fewer = commands(printed(*words, "-v").stdout)
+    outage, headroom, shape, fewer = gains = tables(*words)["gains"]
+    lose, whatif, with_shape, with_fewer = (
+        [*shlex.split(gain["command"]), *inputs, *shlex.split(gain["options"])] for gain in gains
+    )
     for command, column in ((lose[:-4], "none_s"), (lose, "none_with_change_s")):
         cart = next(row for row in tables(*command, "--no-advise")["services"] if row["service"] == "shop/cart")
         assert cart["none_s"] == pytest.approx(outage[column], abs=1)
@@ -121,7 +117,7 @@ def test_a_namespace_gets_the_changes_to_its_own_workloads():
     cluster = gxsim.cluster(write("apps.json", [*served("cart"), *other]), node_shapes=TWO)
     reply = cluster.advise(namespace="mail")
     assert list(reply.gains.workload) == ["mail/relay"]
-    assert "Change relay: replicas 1 → 2" in reply._repr_html_()
+    assert "/relay: replicas 1 → 2" in reply._repr_html_()
 
 
 @pytest.mark.parametrize(
