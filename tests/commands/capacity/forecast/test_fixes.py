@@ -71,7 +71,7 @@ def test_the_written_plan_applies_to_any_command(tmp_path):
     path = b.write_list(tmp_path / "cluster.json", [*NODES, WEB])
     CliRunner().invoke(app, ["forecast", "-f", str(path), *DATED, "--out", str(tmp_path / "budget")])
     run = CliRunner().invoke(app, ["place", "-f", str(path), "--apply", str(tmp_path / "budget"), "-o", "json"])
-    assert len(json.loads(run.stdout)["tables"]["node_requests"]["columns"]["node"]) == len(NODES) + 1
+    assert len(json.loads(run.stdout)["tables"]["nodes"]["columns"]["node"]) == len(NODES) + 1
 
 
 def test_a_cluster_that_lasts_gets_no_advice(tmp_path):

@@ -133,7 +133,7 @@ def _floor_facts(plan: CapacityPlan) -> Iterator[str]:
     floors = {period.pool: period.floor_nodes for period in list_bill_periods(plan, plan.months)}
     parts = [f"{counted(floor, 'node')} of pool {pool}" for pool in plan.hourly_pools if (floor := floors.get(pool))]
     if parts:
-        yield Essential(f"You need {listed(parts, 3)} around the clock, so reserved instances would suit that share.")
+        yield Essential(f"You need {listed(parts, 3)} around the clock. Reserved instances would suit that floor.")
 
 
 def _peak_facts(plan: CapacityPlan) -> Iterator[str]:
