@@ -61,15 +61,17 @@ def _labels_html(foot: Foot) -> str:
     if step := foot.next_step:
         by_label["Next"] = [Sentence(step.purpose + ": " if step.purpose else "", step.command)]
     entries = [(label, "<br>".join(map(_text, sentences))) for label, sentences in by_label.items()]
-    return _definitions_html("foot", entries, label_width="7em")
+    return _definitions_html("foot", entries, label_width="8em", margin="0.9em 0")
 
 
-def _definitions_html(name: str, entries: Iterable[tuple[str, str]], *, label_width: str) -> str:
+def _definitions_html(
+    name: str, entries: Iterable[tuple[str, str]], *, label_width: str = "4.5em", margin: str = "0.2em 0"
+) -> str:
     """Return *entries*, each a label and its HTML, in two columns."""
     items = "".join(
         f'<dt style="font-weight:600">{label}</dt><dd style="margin:0">{text}</dd>' for label, text in entries
     )
-    style = f"display:grid;grid-template-columns:{label_width} minmax(0,1fr);gap:0.1em 0.5em;margin:0.2em 0 0.8em"
+    style = f"display:grid;grid-template-columns:{label_width} minmax(0,1fr);gap:0.1em 0.5em;margin:{margin}"
     return f'<dl class="{name}" style="{style}">{items}</dl>' if items else ""
 
 
@@ -106,7 +108,7 @@ def findings_html(answer: Answer, max_rows: int | None = None) -> str:
 
 def blocks_html(blocks: Sequence[Block]) -> str:
     """Return *blocks* as a numbered list."""
-    items = "".join(f"<li>{block_html(block)}</li>" for block in blocks)
+    items = "".join(f'<li style="margin-bottom:0.9em">{block_html(block)}</li>' for block in blocks)
     return f'<ol class="risks" style="padding-left:1.6em">{items}</ol>' if items else ""
 
 
@@ -114,9 +116,9 @@ def block_html(block: Block) -> str:
     """Return the title and the entries of *block*. What a terminal leaves to ``-v`` is collapsed."""
     brief = block.list_entries()
     further = [entry for entry in block.list_entries(verbose=True) if entry not in brief]
-    content = _definitions_html("block", ((label, _text(text)) for label, text in brief), label_width="4em")
+    content = _definitions_html("block", ((label, _text(text)) for label, text in brief))
     if further:
-        commands = _definitions_html("block", ((label, _text(text)) for label, text in further), label_width="4em")
+        commands = _definitions_html("block", ((label, _text(text)) for label, text in further))
         content += collapsed("Commands", commands)
     return f"<strong>{_text(block.title)}</strong>{content}"
 

@@ -66,7 +66,7 @@ def _subject_notes(subject: AuditSubject) -> Iterator[Note]:
     for run in simulated_runs([subject]):
         yield from run.beginning.notes if run.beginning else ()
         for line in run.assumptions:
-            yield Note(category=ASSUMED, subject=line.rstrip("."), reason="by the run", about=ABOUT_SIMULATION)
+            yield Note(category=ASSUMED, subject="simulation", reason=line.rstrip("."), about=ABOUT_SIMULATION)
 
 
 def _note_key(note: Note) -> tuple[str, ...]:

@@ -26,7 +26,7 @@ NAME_AND_IMPACT_WIDTH = 52  # what the other columns and the gaps leave of 100
 MIN_IMPACT_WIDTH = 24
 COLUMN_TITLES = (
     "Cluster",
-    "Unsafe nodes",
+    "Nodes unsafe to lose",
     "Worst impact",
     "More pods that fit with 1 node down",
     "Drains",
@@ -146,7 +146,7 @@ def _worst_impact(member: FleetMember, width: int) -> Cell:
 def _headroom_cell(cluster: Mapping[str, Any]) -> Cell:
     """Return a cell with how many more pods fit in *cluster* at N-1, or the number of Pending pods if there are any."""
     if cluster["pending"]:
-        return Cell(f"{cluster['pending']} Pending", "warn")
+        return Cell(f"none; {cluster['pending']} Pending", "warn")
     if cluster["room"] is None:
         return UNKNOWN_CELL
     return Cell(f"{AT_LEAST if cluster['room_limited'] else ''}{cluster['room']}", "" if cluster["room"] else "warn")
@@ -187,8 +187,8 @@ def _details(member: FleetMember) -> dict[str, str]:
         headroom = f"none without {cluster['room_lost']}, otherwise {counted(cluster['room_otherwise'], 'pod')}"
     return {
         "Already down": ", ".join([*cluster["down_before"], *cluster["failing_before"]]),
-        "Unsafe nodes": ", ".join(cluster["unsafe_nodes"]),
-        "Unsafe zones": ", ".join([*cluster["unsafe_zones"], *cluster["unsafe_regions"]]),
+        "Nodes unsafe to lose": ", ".join(cluster["unsafe_nodes"]),
+        "Zones unsafe to lose": ", ".join([*cluster["unsafe_zones"], *cluster["unsafe_regions"]]),
         "Would go down": ", ".join([*cluster["failing_services"], *cluster["failing_workloads"]]),
         "Owners": ", ".join(cluster["owners"]),
         "Score": "" if member.score.percent is None else format_score(member.score.percent),

@@ -375,8 +375,8 @@ def _namespaces_grid(pairs: ReachMatrix, isolation: Table) -> Grid:
         rows.append(row(namespace, *shares, name_peers(index, are_open[:, index]), name_peers(index, are_open[index])))
     columns = (
         Heading("Namespace"),
-        Heading("Ingress restricted", numeric=True),
-        Heading("Egress restricted", numeric=True),
+        Heading("Workloads with restricted ingress", numeric=True),
+        Heading("Workloads with restricted egress", numeric=True),
         Heading("Reachable from"),
         Heading("Can reach"),
     )

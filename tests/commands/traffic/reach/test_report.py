@@ -34,6 +34,6 @@ def test_the_fix_applies_the_suggested_policy(shop):
 
 def test_many_workloads_are_grouped_by_namespace(shop):
     reach = gxsim.reach(written(shop, [*SHOP, *(obj for n in range(20) for obj in workload(f"app{n}", "batch"))]))
-    rows = {row["Namespace"]: row["Ingress restricted"] for row in grid_rows(render(reach).table)}
+    rows = {row["Namespace"]: row["Workloads with restricted ingress"] for row in grid_rows(render(reach).table)}
     assert rows == {"batch": "0 of 21", "shop": "3 of 3"}
     assert_fits_screen(screen(reach))

@@ -59,7 +59,7 @@ def firing_grid(result: Alerting) -> Grid:
             row(
                 first["alert"],
                 _describe_subjects(subjects),
-                _delays(group, "fires_after_s") if first["failure"] else Cell("no failure", "warn"),
+                _delays(group, "fires_after_s") if first["failure"] else Cell("false alarm", "warn"),
                 first["receiver"] or "–",
                 _notified(group, is_unknown=first["notifications"] is None),
             )

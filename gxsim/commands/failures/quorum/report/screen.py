@@ -144,9 +144,9 @@ def _summary_grid(result: QuorumAnswer, groups: Sequence[Group], places: Mapping
             timings = initial[group["group"]]
             cells += quorum.commit_range(timings), quorum.failover_cell(timings["mean_gap_s"])
         rows.append(row(group["group"], *cells, _weakness_cell(result, group)))
-    columns = [Heading("Group"), Heading("Members up", numeric=True), Heading("Spare members", numeric=True)]
+    columns = [Heading("Group"), Heading("Members up", numeric=True), Heading("Members that may fail", numeric=True)]
     if is_weakened:
-        columns.append(Heading("Worst moment", numeric=True, keep_if_constant=True))
+        columns.append(Heading("Time of the worst state", numeric=True, keep_if_constant=True))
     else:
         columns.append(Heading("Commit latency", numeric=True, min_terminal_width=110))
         columns.append(Heading("Failover time", numeric=True, min_terminal_width=104))

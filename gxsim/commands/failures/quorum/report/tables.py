@@ -11,6 +11,7 @@ from gxsim.report.text.formatting import duration, latency, percent
 from gxsim.report.text.grid import Cell, Grid, Heading, headings, row
 
 Tables = Mapping[str, Table]
+TOLERANCES = ("Members that may fail", "Nodes that may fail")
 REPEATED_ELECTIONS = Heading("Re-elections", numeric=True, meaning="share of failovers that take more than one term")
 
 
@@ -32,9 +33,9 @@ def groups_grid(tables: Tables) -> Grid:
     columns = (
         Heading("Group"),
         Heading("Heartbeat", min_terminal_width=112),
-        *_numeric("Up", "Nodes", "Spare members", "Spare nodes", "Commit"),
-        Heading("Via follower", numeric=True, min_terminal_width=124),
-        *_numeric("Failover", "p99"),
+        *_numeric("Up", "Nodes", *TOLERANCES, "Commit"),
+        Heading("Commit via follower", numeric=True, min_terminal_width=124),
+        *_numeric("Mean failover", "p99 failover"),
     )
     legend = timing_assumptions(tables)
     return Grid(name="consensus_groups", title="Consensus groups", legend=legend, columns=columns, rows=rows)
@@ -53,7 +54,7 @@ def subsets_grid(tables: Tables, losing: str) -> Grid:
         for subset in table_rows(tables, "quorum_subsets")
         if subset["losing"] == losing
     )
-    columns = (Heading("Group"), Heading(f"Failed {losing}"), *_numeric("Up", "Quorum", "Spare members", "Spare nodes"))
+    columns = (Heading("Group"), Heading(f"Failed {losing}"), *_numeric("Up", "Quorum", *TOLERANCES))
     name = "quorum_subsets" if losing == "nodes" else "quorum_subsets-members"
     return Grid(name=name, title=f"Quorum by failed {losing}", columns=columns, rows=rows)
 
@@ -74,7 +75,7 @@ def round_trip_grid(tables: Tables) -> Grid:
     )
     columns = (
         *headings(ROUND_TRIPS, "group", "network", "round_trip_s"),
-        *_numeric("Commit", "Via follower", "Failover"),
+        *_numeric("Commit", "Commit via follower", "Failover"),
         REPEATED_ELECTIONS,
     )
     return Grid(name="round_trips", title="Latency by round-trip time", columns=columns, rows=rows)

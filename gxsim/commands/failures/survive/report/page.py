@@ -107,6 +107,8 @@ def survive_files(survival: Survival, written: WrittenPlan | None = None) -> dic
     """Return the page, result.json and the tables by file name."""
     today = survive_answer(survival, with_causes=False)
     answer, sections = explain_gaps(with_portable_paths(today)), _list_sections(written) if written else []
+    if written:  # the next step would be to write this plan
+        answer = replace(answer, foot=replace(answer.foot, next_step=None))
     page = render_report(
         "survive.html.j2",
         answer,

@@ -21,6 +21,7 @@ from gxsim.util.sentences import Option, Sentence, gxsim_command
 from gxsim.util.units import counted
 
 TONES: dict[str, Tone] = {CONTRADICTED: "bad", DEPENDS: "warn", HOLDS: "good"}
+VERDICT_WORDS = {DEPENDS: "not verified"}  # as in the headline
 VALUE_WIDTH = 26
 MAX_DETAILED = 5  # statements for which -v lists every value
 RECORDS_BELOW = 140  # in a narrower terminal, evidence and commands do not fit as columns
@@ -88,11 +89,11 @@ def _claims_table(result: Audit, claims: Sequence[Row]) -> Grid:
         ]
         stated, actual = (_cut(text) for text in summarize_values(deciding))
         actual = f"{actual}*" if prefix else actual
-        rows.append(row(claim["id"], Cell(verdict, TONES[verdict]), stated, actual))
+        rows.append(row(claim["id"], Cell(VERDICT_WORDS.get(verdict, verdict), TONES[verdict]), stated, actual))
     is_marked = any(map(_source_prefix, claims))
     columns = (
         *headings(CLAIMS, "id", "verdict", "stated"),
-        Heading("Found (*: in the record)" if is_marked else "Found"),
+        Heading("Found (* in the recorded cluster)" if is_marked else "Found"),
     )
     return Grid(name=CLAIMS.name, title="Statements", columns=columns, rows=tuple(rows))
 
@@ -126,17 +127,17 @@ def _describe_checks(result: Audit, claims: Sequence[Row]) -> Iterator[str]:
         by_record = [claim["record_verdict"] == CONTRADICTED for claim in claims]
         both = sum(map(min, by_model, by_record))
         if any(by_model) or any(by_record):
-            record = f"{sum(by_record)} by the record ({result.record})"
-            yield f"Contradicted: {sum(by_model)} by the model, {record}, {both} by both."
+            record = f"the recorded cluster ({result.record}) {sum(by_record)}"
+            yield f"The model contradicts {counted(sum(by_model), 'statement')}, {record}, and both {both}."
     if pairs := len(result.contradictions):
         yield f"{counted(pairs, 'pair')} of statements {plural(pairs, 'is', 'are')} inconsistent."
 
 
 def _list_assumptions(result: Audit) -> Iterator[str]:
     if count := sum(note.about == ABOUT_SIMULATION for note in result.notes):
-        yield f"The simulated scenarios make {counted(count, 'assumption')}."
+        yield Sentence(f"The simulations make {counted(count, 'assumption')}, which ", Option("-v"), " lists.")
     if result.record_note:
-        yield f"About the record: {result.record_note}"
+        yield f"About the recorded cluster: {result.record_note}"
 
 
 def _label(claim: Row, assertion: Row) -> str:

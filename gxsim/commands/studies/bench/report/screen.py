@@ -37,15 +37,14 @@ TONES: dict[str, Tone] = {
     "new": "quiet",
 }
 MAX_DESCRIBED = 2  # regressions; the table has all
-METRIC_HEADINGS = {
-    "pods": Heading("Pods", True),
-    "pending": Heading("Pending pods", True),
-    "headroom": Heading("More pods that fit", True),
-    "headroom_n1": Heading("Fit with 1 node down", True),
-    "pending_n1": Heading("Pending with 1 node down", True, 120),
-    "pending_n2": Heading("Pending with 2 down", True, 120),
-    "imbalance_percent": Heading("Imbalance (%)", True, 120),
+METRIC_TITLES = {
+    "pods": "Pods",
+    "pending": "Pending pods",
+    "headroom": "More pods that fit",
+    "headroom_n1": "More pods that fit with 1 node down",
+    "pending_n1": "Pending pods with 1 node down",
 }
+FURTHER_METRIC_TITLES = {"pending_n2": "Pending pods with 2 nodes down", "imbalance_percent": "Imbalance of nodes (%)"}
 
 
 def bench_answer(result: BenchResult) -> Answer:
@@ -62,7 +61,7 @@ def bench_answer(result: BenchResult) -> Answer:
         verdict=result.verdict,
         status="FAILED" if result.harm is Verdict.BLOCKED else "",
         headline=_headline(result, failures),
-        table=_changes_grid(changes, result.measured) if changes else _metrics_grid(result.measured),
+        table=_changes_grid(changes, result.measured) if changes else _metrics_grid(result.measured, METRIC_TITLES),
         blocks=[*_expectation_blocks(result), *_regression_blocks(result)],
         foot=Foot(checked=checked) + _describe_inputs(result),
         details=lambda: _detail_grids(result, changes),
@@ -130,7 +129,7 @@ def _regression_blocks(result: BenchResult) -> Iterator[Block]:
     clauses = [(f"in case {finding.case}, " if cases[1:] else "") + describe_failure(finding) for finding in shown]
     yield Block(
         title=f"{_name_cases(cases)}: {counted(len(regressions), 'regression')} from the baseline",
-        why=f"Also, {'; '.join(clauses)}." if is_in_headline else as_sentence("; ".join(clauses)),
+        why=f"Besides that, {'; '.join(clauses)}." if is_in_headline else as_sentence("; ".join(clauses)),
         fixes=select_fixes(list_fixes(result.fixes), [REGRESSIONS]),
         tone="bad",
     )
@@ -201,8 +200,8 @@ def _changes_grid(changes: Sequence[MetricComparison], measured: Sequence[CaseMe
     return Grid(name="gate", title="Changes", columns=columns, rows=rows)
 
 
-def _metrics_grid(measured: Sequence[CaseMeasurement]) -> Grid:
-    headings = dict(METRIC_HEADINGS)
+def _metrics_grid(measured: Sequence[CaseMeasurement], titles: Mapping[str, str]) -> Grid:
+    headings = {name: Heading(title, True) for name, title in titles.items()}
     if any(SCORE in case.figures for case in measured):
         headings[SCORE] = Heading("Score (%)", True)
     if any(case.speed is not None for case in measured):
@@ -218,8 +217,7 @@ def _detail_grids(result: BenchResult, changes: Sequence[MetricComparison]) -> I
         columns=(Heading("Case"), Heading("Metric"), Heading("Detail", keep_if_constant=True)),
         rows=tuple(row(change.case, metric_title(change.figure), change.detail) for change in changes if change.detail),
     )
-    if changes:
-        yield _metrics_grid(result.measured)
+    yield _metrics_grid(result.measured, (METRIC_TITLES if changes else {}) | FURTHER_METRIC_TITLES)
     yield table_grid(result.exceptions, "Exceptions", "object", "rule", "reason", "last_day", "state")
     for case in result.measured:
         if case.beginning is not None:

@@ -122,6 +122,9 @@ def _list_blocks(result: Sweep) -> Iterator[Block]:
 def _describe_effects(result: Sweep) -> Iterator[str]:
     if not (ranking := result.ranking):
         return
+    if not result.has_study:  # the user has not chosen the measure
+        measure = result.plan.measures[0]
+        yield f"{measure.text} is the {measure.meaning}."
     if result.has_study or not result.significant_influences:  # otherwise a block names the axis
         yield _largest_effect(result)
     if result.has_study and (tied := sum(point["like_best"] for point in ranking[1:])):
@@ -286,7 +289,7 @@ def _effects_grid(result: Sweep, index: int) -> Grid:
         legend=f"Mean change {EFFECTS[plan.design.name]}{', over finite values only' if is_partial else ''}.",
         columns=(
             heading(SENSITIVITY["axis"]),
-            Heading("Values", keep_if_constant=True),
+            Heading("Values tried", keep_if_constant=True),
             Heading("Mean effect", numeric=True, keep_if_constant=True),
             Heading("Variance explained alone", numeric=True, keep_if_constant=True),
             Heading("With interactions", numeric=True, keep_if_constant=True),

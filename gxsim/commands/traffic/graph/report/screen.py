@@ -104,7 +104,7 @@ def _summary_grid(edges: Sequence[Dependency], denied: Sequence[Dependency]) -> 
         )
     columns = (
         Heading(f"Object ({shared})" if shared else "Object"),
-        Heading("Not confirmed", numeric=True, min_terminal_width=104),
+        Heading("Unconfirmed dependencies", numeric=True, min_terminal_width=104),
         Heading("Depends on"),
     )
     return Grid(name="dependency_summary", title="Dependencies by object", columns=columns, rows=tuple(rows))

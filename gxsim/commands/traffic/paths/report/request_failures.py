@@ -30,7 +30,7 @@ def describe_failures(result: PathsAnswer, groups: Sequence[FailureGroup]) -> st
     if not (down := result.down_paths):
         return f"{text}."
     paths = len(result.traffic.plan.routes)
-    subject = f"{down} of {paths} paths" if paths > 1 else "the path"
+    subject = f"{down} of {paths} paths" if paths > 1 else "the only request path"
     return f"{text}; {subject} {plural(down, 'goes', 'go')} down."
 
 
@@ -81,10 +81,11 @@ def failures_grid(result: PathsAnswer, groups: Sequence[FailureGroup]) -> Grid:
         )
         for group in groups
     )
+    is_certain = all(group.is_certain for group in groups)
     columns = (
-        Heading(f"Step ({namespace})" if namespace else "Step"),
-        Heading("Failed requests", numeric=True),
-        Heading("Share of all", numeric=True),
+        Heading(f"Fails at ({namespace})" if namespace else "Fails at"),
+        Heading("Failed requests" if is_certain else "Requests that may fail", numeric=True),
+        Heading("Share of all requests", numeric=True),
         Heading("First failure", min_terminal_width=110),
         Heading("Path", min_terminal_width=130),
         Heading("Cause"),

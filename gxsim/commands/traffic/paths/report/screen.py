@@ -141,7 +141,8 @@ def _list_blocks(result: PathsAnswer, failures: Sequence[FailureGroup], risks: S
         explained |= {failures[0].step, ENTRY_POINT}
     yield from blocks.empty_service_blocks(result, fixes)
     yield from blocks.problem_blocks(harmful, fixes)
-    yield from blocks.failure_blocks(result, failures, fixes, explained)
+    of_risks = {fix for risk in risks for fix in risk.fixes}
+    yield from blocks.failure_blocks(result, failures, [fix for fix in fixes if fix not in of_risks], explained)
     yield from blocks.missing_input_blocks(result, fixes)
     yield from blocks.problem_blocks([problem for problem in problems if problem not in harmful], fixes)
     yield from local_routing_blocks(result.tables, fixes)
