@@ -32,14 +32,14 @@ def advise_on_pinned_outages(outages: Table | None) -> Iterator[Fix]:
     """Yield where to find the fixes for the *outages* that no node prevents."""
     if outages:
         names = listed(list(dict.fromkeys(outages.columns["workload"])), 2)
-        text = f"Make {names} survive the failure; more nodes do not help. This command tries fixes."
+        text = f"Make {names} survive the failure; more nodes do not help. The command below tries fixes."
         yield Fix(Label.TO_DO, text, (Concern.PINNED_OUTAGE,), commands=(gxsim_command("survive"),))
 
 
 def advise_on_stuck_pods(workloads: Collection[str]) -> Iterator[Fix]:
     """Yield where to find the fix for the Pending pods of *workloads*, which no new node would take."""
     if workloads:
-        text = f"Remove what keeps {listed(sorted(workloads), 2)} off the nodes. This command gives each cause and fix."
+        text = f"Remove what keeps {listed(sorted(workloads), 2)} off the nodes. The command below gives the fixes."
         yield Fix(Label.TO_DO, text, (Concern.STUCK_PODS,), commands=(gxsim_command("check"),))
 
 
@@ -47,7 +47,7 @@ def advise_on_path_outage(load: LoadLimits) -> Iterator[Fix]:
     """Yield where to find the fixes for the worst node failure that stops requests at any load."""
     for outage in load.list_stops(N_MINUS_1)[:1]:
         causes = listed([str(cause) for cause in outage.causes], 2) if outage.causes else "the entry point"
-        text = f"Make {causes} survive a node failure; more capacity does not help. This command tries fixes."
+        text = f"Make {causes} survive a node failure; more capacity does not help. The command below tries fixes."
         command = gxsim_command("lose", outage.failure.key.target)
         yield Fix(Label.TO_DO, text, (Concern.PATH_OUTAGE,), commands=(command,))
 

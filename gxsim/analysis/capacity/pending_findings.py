@@ -1,8 +1,9 @@
 """Put the fix for Pending pods into the form that ``try_fix`` takes, for ``headroom`` and ``size``."""
 
 from collections import Counter
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace
+from typing import Any
 
 from gxsim.analysis.advice.candidate import Candidate, Finding
 from gxsim.analysis.advice.try_fix import TrialBudget
@@ -31,28 +32,66 @@ from gxsim.model.base.table import Table
 from gxsim.model.k8s.node import Node, zone_of
 from gxsim.model.k8s.node_names import shorten_node_names
 from gxsim.util.sentences import NodeName, Sentence, join_sentences
-from gxsim.util.units import counted
+from gxsim.util.units import counted, listed
 
+Row = Mapping[str, Any]
 MAX_MEASURED_FAILURES = 12  # The search behind the proposal has rescheduled the pods of the others.
 MAX_QUICK_PODS = 200  # Up to here, a trial can afford whole answers and timed failures.
 
 
-def build_pending_finding(proposal: Proposal, pending: Table, state: ClusterState, *, is_for_now: bool) -> Finding:
-    """Return the finding for the failures in the table *pending*. If it *is_for_now*, it covers today's pods too."""
-    failures = list(dict.fromkeys(filter(None, pending.columns["failure"])))
-    waiting = (row["workload"] for row in pending.rows() if is_for_now and row["situation"] == NOW)
-    selections: list[tuple[tuple[str, str], ...]] = [
-        (("workload", workload), ("situation", NOW)) for workload in waiting if workload in proposal.workloads
+def list_pending_findings(
+    proposal: Proposal, pending: Table, state: ClusterState, *, is_for_now: bool
+) -> list[Finding]:
+    """Return the findings for the failures in the table *pending*. If *is_for_now*, they cover today's pods too.
+
+    New nodes are tried apart from the decisions of *proposal*, on the failures that need no decision.
+    """
+    rows = [row for row in pending.rows() if row["failure"] or is_for_now]
+    if not rows:
+        return []
+    nodes = [step for step in proposal.steps if step.like]
+    decisions = [step for step in proposal.steps if not step.like]
+    undecided = {row["failure"] for row in rows if any(row["workload"] == step.name for step in decisions)}
+    helped = [row for row in rows if row["failure"] not in undecided]
+    if is_for_now or not (nodes and decisions and helped and all(step.is_decision for step in decisions)):
+        # An autoscaler adds the nodes for the other pods, or no node would take them.
+        helped = [row for row in rows if row["workload"] in proposal.workloads] or rows
+        return [_build_finding(proposal, rows, helped, state)]
+    decision = Candidate.from_proposal(join_steps(decisions, proposal.remains), state.cluster)
+    return [
+        _build_finding(join_steps(nodes, ""), rows, helped, state),
+        Finding((Concern.NODE_FAILURE,), (), [decision]),
     ]
-    selections += [(("failure", failure),) for failure in failures[:MAX_MEASURED_FAILURES]]
-    subjects = [Concern.PENDING_NOW] if is_for_now else []
-    subjects += [Concern.NODE_FAILURE] if failures else []
-    outcome = "these pods fit" if is_for_now else "the pods fit after that failure"
+
+
+def join_steps(steps: Sequence[Proposal], remains: str) -> Proposal:
+    """Return the proposal that consists of *steps* alone."""
+    return replace(steps[0], then=tuple(steps[1:]), remains=remains, fallbacks=())
+
+
+def _build_finding(proposal: Proposal, rows: Sequence[Row], helped: Sequence[Row], state: ClusterState) -> Finding:
+    """Return the finding for those *rows* of ``pending_pods`` that *proposal* should end, which are the *helped*."""
+    selections: list[tuple[tuple[str, str], ...]] = [
+        (("workload", row["workload"]), ("situation", NOW)) for row in helped if not row["failure"]
+    ]
+    failures = list(dict.fromkeys(row["failure"] for row in helped if row["failure"]))
+    for failure in failures[:MAX_MEASURED_FAILURES]:
+        of_failure = [row for row in rows if row["failure"] == failure]
+        if all(row in helped for row in of_failure):
+            selections.append((("failure", failure),))
+        else:
+            selections += [(("workload", row["workload"]), ("failure", failure)) for row in of_failure if row in helped]
+    subjects = [Concern.PENDING_NOW] if any(not row["failure"] for row in rows) else []
+    subjects += [Concern.NODE_FAILURE] if any(row["failure"] for row in rows) else []
+    pods = "the pods"
+    if len(helped) < len(rows):
+        pods += f" of {listed(list(dict.fromkeys(row['workload'] for row in helped)), 2)}"
+    gain = f"{pods} fit after a node failure" if helped[0]["failure"] else f"{pods} fit"
     return Finding(
         tuple(subjects),
         tuple(Measure(PENDING_PODS.name, "pods", selection) for selection in selections),
         [_build_candidate(candidate, state) for candidate in proposal.candidates],
-        lambda _, after: "then fewer pods stay Pending" if after else f"then {outcome}",
+        lambda _, after: "then fewer pods stay Pending" if after else f"then {gain}",
     )
 
 
@@ -60,10 +99,10 @@ def measure_pending_again(state: ClusterState, profile: SchedulerProfile, findin
     """Build those rows of ``pending_pods`` for a changed *state* that *findings* measure."""
     state = reschedule_stranded_pods(state, profile)
     situations = [PendingPods(state, profile, list_pending_pods(state))]
-    for finding in findings:
-        for table, _, where in finding.measures:
-            if table == PENDING_PODS.name and (failure := dict(where).get("failure")):
-                situations.append(find_pending_after(state, profile, (state.node_index[failure],)))
+    measures = (measure for finding in findings for measure in finding.measures if measure.table == PENDING_PODS.name)
+    for failure in dict.fromkeys(dict(measure.where).get("failure") for measure in measures):
+        if failure:
+            situations.append(find_pending_after(state, profile, (state.node_index[failure],)))
     return tabulate_pending(map(PendingCounts.of, situations))
 
 
@@ -80,7 +119,7 @@ def advise_on_moves(moves: ClearingMoves | None, subject: str) -> Iterator[Fix]:
         yield Fix(Label.TO_DO, f"{moves}.", (subject,))
 
 
-def list_plain_nodes(proposal: Proposal, state: ClusterState) -> list[Node]:
+def _list_plain_nodes(proposal: Proposal, state: ClusterState) -> list[Node]:
     """Return the node that each new node copies if *proposal* consists of nothing else, and otherwise none."""
     if not all(step.like and step.remedy is not Remedy.POOL_SIZE for step in proposal.steps):
         return []
@@ -89,7 +128,7 @@ def list_plain_nodes(proposal: Proposal, state: ClusterState) -> list[Node]:
 
 def _build_candidate(proposal: Proposal, state: ClusterState) -> Candidate:
     candidate = Candidate.from_proposal(replace(proposal, moves=None), state.cluster)
-    nodes = list_plain_nodes(proposal, state)
+    nodes = _list_plain_nodes(proposal, state)
     return replace(candidate, text="Add " + describe_copies(nodes, state)) if nodes else candidate
 
 

@@ -22,7 +22,6 @@ from gxsim.analysis.capacity.load.load_result import (
     format_multiple,
 )
 from gxsim.analysis.runs.failures import FailureKind
-from gxsim.model.k8s.names import name_in
 from gxsim.report.capacity.extrapolation import INSIDE_RANGE
 from gxsim.report.capacity.names import join_names, join_nodes, shared_namespace
 from gxsim.report.common.answer import Essential
@@ -283,7 +282,7 @@ def path_outage_block(load: LoadLimits, fixes: Sequence[Fix]) -> Block | None:
         effect, causes = _describe_effect(outage), [str(cause) for cause in outage.causes]
         why = f"Requests need {listed(causes, 3)}, which then {plural(len(causes), 'stays', 'stay')} down."
         if outage.reason:
-            why += f" {name_in(causes[0])} does not recover: {brief_text(outage.reason)}."
+            why += f" {causes[0] if causes[1:] else 'It'} does not recover: {brief_text(outage.reason)}."
     others = [_name_failure(other) for other in load.outages[1:] if other.situation == outage.situation]
     if others:
         why += f" The failure of {listed(others, 3, conjunction='or')} also stops requests."

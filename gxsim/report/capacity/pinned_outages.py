@@ -8,11 +8,11 @@ from gxsim.analysis.capacity.capacity_fixes import Concern
 from gxsim.analysis.capacity.pinned_outages import PINNED_OUTAGES
 from gxsim.model.base.table import Table
 from gxsim.report.capacity.names import join_names
-from gxsim.report.common.answer import Answer
+from gxsim.report.common.answer import Answer, Essential
 from gxsim.report.common.block import Block
 from gxsim.report.text.formatting import plural
 from gxsim.report.text.grid import Grid, Heading, row
-from gxsim.util.sentences import Sentence, gxsim_command
+from gxsim.util.sentences import gxsim_command
 
 
 def with_pinned_outages(answer: Answer, outages: Table | None, *, is_asked: bool, fixes: Sequence[Fix] = ()) -> Answer:
@@ -24,7 +24,7 @@ def with_pinned_outages(answer: Answer, outages: Table | None, *, is_asked: bool
     answer = replace(answer, details=lambda: [*details(), _outage_grid(outages)])
     if not is_asked:
         outage = f"A failure can take down {names} until repair, however many nodes there are; "
-        sentence = Sentence(outage, gxsim_command("survive"), " ranks such outages.")
+        sentence = Essential(outage, gxsim_command("survive"), " ranks such outages.")
         return replace(answer, foot=replace(answer.foot, checked=[*answer.foot.checked, sentence]))
     first = next(outages.rows())
     block = Block(

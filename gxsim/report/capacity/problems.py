@@ -94,6 +94,8 @@ def explain_pending(pending: PendingPods) -> str:
     lacking = [violation.names[0] for violation, _ in blocking if violation.constraint is Constraint.RESOURCE]
     rules = {violation.constraint for violation, _ in blocking} - {Constraint.RESOURCE, *INELIGIBLE_NODES}
     place = next(filter(None, map(describe_volume_topology, pinning_volumes(state, pod, with_new=True))), "")
+    if place and not lacking and rules and rules <= VOLUME_PLACES:
+        return f"The volume of {subject} ties it to {place}, which has no {node} that it may use."
     if not lacking or rules - (VOLUME_PLACES if place else set()):
         blockers = listed(list_blockers(blocking, all_nodes=not pending.lost))
         volume = f" Its volume is in {place}." if place and rules & VOLUME_PLACES else ""

@@ -21,9 +21,9 @@ from gxsim.analysis.capacity.load.load_result import LOAD, N_MINUS_1, NOW
 from gxsim.analysis.capacity.pending_findings import (
     MAX_QUICK_PODS,
     advise_on_moves,
-    build_pending_finding,
     choose_budget,
     describe_copies,
+    list_pending_findings,
     measure_pending_again,
 )
 from gxsim.analysis.capacity.pending_pods import PendingCounts
@@ -105,7 +105,7 @@ def _list_findings(result: Headroom, question: HeadroomQuestion) -> Iterator[Fin
     state, fits = question.placed.state, result.main_fits
     if result.pending_fix:
         is_for_now = result.waiting is not None
-        yield build_pending_finding(result.pending_fix, result.pending_pods, state, is_for_now=is_for_now)
+        yield from list_pending_findings(result.pending_fix, result.pending_pods, state, is_for_now=is_for_now)
     if proposal := fits.control_plane_fix:
         candidate = Candidate.from_proposal(proposal, state.cluster)
         yield _build_count_finding(HeadroomConcern.FATAL_FAILURE, N_MINUS_1, [candidate])
@@ -181,7 +181,7 @@ def _advise_on_counts(result: Headroom) -> Iterator[Fix]:
         command = gxsim_command("size", Option("--survive", "node"), *options)
         yield _to_do(Concern.NODE_FAILURE, "Find the nodes to add, unless the pods may wait.", command)
     if fits.fatal_failure and not fits.control_plane_fix:
-        text = "Keep the admission webhook up in a node failure. This command tries fixes for it."
+        text = "Keep the admission webhook up in a node failure. The command below tries fixes for it."
         yield _to_do(HeadroomConcern.FATAL_FAILURE, text, gxsim_command("survive", Option("--advise")))
     if fits.now.is_quota and not fits.now.count:
         yield _to_do(HeadroomConcern.QUOTA, f"Raise {fits.now.quota_resources} in the ResourceQuota {fits.now.quota}.")
@@ -189,7 +189,7 @@ def _advise_on_counts(result: Headroom) -> Iterator[Fix]:
         command = gxsim_command("size", Option("--max-replicas"), *options)
         yield _to_do(
             HeadroomConcern.CAPPED_HPAS,
-            "Lower maxReplicas, or add the nodes and quota that this command finds.",
+            "Lower maxReplicas, or add the nodes and quota that the command below finds.",
             command,
         )
     if result.reserves.missed:
@@ -222,7 +222,7 @@ def _advise_on_usage(result: Headroom) -> Iterator[Fix]:
                 requests = f"{resource_label(resource)} requests of {listed(names, MAX_NAMES)}"
                 sentences.append(f"{advice.capitalize()} the {requests}.")
     if sentences:
-        text = " ".join([*sentences, "This command finds the new values."])
+        text = " ".join([*sentences, "The command below finds the new values."])
         yield _to_do(HeadroomConcern.REQUESTS, text, gxsim_command("size", Option("--usage")))
 
 

@@ -41,9 +41,10 @@ def build_load_finding(load: LoadLimits, first: FirstLimit, placed: Placed) -> F
     candidates = [Candidate.from_proposal(propose_for_overload(limit.overloaded[0].cause), placed.case.cluster)]
     if not limit.has_unknown_processes:
         raises = _find_raises(load, first, placed, factor)
-        if len(raises) > MAX_RAISED:
+        if raises:
             candidates = [_refer_to_size(load, situation, factor, raises)]
-        elif raises:
+        # A higher request only helps together with the nodes to which it moves other pods.
+        if 0 < len(raises) <= MAX_RAISED and all(relief.lever is not Lever.CPU_REQUEST for relief in raises):
             candidates.insert(0, _build_candidate(raises))
 
     def describe_gain(_: float, percent: float) -> str:
@@ -82,8 +83,6 @@ def _build_candidate(raises: Sequence[Relief]) -> Candidate:
 def _refer_to_size(load: LoadLimits, situation: str, factor: float, raises: Sequence[Relief]) -> Candidate:
     options = [Option("--load", f"{load.scope.namespace}={factor:g}x".removeprefix("="))]
     options += [Option("--survive", FAILURES[situation])] if situation in FAILURES else []
-    text = (
-        f"Give {len(raises)} workloads more replicas or higher limits; raising only one of them does not help. "
-        "This command finds the amounts, and the nodes that they need"
-    )
+    workloads = listed([str(relief.cause.subject) for relief in raises], 2)
+    text = f"Give {workloads} more capacity. The command below finds the settings and the nodes that this takes"
     return Candidate(text, commands=(gxsim_command("size", *options),))

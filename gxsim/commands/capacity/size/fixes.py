@@ -15,9 +15,9 @@ from gxsim.analysis.capacity.load_relief import SETTINGS
 from gxsim.analysis.capacity.pending_findings import (
     MAX_QUICK_PODS,
     advise_on_moves,
-    build_pending_finding,
     choose_budget,
-    list_plain_nodes,
+    join_steps,
+    list_pending_findings,
     measure_pending_again,
 )
 from gxsim.analysis.capacity.sizing.idle_table import IdlePart
@@ -27,6 +27,8 @@ from gxsim.analysis.edits.edits import list_changes
 from gxsim.analysis.edits.revisions import Revision
 from gxsim.analysis.placement.admission_denials import describe_quota_limits
 from gxsim.analysis.placement.place import place_case
+from gxsim.analysis.remediation.fixes import find_copied_node
+from gxsim.analysis.remediation.remedy import Remedy
 from gxsim.commands.capacity.size.concerns import SizeConcern
 from gxsim.commands.capacity.size.preconditions import advise_on_obstacles, advise_on_prices, list_first_steps
 from gxsim.commands.capacity.size.resilience_table import describe_mix, format_monthly_cost
@@ -135,7 +137,9 @@ def _advise_on_node_failure(result: Sizing, question: SizeQuestion) -> Iterator[
     assert case is not None
     if proposal is None:
         command = gxsim_command("size", Option("--survive", "node"), *result.options)
-        yield Fix(Label.TO_DO, "Add the nodes that this command finds.", (Concern.NODE_FAILURE,), commands=(command,))
+        yield Fix(
+            Label.TO_DO, "Add the nodes that the command below finds.", (Concern.NODE_FAILURE,), commands=(command,)
+        )
         return
 
     def ask(changed: ChangedCluster) -> Reply:
@@ -143,21 +147,27 @@ def _advise_on_node_failure(result: Sizing, question: SizeQuestion) -> Iterator[
         placed = place_case(scale_to_recorded_peak(again))
         return Reply(tables_by_name(measure_pending_again(placed.state, again.profile, changed.findings)))
 
-    finding = build_pending_finding(proposal, result.pending_pods, state, is_for_now=False)
-    moves_pods = not list_plain_nodes(proposal, state)  # Empty nodes harm nobody.
+    steps = [step for step in proposal.steps if step.remedy is not Remedy.CONTROL_PLANE_NODE]
+    if result.control_plane_workloads and 0 < len(steps) < len(proposal.steps):  # These have their own advice.
+        proposal = join_steps(steps, proposal.remains)
+    findings = list_pending_findings(proposal, result.pending_pods, state, is_for_now=False)
+    changes = (change for finding in findings for candidate in finding.candidates for change in candidate.changes)
+    moves_pods = not all(map(find_copied_node, changes))  # Empty nodes harm nobody.
     trial = Question(case, Reply(tables_by_name(result.pending_pods)), ask, checks_cluster=moves_pods)
-    yield from try_fix(trial, [finding], choose_budget(state))
+    yield from try_fix(trial, findings, choose_budget(state))
 
 
 def _advise_on_later_removal(result: Sizing, fixes: Sequence[Fix]) -> list[Fix]:
     """Return how to find the nodes that can go after the tried fix for a node failure, which takes a second search."""
     tried = [fix for fix in fixes if fix.label is Label.FIX and Concern.NODE_FAILURE in fix.subjects]
-    if not tried or result.depends_on_order or not result.idle:
+    if not (tried and result.pending_fix and result.pending_fix.is_complete):
+        return []
+    if result.depends_on_order or not result.idle:
         return []
     if not any(entry["part"] == IdlePart.WITHHELD and entry["nodes"] for entry in result.idle.rows()):
         return []
     options = (Option(change.flag, change.value) for change in tried[0].changes)
-    text = "Make the fix above first. Then run this command, which names the nodes and checks that they can go."
+    text = "Make the fix above first. Then run the command below, which names the nodes and checks that they can go."
     command = gxsim_command("size", *options, *result.options)
     return [Fix(Label.TO_DO, text, (SizeConcern.LATER_REMOVAL,), commands=(command,))]
 

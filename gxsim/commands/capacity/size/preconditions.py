@@ -65,7 +65,7 @@ def advise_on_obstacles(result: Sizing) -> Iterator[Fix]:
     if result.control_plane_workloads:
         yield _to_do(SizeConcern.CONTROL_PLANE, "Add a control-plane node, or let these pods run on workers.")
     if result.has_unusable_spare:
-        text = "Make their pods pass admission. This command gives each cause with its fix."
+        text = "Make their pods pass admission. The command below gives each cause with its fix."
         yield _to_do(SizeConcern.NOT_REPLACED, text, gxsim_command("check"))
     if result.depends_on_order and not result.lacks_n_minus_1:
         yield _to_do(SizeConcern.ORDER, "Give these pods a higher PriorityClass, so that they are scheduled first.")
@@ -107,7 +107,7 @@ def _advise_on_verification(result: Sizing) -> Iterator[Fix]:
     elif verification.added:
         yield _to_do(SizeConcern.VERIFICATION, "Remove that cause before you follow this plan, or choose other nodes.")
     elif verification.names_with(Status.VIOLATED):
-        text = "Meet the target first; other nodes do not help. This command tries fixes."
+        text = "Meet the target first; other nodes do not help. The command below tries fixes."
         yield _to_do(SizeConcern.VERIFICATION, text, gxsim_command("survive"))
     if any(check.doubt is CheckDoubt.UNFOLLOWED_HPAS for check in verification.checks):
         text = Sentence("Add ", Option("--max-replicas"), " to keep capacity for every pod that HPAs can add.")

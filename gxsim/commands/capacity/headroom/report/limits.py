@@ -145,12 +145,11 @@ def summary_grid(result: Headroom, load: LoadLimits) -> Grid:
                 counts.get(situation, "not counted"),
             )
         )
-    size = result.nouns[1].removeprefix("pods of ").replace(" and ", ", ")
     columns = (
         Heading("Situation"),
         Heading("Load that fits", keep_if_constant=True),
         Heading("Limited by", keep_if_constant=True),
-        Heading(f"More pods that fit ({size})", numeric=True, keep_if_constant=True),
+        Heading("More pods that fit", numeric=True, keep_if_constant=True),
     )
     return Grid(name=LOAD.name, title="What fits", columns=columns, rows=tuple(rows), min_rows=len(rows))
 

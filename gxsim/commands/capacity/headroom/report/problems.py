@@ -7,6 +7,7 @@ from gxsim.analysis.base.fix_table import Fix, select_fixes
 from gxsim.analysis.base.verdict import Verdict
 from gxsim.analysis.capacity.capacity_fixes import Concern
 from gxsim.analysis.capacity.load.load_result import N_MINUS_1, NOW, LoadLimits, format_multiple
+from gxsim.analysis.capacity.pending_pods import name_workload
 from gxsim.analysis.placement.memory_pressure import describe_overrun
 from gxsim.analysis.placement.resource_measures import USAGE, VOLUMES
 from gxsim.commands.capacity.headroom.report.headroom import limit_text
@@ -59,10 +60,17 @@ def _list_pending(result: Headroom) -> Iterator[Problem]:
         yield Problem(keys, harm, title_pending(waiting), why, lead)
     elif stranded := result.stranded:
         why, failures = explain_pending(stranded), set(filter(None, result.pending_pods.columns["failure"]))
+        named = {name_workload(stranded.state, pod) for pod in stranded.pods}
+        fixed = result.pending_fix.workloads if result.pending_fix else frozenset()
+        may_get_node = result.may_grow and named.isdisjoint(fixed)
+        why += " An autoscaler may then add a node." if may_get_node else ""
         if others := len(failures) - 1:
-            why += f" The failure of {counted(others, 'other node')} also leaves pods Pending."
+            why += f" The failure of {counted(others, 'other node')} also leaves pods Pending"
+            further = [row["workload"] for row in result.pending_pods.rows() if row["failure"]]
+            further = sorted((name for name in further if name not in named), key=lambda name: name not in fixed)
+            why += f", such as those of {further[0]}." if further else "."
         lead = f"A node failure can leave {counted(len(stranded.pods), 'pod')} Pending"
-        lead += " unless an autoscaler adds a node." if result.may_grow and not result.pending_fix else "."
+        lead += " unless an autoscaler adds a node." if may_get_node else "."
         is_in_counts = not (result.is_about_load or result.may_grow)
         yield Problem((Concern.NODE_FAILURE,), harm, title_pending(stranded), why, "" if is_in_counts else lead)
     if stuck := result.stuck:

@@ -173,6 +173,9 @@ def list_steps(result: Sizing, fixes: Sequence[Fix]) -> Iterator[Problem]:
 
 def _describe_no_fit(result: Sizing) -> Problem:
     keys = (SizeConcern.NO_FIT,)
+    if result.pool_limits:
+        pools = listed(list(dict.fromkeys(result.pool_limits.columns["pool"])), 2)
+        return Problem(keys, Verdict.BLOCKED, f"Pool {pools}: may not grow enough", "No node is added beyond a limit.")
     if result.shortage is None or not result.shortage.reason:
         return Problem(keys, Verdict.BLOCKED, "The cluster: no set of these nodes is enough", describe_no_fit(result))
     return Problem(keys, Verdict.BLOCKED, title_pending(result.shortage), explain_pending(result.shortage))
