@@ -209,8 +209,9 @@ class DemandGrowth:
             return [Note(category=UNKNOWN, subject="growth of CPU and memory", reason=reason, gap=gap)]
         if not lacking:
             return []
-        subject = f"{lacking} of {pods} growing pods ({lacking / pods:.0%}) need no CPU or memory"
-        return [Note(category=ASSUMED, subject=subject, reason="they have no requests; set some", first=True)]
+        subject = f"{lacking} of {pods} growing pods ({lacking / pods:.0%})"
+        reason = "they have no requests, so their growth needs no CPU or memory"
+        return [Note(category=ASSUMED, subject=subject, reason=reason, first=True)]
 
     def _sort_by_size(self, indexes: list[int]) -> list[int]:
         """Sort groups so that large pods come last. In gradual growth too, they must fit among the others."""

@@ -21,11 +21,11 @@ def assumed_caveats(assumption: Assumption | None) -> list[str]:
     return describe_assumed(_format_value(assumption) + subject, assumption.field, assumption.source)
 
 
-def describe_assumed(value: str, field: str, source: str) -> list[str]:
-    """Name an assumed *value*, and the *field* of the Model that sets it. Its free-text *source* is left to ``-v``."""
+def describe_assumed(value: str, field: str, source: str, quantity: str = "load") -> list[str]:
+    """Name the assumed *value* of a *quantity*, and the *field* of the Model that sets it. ``-v`` has its *source*."""
     note = f'The author of the Model noted where {value} comes from: "{source}".'
     sources = [Detail(note)] if source else []
-    return [f"The load is {value}. To correct this, set {field} in your Model file.", *sources]
+    return [f"The {quantity} is {value}. To correct this, set {field} in your Model file.", *sources]
 
 
 def _format_value(assumption: Assumption) -> str:

@@ -75,8 +75,8 @@ def _headline(result: Optimised, goal: Row) -> str:
     if result.goal == PENDING_PODS:
         return f"{now - reached} of {counted(now, 'Pending pod')} would fit{moves}." if now else "No pod is Pending."
     if result.goal == LOAD:
-        gain = f"could be {reached}%{moves}" if reached < now else "no move lowers that"
-        return f"The fullest node is {now}% requested; {gain}."
+        gain = f"That falls to {reached}%{moves}." if reached < now else "No move lowers that."
+        return f"Pods request {now}% of the fullest node. {gain}"
     emptied = [node for node in result.node_loads.rows() if node["is_emptied"]]
     if not emptied:
         return "No node can be emptied."
@@ -111,27 +111,28 @@ def _risks(result: Optimised) -> Iterator[str]:
         yield f"The plan stops early: {result.failure}."
     down = {entry["name"]: entry["without_s"] or inf for entry in result.disrupted.rows() if not entry["fewest_ready"]}
     if down:
-        yield _downtime("Downtime during the moves", down)
+        yield _downtime("During the moves", down)
     if failure := result.worst_loss:
         pending = f"{counted(failure.pending, 'pod')} Pending instead of {failure.before}"
         yield f"Afterwards, a failure of {failure.node} leaves {pending}."
     if result.together:
         yield f"Afterwards, all replicas of {join_names(result.together, 50)} share one node."
     if workloads := sorted({move["workload"] for move in result.planned_moves.rows() if move["loses_files"]}):
-        yield f"emptyDir or hostPath data stays behind: {join_names(workloads, 55)}."
+        yield f"The emptyDir or hostPath data of {join_names(workloads, 55)} stays behind."
     yield from overuse_sentences(result.overuse)
     if result.patches and result.patches.gaps_s:
-        yield _downtime("Downtime during the rollout of the patches", dict(result.patches.gaps_s))
+        yield _downtime("During the rollout of the patches", dict(result.patches.gaps_s))
 
 
-def _downtime(title: str, downtimes_s: Mapping[str, float]) -> str:
-    """Return a sentence that starts with *title*, names the objects that go down, and gives the longest downtime.
+def _downtime(when: str, downtimes_s: Mapping[str, float]) -> str:
+    """Say which objects go down *when*, and give the longest downtime.
 
     *downtimes_s* maps names to seconds, with infinity for a permanent outage.
     """
     longest_s = max(downtimes_s.values())
-    duration = "permanent" if longest_s == inf else f"up to {approximate_duration(longest_s)}"
-    return f"{title}: {join_names(sorted(downtimes_s, key=lambda name: -downtimes_s[name]), 40)} ({duration})."
+    duration = "permanently" if longest_s == inf else f"for up to {approximate_duration(longest_s).lstrip('~')}"
+    names = join_names(sorted(downtimes_s, key=lambda name: -downtimes_s[name]), 40)
+    return f"{when}, {names} {plural(len(downtimes_s), 'goes', 'go')} down {duration}."
 
 
 def _patch_facts(result: Optimised, goal: Row) -> Iterator[str]:
@@ -182,7 +183,7 @@ def _list_assumptions(result: Optimised) -> Iterator[str]:
         yield Sentence(pods, Option("-v"), " says why.")
     if result.has_affinity:
         yield "Pods stay beside those that their affinity requires."
-    if result.has_spread_over_nodes:
+    if result.has_spread_over_nodes and result.goal == NODES:
         yield "An emptied node counts as a topology spread domain until it is deleted."
 
 

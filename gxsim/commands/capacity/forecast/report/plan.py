@@ -12,7 +12,7 @@ from gxsim.commands.capacity.forecast.dates import first_day_of
 from gxsim.commands.capacity.forecast.plan.steps import PLAN, CapacityPlan, Cause, CauseKind, PlanStep, StepKind
 from gxsim.commands.capacity.forecast.timeline import DatedChange, DemandPeak, EventKind
 from gxsim.commands.capacity.forecast.wording.months import format_period
-from gxsim.commands.capacity.forecast.wording.steps import describe_action, name_nodes
+from gxsim.commands.capacity.forecast.wording.steps import describe_action, is_machine_type, name_nodes
 from gxsim.loader.node_pools.node_sets import names_several_nodes
 from gxsim.loader.nodes.prices import format_money
 from gxsim.model.k8s.names import name_in, namespace_in
@@ -78,8 +78,11 @@ def _find_due_day(step: PlanStep, start: date | None) -> int:
 def _tabulate(plan: CapacityPlan, groups: Sequence[Sequence[PlanStep]], start: date | None) -> Grid:
     """Give each of *groups* a row. No screen leaves out a purchase, or the limit of a pool that would hold it back."""
     required = [index for index, (step, *_) in enumerate(groups) if step.nodes or step.kind is StepKind.POOL_LIMIT]
-    build_row = _build_order_row if plan.has_terms else _build_row
-    rows = tuple(build_row(plan, group, start) for group in groups)
+    if plan.has_terms:
+        rows = tuple(_build_order_row(plan, group, start) for group in groups)
+    else:
+        last_of_month = {group[-1].month: group for group in groups if group[-1].nodes}
+        rows = tuple(_build_row(plan, group, start, has_total=group in last_of_month.values()) for group in groups)
     columns = _list_order_headings(plan) if plan.has_terms else _list_headings(plan)
     return Grid(name=PLAN.name, title="Plan", columns=columns, rows=rows, min_rows=max(required, default=-1) + 1)
 
@@ -208,17 +211,24 @@ def _list_headings(plan: CapacityPlan) -> tuple[Heading, ...]:
     )
 
 
-def _build_row(plan: CapacityPlan, steps: Sequence[PlanStep], start: date | None) -> tuple[Cell, ...]:
-    """Build the row of like *steps*. Demand and totals are those of the last."""
+def _build_row(
+    plan: CapacityPlan, steps: Sequence[PlanStep], start: date | None, *, has_total: bool
+) -> tuple[Cell, ...]:
+    """Build the row of like *steps*, with the demand of the last. Of the rows of one month, one *has_total*."""
     last, total = steps[-1], ""
-    if last.nodes and plan.cost_today is not None:
-        total = format_money(plan.bill_in(last.month), plan.currency)
-    elif last.nodes and plan.budget.monthly_cost is None:
-        total = str(plan.count_nodes(last.month))
+    if plan.cost_today is not None:
+        total = format_money(plan.bill_in(last.month), plan.currency) if has_total else ""
+    elif plan.budget.monthly_cost is None:
+        total = str(plan.count_nodes(last.month)) if has_total else ""
     elif last.nodes:
         total = _format_sum([step.monthly_cost for step in steps], last.currency)
     when = _format_when(plan, steps, start)
-    return row(when, format_demand(plan.demand_of(last)), describe_steps(steps), _explain(steps), total)
+    action = describe_steps(steps, with_shape=is_machine_type(last.shape) or _has_several_shapes(plan, last.subject))
+    return row(when, format_demand(plan.demand_of(last)), action, _explain(steps), total)
+
+
+def _has_several_shapes(plan: CapacityPlan, pool: str) -> bool:
+    return len({step.shape for step in plan.steps if step.nodes and step.subject == pool}) > 1
 
 
 def _list_order_headings(plan: CapacityPlan) -> tuple[Heading, ...]:

@@ -230,6 +230,8 @@ def _explain_gap(step: PlanStep, gap: PodGap, plan: CapacityPlan, start: date | 
     if cause.resource == "cpu":
         request, free = f"{human_cpu(gap.request)} CPU", human_cpu(gap.max_free)
     lack = f"no node has more than {free} free" if gap.max_free < gap.request else "no eligible node has that much free"
+    if not gap.max_free:
+        lack = "no node has any free"
     failure = f"{FAILURES[cause.failure]}, " if cause.failure else ""
     return f"{when[0].upper()}{when[1:]}, a pod of {cause.workload} needs {request}, but {failure}{lack}."
 

@@ -96,7 +96,8 @@ def _describe_shortage(step: PlanStep) -> str:
 def _describe_obstacle(cause: Cause) -> str:
     if cause.gap and cause.gap.request > cause.gap.max_free:
         request, free = (_format_amount(amount, cause.resource) for amount in cause.gap)
-        return f". It requests {request}, and no node has more than {free} free"
+        lack = f"no node has more than {free} free" if cause.gap.max_free else "no node has any free"
+        return f". It requests {request}, and {lack}"
     if cause.violation:
         return f", because of {constraint_label(cause.violation)}"
     return f". The nodes that it may use lack {resource_label(cause.resource)}" if cause.resource else ""

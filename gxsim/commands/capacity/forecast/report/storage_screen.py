@@ -212,8 +212,8 @@ def _list_assumptions(result: StorageForecast, filling: list[int]) -> Iterator[s
             "If it is on another disk, this date does not apply."
         )
     if growth := result.assumed_growth:
-        value = f"growth of {format_byte_range(*growth.per_day_bytes)} a day for {growth.name}"
-        yield from describe_assumed(value, growth.field, growth.source)
+        value = f"{format_byte_range(*growth.per_day_bytes)} a day for {growth.name}"
+        yield from describe_assumed(value, growth.field, growth.source, "growth")
     if filling and (assumptions := result.assumes.get(filling[0])):
         subject = "The first date" if result.is_storage_first else "The storage forecast"
         yield Detail(f"{subject} assumes {', '.join(assumptions)}.")

@@ -30,10 +30,14 @@ def name_storage(disk: StorageRow) -> str:
     return f"{STORAGE_NOUNS[disk.kind]} {disk.name}"
 
 
+def is_machine_type(shape: str) -> bool:
+    """Return True for a *shape* such as "m6i.xlarge", and False for one such as "16 CPU/64Gi"."""
+    return shape.isascii() and " " not in shape
+
+
 def name_nodes(count: int, shape: str) -> str:
     """Name *count* nodes of a *shape*, as in "2 m6i.xlarge" or "1 node (16 CPU/64Gi)"."""
-    is_machine_type = shape.isascii() and " " not in shape
-    return f"{count} {shape}" if is_machine_type else f"{counted(count, 'node')} ({shape})"
+    return f"{count} {shape}" if is_machine_type(shape) else f"{counted(count, 'node')} ({shape})"
 
 
 def name_action(step: PlanStep) -> str:
