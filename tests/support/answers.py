@@ -89,6 +89,12 @@ def advice(result, label=None):
     return [fix.text for block in outline(result).blocks for fix in block.fixes if label in (None, fix.label)]
 
 
+def next_words(result):
+    """Return the words after the program in the next command of a result or an Answer; none if it suggests none."""
+    step = (result if isinstance(result, Answer) else render(result)).foot.next_step
+    return list(step.command.words[1:]) if step else []
+
+
 def foot_of(text):
     """Return the unwrapped text under each label of the foot of terminal output."""
     labelled = re.findall(rf"^({'|'.join(FOOT_LABELS)}): +(.*(?:\n {{13}}.*)*)", text, re.MULTILINE)

@@ -79,9 +79,7 @@ def test_the_rest_is_named_in_production_and_counted_elsewhere():
         ('security: 1 error and 1 warning, such as "is cluster-admin"', "backup and agent"),
     ]
     assert shown.summarise_rest().min_rows == 2
-    assert shown.point_to_rest()[0].endswith(
-        "2 in platform tools (ops) and 1 outside production (qa), with errors in db."
-    )
+    assert shown.point_to_rest()[0].endswith("2 in ops and 1 in qa, with errors in db.")
 
 
 def test_a_control_plane_in_one_zone_is_always_shown_and_a_shared_trigger_heads_the_table():

@@ -13,6 +13,7 @@ from gxsim.analysis.outage.impact import HOST, Impact
 from gxsim.analysis.outage.impact_classes import ImpactClass, get_classifier
 from gxsim.analysis.runs.runner import SimulationStart
 from gxsim.analysis.targets.assessment import Assessment
+from gxsim.analysis.targets.event_risks import EventRecords
 from gxsim.analysis.targets.importance import ORDINARY
 from gxsim.analysis.targets.judge import Judge, Status
 from gxsim.analysis.targets.mechanisms import MechanismFinder
@@ -31,7 +32,7 @@ from gxsim.report.failures.impact_rows import describe_row
 from gxsim.report.failures.risks import name_subject
 from gxsim.simulation.dependencies.error_series import ErrorSegment, ErrorSeries
 from tests.support import builders as b
-from tests.support.answers import assert_fits_screen, fix_of, risks, screen, unwrapped
+from tests.support.answers import assert_fits_screen, fix_of, foot_of, next_words, risks, screen, unwrapped
 from tests.support.cases.importance import DOMAIN, NAMES, app, company, many_tools, snapshot_of
 from tests.support.risks import KEY, TOOL, risk
 
@@ -133,7 +134,8 @@ def test_only_a_certain_outage_reads_down(judge, effect, harm):
 
 def event_risks(judge, *impacts):
     mechanisms = MechanismFinder(judge)
-    return EventRisks(impacts, assess(judge, *impacts), lambda item: describe_row(item, "", mechanisms.of_impact(item)))
+    records = EventRecords(impacts, assess(judge, *impacts))
+    return EventRisks(records, lambda item: describe_row(item, "", mechanisms.of_impact(item)))
 
 
 @pytest.mark.parametrize(
@@ -222,7 +224,8 @@ def test_survive_has_one_subject_and_keeps_the_order_of_its_tables():
     assert names(answer)[:2] == ["orders", "blog"]
     assert answer.headline.startswith("Losing ip-2 takes down shop/orders for ~50s, and may take down www.example.com.")
     first = answer.risks[0]
-    assert (first.breaks.startswith("Possibly www.example.com"), first.place) == (True, "Helm release orders")
+    assert re.match(r"www\.example\.com.* may fail too", first.breaks)
+    assert ("Where", "Helm release orders") in first.block.list_entries()
     assert DOMAIN not in screen(answer)
     causes = result.tables["root_causes"].columns
     assert (causes["object"][0], causes["importance"][0]) == ("monitoring/grafana", 5)
@@ -255,10 +258,8 @@ def test_tools_and_staging_are_only_counted():
     text = screen(survive(company(tools=many_tools(12)), advise=False))
     assert_fits_screen(text)
     assert re.findall(r"^\d\. (\S+):", text, re.MULTILINE) == ["shop/orders", "marketing/blog"]
-    assert re.search(
-        r"Not shown: 1\d risks in platform tools \(monitoring.*outside production \(shop-staging\)", unwrapped(text)
-    )
-    assert "Next: gxsim lose ip-2" in text
+    assert re.search(r"including 1\d in platform tools \(monitoring.* in shop-staging", unwrapped(text))
+    assert "gxsim lose ip-2" in foot_of(text)["Next"]
 
 
 @pytest.mark.slow
@@ -287,7 +288,7 @@ def test_check_names_what_sets_the_verdict_and_traces_nodes_to_applications():
     assert names(answer)[:3] == ["api", "orders", "blog"]
     assert not any(name.startswith("ip-") for name in names(answer))
     assert NAMES[0] in checked.findings.columns["object"]
-    assert answer.next_command == ["drain", "ip-1"]  # the PDB of api blocks it
+    assert next_words(answer) == ["drain", "ip-1"]  # the PDB of api blocks it
     importance = dict(zip(checked.findings.columns["object"], checked.findings.columns["importance"], strict=True))
     assert (importance["shop/orders"], importance["shop-staging/cache"]) == (3, 6)
 

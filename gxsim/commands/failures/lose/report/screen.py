@@ -441,7 +441,9 @@ def _connection_facts(result: LossAnswer) -> Iterator[str]:
     names = sorted(shares, key=shares.__getitem__, reverse=True)
     failures = result.node_losses.rows()
     delays_s = [node["noticed_s"] - node["lost_s"] for node in failures if node["noticed_s"] is not None]
-    when = f"Until detection ({approximate_duration(max(delays_s))})" if delays_s else "During the failure"
+    when = (
+        f"Until the failure is detected ({approximate_duration(max(delays_s))})" if delays_s else "During the failure"
+    )
     bound = "up to " if len(set(shares.values())) > 1 else ""
     yield f"{when}, {bound}{shares[names[0]]:.0%} of connections to {listed([*map(name_in, names)], 2)} fail."
 
@@ -507,10 +509,15 @@ def _grid(name: str, title: str, titles: Sequence[str], rows: Iterable[Sequence[
 
 def _detail_grids(result: LossAnswer) -> list[Grid]:
     return [
-        _grid("services", "Fewer ready pods", ("Service or workload", "Before", "Minimum"), _reduced_rows(result)),
+        _grid(
+            "services",
+            "Fewer ready pods",
+            ("Service or workload", "Ready before", "Fewest ready"),
+            _reduced_rows(result),
+        ),
         *moves_grids(_list_moves(result), "pods"),
         _grid("volumes", "Data on the failed nodes", ("Owner", "Storage", "Effect"), _data_rows(result)),
-        _grid("timeline", "Timeline", ("After", "Event"), _timeline_rows(result)),
+        _grid("timeline", "Timeline", ("Time since the failure", "Event"), _timeline_rows(result)),
         _grid("jobs", "Jobs", ("Job", "Effect"), _job_rows(result), _job_legend(result)),
         _grid(
             "returns",
@@ -547,7 +554,7 @@ def _describe_new_places(result: LossAnswer) -> Iterator[Detail]:
         counts[move["new"]] += move["pods"]
     places = [f"{pods} on {node}" for node, pods in counts.most_common()]
     if places:
-        yield Detail(f"Moved pods: {listed(places, MAX_NAMED_PLACES)}.")
+        yield Detail(f"Rescheduled pods: {listed(places, MAX_NAMED_PLACES)}.")
 
 
 def _reduced_rows(result: LossAnswer) -> list[tuple[str, ...]]:

@@ -10,6 +10,7 @@ from gxsim.analysis.base.fix_table import Fix, Label, list_fixes
 from gxsim.analysis.base.verdict import Verdict
 from gxsim.analysis.outage.damage import (
     AREAS,
+    DECLARED_DOMAINS,
     ONE_NODE,
     REGIONS,
     SPOT_POOLS,
@@ -287,9 +288,8 @@ def _single_points(count: int) -> str:
 def _unsafe_areas(result: Survival) -> list[str]:
     """Count the zones and regions that are single points of failure, as phrases such as "1 of 3 zones"."""
     counts = {kind: len(result.single_points(kind)) for kind in AREAS}
-    return [
-        _count_share(count, result.possible[kind], area_noun(result, kind)) for kind, count in counts.items() if count
-    ]
+    nouns = {kind: area_noun(result, kind) for kind in AREAS} | {DECLARED_DOMAINS: "declared failure domain"}
+    return [_count_share(count, result.possible[kind], nouns[kind]) for kind, count in counts.items() if count]
 
 
 def _count_share(count: int, total: int, noun: str) -> str:

@@ -64,7 +64,7 @@ def test_erased_data_gets_a_block_and_a_warning_before_the_drain_is_unblocked(tm
     answer = render(gxsim.drain(path, ["n1", "n2"], timeout_s="2m", advise=False))
     assert outcomes(answer)[:2] == [("web", "blocks the drain"), ("db", "data loss")]
     assert "Back up" in fix_of(answer.risks[1])
-    assert "Before you unblock the drain, apply the fix for db." in screen(answer)
+    assert "Once unblocked, the drain does lasting harm to db, so fix that first." in screen(answer)
 
 
 @pytest.mark.slow
@@ -160,7 +160,7 @@ def test_the_fix_of_an_outage_precedes_unblocking_the_drain(tmp_path):
     database_node = next(pod["node"] for pod in gxsim.place(path).pods().rows() if pod["workload"] == "default/db")
     answer = render(gxsim.drain(path, database_node, timeout_s="2m"))
     assert outcomes(answer)[:2] == [("web", "blocks the drain"), ("db", "down until uncordon")]
-    assert "Before you unblock the drain, apply the fix for db." in answer.facts
+    assert "Once unblocked, the drain does lasting harm to db, so fix that first." in answer.foot.checked
 
 
 @pytest.mark.slow

@@ -12,7 +12,6 @@ from gxsim.analysis.base.verdict import Verdict
 from gxsim.analysis.remediation.remedy import Remedy
 from gxsim.cli import app
 from gxsim.commands.report.render import render
-from gxsim.report.common.answer import Detail, Essential
 from gxsim.report.common.risk_list import MAX_BLOCKS
 from gxsim.simulation.reasons import ReasonCode
 from tests.support import builders
@@ -21,6 +20,7 @@ from tests.support.answers import (
     assert_fits_screen,
     assert_transcript,
     fix_of,
+    foot_of,
     grid_rows,
     options_of,
     outcomes,
@@ -73,7 +73,7 @@ def test_dependants_follow_their_root_cause(tmp_path):
 
 def test_inferred_dependants_may_go_down(tmp_path):
     files = dependencies.shop(tmp_path, env=[{"name": "DB_HOST", "value": "db"}])
-    assert risks(gxsim.lose(files, "b", advise=False))[0].breaks.startswith("Possibly web")
+    assert risks(gxsim.lose(files, "b", advise=False))[0].breaks.startswith("web may fail too")
 
 
 @pytest.mark.slow
@@ -92,13 +92,13 @@ def test_a_lost_quorum_leads_the_risks(write):
     [reason] = answer.risks[0].mechanism.reasons
     assert [reason.details[name] for name in ("count", "members", "needed", "left")] == [2, 3, 2, 1]
     assert "shop/db" in answer.headline
-    assert not any("Still working" in fact for fact in answer.facts)
+    assert not any("keeps its quorum" in fact for fact in answer.foot.checked)
 
 
 def test_a_quorum_that_loses_a_member_and_holds_is_named(write):
     cluster = write(NODES + store([0, 1, 1], volumes="local", image="quay.io/coreos/etcd:v3.5.9"))
-    assert "Still working: db (2 of 3 members up) keeps its quorum." in render(gxsim.lose(cluster, "node-0")).facts
-    assert not any("Still working" in fact for fact in render(gxsim.lose(cluster, "node-2")).facts)
+    assert "db (2 of 3 members up) keeps its quorum." in render(gxsim.lose(cluster, "node-0")).foot.checked
+    assert not any("keeps its quorum" in fact for fact in render(gxsim.lose(cluster, "node-2")).foot.checked)
 
 
 def test_pods_that_are_not_replaced_are_degraded_and_get_a_fix(write):
@@ -110,8 +110,8 @@ def test_pods_that_are_not_replaced_are_degraded_and_get_a_fix(write):
     assert options_of(answer.risks[0]) == ["node=node-0"]
 
 
-@pytest.mark.parametrize(("namespace", "prominence"), [("shop", Essential), ("staging", Detail)])
-def test_the_node_for_pending_pods_without_a_block_is_shown_only_for_production(namespace, prominence):
+@pytest.mark.parametrize(("namespace", "is_shown"), [("shop", True), ("staging", False)])
+def test_the_node_for_pending_pods_without_a_block_is_shown_only_for_production(namespace, is_shown):
     objects, needs = [builders.node("a", cpu="8"), builders.node("b", cpu="2")], []
     objects += builders.running(builders.deployment(f"{namespace}/api", cpu="1500m"), "ab")
     for number in range(MAX_BLOCKS):  # Outages that break different callers do not share a block.
@@ -122,12 +122,12 @@ def test_the_node_for_pending_pods_without_a_block_is_shown_only_for_production(
             {"from": f"shop/Deployment/{caller}", "to": f"Service/{backend}", "kind": "answer", "source": "chosen"}
         )
     result = gxsim.lose([*builders.snapshot(*objects), builders.document("Model", needs=needs)], "a", advise=False)
-    assert [type(fix.text) for fix in render(result).fixes] == [prominence]
+    assert any("Pending" in block.title for block in render(result).blocks) == is_shown
 
 
 def test_a_workload_that_cannot_restart_points_to_check(tmp_path):
     answer = render(gxsim.lose(members(tmp_path, level="baseline"), "c"))
-    assert any("gxsim check" in fact for fact in answer.facts)
+    assert any("gxsim check" in fact for fact in answer.foot.checked)
 
 
 @pytest.mark.slow
@@ -161,7 +161,7 @@ def test_the_next_command_repeats_the_selector_and_the_changes(write, monkeypatc
     write(NODES + deployment("cart", [1, 2]))
     question = "lose -l topology.kubernetes.io/zone=b -f cluster.yaml --add-node like=node-0"
     output = CliRunner().invoke(app, question.split(), env={"COLUMNS": "200"}).stdout
-    (suggested,) = (shlex.split(line)[2:] for line in output.splitlines() if line.startswith("Next: "))
+    suggested = shlex.split(output.splitlines()[-1])[1:]
     assert set(question.split()) <= set(suggested)
     assert CliRunner().invoke(app, suggested, catch_exceptions=False).exit_code == 1
     assert list(tmp_path.glob("fixes/patches/*.yaml"))
@@ -179,14 +179,14 @@ def test_a_namespace_without_an_outage_counts_the_others(tmp_path):
         objects += [*builders.running(builders.deployment(name), on=host), builders.service(name)]
     path = builders.write_list(tmp_path / "cluster.json", builders.snapshot(*objects))
     answer = render(gxsim.lose(path, "a", namespace="blog"))
-    assert (answer.verdict, answer.facts[0]) == (Verdict.OK, "At least 1 Service in other namespaces goes down.")
+    assert (answer.verdict, answer.foot.checked[0]) == (Verdict.OK, "At least 1 Service in other namespaces goes down.")
 
 
 def test_the_next_command_keeps_an_assumed_fix_and_the_caveat_explains_it(write):
     arguments = ["lose", "node-1", "-f", str(write(NODES + store([1]))), "--with", "replica=shop/db"]
     output = CliRunner().invoke(app, [*arguments, "-v"]).stdout
-    assert "--with replica=shop/db" in output.partition("Next: gxsim survive")[2].partition("Assumed:")[0]
-    assert "Assumed: StatefulSet shop/db (--with" in output
+    assert "--with replica=shop/db" in foot_of(output)["Next"]
+    assert "StatefulSet shop/db" in foot_of(output)["Assumed"]
 
 
 @pytest.mark.slow
@@ -220,7 +220,7 @@ def test_a_failover_that_no_service_follows_is_said_not_to_help():
     cluster = gxsim.cluster("gx").set("model:stores[Patroni].inForce", True)
     result = cluster.set("model:stores[independent].inForce", False).lose("srv1089618", advise=False)
     answer = render(result.answer)
-    facts, names = answer.facts, [name for name, _ in outcomes(answer)]
+    facts, names = answer.foot.checked, [name for name, _ in outcomes(answer)]
     assert names.count("cluster DNS") == 1
     assert "That does not help postgres-primary, since no selector follows the new leader." in facts
     assert any("redis-0 loses all data" in fact for fact in facts)
@@ -232,6 +232,5 @@ def test_verbose_output_adds_no_second_fix_to_a_block(tmp_path, command):
     web = builders.running(builders.deployment("shop/web", 1, cpu="100m"), ["a"])
     path = builders.write_yaml(tmp_path / "c.yaml", builders.snapshot(*nodes, *web, builders.service("shop/web")))
     result = command(path, "a")
-    plain, verbose = render(result), render(result, with_advice=True)
     assert any(result.advice["advice"].columns["change"])
-    assert [fix_of(risk) for risk in verbose.risks] == [fix_of(risk) for risk in plain.risks] != []
+    assert screen(result, verbose=True).count("Fix:") == screen(result).count("Fix:") == 1

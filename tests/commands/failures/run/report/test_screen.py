@@ -52,7 +52,7 @@ def test_transcript_of_a_harmless_failure(tmp_path, request):
 def test_the_verdict_rates_the_impact_and_not_the_expectations(tmp_path, node, expectation, verdict, passed):
     answer = render(with_expectations(run_of(tmp_path, *served("cart", node)), expectation))
     assert (answer.verdict, answer.document()["passed"]) == (verdict, passed)
-    assert (expectation in answer.facts[-1]) != passed
+    assert (expectation in " ".join(answer.foot.checked)) != passed
 
 
 def test_the_question_does_not_change_the_answer(tmp_path):
@@ -63,7 +63,7 @@ def test_the_question_does_not_change_the_answer(tmp_path):
 
 def test_expectations_name_the_services_that_they_cannot_measure(tmp_path):
     result = run_of(tmp_path, *served("web", "c"), served("ghost", "c")[1])
-    assert "default/ghost" in render(with_expectations(result, "unavailable(default/*) < 1h")).caveats[0]
+    assert "default/ghost" in render(with_expectations(result, "unavailable(default/*) < 1h")).foot.not_checked[0]
 
 
 @pytest.mark.slow

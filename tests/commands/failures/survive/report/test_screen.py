@@ -11,7 +11,7 @@ from gxsim.cli.common.view import View
 from gxsim.commands.report.render import render
 from gxsim.report.terminal import VERBOSE_LINES
 from gxsim.report.text.name_lists import use_name_lists
-from tests.support.answers import assert_fits_screen, assert_transcript, fix_of, grid_rows, screen
+from tests.support.answers import assert_fits_screen, assert_transcript, fix_of, grid_rows, next_words, screen
 from tests.support.builders import write_text
 from tests.support.cases.real_clusters import REAL_CLUSTERS, load_real_cluster
 from tests.support.cases.remediation import ZONE, node, pinned_app, store, written
@@ -75,7 +75,7 @@ def test_an_unsafe_zone_is_shown_if_no_node_is(tmp_path):
     answer = render(gxsim.survive(written(tmp_path, [*nodes, *web], nodes=""), score=False))
     [risk] = answer.risks
     assert (answer.verdict, risk.outcome) == (Verdict.WARNING, "down until repair if zone x fails")
-    assert answer.next_command == ["lose", "zone/x"]
+    assert next_words(answer) == ["lose", "zone/x"]
 
 
 @pytest.mark.slow_variations
@@ -87,16 +87,16 @@ def test_a_service_that_is_down_now_is_an_outage_unless_it_selects_no_pods(tmp_p
     assert answer.status_word == status
     assert "default/db" in screen(answer)
     assert ("Why:    Its pods are Pending." in screen(answer)) == (status == "OUTAGE")
-    assert (answer.next_command == ["check"]) == (status == "OUTAGE")
+    assert (next_words(answer) == ["check"]) == (status == "OUTAGE")
 
 
 @pytest.mark.slow
 def test_screened_failures_have_unknown_counts_and_a_caveat(tmp_path):
     objects = [*pinned_app("db", on="a"), *pinned_app("cache", on="b")]
     answer = render(gxsim.survive(written(tmp_path, objects), sizes=1, most=1, score=False))
-    assert [row["Stay down"] for row in node_rows(answer)] == ["1", "unknown"]
+    assert [row["Down until repair"] for row in node_rows(answer)] == ["1", "unknown"]
     assert [risk.harm for risk in answer.risks] == ["down until repair", "down"]
-    assert "1 of 3" in answer.caveats[0]
+    assert "1 of 3" in answer.foot.not_checked[0]
 
 
 @pytest.mark.slow
@@ -116,23 +116,23 @@ def test_a_quorum_outranks_more_services_and_leads(tmp_path):
     path = write_text(tmp_path / "cluster.yaml", NODES + etcd + pinned)
     answer = render(gxsim.survive(path, sizes=1, score=False))
     assert [row["Node"] for row in node_rows(answer)][:2] == ["node-1", "node-2"]
-    assert (answer.next_command, "quorum" in answer.risks[0].why) == (["lose", "node-1"], True)
+    assert (next_words(answer), "quorum" in answer.risks[0].why) == (["lose", "node-1"], True)
 
 
 @pytest.mark.slow
 def test_a_workload_without_a_service_counts_as_an_outage(tmp_path):
     objects = [pinned_app("worker", on="a")[0], *pinned_app("db", on="b"), pinned_app("cron", on="b")[0]]
     answer = render(gxsim.survive(written(tmp_path, objects), sizes=1, score=False))
-    counts = [(row["Node"], row["Outages"], row["Stay down"]) for row in node_rows(answer)]
+    counts = [(row["Node"], row["Outages"], row["Down until repair"]) for row in node_rows(answer)]
     assert counts == [("b", "2 (1 Service)", "2"), ("a", "1", "1")]
 
 
 @pytest.mark.slow
 def test_pairs_are_counted_as_additional_and_a_leftover_service_is_no_application(tmp_path):
     path = written(tmp_path, [*pinned_app("db", on="a"), *pinned_app("web", replicas=2), *pinned_app("leftover")[1:]])
-    facts = " ".join(render(gxsim.survive(path, score=False)).facts)
+    facts = " ".join(render(gxsim.survive(path, score=False)).foot.checked)
     assert "additional outages" in facts
-    assert "1 other application has no outage" in facts
+    assert "1 of 2 applications has no outage" in facts
 
 
 @pytest.mark.slow

@@ -11,5 +11,5 @@ def test_the_few_unharmed_applications_of_a_namespace_are_named(tmp_path):
     for key, nodes in (("shop/web", "abc"), ("shop/cart", "a")):
         objects += [*builders.running(deployment(key), on=nodes), service(key)]
     cluster = builders.write_list(tmp_path / "cluster.json", builders.snapshot(*objects))
-    assert "1 other application (web) has no" in " ".join(render(gxsim.survive(cluster, namespace="shop")).facts)
-    assert "1 other application has no" in " ".join(render(gxsim.survive(cluster)).facts)
+    assert "1 of 2 applications (web) has no" in " ".join(render(gxsim.survive(cluster, namespace="shop")).foot.checked)
+    assert "1 of 2 applications has no" in " ".join(render(gxsim.survive(cluster)).foot.checked)
