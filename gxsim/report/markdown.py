@@ -3,7 +3,7 @@
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
 
-from gxsim.report.common.answer import Answer, FixLine
+from gxsim.report.common.answer import Answer
 from gxsim.report.common.block import Block, Foot
 from gxsim.report.common.caveats import detail_grids
 from gxsim.report.common.changed import describe_changes
@@ -81,8 +81,3 @@ def _table(grid: Grid, max_rows: int) -> str:
 def changes_markdown(answer: Answer) -> list[str]:
     """Return a paragraph on the changes that were made to the cluster, if there are any."""
     return foot_markdown(Foot(), describe_changes(answer.changes))
-
-
-def fix_markdown(fix: FixLine) -> str:
-    """Return the sentence of *fix*, with its label."""
-    return f"**Fix:** {escape_markdown(fix.text)}"

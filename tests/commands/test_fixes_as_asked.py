@@ -13,7 +13,7 @@ from gxsim.analysis.runs.runner import SimulationStart
 from gxsim.commands.changes.check.report.screen import SHARED_NODES
 from gxsim.commands.report.render import render
 from tests.support import builders as k8s
-from tests.support.answers import risks
+from tests.support.answers import fixes, risks
 
 CAPACITY_TYPE = "eks.amazonaws.com/capacityType"
 SPOT = f"{CAPACITY_TYPE}=SPOT"
@@ -83,8 +83,8 @@ def test_survive_shows_a_spot_outage_of_production(namespace, names):
     result = gxsim.survive([*MIXED, *app(3, "shop/api"), *on_spot], sizes=1, score=False)
     answer = render(result)
     assert [impact.name for impact in result.spot_outages] == names
-    assert any("Spot reclaim" in fact for fact in answer.facts) == bool(names)
-    assert any("only Spot nodes" in fix.text for fix in answer.fixes)
+    assert any("Spot reclaim" in fact for fact in answer.foot.sentences) == bool(names)
+    assert "only Spot nodes" in fixes(answer)
 
 
 def spread(key):
@@ -130,7 +130,7 @@ def test_single_replicas_do_not_use_up_the_searches_of_a_rollout(monkeypatch):
 @pytest.mark.parametrize(("replicas", "is_shared"), [(4, False), (7, True)])
 def test_check_says_that_two_fixes_may_share_nodes(replicas, is_shared):
     answer = render(gxsim.check([k8s.node("a", cpu="6"), k8s.node("b"), *app(replicas, cpu="2")]))
-    assert (SHARED_NODES in answer.facts) == is_shared
+    assert (SHARED_NODES in answer.foot.sentences) == is_shared
 
 
 def test_a_replica_that_would_run_out_of_memory_gets_a_node():

@@ -15,7 +15,7 @@ from gxsim.analysis.placement.increments import Tenant
 from gxsim.cli import app
 from gxsim.commands.capacity.headroom.shapes import parse_candidate_node
 from gxsim.commands.report.render import REPORTERS, render
-from gxsim.report.common.caveats import ranked_caveats
+from tests.support.answers import caveats
 from tests.support.cases.remediation import SCALER, running
 from tests.support.cases.remediation import deployment as manifest_of
 from tests.support.cases.remediation import write as write_items
@@ -147,7 +147,7 @@ def test_manifests_get_their_first_nodes(cluster):
 @pytest.mark.slow
 def test_the_removal_of_the_only_server_is_said(cluster):
     answer = cluster(CLUSTER + SERVER).remove("node-3").lose("node-0", advise=False)
-    (caveat,) = (text for text in ranked_caveats(render(answer.answer)) if "node-3" in text)
+    (caveat,) = (text for text in caveats(render(answer.answer)) if "node-3" in text)
     assert caveat in answer._repr_html_()
 
 

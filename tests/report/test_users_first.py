@@ -45,7 +45,7 @@ def test_a_lockout_leads_the_headline_the_risks_and_the_chart(shop):
 def test_health_checks_are_no_fix_if_all_requests_fail_anyway(shop):
     answer = render(gxsim.lose(shop, "a", advise=False))
     assert answer.headline == "Losing a stops all requests until repair."
-    assert not any("DNS" in fix.text for fix in answer.fixes)
+    assert not any("DNS" in fix.text for fix in answer.risks[0].fixes)
 
 
 def test_users_who_cannot_cross_a_partition_lead_the_risks_of_a_run(shop, tmp_path):

@@ -4,6 +4,7 @@ import re
 
 from gxsim.commands.report.render import render
 from gxsim.report.common.answer import Answer
+from gxsim.report.common.caveats import describe_input
 from gxsim.report.common.gaps import explain_gaps
 from gxsim.report.common.outline import build_outline
 from gxsim.report.common.risk import split_risks
@@ -43,9 +44,8 @@ def outcomes(result):
 
 
 def fixes(result):
-    """Return the text of all fixes: those of the risks, and those below them."""
-    answer = result if isinstance(result, Answer) else render(result)
-    return " ".join(dict.fromkeys([*advice(answer), *(fix.text for fix in answer.fixes)])).strip()
+    """Return the text of the fixes in all blocks."""
+    return " ".join(dict.fromkeys(advice(result)))
 
 
 def fix_of(risk):
@@ -89,6 +89,12 @@ def advice(result, label=None):
     return [fix.text for block in outline(result).blocks for fix in block.fixes if label in (None, fix.label)]
 
 
+def caveats(result):
+    """Return what a result or an Answer has not checked, and then what it assumes."""
+    foot = describe_input(result if isinstance(result, Answer) else render(result))
+    return [*foot.not_checked, *foot.assumed]
+
+
 def next_words(result):
     """Return the words after the program in the next command of a result or an Answer; none if it suggests none."""
     step = (result if isinstance(result, Answer) else render(result)).foot.next_step
@@ -101,14 +107,14 @@ def foot_of(text):
     return {label: unwrapped(sentences) for label, sentences in labelled}
 
 
-def assert_fits_screen(text, extra_closing_lines=0):
+def assert_fits_screen(text):
     lines = text.splitlines()
     assert len(lines) <= SCREEN_LINES, text
     assert max(map(len, lines)) <= DEFAULT_WIDTH, text
     assert_brief_closing(text)
 
 
-def assert_brief_closing(text, extra_lines=0):
+def assert_brief_closing(text):
     """Check that the labels of the foot are in their order."""
     assert list(foot_of(text)) == [label for label in FOOT_LABELS if label in foot_of(text)], text
 

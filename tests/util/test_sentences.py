@@ -2,16 +2,22 @@
 
 import pickle
 
+import pytest
+
 from gxsim.report.common.answer import Detail
 from gxsim.util.sentences import (
+    Aside,
     NodeName,
     Option,
     Sentence,
+    as_sentence,
     format_sentence,
     gxsim_command,
     join_sentences,
     map_parts,
     parse_command,
+    with_remark,
+    without_asides,
     without_full_stop,
 )
 
@@ -40,3 +46,28 @@ def test_a_detail_stays_one_when_its_parts_change():
 def test_words_become_arguments_switches_and_options():
     command = parse_command(["drain", "a", "--all", "--runs", "24", "-v"])
     assert command == gxsim_command("drain", "a", Option("--all"), RUNS, Option("-v"))
+
+
+@pytest.mark.parametrize(
+    ("clause", "sentence"),
+    [
+        ("it is full", "It is full."),
+        ("shop/db is full.", "shop/db is full."),
+        ("etcd is full", "etcd is full."),
+        ("cart is full", "cart is full."),
+        ("did you mean web?", "Did you mean web?"),
+        ("", ""),
+    ],
+)
+def test_a_clause_becomes_a_sentence_and_names_keep_their_case(clause, sentence):
+    assert as_sentence(clause, ["cart"]) == sentence
+
+
+def test_a_remark_precedes_the_full_stop_and_keeps_the_parts():
+    assert with_remark(Sentence("Use ", RUNS, "."), "slow").parts[1] == RUNS
+    assert [with_remark(text, "slow") for text in ("It runs.", "runs")] == ["It runs (slow).", "runs (slow)"]
+
+
+def test_an_aside_is_dropped_with_its_space():
+    text = join_sentences(["Move it.", Aside("Keep its size."), "Then wait."])
+    assert (text, without_asides(text)) == ("Move it. Keep its size. Then wait.", "Move it. Then wait.")

@@ -1,7 +1,7 @@
-"""Caveats, fixes and JSON output that all reports share. Start with ``answer``, which every command builds.
+"""Blocks, the foot and JSON output that all reports share. Start with ``answer``, which every command builds.
 
 This package decides:
 
 - Which risks get a block, and which are only named or counted? ``RiskList`` in ``risk_list``.
-- Which lines follow the table? ``brief_closing`` in ``closing``.
+- Which blocks, tables and lines of the foot does every output show? ``build_outline`` in ``outline``.
 """

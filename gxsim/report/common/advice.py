@@ -53,11 +53,6 @@ def in_documents(command: Sequence[str], case: Case) -> list[str]:
     return words
 
 
-def as_sentence(clause: str) -> str:
-    """Capitalise *clause* and end it with a full stop."""
-    return f"{clause[:1].upper()}{clause[1:]}."
-
-
 def _group(rows: Iterable[Row], key: Callable[[Row], Hashable]) -> list[list[Row]]:
     groups: dict[Hashable, list[Row]] = {}
     for item in rows:

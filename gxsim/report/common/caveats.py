@@ -28,7 +28,6 @@ from gxsim.model.k8s.export_command import EXPORTED_KINDS, LIST_PDBS, NEEDED_WIT
 from gxsim.model.k8s.status_reports import Trouble
 from gxsim.report.common.answer import Answer, Detail, Essential, with_prefix
 from gxsim.report.common.block import Foot
-from gxsim.report.common.loose_sentences import without_loose_sentences
 from gxsim.report.text.formatting import listed
 from gxsim.report.text.grid import Cell, Grid, Heading, row
 from gxsim.report.text.name_lists import current_name_lists
@@ -93,16 +92,6 @@ def describe_input(answer: Answer, namespace: str = "") -> Foot:
         Foot(not_checked=[*map(Detail, describe_planned(beginning) if judges_services else ())]),
     ]
     return sum(feet, Foot())
-
-
-def ranked_caveats(answer: Answer, namespace: str = "") -> list[str]:
-    """List the assumptions and gaps that could change *answer*, each as a sentence that needs no label."""
-    foot = describe_input(without_loose_sentences(replace(answer, facts=())), namespace)
-    return _list_unlabelled(foot)
-
-
-def _list_unlabelled(foot: Foot) -> list[str]:
-    return [*foot.not_checked, *(with_prefix("Assumed: ", sentence) for sentence in foot.assumed)]
 
 
 def _mark(foot: Foot, kind: type[Sentence]) -> Foot:
@@ -206,7 +195,7 @@ def export_hint(beginning: InputSummary, kinds: Collection[str]) -> str:
 def note_caveats(notes: Sequence[Note]) -> list[str]:
     """Return the sentences of ``describe_notes`` for a place that has no labels."""
     foot = describe_notes(notes)
-    return [*foot.checked, *_list_unlabelled(foot)]
+    return [*foot.checked, *foot.not_checked, *(with_prefix("Assumed: ", sentence) for sentence in foot.assumed)]
 
 
 def describe_notes(notes: Sequence[Note]) -> Foot:

@@ -29,7 +29,7 @@ def answer_document(answer: Answer) -> dict[str, Any]:
 
 def list_statements(answer: Answer) -> list[str]:
     """Return the headline of *answer* and what it has checked, for the key ``answer`` of a JSON document."""
-    return [str(sentence) for sentence in (answer.headline, *answer.foot.checked, *answer.facts)]
+    return [str(sentence) for sentence in (answer.headline, *answer.foot.checked)]
 
 
 def _change_documents(changes: Iterable[AppliedChange]) -> list[dict[str, Any]]:

@@ -12,7 +12,6 @@ from gxsim.report.common.answer import Answer, Detail, Essential
 from gxsim.report.common.block import Block, Foot
 from gxsim.report.common.caveats import describe_input
 from gxsim.report.common.changed import describe_changes, list_plan_assumptions
-from gxsim.report.common.loose_sentences import without_loose_sentences
 from gxsim.report.common.risk_list import MAX_BLOCKS, RiskList
 from gxsim.report.text.grid import Cell, Grid, Heading, row
 from gxsim.util.sentences import Option, Sentence, list_parts
@@ -51,7 +50,6 @@ def build_outline(
 
     The blocks after *max_full_blocks* are abridged, and the findings that then get none are only counted.
     """
-    answer = without_loose_sentences(answer)
     if max_blocks is None:
         risks, own_count = RiskList.of(answer.risks, None), len(answer.blocks)
     else:

@@ -21,10 +21,8 @@ class Pointers:
 
     def has_table(self, grid: Grid) -> bool:
         """Return True if ``--table`` accepts the name of *grid*."""
-        if grid.name == NOTES_GRID:
-            return False
-        return grid.name in self._answer.known_tables or grid.name in self._document_tables
+        return grid.name != NOTES_GRID and grid.name in self._tables
 
     @cached_property
-    def _document_tables(self) -> Collection[str]:
-        return set(self._answer.document().get("tables", ()))
+    def _tables(self) -> Collection[str]:
+        return self._answer.list_tables()

@@ -1,16 +1,12 @@
-"""The words for the errors of new connections, and for what shortens them. No replica does."""
+"""The words for the errors of new connections."""
 
 from collections.abc import Iterable, Iterator
 
-from gxsim.analysis.advice.adviser import propose_for_impact
 from gxsim.analysis.outage.damage import Damage
-from gxsim.analysis.outage.effects import Effect, ErrorCause, FailedConnections
+from gxsim.analysis.outage.effects import Effect, FailedConnections
 from gxsim.analysis.outage.impact import Impact
 from gxsim.analysis.outage.user_harms import MIN_WHOLE_SHARE
-from gxsim.analysis.remediation.proposal import Proposal
-from gxsim.analysis.targets.assessment import Assessment
 from gxsim.model.k8s.names import name_in
-from gxsim.report.common.answer import FixLine
 from gxsim.report.text.formatting import approximate_duration, listed
 from gxsim.simulation.dependencies.graph import ENTRY
 
@@ -52,14 +48,3 @@ def detection_facts(damages: Iterable[Damage]) -> Iterator[str]:
         names = sorted({name_in(service) for service, percent in percents.items() if percent == worst})
         when = f"Until a node failure is detected ({approximate_duration(longest_s)})"
         yield f"{when}, {worst:.0f}% or more of connections to {listed(names, 2)} fail."
-
-
-def error_fixes(assessment: Assessment) -> list[FixLine]:
-    """Return one fix for each cause of the errors that are harm or may miss a target."""
-    by_cause: dict[ErrorCause, Proposal | None] = {}
-    for judgement in assessment.judgements:
-        # With an unknown start, the errors themselves are within the target.
-        is_harmful = (judgement.fails or judgement.is_risk) and not judgement.unknown_start
-        if is_harmful and isinstance(judgement.impact.payload, FailedConnections):
-            by_cause.setdefault(judgement.impact.payload.cause, propose_for_impact(judgement.impact))
-    return [FixLine(text) for text in dict.fromkeys(f"{proposal}." for proposal in by_cause.values() if proposal)]

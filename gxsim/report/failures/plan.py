@@ -16,13 +16,12 @@ from gxsim.loader.nodes.prices import format_money
 from gxsim.model.k8s.names import name_in
 from gxsim.model.k8s.node_names import shorten_node_names
 from gxsim.model.k8s.node_pool import find_pool
-from gxsim.report.common.advice import as_sentence
 from gxsim.report.common.answer import Essential
 from gxsim.report.common.locations import describe_location
 from gxsim.report.common.risk import Risk, split_risks
 from gxsim.report.text.formatting import counted, listed, plural
 from gxsim.report.text.short_names import list_whole_names
-from gxsim.util.sentences import Option, Sentence
+from gxsim.util.sentences import Option, Sentence, as_sentence
 from gxsim.util.units import human_bytes, human_cpu
 
 MAX_NAMES_WIDTH = 60

@@ -1,13 +1,11 @@
 """Report the outcomes that depend on the order in which pods reach the scheduler."""
 
-from collections.abc import Collection, Iterator
+from collections.abc import Iterator
 
-from gxsim.analysis.advice.adviser import propose_for_races
 from gxsim.analysis.runs.races import POD_OUTCOMES, SERVICE_OUTCOMES, Outcome, race_objects
 from gxsim.model.base.table import Table
 from gxsim.report.capacity.names import join_names
-from gxsim.report.common.answer import Essential, FixLine
-from gxsim.report.common.proposals import proposal_fix
+from gxsim.report.common.answer import Essential
 from gxsim.report.text.formatting import counted
 from gxsim.report.text.grid import Grid, Heading, row
 
@@ -22,16 +20,9 @@ def race_clause(races: Table) -> str:
     return f"may take down {join_names(services, 32)}" if services else ""
 
 
-def _drop_shown(races: Table, shown: Collection[str]) -> Table:
-    return races.where(lambda race: race["outcome"] != Outcome.GOES_DOWN or race["object"] not in shown)
-
-
-def race_facts(races: Table, *, is_worst_shown: bool = True, shown: Collection[str] = ()) -> Iterator[str]:
-    """Yield a sentence that explains the shares of orders, and one on what goes down only in other orders.
-
-    *shown* names the objects of which a block says already that they go down.
-    """
-    outages = [race for race in _drop_shown(races, shown).rows() if race["outcome"] in SERVICE_OUTCOMES]
+def race_facts(races: Table, *, is_worst_shown: bool = True) -> Iterator[str]:
+    """Yield a sentence that explains the shares of orders, and one on what goes down only in other orders."""
+    outages = [race for race in races.rows() if race["outcome"] in SERVICE_OUTCOMES]
     if is_worst_shown and set(races.columns["outcome"]) - {Outcome.DRAINED}:  # that row only tells which node blocks
         yield Essential(f"{ORDER_MATTERS} This is the worst of {max(races.columns['runs'])} simulated orders.")
         outages = [race for race in outages if not race["value"]]
@@ -46,11 +37,6 @@ def race_facts(races: Table, *, is_worst_shown: bool = True, shown: Collection[s
         yield Essential(f"In other scheduling orders, {join_names(names, 56)} can go down or stay down.")
     else:
         yield Essential(f"In {share} scheduling orders, {names[0]} {first['outcome']}.")
-
-
-def race_fixes(races: Table, shown: Collection[str] = ()) -> Iterator[FixLine]:
-    """Yield a fix for the Services that go down in some runs, unless the answer or a block has *shown* that."""
-    yield from map(proposal_fix, propose_for_races(_drop_shown(races, shown)))
 
 
 def race_caveats(races: Table) -> Iterator[str]:

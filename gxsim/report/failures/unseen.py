@@ -13,7 +13,7 @@ from gxsim.analysis.targets.proposals import OpenFinding, propose_exceptions
 from gxsim.analysis.targets.unseen import NO_ENDPOINT
 from gxsim.loader.render.unrendered import UnrenderedCause
 from gxsim.model.base.notes import GapReason
-from gxsim.report.common.answer import Answer, Essential, FixLine
+from gxsim.report.common.answer import Answer, Essential
 from gxsim.report.common.block import Block, Foot
 from gxsim.report.common.exception_entries import format_entry
 from gxsim.report.common.gaps import build_gap_blocks, build_need, describe_uncounted, with_needs
@@ -128,13 +128,6 @@ def absent_backends_grid(assessment: Assessment) -> Grid:
     )
     columns = tuple(Heading(title, keep_if_constant=True) for title in ("Host", "Service", "Called by"))
     return Grid(name="absent_backends", title="Backends that the input lacks", columns=columns, rows=rows)
-
-
-def unseen_fixes(assessment: Assessment) -> list[FixLine]:
-    """List the steps that settle the undecided workloads."""
-    workloads = list_undecided(assessment)
-    subjects = [str(workload.ref) for workload in workloads]
-    return [FixLine(text, subjects=subjects) for text in _list_fixes(assessment, workloads)]
 
 
 def unseen_grid(assessment: Assessment) -> Grid:

@@ -4,11 +4,10 @@ from collections import Counter
 from collections.abc import Iterator, Mapping, Sequence
 from typing import Any
 
-from gxsim.analysis.placement.refusal_fixes import advise_on_pool_refusals, list_decisive_refusals
+from gxsim.analysis.placement.refusal_fixes import list_decisive_refusals
 from gxsim.loader.nodes.prices import HOURS_PER_MONTH, format_money
 from gxsim.model.base.table import Table
 from gxsim.model.k8s.names import name_in
-from gxsim.report.common.answer import FixLine
 from gxsim.report.text.formatting import approximate_range, counted, duration, listed, plural
 from gxsim.report.text.grid import Grid, Heading, headings, row
 from gxsim.simulation.results.node_pools import NEW_NODES, POOL_REFUSALS
@@ -36,11 +35,6 @@ def describe_refusal(subject: str, count: int, why: str, *, is_unknown: bool = F
     if is_unknown:
         return f"Whether {subject} {plural(count, 'gets', 'get')} a new node is unknown: {why}."
     return f"No new node for {subject}: {why}."
-
-
-def pool_fixes(refusals: Table | None) -> list[FixLine]:
-    """Return the fix for the most relevant of the *refusals*. If that one is unknown, a known limit comes first."""
-    return [FixLine(fix.text) for fix in advise_on_pool_refusals(refusals)]
 
 
 def describe_new_nodes(nodes: Sequence[Row], *, with_price: bool = True) -> str:

@@ -17,6 +17,7 @@ from gxsim.kube.state import CPU, MEMORY
 from gxsim.model.base.notes import GapReason
 from gxsim.model.k8s.node import HOSTNAME
 from tests.support import builders as b
+from tests.support.answers import fixes
 
 NODES = [b.node(name, cpu="16", memory="64Gi") for name in "abc"]
 WEB = b.deployment("shop/web", 4, cpu="100m", memory="128Mi")
@@ -109,7 +110,7 @@ def test_stand_ins_appear_in_no_fix_or_risk(load):
     for answer in (render(gxsim.headroom(case, growth="2x")), render(gxsim.size(case, growth="3x", survive="node"))):
         risks = [grid.rows for grid in answer.details() if grid.name == "risks"]
         assert answer.verdict is Verdict.AT_RISK
-        assert "stand-ins/" not in f"{answer.fixes} {risks}"
+        assert "stand-ins/" not in f"{fixes(answer)} {risks}"
     assert is_stand_in(gxsim.place(grow_case(case, ["2x"])[0]).state.pod_key(2))
 
 

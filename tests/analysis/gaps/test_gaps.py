@@ -9,8 +9,8 @@ from gxsim.commands.report.render import render
 from gxsim.loader.files.declared_pods import find_creator_of_pods
 from gxsim.model.base.notes import UNKNOWN, Action, Gap, GapReason, NoGap, Note, NoteCode, count_unseen
 from gxsim.model.base.object_ref import ObjectRef
-from gxsim.report.common.caveats import ranked_caveats
 from tests.support import builders
+from tests.support.answers import caveats
 from tests.support.builders import container, deployment, node, owner_reference, resource, running, service
 
 NODES = [node(name) for name in "abcd"]
@@ -234,7 +234,7 @@ def test_a_skipped_helm_hook_is_no_caveat(tmp_path):
     hook["metadata"]["annotations"] = {"helm.sh/hook": "pre-upgrade"}
     answer = render(gxsim.check(manifests(tmp_path, hook)))
     assert [note.subject for note in answer.beginning.notes if note.code is NoteCode.HOOK] == ["Job shop/migrate"]
-    assert not any("migrate" in caveat for caveat in ranked_caveats(answer))
+    assert not any("migrate" in caveat for caveat in caveats(answer))
 
 
 @pytest.mark.slow

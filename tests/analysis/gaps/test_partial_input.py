@@ -60,7 +60,7 @@ def test_size_gives_a_bound_instead_of_nodes_to_remove(tmp_path):
     levels = gxsim.size(export(tmp_path, *nodes, *SHOP, PDB), resilience=True).resilience
     assert [(row["nodes"], row["nodes_added"], row["mix"]) for row in levels.rows()][:2] == [(4, 0, "")] * 2
     assert answer.headline.startswith("You need at least 3 nodes, and have 4. Not counted: ")
-    assert (answer.table, answer.next_command) == (None, ())
+    assert (answer.table, answer.foot.next_step) == (None, None)
 
 
 @pytest.mark.slow

@@ -26,7 +26,7 @@ def write_cluster(tmp_path, dns_nodes):
 def test_dns_is_kept_if_it_loses_some_but_not_all_pods(tmp_path, dns_nodes, is_kept):
     cluster = write_cluster(tmp_path, dns_nodes)
     assert (find_kept_dns(gxsim.lose(cluster, "a", advise=False).health) is not None) == is_kept
-    assert any(STAYS_UP in fact for fact in render(gxsim.drain(cluster, "a")).facts) == is_kept
+    assert any(STAYS_UP in fact for fact in render(gxsim.drain(cluster, "a")).foot.sentences) == is_kept
 
 
 def test_a_gap_or_another_namespace_leaves_dns_in_doubt(tmp_path):

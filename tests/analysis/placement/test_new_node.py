@@ -197,7 +197,7 @@ def test_explain_counts_the_replicas_that_get_no_node(write, replicas, refused):
     assert len(result.new_nodes) == 1
     assert [(row["pods"], row["cause"]) for row in result.pool_refusals.rows()] == refused
     answer = explain_answer(result)
-    assert any("3 other pods" in fact and "limit of 12 CPU" in fact for fact in answer.facts) == bool(refused)
+    assert any("3 other pods" in fact and "limit of 12 CPU" in fact for fact in answer.foot.sentences) == bool(refused)
     assert len(answer.fixes) == len(refused)
 
 

@@ -100,7 +100,7 @@ def test_the_verdict_names_what_may_fail_for_longer_than_the_bound(tmp_path: Pat
         scenario(cluster(tmp_path, *nodes(), *app("db", pod=ON_N1), *web), f"unavailable(shop/web) < {bound}")
     )
     assert (result.passed, bool(result.verdicts[0].may_fail_s)) == (True, is_said)
-    assert any("shop/web" in caveat for caveat in render(result).caveats) == is_said
+    assert any("shop/web" in caveat for caveat in render(result).foot.not_checked) == is_said
 
 
 def test_free_disk_of_an_unknown_size_is_unknown(tmp_path: Path) -> None:

@@ -18,6 +18,7 @@ from gxsim.analysis.targets.suite import resolve_suite
 from gxsim.commands.report.render import render
 from gxsim.report.common.patch_files import patch_files
 from tests.support import builders as b
+from tests.support.answers import fixes
 from tests.support.suites import ZONE, component, exception, ingress, suite, tolerating
 
 HOST = "kubernetes.io/hostname"
@@ -232,7 +233,7 @@ def test_a_scaled_object_that_scales_to_zero_is_a_decision(bounds):
     scaled = b.resource("ScaledObject", "shop/web", "keda.sh/v1alpha1", spec=spec)
     result = survive([*web(**spread(ZONE)), scaled])
     assert result.verdict is Verdict.WARNING
-    assert "minReplicaCount: 2" in render(result).fixes[0].text
+    assert "minReplicaCount: 2" in fixes(result)
     assert "spec.minReplicaCount" in result.plan.decisions[0].action
 
 

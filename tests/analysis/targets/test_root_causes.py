@@ -174,7 +174,7 @@ def test_the_proposal_has_one_bounded_exception_per_cause(result):
 
 def test_an_ok_sums_up_the_accepted_risks(result):
     answer = render(with_exceptions(result, propose(result)))
-    assert answer.facts[0] == "Accepted risks: db and front, with 1 dependant (-v)."
+    assert any(text.startswith("Accepted risks: db and front, with 1 dependant") for text in answer.foot.checked)
     assert answer.table.minor_rows == len(grid_rows(answer.table))
 
 

@@ -93,7 +93,7 @@ def test_harm_in_another_namespace_fails_the_drain_and_is_named():
     cluster = write_cluster(*build_web("pay/api", **PINNED), *build_web())
     plan = gxsim.drain(cluster, "a", advise=False, namespace="shop")
     assert plan.fails_on()
-    assert any("pay/api" in fact for fact in drain_answer(plan, with_fixes=False).facts)
+    assert any("pay/api" in fact for fact in drain_answer(plan, with_fixes=False).foot.sentences)
 
 
 @pytest.mark.parametrize(("rule", "fails"), [("data-loss", False), ("drain", True)])

@@ -221,7 +221,7 @@ def test_a_synchronous_pair_is_told_to_add_a_member(tmp_path):
     case = d.load(tmp_path, patroni)
     for answer in render(gxsim.lose(case, "a")), render(gxsim.survive(case, sizes=1, jobs=1, score=False)):
         assert fixes(answer).count("Run 3 members") == 1
-        assert not any("No fix" in fact for fact in answer.facts)
+        assert not any("No fix" in fact for fact in answer.foot.sentences)
 
 
 @pytest.mark.parametrize(

@@ -12,8 +12,8 @@ from gxsim.kube.devices.allocations import current_allocations
 from gxsim.kube.scheduler import Framework
 from gxsim.model.base.notes import LEFT_OUT, GapReason
 from gxsim.model.k8s.fit_error import Constraint
-from gxsim.report.common.caveats import ranked_caveats
 from tests.support import builders, devices
+from tests.support.answers import caveats
 from tests.support.devices import DRIVER, claim, claim_template, claiming, device, request, resource_slice, taint_rule
 from tests.support.node_pools import autoscaler_status, eks_node
 
@@ -170,7 +170,7 @@ def test_an_invalid_selector_is_reported_with_its_place(tmp_path):
     [note] = [note for note in placed.beginning.notes if note.category == LEFT_OUT]
     line = int(note.source.rpartition(":")[2])
     assert "device.driver ==" in Path(path).read_text().splitlines()[line - 1]
-    assert f"{note.source}: invalid CEL expression" in ranked_caveats(place_answer(placed))[0]
+    assert f"{note.source}: invalid CEL expression" in caveats(place_answer(placed))[0]
     assert nodes_of(placed) == []
 
 

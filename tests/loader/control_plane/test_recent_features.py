@@ -7,8 +7,8 @@ from gxsim.analysis.base.verdict import Verdict
 from gxsim.commands.capacity.place.report import place_answer
 from gxsim.model.base.notes import GapReason
 from gxsim.model.k8s.fit_error import Constraint
-from gxsim.report.common.caveats import ranked_caveats
 from tests.support import builders as b
+from tests.support.answers import caveats
 
 
 @pytest.fixture(autouse=True)
@@ -44,7 +44,7 @@ def test_the_gang_policy_of_a_job_is_a_gap_unless_its_gate_is_off(policy, versio
 @pytest.mark.parametrize(("version", "is_named"), [("v1.37.9", False), ("v1.38.0", True)])
 def test_a_newer_version_is_a_caveat(version, is_named):
     placed = place(b.deployment("shop/web"), version=version)
-    assert (any("after Kubernetes 1.37" in text for text in ranked_caveats(place_answer(placed))), placed.verdict) == (
+    assert (any("after Kubernetes 1.37" in text for text in caveats(place_answer(placed))), placed.verdict) == (
         is_named,
         Verdict.OK,
     )

@@ -12,7 +12,8 @@ from gxsim.report.common.outline import build_outline
 from gxsim.report.html import answer_html, foot_html
 from gxsim.report.markdown import answer_markdown
 from gxsim.report.terminal import Screen, terminal_lines
-from gxsim.util.sentences import Code, Command, Option, Sentence, gxsim_command
+from gxsim.report.text.grid import Grid, Heading, row
+from gxsim.util.sentences import Aside, Code, Command, Option, Sentence, gxsim_command, join_sentences
 from tests.support.answers import foot_of, screen, unwrapped
 from tests.support.risks import KEY, risk
 
@@ -142,3 +143,20 @@ def test_a_command_that_is_longer_than_a_line_is_folded_for_the_shell():
     assert max(map(len, text.splitlines())) <= 80
     plain = replace(block(), fixes=[Fix(Label.TO_DO, f"Read its log: {command}")])
     assert "\\" not in screen(answer(blocks=[plain]), width=80)
+
+
+@pytest.mark.parametrize(("aside_lines", "is_abridged"), [(1, False), (12, True)])
+def test_a_full_screen_drops_asides_before_it_drops_blocks(aside_lines, is_abridged):
+    text = join_sentences(["Add a node.", *map(Aside, lines_of(aside_lines))])
+    report = answer(blocks=[block(number, text) for number in range(4)])
+    output = screen(report)
+    assert "4. Pool p3" in output
+    assert (output.count("Line0") < 4) == is_abridged
+    assert screen(report, verbose=True).count("Line0") == 4
+
+
+@pytest.mark.parametrize("names", [["nodes"], []])
+def test_a_cut_table_points_to_its_name_without_building_the_document(names):
+    grid = Grid(name="nodes", title="Nodes", columns=(Heading("Node"),), rows=tuple(row(f"n{n}") for n in range(60)))
+    report = Answer(headline="Nodes.", table=grid, document=pytest.fail, list_tables=lambda: names)
+    assert ("--table nodes" in screen(report)) == bool(names)

@@ -51,6 +51,7 @@ def optimise_answer(result: Optimised) -> Answer:
             next_step=_suggest_goal(better_goals[0]) if better_goals else None,
         ),
         details=lambda: _details(result),
+        list_tables=lambda: result.tables,
         document=lambda: tables_document(
             "OptimiseResult", result.tables.values(), goal=result.goal, areSteered=result.are_steered
         ),

@@ -63,7 +63,7 @@ def place_answer(
         ],
         document=lambda: tables_document("PlaceResult", {**placed.tables, fixes.name: fixes}.values()),
         main_table="placement",
-        known_tables=("placement",),
+        list_tables=lambda: placed.tables,
         cluster_wide_parts="node totals",
         reports_baseline=True,
         beginning=placed.summary_in(namespace),

@@ -67,6 +67,7 @@ def advise_answer(result: Improvements, *, out_options: Sequence[Option] | None 
             next_step=next_step,
         ),
         details=lambda: [_outage_grid(gains), _rejected_grid(result)],
+        list_tables=lambda: result.tables,
         document=lambda: tables_document(
             "AdviseResult",
             result.tables.values(),

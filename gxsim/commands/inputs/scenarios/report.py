@@ -25,5 +25,6 @@ def scenarios_answer(result: BundledScenarios) -> Answer:
         headline=f"{len(scenarios)} scenarios are bundled. The {incidents} with a date replay recorded incidents.",
         table=table,
         foot=Foot(more=[clusters], next_step=NextStep("Simulate one", gxsim_command("run", "gx/node-loss"))),
+        list_tables=lambda: result.tables,
         document=lambda: tables_document("ScenariosResult", result.tables.values()),
     )

@@ -57,6 +57,7 @@ def fleet_answer(fleet: Fleet) -> Answer:
         foot=Foot(checked=scope, next_step=next_step) + inputs,
         inputs=[member.survival.beginning for member in fleet.members if member.survival.beginning],
         details=lambda: [_details_grid(fleet, names)],
+        list_tables=lambda: fleet.tables,
         document=lambda: tables_document("SurviveClustersResult", fleet.tables.values(), warnings=warnings),
     )
 

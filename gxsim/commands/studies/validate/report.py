@@ -213,6 +213,7 @@ def agreement_answer(result: Agreement) -> Answer:
             more=[Sentence("Add ", Option("-v"), " for the failed checks.")] if below else [],
         ),
         details=lambda: _agreement_details(result),
+        list_tables=lambda: result.tables,
         document=lambda: tables_document("ValidateResult", result.tables.values(), **result.as_dict()),
     )
 

@@ -39,6 +39,7 @@ def can_i_answer(access: CanIResult, *, is_terse: bool = False) -> Answer:
             _all_rules_grid("Near misses", "nearest", list(access.nearest.typed_rows())),
             notes_grid(notes),
         ],
+        list_tables=lambda: access.tables,
         document=lambda: tables_document(
             "AccessResult",
             access.tables.values(),

@@ -26,13 +26,12 @@ from gxsim.model.base.notes import UNKNOWN
 from gxsim.model.base.table import Table
 from gxsim.model.k8s.names import namespace_in
 from gxsim.model.k8s.network_policy import ACCEPT, DENY, EGRESS, INGRESS
-from gxsim.report.common.advice import as_sentence
 from gxsim.report.common.answer import Answer
 from gxsim.report.common.block import Block, Foot
 from gxsim.report.common.document import tables_document
 from gxsim.report.text.formatting import listed, plural
 from gxsim.report.text.grid import Cell, Grid, Heading, Tone, row
-from gxsim.util.sentences import Option, Sentence
+from gxsim.util.sentences import Option, Sentence, as_sentence
 from gxsim.util.units import counted
 
 MAX_MATRIX_WORKLOADS = 16  # their columns fit 100 characters
@@ -50,6 +49,7 @@ def reach_answer(reach: ReachResult, *, table: str = "") -> Answer:
     """
     answer = Answer(
         verdict=reach.verdict,
+        list_tables=lambda: [reach.connections.name] if reach.has_too_many else reach.tables,
         document=lambda: _document(reach, table),
         beginning=reach.beginning,
         reports_baseline=True,

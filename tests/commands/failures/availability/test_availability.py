@@ -157,7 +157,7 @@ def test_a_product_that_is_too_large_to_solve_still_has_its_first_fix(file, answ
     assert (fix["part"], fix["gain_minutes"]) == (exact["part"], pytest.approx(exact["gain_minutes"], rel=0.01))
     assert sampled.availability.columns["method"][0] == "bounds"
     assert len(sampled.notes) == len(answer.notes) + 1
-    assert len(render(sampled).caveats) == len(render(answer).caveats) + 1
+    assert len(render(sampled).foot.not_checked) == len(render(answer).foot.not_checked) + 1
 
 
 @pytest.mark.slow

@@ -151,7 +151,7 @@ def test_a_written_plan_keeps_the_closing_brief(tmp_path, monkeypatch):
     command = ["survive", "-f", "shop.json", "--max-downtime", "2m", "--no-score", "--out", "plan"]
     output = CliRunner().invoke(app, command, env={"COLUMNS": "100"}).output
     assert "Written: plan/report.html" in output
-    assert_fits_screen(output[output.rindex("AT RISK") :], extra_closing_lines=1)
+    assert_fits_screen(output[output.rindex("AT RISK") :])
 
 
 @pytest.mark.slow

@@ -9,7 +9,7 @@ from gxsim.commands.report.render import render
 from gxsim.errors import ScenarioError
 from gxsim.model.k8s.snapshot_header import FORBIDDEN
 from tests.support import builders as b
-from tests.support.answers import advises
+from tests.support.answers import advises, fixes
 
 WEB = [b.service("shop/web"), *b.running(b.deployment("shop/web", cpu="1"), ["n1", "n2"])]
 CART = [b.service("shop/cart"), *b.running(b.deployment("shop/cart", cpu="1"), ["n2"])]
@@ -41,7 +41,7 @@ def test_a_user_who_may_not_list_nodes_is_told_what_to_ask_for(tmp_path):
     content = {"apiVersion": "v1", "kind": "List", "metadata": header, "items": b.snapshot(*WEB, *CART)}
     answer = render(gxsim.survive(b.write_json(tmp_path / "cluster.json", content)))
     assert answer.headline.startswith("You may not list Nodes")
-    assert "ClusterRole" in answer.fixes[0].text
+    assert "ClusterRole" in fixes(answer)
 
 
 def test_without_a_single_point_of_failure_the_verdict_is_unknown(tmp_path):

@@ -49,6 +49,7 @@ def demand_forecast_answer(result: DemandForecast) -> Answer:
         + _node_foot(result)
         + start_foot(result.given_start, result.timeline),
         details=(lambda: [all_steps_grid(result.steps, start, months)]) if result.steps else tuple,
+        list_tables=lambda: result.tables,
         document=lambda: tables_document("ForecastResult", result.tables.values()),
         main_table=DEMAND_MONTHS.name,
         beginning=result.beginning,

@@ -49,6 +49,7 @@ def forecast_answer(result: StorageForecast) -> Answer:
         table=section.table,
         foot=section.foot + start_foot(result.start, plan.timeline if plan else None, plan),
         details=lambda: _list_details(result, section),
+        list_tables=lambda: result.tables,
         document=lambda: tables_document("ForecastResult", result.tables.values()),
         main_table=_name_main_table(result),
         beginning=result.beginning,

@@ -43,6 +43,7 @@ def demand_answer(result: DemandSummary) -> Answer:
             checked=[*_describe_devices(result.workloads), *_describe_node_count(result.workloads)],
             not_checked=list(_describe_missing_requests(result.workloads)),
         ),
+        list_tables=lambda: result.tables,
         document=lambda: tables_document("HeadroomResult", result.tables.values(), increment=""),
         main_table=DEMAND.name,
         beginning=result.beginning,

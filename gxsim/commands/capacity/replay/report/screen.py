@@ -12,7 +12,6 @@ from gxsim.loader.nodes.prices import PRICE, format_money
 from gxsim.model.base.input_limits import LIMIT_FACTOR, OPTION
 from gxsim.model.base.notes import ABOUT_SERVICES
 from gxsim.model.k8s.node_pool import Scaler
-from gxsim.report.common.advice import as_sentence
 from gxsim.report.common.answer import Answer, Essential
 from gxsim.report.common.block import Block, Foot
 from gxsim.report.common.cost import SPOT_ON_DEMAND
@@ -21,7 +20,7 @@ from gxsim.report.failures.impacts import full_title
 from gxsim.report.text.formatting import listed
 from gxsim.report.text.grid import Grid, Heading, headings, row
 from gxsim.simulation.results.replay import LIMITS, REPLICA_ERRORS
-from gxsim.util.sentences import Code, Sentence
+from gxsim.util.sentences import Code, Sentence, as_sentence
 from gxsim.util.units import counted, human_duration, plural
 
 
@@ -39,6 +38,7 @@ def replay_answer(result: Replay) -> Answer:
         details=lambda: [
             grid for grid in (_impacts_grid(result), _errors_grid(result), _gaps_grid(result)) if grid.rows
         ],
+        list_tables=lambda: result.tables,
         document=lambda: tables_document(
             "ReplayResult", result.tables.values(), passed=result.passed, caveats=[*unknowns, *caveats]
         ),

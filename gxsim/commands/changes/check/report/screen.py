@@ -89,6 +89,7 @@ def check_answer(checked: CheckResult, *, with_fixes: bool = True) -> Answer:
             next_step=_choose_next_step(checked, ranked[0], state) if ranked else None,
         ),
         details=lambda: _detail_grids(checked),
+        list_tables=lambda: checked.tables,
         document=lambda: tables_document(
             "CheckResult",
             checked.tables.values(),
@@ -100,7 +101,6 @@ def check_answer(checked: CheckResult, *, with_fixes: bool = True) -> Answer:
             **suite_document(checked.suite),
         ),
         main_table="findings",
-        known_tables=("findings",),
         beginning=checked.beginning.filter_by_namespace(checked.namespace),
         reports_baseline=True,
         is_namespace_filtered=True,

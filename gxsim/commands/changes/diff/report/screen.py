@@ -95,6 +95,7 @@ def diff_answer(review: DiffResult, namespace: str = "", *, is_complete: bool = 
             *drift_grids(scoped.drifted_nodes),
             *pool_grids(*pools),
         ],
+        list_tables=lambda: review.tables,
         document=lambda: _document(review, scoped, drift),
         main_table="moves",
         beginning=_relevant_input(review),

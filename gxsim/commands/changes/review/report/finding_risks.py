@@ -14,13 +14,13 @@ from gxsim.model.k8s.status_reports import API_SERVICE, CLUSTER_OPERATOR
 from gxsim.report.common.assumed import mark_assumed
 from gxsim.report.common.risk import Risk
 from gxsim.report.failures.mechanisms import (
-    as_sentence,
     describe_mechanism,
     describe_preemption,
     describe_reason,
     mechanism_key,
 )
 from gxsim.report.failures.risks import name_subject
+from gxsim.util.sentences import as_sentence
 
 # Their names alone would pass for workloads.
 KIND_NOUNS = {

@@ -93,6 +93,7 @@ def whatif_answer(result: WhatIf, namespace: str = "") -> Answer:
     verdict = result.verdict_in(namespace)
     doubts = [note for note in review.notes if note.category == UNKNOWN and note not in beginning.notes]
     answer = Answer(
+        list_tables=lambda: result.tables,
         document=lambda: tables_document(
             "WhatIfResult", result.tables.values(), verdict=str(verdict), **suite_document(result.suite)
         ),

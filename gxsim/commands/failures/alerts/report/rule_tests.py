@@ -32,6 +32,7 @@ def rule_tests_answer(result: RuleTests) -> Answer:
         blocks=list(_list_blocks(result, failed)),
         foot=describe_notes(result.notes),
         details=lambda: [_checks_grid(checks), notes_grid(result.notes)],
+        list_tables=lambda: result.tables,
         document=lambda: tables_document(
             "RuleTestsResult", result.tables.values(), passed=result.passed, notes=[*map(note_document, result.notes)]
         ),

@@ -21,7 +21,6 @@ from gxsim.model.prometheus.alert_verdicts import NEVER, UNKNOWN, WITHOUT_NEED
 from gxsim.model.spec.expectation import ALERT_METRICS
 from gxsim.monitoring.diagnosis.alert_tables import ALERTS, FAILURES
 from gxsim.monitoring.diagnosis.outcomes import MAX_EXPLAINED_FAILURES
-from gxsim.report.common.advice import as_sentence
 from gxsim.report.common.answer import Answer, Detail, verdict_tone
 from gxsim.report.common.block import Block, Foot, NextStep
 from gxsim.report.common.document import tables_document
@@ -29,7 +28,7 @@ from gxsim.report.sections.refused_connections import refusals_grid
 from gxsim.report.text.formatting import approximate_duration, counted, duration, listed, plural
 from gxsim.report.text.grid import Cell, Grid, Heading, row
 from gxsim.report.text.junit import JUnitCase
-from gxsim.util.sentences import Option, Sentence, gxsim_command
+from gxsim.util.sentences import Option, Sentence, as_sentence, gxsim_command
 
 MAX_REMARKS = 3  # on late or undelivered alerts
 TRY_STANDARD_FAILURES = NextStep("Try the standard failures", gxsim_command("alerts", Option("--matrix")))
@@ -75,6 +74,7 @@ def alerts_answer(result: Alerting) -> Answer:
             refusals_grid(result.refused_connections, result.case.scenario.clock_s),
             *alert_detail_grids(result),
         ],
+        list_tables=lambda: result.tables,
         document=lambda: tables_document("AlertsResult", result.tables.values(), passed=result.passed),
         main_table=FAILURES.name if result.kinds else ALERTS.name,
         beginning=result.beginning,

@@ -75,6 +75,7 @@ def availability_answer(result: Availability) -> Answer:
             _rates_grid(result),
             _commands_grid(result),
         ],
+        list_tables=lambda: result.tables,
         document=lambda: tables_document(
             "AvailabilityResult",
             result.tables.values(),

@@ -11,7 +11,7 @@ from gxsim.analysis.base.verdict import Verdict
 from gxsim.analysis.drain.blockers import NO_API_SERVER, NODE_DOWN, PREEMPTED
 from gxsim.analysis.drain.drain_plan import DrainPlan
 from gxsim.analysis.drain.upgrade_plan import NOT_READY, UpgradePlan
-from gxsim.analysis.outage.impact import IMPACTS, worst_verdict
+from gxsim.analysis.outage.impact import worst_verdict
 from gxsim.analysis.runs.races import find_blocked_share, races_in_namespace
 from gxsim.analysis.targets.judge import Judge
 from gxsim.analysis.targets.severe_harm import SevereHarm
@@ -197,7 +197,7 @@ def _answer(
             *pool_grids(plan.new_nodes, plan.pool_refusals),
             *recovery_grids(advice),
         ],
-        known_tables=(IMPACTS.name,),
+        list_tables=lambda: plan.tables,
         beginning=plan.beginning,
         cluster_wide_parts="blockers, side effects, times and quorums",
         unfiltered_tables=("impacts", "root_causes", "obstacles", "upgrade_quorums"),

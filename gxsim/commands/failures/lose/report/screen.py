@@ -10,7 +10,7 @@ from gxsim.analysis.base.fix_table import Fix, Label, list_fixes
 from gxsim.analysis.base.verdict import Verdict
 from gxsim.analysis.outage.cluster_dns import find_kept_dns
 from gxsim.analysis.outage.effects import Effect, Pauses, StoreLoss
-from gxsim.analysis.outage.impact import IMPACTS, Impact, is_route, worst_verdict
+from gxsim.analysis.outage.impact import Impact, is_route, worst_verdict
 from gxsim.analysis.outage.quorum_loss import KeptQuorum, find_kept_quorums
 from gxsim.analysis.targets.mechanisms import MechanismFinder
 from gxsim.commands.failures.lose.fixes import LONGHORN_DISKS, LOST_VOTERS, find_loss_risks, list_lost_voters
@@ -125,11 +125,11 @@ def lose_answer(
             *_detail_grids(result),
             *recovery_grids(advice),
         ],
+        list_tables=lambda: result.tables,
         document=lambda: tables_document(
             "LoseResult", result.tables.values(), verdict=str(result.verdict), headline=headline
         ),
         main_table="services",
-        known_tables=(IMPACTS.name,),
         beginning=result.beginning,
         about=ABOUT_LOSSES,
         is_namespace_filtered=True,
@@ -167,6 +167,7 @@ def immediate_impact_answer(impact: ImmediateImpact) -> Answer:
         risks=attach_fixes(risks.open, list_fixes(impact.fixes)),
         foot=Foot(checked=list(risks.describe_settled())),
         details=lambda: [impact_details(map(describe, impact.impacts))],
+        list_tables=lambda: impact.tables,
         document=lambda: tables_document(
             "LoseResult", impact.tables.values(), headline=headline, verdict=str(impact.verdict), recovery="unknown"
         ),

@@ -8,12 +8,11 @@ from gxsim.analysis.outage.effects import Effect
 from gxsim.analysis.scenario.quorum_tables import QUORUM_DOMAINS
 from gxsim.commands.failures.quorum.fixes import DENIED_LINKS, SLOW_WRITES
 from gxsim.commands.failures.quorum.result import QuorumAnswer
-from gxsim.report.common.advice import as_sentence
 from gxsim.report.common.block import Block
 from gxsim.report.failures.effects import describe_effect
 from gxsim.report.failures.quorum_risks import name_domains
 from gxsim.report.text.formatting import counted, listed, plural
-from gxsim.util.sentences import NodeName, Sentence
+from gxsim.util.sentences import NodeName, Sentence, as_sentence
 
 Group = Mapping[str, Any]
 

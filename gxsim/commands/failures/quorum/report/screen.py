@@ -54,6 +54,7 @@ def quorum_answer(result: QuorumAnswer, *, members: bool = False) -> Answer:
             quorum.failover_grid(tables),
             quorum.round_trip_grid(tables),
         ],
+        list_tables=lambda: tables,
         document=lambda: tables_document("QuorumResult", tables.values(), scenario=result.case.scenario.name),
         main_table="consensus_groups",
         beginning=result.beginning,

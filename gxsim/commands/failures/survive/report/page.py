@@ -26,7 +26,6 @@ from gxsim.commands.failures.survive.result import Survival
 from gxsim.commands.failures.survive.written_plan import WrittenPlan
 from gxsim.loader.files.file_names import portable_text
 from gxsim.model.spec.suite import Disruption
-from gxsim.report.common.advice import as_sentence
 from gxsim.report.common.gaps import explain_gaps
 from gxsim.report.common.patch_files import patch_files, source_files
 from gxsim.report.common.plan_file import describe_left_out, tabulate_standings
@@ -66,6 +65,7 @@ from gxsim.report.text.grid import Cell
 from gxsim.report.text.name_lists import use_name_lists
 from gxsim.simulation.dependencies.graph import CONTROL_PLANE
 from gxsim.simulation.reasons import brief_text
+from gxsim.util.sentences import as_sentence
 
 
 class PlanRow(NamedTuple):

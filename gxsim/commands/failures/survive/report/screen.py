@@ -45,7 +45,6 @@ from gxsim.commands.failures.survive.result import IGNORES_REPAIR, Survival
 from gxsim.model.base.notes import ABOUT_CONTROL_PLANE_NODES, ABOUT_OUTAGES
 from gxsim.model.spec.suite import Disruption
 from gxsim.report.capacity.names import MAX_TWO_LINES, first_that_fits, join_names, join_nodes
-from gxsim.report.common.advice import as_sentence
 from gxsim.report.common.answer import Answer, Detail, Essential
 from gxsim.report.common.assumed import assumed_caveats, mark_assumed
 from gxsim.report.common.block import Block, Foot, NextStep
@@ -86,7 +85,15 @@ from gxsim.report.text.formatting import UNTIL_REPAIR, approximate_duration, cou
 from gxsim.report.text.grid import Grid, Heading, row
 from gxsim.report.text.short_names import list_whole_names
 from gxsim.simulation.dependencies.graph import SERVICE
-from gxsim.util.sentences import NodeName, Sentence, gxsim_command, join_sentences, parse_command, without_full_stop
+from gxsim.util.sentences import (
+    NodeName,
+    Sentence,
+    as_sentence,
+    gxsim_command,
+    join_sentences,
+    parse_command,
+    without_full_stop,
+)
 
 ABOUT_SURVIVAL = (*ABOUT_OUTAGES, ABOUT_CONTROL_PLANE_NODES)
 # Building the document would search for the gains of the score.
@@ -137,7 +144,7 @@ def survive_answer(
         ],
         document=lambda: _document(result),
         main_table=result.matrix.name,
-        known_tables=(result.matrix.name, result.failing_before.name, *KNOWN_TABLES),
+        list_tables=lambda: (result.matrix.name, result.failing_before.name, *KNOWN_TABLES),
         beginning=result.beginning,
         about=ABOUT_SURVIVAL,
         reports_baseline=bool(len(result.failing_before)),

@@ -54,6 +54,7 @@ def audit_answer(result: Audit, arguments: Sequence[str | Option] | None = None)
             next_step=next_step,
         ),
         details=lambda: [_contradictions_grid(result), _evidence_grid(result, claims), _record_grid(result, claims)],
+        list_tables=lambda: result.tables,
         document=lambda: tables_document("AuditResult", result.tables.values(), passed=not result.fails),
         main_table=CLAIMS.name,
         beginning=result.beginning,

@@ -19,7 +19,6 @@ from gxsim.commands.studies.bench.bench_measurement import CaseMeasurement
 from gxsim.commands.studies.bench.report.bench import describe_failure, format_number, metric_title
 from gxsim.model.spec.suite import SCORE
 from gxsim.report.capacity.reserves import describe_hidden_pool
-from gxsim.report.common.advice import as_sentence
 from gxsim.report.common.answer import Answer, Detail, Essential, with_prefix
 from gxsim.report.common.block import Block, Foot
 from gxsim.report.common.caveats import describe_notes, input_gaps, input_grid
@@ -28,6 +27,7 @@ from gxsim.report.common.gaps import GapText, build_gap_blocks, describe_gap, wi
 from gxsim.report.common.input_summary import input_summary_document
 from gxsim.report.text.formatting import listed, plural
 from gxsim.report.text.grid import Cell, Grid, Heading, Tone, row
+from gxsim.util.sentences import as_sentence
 from gxsim.util.units import counted
 
 TONES: dict[str, Tone] = {
@@ -65,6 +65,7 @@ def bench_answer(result: BenchResult) -> Answer:
         blocks=[*_expectation_blocks(result), *_regression_blocks(result)],
         foot=Foot(checked=checked) + _describe_inputs(result),
         details=lambda: _detail_grids(result, changes),
+        list_tables=lambda: result.tables,
         document=lambda: _document(result),
         inputs=[case.beginning for case in result.measured if case.beginning],
     )

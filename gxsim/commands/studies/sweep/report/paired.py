@@ -50,6 +50,7 @@ def paired_answer(result: Paired) -> Answer:
             more=[FIND_CAUSE] if result.is_worse else [],
         ),
         details=lambda: [_metrics_grid("All metrics", metrics), _totals_grid(metrics)],
+        list_tables=lambda: [result.differences.name],
         document=lambda: tables_document("PairedResult", [result.differences], seed=result.seed, runs=result.runs),
         beginning=result.beginning,
         about=(*ABOUT_OUTAGES, ABOUT_NODE_FAILURE),

@@ -59,6 +59,7 @@ def sweep_answer(result: Sweep) -> Answer:
             next_step=_find_next_step(result),
         ),
         details=lambda: list(_details(result)),
+        list_tables=lambda: result.tables,
         document=lambda: tables_document(
             "StudyResult", result.tables.values(), study=plan.document.value["spec"], seed=plan.seed(0)
         ),

@@ -35,6 +35,7 @@ def graph_answer(result: GraphAnswer) -> Answer:
         blocks=list(_list_blocks(result)),
         table=_summary_grid(edges, result.denied),
         details=lambda: [_denied_grid(result), _dependencies_grid(result), _workloads_grid(result)],
+        list_tables=lambda: result.tables,
         document=lambda: tables_document("GraphResult", result.tables.values()),
         beginning=result.beginning,
         about=(ABOUT_SERVICES,),

@@ -12,9 +12,9 @@ from gxsim.commands.traffic.ledger.fixes import find_channel_failure
 from gxsim.fabric.backlog import Pause
 from gxsim.fabric.interruptions import Stage, find_interruptions
 from gxsim.fabric.series import LedgerSeries
-from gxsim.report.common.advice import as_sentence
 from gxsim.report.failures.effects import NAMES, describe_effect
 from gxsim.report.sections.channel_grids import rate_range
+from gxsim.util.sentences import as_sentence
 from gxsim.util.units import approximate_duration, time_of_day
 
 

@@ -71,6 +71,7 @@ def ledger_answer(result: LedgerAnswer, *, has_rates: bool = False) -> Answer:
             *channel_grids(run),
             summary if has_rates else build_sweep(),
         ],
+        list_tables=lambda: result.tables,
         document=lambda: tables_document(
             "LedgerResult", result.tables.values(), scenario=run.case.scenario.name, caveats=caveats
         ),

@@ -10,10 +10,10 @@ from gxsim.commands.traffic.paths.failure_groups import FailureGroup
 from gxsim.commands.traffic.paths.report.request_failures import describe_cause
 from gxsim.commands.traffic.paths.report.traced_latency import describe_mismatch
 from gxsim.commands.traffic.paths.simulate import PathsAnswer
-from gxsim.report.common.advice import as_sentence
 from gxsim.report.common.answer import verdict_tone
 from gxsim.report.common.block import Block
 from gxsim.report.text.formatting import listed, plural
+from gxsim.util.sentences import capitalise
 
 OUTCOMES = {
     ProblemKind.OVERLOAD: "overloaded",
@@ -41,7 +41,7 @@ def empty_service_blocks(result: PathsAnswer, fixes: Sequence[Fix]) -> Iterator[
     if names := result.empty_services:
         why = "The selector matches no pod, so every request to it fails."
         selected = select_fixes(fixes, [subjects.EMPTY_SERVICES])
-        yield Block(title=as_sentence(f"{listed(names, 2)}: has no pod")[:-1], why=why, fixes=selected, tone="bad")
+        yield Block(title=capitalise(f"{listed(names, 2)}: has no pod"), why=why, fixes=selected, tone="bad")
 
 
 def problem_blocks(problems: Sequence[Problem], fixes: Sequence[Fix]) -> Iterator[Block]:

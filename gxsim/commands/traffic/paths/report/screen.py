@@ -52,7 +52,7 @@ from gxsim.kube.demand.processes import find_pod_process_limit
 from gxsim.model.base.notes import ABOUT_DELAYS, ABOUT_PATHS, ABOUT_SERVICES
 from gxsim.report.capacity.extrapolation import INSIDE_RANGE
 from gxsim.report.capacity.names import join_names, shared_namespace
-from gxsim.report.common.advice import as_sentence, recovery_grids
+from gxsim.report.common.advice import recovery_grids
 from gxsim.report.common.answer import Answer, Detail, Essential
 from gxsim.report.common.assumed import mark_assumed
 from gxsim.report.common.block import Block, Foot
@@ -69,7 +69,7 @@ from gxsim.report.text.formatting import approximate_duration, duration, latency
 from gxsim.report.text.grid import Grid, Heading, headings, row
 from gxsim.traffic.results.tables import QUANTILES, is_endless
 from gxsim.traffic.run import ASSUMPTIONS
-from gxsim.util.sentences import Option, Sentence, with_remark
+from gxsim.util.sentences import Option, Sentence, as_sentence, with_remark
 
 MIN_EXPLAINED_SHARE = 0.001  # of all requests, for their failure to be explained beside a slowdown
 QUEUEING_PROBLEMS = (ProblemKind.OVERLOAD, ProblemKind.RETRY_STORM, ProblemKind.GROWING_QUEUE)
@@ -97,6 +97,7 @@ def paths_answer(result: PathsAnswer) -> Answer:
         table=main,
         foot=Foot(checked=checked) + describe_limits(result, failures),
         details=lambda: [*others, problems_grid(problems), *_details(result)],
+        list_tables=lambda: tables,
         document=lambda: tables_document("PathsResult", tables.values(), scenario=result.case.scenario.name),
         main_table="paths",
         beginning=result.beginning,

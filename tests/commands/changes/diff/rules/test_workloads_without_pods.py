@@ -73,7 +73,7 @@ def test_a_class_exists_unless_a_snapshot_lists_the_classes(review, named, class
 def test_pods_that_run_on_neither_side_are_judged_as_written(review, old, new, expected):
     answer = review(old, new)
     assert rules(answer) == {**expected, "not-judged": "warning"}
-    assert not any(fact.startswith("Rollout") for fact in render(answer).facts)
+    assert not any(fact.startswith("Rollout") for fact in render(answer).foot.sentences)
 
 
 @pytest.mark.slow

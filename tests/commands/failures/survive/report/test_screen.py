@@ -53,7 +53,7 @@ def test_a_real_cluster_fits_one_screen(survival):
     down = [cause for cause in permanent if cause.own and cause.application.namespace]
     in_production = [cause.object.name for cause in down if not cause.rating.is_minor]
     assert [name for name in in_production if name not in screen(answer)] == []
-    assert_fits_screen(screen(answer), extra_closing_lines=1 if survival.harmless_nodes else 0)
+    assert_fits_screen(screen(answer))
     with use_name_lists(View(verbose=True).choose_name_lists()):
         details = screen(survival, verbose=True)
     assert len(details.splitlines()) <= VERBOSE_LINES
