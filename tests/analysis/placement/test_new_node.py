@@ -196,9 +196,9 @@ def test_explain_counts_the_replicas_that_get_no_node(write, replicas, refused):
     result = gxsim.explain(write([*NODES, OPEN_POOL, *APPS, *pending(replicas)]), "deploy/batch")
     assert len(result.new_nodes) == 1
     assert [(row["pods"], row["cause"]) for row in result.pool_refusals.rows()] == refused
-    answer = explain_answer(result)
-    assert any("3 other pods" in fact and "limit of 12 CPU" in fact for fact in answer.foot.sentences) == bool(refused)
-    assert len(answer.fixes) == len(refused)
+    causes = [block.why for block in explain_answer(result).blocks]
+    assert any("3 other pods" in why and "limit of 12 CPU" in why for why in causes) == bool(refused)
+    assert len(result.fixes) == len(refused)
 
 
 def replace_after(duration):

@@ -179,7 +179,7 @@ def test_measured_growth_gets_no_resize_that_a_disk_cannot_take(tmp_path, size_g
     assert [disk.node for disk in limit.small_disks] == small
     [fix] = (row["fix"] for row in gxsim.check(case).tables["findings"].rows() if row["rule"] == "disk-full")
     assert ("Longhorn's disks on b" in fix) == bool(small)
-    assert ("not checked" in screen(result)) == (not size_gi)
+    assert ("Longhorn's disks are not in the input" in screen(result)) == (not size_gi)
 
 
 def forecast(tmp_path, *objects, workload="web", more=()):

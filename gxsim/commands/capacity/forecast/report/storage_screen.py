@@ -64,14 +64,15 @@ def _build_disk_blocks(result: StorageForecast, fixes: Sequence[Fix]) -> Iterato
     measured = set(map(trend_key, result.trends.warned)) if result.trends else set()
     for index, disk in enumerate(levels.rows):
         own_fixes = select_fixes(fixes, [disk_key(disk)])
-        if not own_fixes or (disk_key(disk) in measured and set(disk.holds) <= {MEASURED_DATA}):
-            continue
         early_days, median_days = levels.dates[FULL, index, [P10, P50]]
+        is_only_measured = disk_key(disk) in measured and set(disk.holds) <= {MEASURED_DATA}
+        if not own_fixes or is_only_measured or not np.isfinite(early_days):
+            continue
         name, growth = name_storage(disk), _describe_growth(levels, index)
         outcome = f"may be full {describe_day(early_days, start)}"
         if np.isfinite(median_days):
             outcome = f"full {describe_day(median_days, start)}"
-        if describe_day(early_days, start) != describe_day(median_days, start):
+        if format_day(early_days, start) != format_day(median_days, start):
             growth += f" There is a 10% chance that it is full {describe_day(early_days, start, is_deadline=True)}."
         block = Block(
             title=f"{name[0].upper()}{name[1:]}: {outcome}",
