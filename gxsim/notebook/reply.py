@@ -142,12 +142,8 @@ class Reply(TableAttributes, Generic[ResultT]):
         return draw_figure(self.answer, title, size=size, sides=self._sides, ax=ax)
 
     @cached_property
-    def _displayed(self) -> ResultT:
-        return self.answer.for_default_screen()
-
-    @cached_property
     def _report(self) -> Answer:
-        report = render(self._displayed, **self._render_options)
+        report = render(self.answer, **self._render_options)
         # Notebooks are shared, so notes name files without the folders of this machine.
         return replace(report, beginning=report.beginning and report.beginning.with_portable_paths())
 
@@ -189,7 +185,7 @@ class Reply(TableAttributes, Generic[ResultT]):
     def _repr_html_(self) -> str:
         from gxsim.report.html import answer_html, paragraph
 
-        names = [name for name, table in self._displayed.tables.items() if table.is_deferred or len(table)]
+        names = [name for name, table in self.answer.tables.items() if table.is_deferred or len(table)]
         footer = frames_html(names) + (paragraph([AFTER_HINT], small=True) if self._build_after else "")
         with advising_in_python():
             return answer_html(self._report, footer=footer)

@@ -121,7 +121,9 @@ class FailureTrials:
         self, subjects: Sequence[str], troubles: Sequence[RootCause | Impact], candidates: Sequence[Candidate]
     ) -> Finding:
         """Return the finding of a block with these *troubles*. It has no measure if no run can bring back the first."""
-        measures = [self._watch(trouble) for trouble in troubles]
+        # Once a primary and its read replica are one workload, the row of their root cause would mix up both.
+        merges_workloads = any(item.effort is Effort.MIGRATION and len(item.workloads) > 1 for item in candidates)
+        measures = [self._watch(trouble, by_service=merges_workloads and len(troubles) == 1) for trouble in troubles]
         if not measures[0]:
             return Finding(tuple(subjects), (), candidates)
         describe_gain = partial(self._describe_gain, measures[0])
@@ -132,8 +134,12 @@ class FailureTrials:
         self._values[measure], self._readers[measure] = value, read
         return measure
 
-    def _watch(self, trouble: RootCause | Impact) -> Measure | None:
-        measure, judge, state = self._choose_measure(trouble), self.assessment.judge, self.start.state
+    def _watch(self, trouble: RootCause | Impact, *, by_service: bool) -> Measure | None:
+        measure, judge, state = (
+            self._choose_measure(trouble, by_service=by_service),
+            self.assessment.judge,
+            self.start.state,
+        )
         if measure is None or state.cluster.has_placeholder_nodes:
             return None
         impacts, origins, is_indirect = [trouble], [], False
@@ -153,7 +159,7 @@ class FailureTrials:
         self._watches[measure] = _Watch(victims, roots, placed, impacts[0], names, is_zonal, hits_victims)
         return measure
 
-    def _choose_measure(self, trouble: RootCause | Impact) -> Measure | None:
+    def _choose_measure(self, trouble: RootCause | Impact, *, by_service: bool) -> Measure | None:
         if isinstance(trouble, Impact):
             where = ("object", trouble.name), ("effect", trouble.effect.value)
             return Measure(IMPACTS.name, "", where) if self.event else None
@@ -161,6 +167,9 @@ class FailureTrials:
         is_repeatable = trouble.harm is Harm.DOWN_NOW or (trouble.failed and not trouble.lead.impact.recovery)
         if not (self.event or is_repeatable):
             return None
+        lead = trouble.lead.impact
+        if by_service and self.event and lead.is_down and not lead.dependency:
+            return Measure(IMPACTS.name, "downtime_s", (("object", lead.name), ("kind", lead.object.kind)))
         failure = () if self.event else (("failure", str(trouble.failure or "")),)
         if trouble.harm not in TIMED_HARMS:
             return Measure(ROOT_CAUSES.name, "", (*where, *failure))

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 from dataclasses import dataclass, fields
-from typing import TYPE_CHECKING, Literal, Protocol, Self, TypeVar, cast, final
+from typing import TYPE_CHECKING, Literal, Protocol, TypeVar, cast, final
 
 from gxsim.analysis.base.verdict import Verdict, qualify_verdict
 from gxsim.errors import ScenarioError
@@ -77,10 +77,6 @@ class CommandResult:
         """
         summary = getattr(self, "beginning", None)
         return () if summary is None else summary.notes
-
-    def for_default_screen(self) -> Self:
-        """Return the result that the default screen shows. In a large cluster, its fixes are not simulated."""
-        return self
 
     def table(self, name: str) -> pandas.DataFrame:
         """Return the table *name* as a DataFrame. Raise ScenarioError if there is no such table."""

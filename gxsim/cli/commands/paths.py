@@ -83,7 +83,5 @@ def paths(
             local_routing=bool(advise) or view.is_data,
         )
     if plot is not None:
-        write_picture(answer.for_default_screen().plot, plot)
-    if view.is_default_screen:
-        answer = answer.for_default_screen()
+        write_picture(answer.plot, plot)
     show_answer(render(answer), view)

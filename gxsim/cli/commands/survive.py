@@ -174,8 +174,6 @@ def survive(
         from gxsim.commands.failures.survive.written_plan import compare_plan
 
         whole = compare_plan(result, horizon_s=horizon, most=max_losses, jobs=jobs)
-    if is_brief:
-        result = result.for_default_screen()
     _show_cluster(result, view, options=options, out=out, whole=whole, written=written)
     if out:
         _write_report(result, written, out, case)

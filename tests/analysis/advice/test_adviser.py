@@ -122,7 +122,7 @@ def test_the_fix_and_the_plan_both_state_that_an_image_was_withdrawn():
     case = load(*k8s.running(web, "b"), k8s.service("shop/web"))
     [fix] = find_fixes(case, "shop/web")
     assert "bitnamilegacy" in fix.text
-    assert IMAGE_CONDITION in fix.assumes
+    assert any(IMAGE_CONDITION in text for text in fix.assumes)
     [advice] = gxsim.survive(case, sizes=1, score=False, advise=True).plan.advice
     assert IMAGE_CONDITION in advice.caveats
 

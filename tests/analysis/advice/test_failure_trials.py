@@ -93,16 +93,11 @@ def test_pods_that_stay_pending_get_a_tried_node():
     assert [(finding.before, finding.after) for finding in fix.findings] == [(1, 0), (1, 0)]
 
 
-def test_a_rule_in_place_of_luck_is_tried():
-    web = [*k8s.running(k8s.deployment("shop/web", cpu="100m"), "ab"), k8s.service("shop/web")]
-    fix = find_fix(gxsim.survive(load(*web), max_downtime="2m", sizes=1, score=False))
-    assert (fix.label, [change.value for change in fix.changes]) == (Label.FIX, ["spread=shop/web"])
-    assert fix.findings[0].before > fix.findings[0].after == 0
-
-
 @pytest.mark.parametrize(("members", "is_scaled"), [("ab", True), ("abc", False)])
 def test_only_the_last_standby_needs_another(members, is_scaled):
     reads = k8s.service("pg/main-ro", selector={"cnpg.io/cluster": "main", "cnpg.io/instanceRole": "replica"})
-    fixes = list_fixes(gxsim.lose(load(*cnpg(members), reads), "b").fixes)
+    objects = cnpg(members)
+    objects[-1]["spec"] |= {"instances": len(members), "storage": {"size": "1Gi"}}
+    fixes = list_fixes(gxsim.lose(load(*objects, *[reads] * is_scaled), "a").fixes)
     tried = [change.value for fix in fixes if fix.label is Label.FIX for change in fix.changes]
     assert tried == (["pg/cluster/main:spec.instances=3"] if is_scaled else [])

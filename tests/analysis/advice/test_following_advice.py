@@ -14,10 +14,10 @@ from gxsim.analysis.remediation.fixes import ZONE_CONDITION, ObjectionCode
 from gxsim.analysis.remediation.remedy import Remedy
 from gxsim.commands.failures.survive.report.written_plan import plan_files
 from gxsim.commands.failures.survive.written_plan import write_plan
-from gxsim.commands.report.render import render
 from gxsim.report.common.answer import Essential
 from gxsim.report.failures.plan import plan_caveats
 from tests.support import builders as k8s
+from tests.support.answers import outline
 from tests.support.sampling import examples
 from tests.support.suites import component, suite
 
@@ -162,7 +162,7 @@ def test_advise_leads_with_the_worst_cause_and_recommends_only_benefits():
     affinity = {"preferredDuringSchedulingIgnoredDuringExecution": [{"weight": 100, "preference": on_a}]}
     web = component("shop/web", "web", 1, affinity={"nodeAffinity": affinity})
     result = gxsim.advise([*UNLABELLED, *single("db", **pinned), *web, needs])
-    assert render(result).table.rows[0][0].text == "db"
+    assert "shop/db" in outline(result).blocks[0].title
     assert "shop/web" not in result.gains.columns["workload"]
     assert "web" not in [patch.name for patch in result.patches]
 

@@ -12,7 +12,7 @@ from gxsim.commands.report.render import render
 from gxsim.model.base.object_ref import ObjectRef
 from gxsim.simulation.reasons import ReasonCode
 from tests.support import builders as k8s
-from tests.support.answers import reason_codes, risks
+from tests.support.answers import advises, fix_of, options_of, reason_codes, risks
 from tests.support.cases import dependencies
 from tests.support.cases import operator_clusters as ops
 
@@ -51,7 +51,7 @@ def kafka(on, role, copies=3):
 def test_a_volume_server_that_cannot_be_replaced_needs_the_control_plane(tmp_path, control_plane, remedy):
     case = load(tmp_path, *ops.longhorn("abcd"), *SHARED_VOLUME, control_plane=control_plane)
     risk = find_risk(gxsim.lose(case, ["a", "b"], advise=False), "shop/web")
-    assert risk.proposal.remedy is remedy
+    assert advises(risk, remedy)
     assert (ReasonCode.NO_CONTROL_PLANE in reason_codes(risk)) == (remedy is Remedy.CONTROL_PLANE)
 
 
@@ -59,7 +59,7 @@ def test_a_volume_server_that_cannot_be_replaced_needs_the_control_plane(tmp_pat
 def test_a_simulated_failure_leaves_no_logs_to_read(tmp_path):
     volume = [*ops.csi_volume("shop/files", ops.LONGHORN), *ops.longhorn_replicas("pv-files", "ab")]
     case = load(tmp_path, *ops.longhorn("abcd"), *ops.app("shop/web", "d", "files"), *volume)
-    assert find_risk(gxsim.lose(case, ["a", "b"], advise=False), "shop/web").proposal.remedy is Remedy.REDESIGN
+    assert advises(find_risk(gxsim.lose(case, ["a", "b"], advise=False), "shop/web"), Remedy.REDESIGN)
 
 
 @pytest.mark.slow
@@ -90,7 +90,8 @@ def test_a_change_names_the_service_that_it_takes_down(tmp_path):
     ],
 )
 def test_a_strimzi_quorum_gets_the_key_to_change(tmp_path, role, on, zones, targets, setting):
-    fix = find_risk(gxsim.lose(load(tmp_path, *kafka(on, role), zones=zones), targets, advise=False), "mq/bus").fix
+    result = gxsim.lose(load(tmp_path, *kafka(on, role), zones=zones), targets, advise=False)
+    fix = fix_of(find_risk(result, "mq/bus"))
     assert setting in fix
     assert ("third zone" in fix) == (len(set(zones)) == 2)
     assert "spec.replicas" not in fix or role == "broker" or "Do not scale" in fix
@@ -105,7 +106,7 @@ def test_four_copies_survive_two_failed_brokers(tmp_path):
 @pytest.mark.slow
 def test_a_quorum_that_lacks_members_gets_them_back_instead_of_a_further_one():
     result = gxsim.whatif("gx", remove_node="srv1089618")
-    assert find_risk(result, "orderers").proposal.remedy is Remedy.RESTORE_MEMBERS
+    assert advises(find_risk(result, "orderers"), Remedy.RESTORE_MEMBERS)
 
 
 @pytest.mark.parametrize(("node_cpu", "cpu", "new_nodes"), [("16", "1", ["b"]), ("4", "1200m", ["a"])])
@@ -116,9 +117,8 @@ def test_workloads_that_share_a_block_get_one_count_of_nodes(tmp_path, node_cpu,
         objects += [*k8s.running(k8s.deployment(name, cpu=cpu), "a"), k8s.service(name)]
     case = gxsim.load(k8s.write_list(tmp_path / "cluster.json", k8s.snapshot(*objects)))
     block = render(gxsim.lose(case, "a", advise=False)).risks[0]
-    assert (len(block.parts), block.proposal.new_nodes) == (3, new_nodes)
-    assert block.proposal.workloads == set(block.subjects)
-    assert "each of them" not in block.fix
+    assert (len(block.parts), options_of(block)) == (3, [f"node={like}" for like in new_nodes])
+    assert set(block.subjects) <= set(block.fixes[0].subjects)
 
 
 @pytest.mark.parametrize(

@@ -76,12 +76,11 @@ def test_a_blocked_upgrade_simulates_no_more_steps_for_a_longer_wait(tmp_path: P
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize(("advise", "is_tried"), [(None, False), (True, True)])
-def test_the_default_screen_of_a_blocked_upgrade_only_proposes_fixes(tmp_path: Path, advise, is_tried) -> None:
+@pytest.mark.parametrize(("advise", "is_tried"), [(False, False), (None, True)])
+def test_the_fixes_of_a_blocked_upgrade_are_tried_unless_that_is_declined(tmp_path: Path, advise, is_tried) -> None:
     objects = (*workload("web", 2), pdb("web", minAvailable=2), *workload("cart", 1))
     plan = upgrade(written(tmp_path, *workers(2), *objects), advise=advise)
-    assert any(plan.advice["advice"].columns["is_tried"])
-    assert any(plan.for_default_screen().advice["advice"].columns["is_tried"]) == is_tried
+    assert ("Fix" in plan.fixes.columns["label"]) == is_tried
 
 
 @pytest.mark.slow

@@ -249,3 +249,8 @@ def test_the_slowest_heartbeat_decides_whatever_the_seed():
         assert [item.fails for item in outages] == [True, True]
     assert min(simulated_s) < 80 < max(simulated_s) <= min(judged_s) + 0.1
     assert judged_s == pytest.approx([55 + 30 + 2] * 12, abs=0.1)
+
+
+def test_a_rule_in_place_of_luck_is_tried():
+    [fix] = survive([*web(), placed("a1", "b1")]).fixes.rows()
+    assert (fix["label"], fix["options"], fix["after"]) == ("Fix", "--with zone-spread=shop/web", 0)
