@@ -71,6 +71,13 @@ class ClusterBefore:
         return Applications(self.sweep.classifier)
 
     @cached_property
+    def down_now(self) -> set[str]:
+        """The keys of the Services and workloads that are down without any failure."""
+        if not self._question.case.cluster.nodes:
+            return set()
+        return {outage.name for outage in self.sweep.observed_baseline.outages if outage.is_permanent}
+
+    @cached_property
     def required_quotas(self) -> RequiredQuotas:
         return find_required_quotas(self.trial.start.state)
 

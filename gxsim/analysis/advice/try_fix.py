@@ -273,6 +273,8 @@ class _Search:
             return Setback(Objection(ObjectionCode.HARMFUL, f"the verdict becomes {reply.verdict}"))
         was_permanent, permanent = _list_permanent(before), _list_permanent(reply)
         if len(permanent) > len(was_permanent):
+            permanent -= self._before.down_now  # what a fix repairs can then fail, and is still better off
+        if len(permanent) > len(was_permanent):
             return Setback(Objection(ObjectionCode.WORSE, min(permanent - was_permanent)))
         if checks is None:
             return None

@@ -100,8 +100,6 @@ class ObjectionCode(Enum):
     NO_WORKLOAD = "the input lacks the Deployment, StatefulSet or ReplicaSet of the pods"
     POD_SECURITY = "Pod Security {} rejects its new pods"
     ALL_NODES_DOWN = "all nodes are down at once"
-    DOWN_BEFORE = "the snapshot does not show that it worked before {} failed"
-    NOT_REPRODUCED = "it stays up when the failure of {} is simulated"
 
 
 class Objection(NamedTuple):
