@@ -49,6 +49,8 @@ class Candidate:
         The keys of the workloads whose pods it adds or replaces.
     obstacle
         Why it is not tried, as a clause. Set it also if the gain would rest on a value that gxsim cannot know.
+    prerequisite
+        A sentence on the step that a trial would add by itself, for the case that there is none.
     spreads_pods
         Whether it helps only if the pods of its workloads get different nodes.
     needs_old_pods
@@ -67,6 +69,7 @@ class Candidate:
     workloads: frozenset[str] = field(default=frozenset(), kw_only=True)
     label: Label = field(default=Label.TO_DO, kw_only=True)
     obstacle: str = field(default="", kw_only=True)
+    prerequisite: str = field(default="", kw_only=True)
     spreads_pods: bool = field(default=False, kw_only=True)
     needs_old_pods: bool = field(default=False, kw_only=True)
 
@@ -96,7 +99,8 @@ class Candidate:
             places=tuple(places),
             commands=tuple(command for step in steps for command in step.commands),
             workloads=frozenset(workloads),
-            label=Label.NEEDS if proposal.remedy in ASKS_FOR_INPUT else Label.TO_DO,
+            label=choose_label(proposal),
+            prerequisite=proposal.missing_quota,
             obstacle=known.obstacle if known else "",
             spreads_pods=any(fix.kind in TOPOLOGY_KEYS for fix in fixes),
             needs_old_pods=bool(known and known.entry.becomes and known.entry.becomes.replaces_pods),
@@ -130,6 +134,13 @@ class Finding:
     candidates: Sequence[Candidate]
     describe_gain: Callable[[float, float], str] | None = None
     describe_shared_gain: Callable[[Sequence[str]], str] | None = None
+
+
+def choose_label(proposal: Proposal) -> Label:
+    """Return the label of *proposal* without a trial."""
+    if proposal.remedy is Remedy.NO_KNOWN_FIX:
+        return Label.NO_FIX
+    return Label.NEEDS if proposal.remedy in ASKS_FOR_INPUT else Label.TO_DO
 
 
 def read_measure(measure: Measure, tables: Mapping[str, Table]) -> float | None:

@@ -74,7 +74,7 @@ def choose_action(grounds: Grounds) -> str:
     if grounds.remedy:
         return f"Make {{name}} redundant: {grounds.remedy}"
     if grounds.no_fix:
-        return f"No fix is known, because {grounds.no_fix}. Keep a backup of {{name}}, and accept its downtime"
+        return Remedy.NO_KNOWN_FIX.action.replace("{why}", grounds.no_fix)
     objects = {objection.code: objection.object for objection in reversed(grounds.objections)}
     for code, action in ACTIONS.items():
         if code in objects:

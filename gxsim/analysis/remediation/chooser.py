@@ -39,6 +39,7 @@ from gxsim.analysis.remediation.propose import (
     with_owner_scaled,
 )
 from gxsim.analysis.remediation.remedy import Remedy
+from gxsim.analysis.remediation.replica_trials import WantedReplicas, find_scaled_owner
 from gxsim.analysis.remediation.safety import NEEDS_REPLICATION, check_fixes
 from gxsim.analysis.remediation.unblock import Unblocker, WorkloadUnblocker
 from gxsim.analysis.remediation.unready_pods import propose_for_unready
@@ -388,8 +389,19 @@ class RemedyChooser:
                     return Choice(Remedy.MATCHING_NODE, proposal)
         for code, remedy in BY_REASON.items():
             if code in codes and not (choice and choice.kind is Remedy.QUOTA_AND_REPLICA and remedy is Remedy.QUOTA):
+                if remedy is Remedy.QUOTA and (limits := self._propose_quota(cause)):
+                    return Choice(remedy, limits)
                 return self._with_failover_timeout(_choose_plainly(remedy, cause), cause)
         return None if choice and choice.kind in REPLACES_PODS and codes & REJECTS_PODS else choice
+
+    def _propose_quota(self, cause: RootCause) -> Proposal | None:
+        """Return the limits under which a replacement pod of *cause* is admitted while the old one still counts."""
+        rows = (find_scaled_owner(self._state, vertex.key) for vertex in self._applications.workloads(cause.object))
+        row = next((row for row in rows if row is not None), None)
+        if row is None:
+            return None
+        proposal = self._get_unblocker(NodeDisruption.FAILURE).propose_for_replicas(WantedReplicas(row))
+        return proposal if proposal and proposal.remedy is Remedy.RAISE_QUOTA else None
 
     def _propose_pdb(self, cause: RootCause) -> Proposal | None:
         """Return the PDB that makes a drain wait between the replicas of *cause*, if it has several and heals."""
@@ -636,7 +648,8 @@ def _choose_plainly(remedy: Remedy, cause: RootCause) -> Choice:
 def classify_proposal(proposal: Proposal) -> Choice:
     """Find the kind of *proposal*. That of a change is its first fix, and that of a decision follows from its cause."""
     remedy = proposal.fixes[0].kind if proposal.remedy is Remedy.CHANGE and proposal.fixes else proposal.remedy
-    if remedy in (Remedy.DECISION, Remedy.THROUGH_OWNER):
+    is_over_quota = proposal.has_objection(ObjectionCode.QUOTA_FULL)
+    if remedy in (Remedy.DECISION, Remedy.NO_KNOWN_FIX, Remedy.THROUGH_OWNER) or is_over_quota:
         codes = {objection.code for objection in proposal.objections}
         remedy = next((kind for code, kind in BY_OBJECTION.items() if code in codes), Remedy.UNKNOWN)
     uses_one_member = proposal.has_objection(ObjectionCode.ONE_MEMBER)

@@ -96,7 +96,7 @@ class Proposal(TypedCell):
         return cls(Remedy.KNOWN, name, {"action": action}, fixes, subject=known.defined_with, known=known)
 
     def __str__(self) -> str:
-        return join_sentences([*(step.sentence for step in self.joined_steps), self.remains], ". ")
+        return join_sentences([*(step.sentence for step in self.joined_steps), self.missing_quota, self.remains], ". ")
 
     @property
     def candidates(self) -> tuple["Proposal", ...]:
@@ -130,11 +130,6 @@ class Proposal(TypedCell):
     def action(self) -> str:
         """The action of this step, as an imperative sentence without its full stop."""
         return self._word(())
-
-    @property
-    def objection(self) -> str:
-        """Why no routine change will do, as a clause; empty if this is one."""
-        return self._fill(self.remedy.objection) or "; ".join(map(str, self.objections))
 
     @property
     def sentence(self) -> str:
@@ -173,11 +168,10 @@ class Proposal(TypedCell):
         return _as_sentence(self._fill(self.remedy.objection)) + "." if self.remedy in HIDDEN_CAUSES else ""
 
     @property
-    def has_patches(self) -> bool:
-        """True if ``--out`` can write this step."""
-        if self.known:
-            return self.known.is_patch
-        return bool(self.patches or (self.fixes and self.changes))
+    def missing_quota(self) -> str:
+        """The sentence on the quota that its new pod lacks, or "" if none does or a step raises it."""
+        short = [item.object for item in self.objections if item.code is ObjectionCode.QUOTA_FULL]
+        return f"First raise {short[0]}" if short and not self.has_step(Remedy.RAISE_QUOTA) else ""
 
     @property
     def needs_judgement(self) -> bool:

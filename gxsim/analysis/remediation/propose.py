@@ -321,9 +321,8 @@ def _add_redundancy(cause: TooFewPods, state: ClusterState, model: Model) -> Pro
     for fixes in list_redundancy_fixes(cause, target_of(workload), workload, state, model):
         objection = check_fixes(state, model, fixes, pod)
         if objection is None:
-            if adds_replica(fixes) and (quota := check_quota(state, workload)):
-                return replace(_decision(state, name, workload, quota), fixes=fixes, replicas=2)
-            return _change(state, workload, fixes)
+            quota = check_quota(state, workload) if adds_replica(fixes) else None
+            return replace(_change(state, workload, fixes), objections=(quota,) if quota else ())
     assert objection is not None  # the causes that have no fix have returned above
     if objection.code is ObjectionCode.ALREADY_SET:
         return _rebalance(cause, name, objection, f"it has {objection.object}", state)
@@ -459,8 +458,9 @@ def _find_confinement(state: ClusterState, workload: Workload, *, is_zonal: bool
 
 def _decision(state: ClusterState, name: str, workload: Workload | None, *objections: Objection) -> Proposal:
     grounds = find_grounds(state, workload, objections)
-    details = {"action": choose_action(grounds), "grounds": describe_grounds(grounds), "known": grounds.remedy}
-    return Proposal(Remedy.DECISION, name, details, objections=grounds.objections)
+    details = {"action": choose_action(grounds), "grounds": describe_grounds(grounds), "why": grounds.no_fix}
+    remedy = Remedy.NO_KNOWN_FIX if grounds.no_fix else Remedy.DECISION
+    return Proposal(remedy, name, details, objections=grounds.objections)
 
 
 # ---- resources --------------------------------------------------------------------------------------------------

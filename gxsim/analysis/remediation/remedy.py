@@ -172,6 +172,10 @@ class Remedy(Enum):
     NODE_PLUGIN = "Run the node plugin of the CSI driver {driver} on {node}"
     # Decisions on redundancy
     DECISION = "{action}", "{grounds}"
+    NO_KNOWN_FIX = (
+        "No safe remedy is known, because {why}. Keep a backup of {name}, and accept its downtime",
+        "{grounds}",
+    )
     REBALANCE = (
         "Delete one pod of {name}, so that its replacement starts in another {domain}",
         "its pods share a {domain}, although {rule}",
@@ -195,6 +199,7 @@ class Remedy(Enum):
     LARGER_NODE = "Add a larger node for {name}, or lower its requests", "they exceed every node that it may use"
     CONTROL_PLANE_NODE = "Let {name} run on worker nodes, or add a control-plane node", "it may use no other node"
     FREE_NODE = "Move other pods off {node}, or lower their requests", "it is full, and the only node for {name}"
+    UNPIN = "Let {name} run on other nodes: remove its {fields}", "{node} is the only node that it can use"
     ONLY_NODE = "Let {name} run on other nodes, or accept its downtime", "{node} is the only node that it can use"
     DEVICE_OBJECT = "Create the missing object that {name} needs for its devices", "{why}"
     REACH_VOLUME = "Let {name} run on a node that can reach its volume", "none of the nodes that it selects can"

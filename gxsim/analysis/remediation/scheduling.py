@@ -10,7 +10,7 @@ from gxsim.analysis.buying.copy_market import choose_node_to_copy
 from gxsim.analysis.placement.blocker_labels import describe_blockers, resource_label
 from gxsim.analysis.placement.new_node import NewNodePredictor
 from gxsim.analysis.remediation.causes import Confined, Unschedulable
-from gxsim.analysis.remediation.changes import ValueChange
+from gxsim.analysis.remediation.changes import ValueChange, list_changes
 from gxsim.analysis.remediation.fixes import Shorthand, Shorthands, target_of
 from gxsim.analysis.remediation.neighbours import find_neighbour
 from gxsim.analysis.remediation.node_copies import find_allowed_by_pod_rules, find_large_enough
@@ -18,12 +18,20 @@ from gxsim.analysis.remediation.node_pressure import find_pressure, propose_for_
 from gxsim.analysis.remediation.proposal import Proposal
 from gxsim.analysis.remediation.remedy import Remedy
 from gxsim.analysis.remediation.replica_trials import find_scaled_owner
-from gxsim.analysis.remediation.safety import check_edit
+from gxsim.analysis.remediation.safety import (
+    check_edit,
+    check_ephemeral_data,
+    check_fixes,
+    check_replaceable,
+    list_start_conditions,
+    shared_volumes,
+)
 from gxsim.analysis.remediation.unbound_claims import propose_for_unbound_claim
 from gxsim.analysis.remediation.usable_nodes import find_usable_nodes, lacks_on_demand_node, list_untolerated_keys
 from gxsim.kube.controllers.admission.node_name import allowed_nodes
 from gxsim.kube.scheduler.plugins.taint_toleration import first_untolerated
 from gxsim.kube.state import ClusterState, pod_workload_kind
+from gxsim.kube.state.ownership import pods_by_top_owner
 from gxsim.kube.state.volume_nodes import (
     describe_volume_topology,
     disk_nodes,
@@ -77,6 +85,7 @@ WITHOUT_OWN_CAUSE = (  # their sentences do not say what blocks the pod
     Remedy.SPARE_NODE,
     Remedy.POOL_SIZE,
     Remedy.FREE_NODE,
+    Remedy.UNPIN,
     Remedy.ONLY_NODE,
     Remedy.LARGER_NODE,
     Remedy.CONTROL_PLANE_NODE,
@@ -228,12 +237,34 @@ def _free_own_node(cause: Unschedulable, state: ClusterState, model: Model, elig
         if not state.nodes[node].ready:
             return Proposal(Remedy.REPAIR_NODE, name, details, subject=ObjectRef("Node", "", details["node"]))
         if node in cause.failed or not state.nodes[node].unschedulable:
-            return Proposal(Remedy.ONLY_NODE, name, details)
+            only_node = Proposal(Remedy.ONLY_NODE, name, details)
+            unpinning = _unpin(cause, state, model, details["node"])
+            return unpinning.or_else(only_node) if unpinning else only_node
         return propose_uncordon(Remedy.END_CORDON, name, details["node"])
     if not is_full:
         return _relax_rules(cause)
     neighbour = find_neighbour(state, model, node, name, cause.template)
     return Proposal(Remedy.FREE_NODE, name, details, alternative=str(neighbour or ""))
+
+
+def _unpin(cause: Unschedulable, state: ClusterState, model: Model, node: str) -> Proposal | None:
+    """Return the removal of the rules that tie a workload to *node*, unless it visibly uses something of that node."""
+    row, template = find_scaled_owner(state, cause.name), cause.template
+    if row is None or cause.volumes or template.host_network or template.host_ports or not state.nodes[1:]:
+        return None
+    workload, pods = state.owners[row].workload, pods_by_top_owner(state, [row])[row]
+    fixes = (Shorthand(Remedy.ANY_NODE, target_of(workload)),)
+    fields = [change.field for change in list_changes(state.cluster, workload, fixes)]
+    if (
+        not (pods and fields)
+        or check_replaceable(state, pods[0], workload)
+        or check_fixes(state, model, fixes, pods[0])
+    ):
+        return None
+    if check_ephemeral_data(state, pods[0]) or shared_volumes(workload):  # the rollout would move its pod
+        return None
+    conditions = f"make sure that it needs nothing that only {node} has", *list_start_conditions(workload)
+    return Proposal(Remedy.UNPIN, cause.name, {"node": node, "fields": listed(fields)}, fixes, conditions=conditions)
 
 
 def propose_uncordon(remedy: Remedy, name: str, node: str) -> Proposal:

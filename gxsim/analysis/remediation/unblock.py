@@ -269,7 +269,6 @@ class WorkloadUnblocker:
         further = self.propose_for_replicas(wanted)
         if self.has_skipped(wanted):
             return mark_first_step(proposal)
-        further = drop_quota(further) if proposal.is_decision else further
         if further and proposal.taints:
             further = replace(further, purpose="With a toleration", workloads=frozenset())
         return proposal.followed_by(further)

@@ -78,11 +78,8 @@ def rollouts(monkeypatch):
 
 def test_a_decision_has_its_action_apart_from_its_objection():
     proposal = Proposal(Remedy.TAINTED_VOLUME_NODE, "shop/db", {"node": "a", "taint": "gpu"})
-    assert (proposal.action, proposal.objection) == (
-        "Add a toleration for the taint gpu to shop/db",
-        "its volume is on a",
-    )
-    assert Proposal(Remedy.UNCORDON, "a").objection == ""
+    assert proposal.action == "Add a toleration for the taint gpu to shop/db"
+    assert proposal.sentence == f"{proposal.action} (its volume is on a)"
 
 
 def test_the_first_objection_with_an_action_decides():

@@ -99,3 +99,28 @@ def test_an_export_of_only_pods_gets_advice_for_the_deployment(cpu):
         texts = " ".join(result.tables["fixes"].columns["text"])
         assert texts
         assert "-5d9c" not in texts
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("pod_spec", "is_tried"),
+    [
+        ({}, True),
+        ({"hostNetwork": True}, False),
+        ({"volumes": [{"name": "files", "hostPath": {"path": "/srv/files"}}]}, False),
+    ],
+)
+def test_a_pin_is_lifted_only_if_the_pod_uses_nothing_of_its_node(pod_spec, is_tried):
+    mounts = [{"name": volume["name"], "mountPath": "/data"} for volume in pod_spec.get("volumes", ())]
+    pod_spec = {"nodeSelector": {k8s.HOSTNAME: "big"}, **pod_spec}
+    web = k8s.deployment("shop/web", containers=[k8s.container(volumeMounts=mounts)], pod_spec=pod_spec)
+    result = gxsim.lose(k8s.snapshot(SMALL, big(), *k8s.running(web, ["big"]), k8s.service("shop/web")), "big")
+    tried = [row["options"] for row in result.tables["fixes"].rows() if row["label"] == "Fix"]
+    assert tried == (["--with any-node=shop/web"] if is_tried else [])
+
+
+@pytest.mark.slow
+def test_a_repair_is_not_rejected_because_what_it_repairs_can_then_fail():
+    objects = [SMALL, big(unschedulable=True), *pending(k8s.deployment("shop/web", cpu="2")), k8s.service("shop/web")]
+    fix = next(gxsim.check(k8s.snapshot(*objects)).tables["fixes"].rows())
+    assert (fix["label"], fix["options"]) == ("Fix", "--with uncordon=big")

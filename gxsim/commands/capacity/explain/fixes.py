@@ -3,7 +3,7 @@
 from collections import defaultdict
 from collections.abc import Iterator
 
-from gxsim.analysis.advice.candidate import ASKS_FOR_INPUT
+from gxsim.analysis.advice.candidate import choose_label
 from gxsim.analysis.base.fix_table import Fix, Label
 from gxsim.analysis.placement.refusal_fixes import advise_on_pool_refusals
 from gxsim.analysis.remediation.proposal import Proposal
@@ -38,5 +38,4 @@ def advise_on_unavailable(pods: Table) -> Iterator[Fix]:
 
 
 def _build_fix(proposal: Proposal, subjects: tuple[str, ...]) -> Fix:
-    label = Label.NEEDS if proposal.remedy in ASKS_FOR_INPUT else Label.TO_DO
-    return Fix(label, Sentence(str(proposal), "."), subjects)
+    return Fix(choose_label(proposal), Sentence(str(proposal), "."), subjects)
