@@ -305,7 +305,7 @@ def test_a_service_without_pods_needs_another_selector():
 def test_pods_that_a_quota_rejects_need_quota_and_no_repair():
     quota = k8s.resource("ResourceQuota", "shop/cap", spec={"hard": {"pods": "1"}})
     case = gxsim.load([*NODES, k8s.deployment("shop/web", 2), k8s.service("shop/web"), quota])
-    assert propose(case, "shop/web").remedy is Remedy.QUOTA
+    assert propose(case, "shop/web").remedy is Remedy.RAISE_QUOTA
 
 
 def test_a_fix_that_does_harm_is_not_recommended(monkeypatch):
