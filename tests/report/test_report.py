@@ -36,6 +36,7 @@ from gxsim.commands.failures.run.report.page.pods_over_time import (
     node_pods,
 )
 from gxsim.commands.failures.run.report.screen import run_answer
+from gxsim.commands.failures.run.run import with_run_fixes
 from gxsim.commands.report import write as writing
 from gxsim.errors import ScenarioError
 from gxsim.kube.state import (
@@ -392,7 +393,7 @@ def test_what_does_not_recover_stands_with_its_cause_and_what_helps(result: Resu
         ["shop/db0", "1", "23:01:00", "volume of claim x lies on node-0", "wait"],
         ["shop/web", "2", "23:06:50", "0/3 nodes", "add a node"],
     ]
-    answer = run_answer(with_impacts(stuck))
+    answer = run_answer(with_run_fixes(with_impacts(stuck), advise=False))
     assert answer.verdict is Verdict.DEGRADED
     expected = {("0/3 nodes.", "Add a node."), ("Volume of claim x lies on node-0.", "Wait.")}
     assert expected <= {(risk.why, fix_of(risk)) for risk in risks(answer)}

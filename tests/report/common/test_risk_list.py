@@ -149,5 +149,5 @@ def test_pages_and_markdown_have_the_blocks_and_escape_them():
     report = answer(risk("shop/web", why="<b>One</b> pod.", place="a_b.yaml"), *outages(6))
     html, markdown = answer_html(report), answer_markdown(report)
     assert (html.count("<li "), "<b>One" in html, "All risks (7)" in html) == (MAX_BLOCKS, False, True)
-    assert "1. **shop/app0: down**\n   - **Why:** It has one pod.\n   - **Fix:** Add a pod." in markdown
+    assert "1. **shop/app0: down**\n   - **Why:** It has one pod.\n   - **To do:** Add a pod." in markdown
     assert (" <b>One" in markdown, "| shop/app5 |" in markdown) == (False, True)

@@ -51,7 +51,7 @@ from gxsim.report.common.block import Block, Foot, NextStep
 from gxsim.report.common.caveats import has_assumed_nodes
 from gxsim.report.common.document import tables_document
 from gxsim.report.common.risk import Risk
-from gxsim.report.common.short_node_names import name_node, with_short_node_names
+from gxsim.report.common.short_node_names import find_short_names, name_node, with_short_node_names
 from gxsim.report.common.unknown import groups_note
 from gxsim.report.failures.applications import (
     list_shown,
@@ -395,7 +395,8 @@ def _describe_harmless_nodes(result: Survival) -> Iterator[str]:
     is_snapshot = summary is not None and summary.running > 0 and not summary.keeps_simulated_nodes
     if not is_snapshot or result.lacks_nodes or result.has_one_node:
         return
-    names = result.harmless_nodes
+    short_names = find_short_names(result.judge.classifier.state)
+    names = [short_names.get(name, name) for name in result.harmless_nodes]
     if len(result.single_points()) == len(result.nodes):
         yield "No node can fail without an outage."
     elif 0 < len(names) < len(result.nodes):

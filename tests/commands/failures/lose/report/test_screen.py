@@ -111,7 +111,7 @@ def test_pods_that_are_not_replaced_are_degraded_and_get_a_fix(write):
 
 
 @pytest.mark.parametrize(("namespace", "is_shown"), [("shop", True), ("staging", False)])
-def test_the_node_for_pending_pods_without_a_block_is_shown_only_for_production(namespace, is_shown):
+def test_pending_pods_without_a_block_keep_their_node_and_are_named_only_in_production(namespace, is_shown):
     objects, needs = [builders.node("a", cpu="8"), builders.node("b", cpu="2")], []
     objects += builders.running(builders.deployment(f"{namespace}/api", cpu="1500m"), "ab")
     for number in range(MAX_BLOCKS):  # Outages that break different callers do not share a block.
@@ -122,7 +122,9 @@ def test_the_node_for_pending_pods_without_a_block_is_shown_only_for_production(
             {"from": f"shop/Deployment/{caller}", "to": f"Service/{backend}", "kind": "answer", "source": "chosen"}
         )
     result = gxsim.lose([*builders.snapshot(*objects), builders.document("Model", needs=needs)], "a", advise=False)
-    assert any("Pending" in block.title for block in render(result).blocks) == is_shown
+    [pending] = (risk for risk in risks(result) if risk.short_name == "api")
+    assert advises(pending, Remedy.ADD_NODE)
+    assert bool(re.search(r"^1 pod missing +api$", screen(result), re.MULTILINE)) == is_shown
 
 
 def test_a_workload_that_cannot_restart_points_to_check(tmp_path):
@@ -182,11 +184,11 @@ def test_a_namespace_without_an_outage_counts_the_others(tmp_path):
     assert (answer.verdict, answer.foot.checked[0]) == (Verdict.OK, "At least 1 Service in other namespaces goes down.")
 
 
-def test_the_next_command_keeps_an_assumed_fix_and_the_caveat_explains_it(write):
+def test_the_next_command_keeps_an_assumed_fix_and_the_foot_explains_it(write):
     arguments = ["lose", "node-1", "-f", str(write(NODES + store([1]))), "--with", "replica=shop/db"]
     output = CliRunner().invoke(app, [*arguments, "-v"]).stdout
     assert "--with replica=shop/db" in foot_of(output)["Next"]
-    assert "StatefulSet shop/db" in foot_of(output)["Assumed"]
+    assert "shop/db" in foot_of(output)["Changed"]
 
 
 @pytest.mark.slow

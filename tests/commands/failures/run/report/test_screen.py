@@ -10,6 +10,7 @@ import gxsim
 from gxsim.analysis.base.verdict import Verdict
 from gxsim.analysis.scenario.expectations import evaluate_expectations
 from gxsim.cli import app
+from gxsim.commands.failures.run.run import with_run_fixes
 from gxsim.commands.report.render import render
 from gxsim.loader.scenario.kinds import scenario_names
 from gxsim.model.spec.expectation import Expectation
@@ -37,7 +38,8 @@ def test_transcript_of_an_outage(tmp_path, request):
 
 
 def test_transcript_of_a_pod_that_never_starts(tmp_path, request):
-    assert_transcript(request, "run_pending", screen(run_of(tmp_path, *served("cart", "nowhere"), faults=())))
+    result = with_run_fixes(run_of(tmp_path, *served("cart", "nowhere"), faults=()), advise=False)
+    assert_transcript(request, "run_pending", screen(result))
 
 
 def test_transcript_of_a_harmless_failure(tmp_path, request):

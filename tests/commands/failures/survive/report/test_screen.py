@@ -86,7 +86,7 @@ def test_a_service_that_is_down_now_is_an_outage_unless_it_selects_no_pods(tmp_p
     answer = render(gxsim.survive(written(tmp_path, [*REDUNDANT, *broken]), sizes=1, score=False))
     assert answer.status_word == status
     assert "default/db" in screen(answer)
-    assert ("Why:    Its pods are Pending." in screen(answer)) == (status == "OUTAGE")
+    assert ("Why:    Its pods are Pending, blocked by CPU." in screen(answer)) == (status == "OUTAGE")
     assert (next_words(answer) == ["check"]) == (status == "OUTAGE")
 
 
