@@ -125,7 +125,7 @@ def _measure_limits(variants: Variants[Any], settings: Settings) -> tuple[Fullne
         headline, carried = describe_fullest(fullness, settings.load), load_headline(load)
         is_ambiguous = load.is_multiplied and settings.load != 1  # "this load" would read as the chosen one
         situation = "At 1x load with all nodes up" if is_ambiguous else "With all nodes up"
-        checked = [f"{situation}, {carried[0].lower()}{carried[1:]}", coverage_fact(load)]
+        checked = [f"{situation}: " + carried, coverage_fact(load)]
         foot = Foot(checked=checked, not_checked=list(unseen_facts(load)))
     else:
         headline = describe_fullest_pool(fullness)

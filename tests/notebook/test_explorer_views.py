@@ -226,7 +226,7 @@ def test_a_full_quota_is_a_bar_and_one_short_cause():
 def test_the_carried_load_of_a_changed_cluster_does_not_refer_to_the_slider():
     explorer = gxsim.cluster(SHOP, MODEL).load(2).explore("limits")
     explorer.load.value = 4
-    assert "At 1x load with all nodes up, the cluster can carry" in shown(explorer)
+    assert "At 1x load with all nodes up: The cluster can carry" in shown(explorer)
 
 
 def test_surviving_nodes_must_hold_the_displaced_requests(shop):

@@ -127,7 +127,8 @@ def _describe_failure(assessment: Assessment, cause: RootCause) -> HarmLine:
     if lead.downtime_s and lead.impact.is_overload and lead.downtime_s < math.inf:
         effect = f"overloaded {effect}"
     elif lead.downtime_s and lead.impact.is_down and cause.harm is Harm.OUTAGE:
-        effect = effect if effect.startswith("stays") else f"down {effect}"
+        stays_down = lead.downtime_s == math.inf and lead.failure is Disruption.DRAIN  # its words include "down"
+        effect = effect if stays_down else f"down {effect}"
     return HarmLine(effect, shorten_nodes(describe_root_cause(assessment, cause), assessment.judge.classifier.state))
 
 

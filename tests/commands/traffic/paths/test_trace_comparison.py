@@ -62,7 +62,7 @@ def test_more_load_degrades_known_workers(tmp_path):
     assert (result.verdict, result.traced.mismatch) == (Verdict.DEGRADED, None)
     assert result.tables["saturation"].columns["saturation_rate"][0] == pytest.approx(200, rel=0.01)
     text = screen(result)
-    assert "At 4.5x the traced load, p99 rises" in text.splitlines()[0]
+    assert "At 4.5x the traced load: p99 rises" in text.splitlines()[0]
     assert "AFTER THE CHANGE" in text
     assert "unsampled" in foot_of(text)["Assumed"]
     assert foot_of(text)["Changed"] == "--load 4.5x"

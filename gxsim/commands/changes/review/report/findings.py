@@ -22,6 +22,7 @@ from gxsim.report.common.assumed import mark_assumed
 from gxsim.report.common.scheduler_reasons import filter_error, short_refusal
 from gxsim.report.text.formatting import listed, plural
 from gxsim.report.text.grid import Cell, Grid, Heading, row
+from gxsim.util.sentences import as_sentence, with_remark
 from gxsim.util.units import counted
 
 LEVELS = {
@@ -49,11 +50,7 @@ def format_message(finding: Finding) -> str:
 
 def format_headline(finding: Finding) -> str:
     """Turn the summary of *finding* into a sentence. Names and programs keep their case."""
-    summary = mark_assumed(finding.summary, finding.assumption)
-    first_word = summary.partition(" ")[0].removesuffix(":")
-    if "/" in first_word or first_word in (finding.object, *LOWER_CASE_WORDS):
-        return f"{summary}."
-    return f"{summary[:1].upper()}{summary[1:]}."
+    return as_sentence(mark_assumed(finding.summary, finding.assumption), [finding.object, *LOWER_CASE_WORDS])
 
 
 def count_severities(findings: Iterable[Finding]) -> str:
@@ -108,7 +105,7 @@ def suite_document(suite: Suite) -> dict[str, Any]:
 def with_accepted_risks(headline: str, findings: Iterable[Finding]) -> str:
     """Add to *headline* the number of exceptions that accept any of *findings*."""
     count = len({finding.exception for finding in findings if finding.exception})
-    return f"{headline.removesuffix('.')} ({counted(count, 'accepted risk')})." if count else headline
+    return with_remark(headline, counted(count, "accepted risk")) if count else headline
 
 
 def idle_exceptions(exceptions: Table, *, is_change: bool = False) -> Iterator[str]:

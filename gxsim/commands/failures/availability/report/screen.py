@@ -34,7 +34,7 @@ from gxsim.report.text.formatting import approximate_duration, approximate_range
 from gxsim.report.text.grid import Cell, Grid, Heading, Tone, headings, row
 from gxsim.report.text.short_names import list_whole_names
 from gxsim.simulation.dependencies.graph import ENTRY, GROUP, PATH, SERVICE
-from gxsim.util.sentences import Sentence, gxsim_command
+from gxsim.util.sentences import Sentence, as_sentence, gxsim_command
 from gxsim.util.units import counted, human_duration
 
 Row = Mapping[str, Any]
@@ -247,7 +247,7 @@ def _share(cut_set: Row) -> str:
 def _blocks(result: Availability) -> Iterator[Block]:
     fixes = list_fixes(result.fixes)
     if down := _already_down(result):
-        why = " ".join(map(_sentence, result.shut_out[:1]))
+        why = " ".join(map(as_sentence, result.shut_out[:1]))
         yield Block(
             title=f"{list_whole_names(down, 60)}: down now",
             why=why
@@ -322,7 +322,7 @@ def _list_assumptions(result: Availability) -> Iterator[str]:
 def _list_gaps(result: Availability) -> Iterator[str]:
     lost_data = describe_unknown_restores(result.restores)
     for doubt in result.doubts:
-        yield Essential(_sentence(doubt)) if doubt == lost_data else _sentence(doubt)
+        yield Essential(as_sentence(doubt)) if doubt == lost_data else as_sentence(doubt)
     if result.not_in_product:
         names = list_whole_names([*map(_display_name, result.not_in_product)], 70)
         yield f"As you asked, the overall downtime leaves out {names}."
@@ -334,12 +334,6 @@ def _list_gaps(result: Availability) -> Iterator[str]:
         yield f"The causes and savings of {list_whole_names(large, 55)} are approximate."
     if large := [_name(subject) for subject in subjects if subject["method"] not in (EXACT, BOUNDS)]:
         yield f"The causes of {list_whole_names(large, 60)} are too many to find, so a larger one may be missing."
-
-
-def _sentence(clause: str) -> str:
-    """End *clause* with a full stop, and capitalise it unless it opens with a name, whose case matters."""
-    first_word = clause.partition(" ")[0]
-    return f"{clause[0].upper()}{clause[1:]}." if first_word.isalpha() and first_word.islower() else f"{clause}."
 
 
 def _top_of_each(rows: Iterable[Row], count: int) -> Iterator[Row]:

@@ -30,6 +30,7 @@ from gxsim.report.failures.user_harms import find_share_assumption, word_harm
 from gxsim.report.text.formatting import approximate_duration, counted, listed, plural
 from gxsim.simulation.dependencies import graph
 from gxsim.simulation.results.scope import resolve_scope
+from gxsim.util.sentences import as_sentence
 
 MAX_HEADLINE_LENGTH = 88
 CLAUSE_NAMES_WIDTH = 36
@@ -148,13 +149,12 @@ class RunSummary:
         fitting = sum(len("; ".join(clauses[: end + 1])) < MAX_HEADLINE_LENGTH for end in range(len(clauses)))
         text = "; ".join(clauses[: max(len(needed), fitting)])
         names = [
-            "etcd ",
-            *(f"{risk.subject} " for risk in self.risks),
+            *(str(risk.subject) for risk in self.risks),
             *describe_entry_points(list_entry_points(self.outages)),
         ]
         if worst.object.kind not in NAMED_BY_NOUN:
-            names.append(f"{self.title(worst)} ")
-        return f"{text if text.startswith(tuple(names)) else text[0].upper() + text[1:]}."
+            names.append(self.title(worst))
+        return as_sentence(text, names)
 
     def _first_clause(self) -> str:
         """Return the clause of the first risk: what it does to users, or else to its subject. It is "" for none."""

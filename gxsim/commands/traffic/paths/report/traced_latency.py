@@ -92,7 +92,7 @@ def with_traced_load(headline: str, comparison: TraceComparison) -> str:
     """Open *headline* with the load that it applies to."""
     factor = float(f"{comparison.load_factor:.3g}")
     load = "the traced load" if factor == 1 else f"{factor:g}x the traced load"
-    return f"At {load}, {headline[0].lower()}{headline[1:]}"
+    return f"At {load}: " + headline
 
 
 def describe_unmatched_names(result: PathsAnswer) -> Iterator[str]:
