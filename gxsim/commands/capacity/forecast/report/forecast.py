@@ -7,6 +7,7 @@ from datetime import date
 import numpy as np
 from numpy.typing import NDArray
 
+from gxsim.commands.capacity.forecast.plan.storage import round_size
 from gxsim.commands.capacity.forecast.result import StorageForecast
 from gxsim.commands.capacity.forecast.storage_tables import EXPOSURES, MOVES, SECOND_LOSSES, STATEMENTS
 from gxsim.commands.capacity.forecast.urgency import SOON_DAYS, YEAR_DAYS
@@ -124,7 +125,7 @@ def _levels_grid(levels: Forecast, groups: Sequence[list[int]], start: date | No
         Heading("Size of its PVCs", True, 80),
         Heading("Used now", True, 150),
         Heading("Growth a month", True, 110),
-        Heading("Used at the end", True),
+        Heading("Used at the horizon", True),
         Heading(f"{ALERT_SHARE:.0%} full", True, 130),
         Heading("Full", True),
         Heading("Holds", False, 150),
@@ -149,7 +150,7 @@ def _resize_grid(purchases: Sequence[Purchase], start: date | None) -> Grid:
             group_name(purchase.row.name, group),
             Cell(format_day(purchase.by_days, start), urgency_tone(np.array([purchase.by_days]))),
             format_size(purchase.row.size_bytes),
-            format_bytes_like(purchase.needed_bytes, purchase.row.size_bytes),
+            str(round_size(purchase.needed_bytes)),
             "yes" if has_hard_limit(purchase.row) else Cell("no", "quiet"),
             "–" if purchase.move is None else _time_range(purchase.move.downtime_s),
         )

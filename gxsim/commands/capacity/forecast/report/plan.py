@@ -2,7 +2,6 @@
 
 from collections import defaultdict
 from collections.abc import Mapping, Sequence
-from dataclasses import replace
 from datetime import date
 from itertools import product
 from pathlib import Path
@@ -177,7 +176,7 @@ def describe_cause(cause: Cause) -> str:
         return f"measured trend of {cause.name.replace('-', ' ')}"
     if cause.kind in (CauseKind.RESERVE, CauseKind.OBJECTIVE):
         return cause.name
-    label = constraint_label(cause.violation) if cause.violation else resource_label(cause.name)
+    label = _name_obstacle(cause)
     if cause.kind is CauseKind.LOAD:
         label = name_bottleneck(cause.name)
     elif cause.kind is CauseKind.RULE:
@@ -185,6 +184,10 @@ def describe_cause(cause: Cause) -> str:
     elif cause.kind is CauseKind.RESOURCE and cause.name == NODE_COUNT:
         label = "no node left"
     return f"{label}, {FAILURES[cause.failure]}" if cause.failure else label
+
+
+def _name_obstacle(cause: Cause) -> str:
+    return constraint_label(cause.violation) if cause.violation else resource_label(cause.name)
 
 
 def _find_period(month: int, monthly: int, quarterly: int) -> int:
@@ -281,8 +284,10 @@ def _explain(steps: Sequence[PlanStep]) -> str:
         reason = f"{resource_label(cause.name)} runs out"
     elif cause.kind is CauseKind.LOAD:
         reason = f"overload ({name_bottleneck(cause.name)})"
-    elif cause.kind in (CauseKind.RESOURCE, CauseKind.RULE):
-        reason = describe_cause(replace(cause, failure=""))
+    elif cause.kind is CauseKind.RULE:
+        reason = f"{_name_obstacle(cause)} blocks {name_in(cause.workload)}"
+    elif cause.kind is CauseKind.RESOURCE:
+        reason = "no node is left"
     else:
         return describe_cause(cause)
     return f"{reason} {CONDITIONS[cause.failure]}" if cause.failure else reason

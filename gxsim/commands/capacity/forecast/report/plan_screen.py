@@ -192,7 +192,7 @@ def _overloads_grid(growth: LoadForecast, load: LoadLimits, start: date | None) 
     columns = (
         Heading("Nodes"),
         Heading("When", keep_if_constant=True),
-        Heading("Load that fits", numeric=True, keep_if_constant=True),
+        Heading("Multiple of today's load that fits", numeric=True, keep_if_constant=True),
         *bottleneck_headings(),
     )
     return Grid(name=LOAD_MONTHS.name, title="First overloads without the plan", columns=columns, rows=tuple(rows))
