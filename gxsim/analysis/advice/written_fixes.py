@@ -19,6 +19,8 @@ class WrittenFixes:
 
     Attributes
     ----------
+    fixes
+        All advice of the result.
     patches, change, plan
         The patches, their edits of the source, and the search that they come from. Its standings are those of the
         edited source.
@@ -28,6 +30,7 @@ class WrittenFixes:
         All tried fixes, for ``plan.yaml``.
     """
 
+    fixes: Sequence[Fix]
     patches: Sequence[Patch]
     change: SourceChange
     plan: Plan | None
@@ -48,7 +51,7 @@ def collect_fixes(
     steps = list_steps(fixes)
     before = prepare_outcomes(case, plan) if steps and checks_all_failures else None
     if before is None:
-        return WrittenFixes(patches, change, plan, whole=build_whole_plan(steps, None))
+        return WrittenFixes(fixes, patches, change, plan, whole=build_whole_plan(steps, None))
     settings = select_settings(fixes, before)
     whole = with_standings(join_plan(fixes, before, plan), plan, settings)
-    return WrittenFixes(patches, change, plan, settings, whole)
+    return WrittenFixes(fixes, patches, change, plan, settings, whole)

@@ -88,9 +88,3 @@ def describe_grounds(grounds: Grounds) -> str:
     """Return the cause in *grounds*, or "" if their action names a remedy or gives that cause itself."""
     is_owned = any(objection.code is ObjectionCode.OPERATOR_OWNED for objection in grounds.objections)
     return "" if grounds.remedy or grounds.no_fix or is_owned else grounds.cause
-
-
-def describe_decision(grounds: Grounds, name: str) -> str:
-    """Give the action on the workloads *name* and its *grounds*, without a full stop."""
-    action, cause = choose_action(grounds).replace("{name}", name), describe_grounds(grounds)
-    return f"{action} ({cause})" if cause else action

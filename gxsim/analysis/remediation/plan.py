@@ -170,12 +170,18 @@ class WorkloadFixes(NamedTuple):
 class Decision(NamedTuple):
     """Outages that no patch ends safely. *name* is the workload or subject.
 
-    A decision on backups or on the entry point of users has no *outages*.
+    A decision on backups or on the entry point of users has no *outages*, but the *key* of its root cause.
     """
 
     name: str
     grounds: Grounds
     outages: tuple[Advice, ...]
+    key: str = ""
+
+    @property
+    def subjects(self) -> tuple[str, ...]:
+        """The names by which the table ``fixes`` has its advice."""
+        return self.key or self.name, *(advice.subject.name for advice in self.outages)
 
     @property
     def reason(self) -> Objection | None:

@@ -1,10 +1,10 @@
 """The summary of a fix plan: what its patches change, before and after, and what is left to decide."""
 
-from collections.abc import Collection, Iterable, Iterator
+from collections.abc import Collection, Iterable, Iterator, Sequence
 
 from gxsim.analysis.advice.describe import TOLERATION_CAVEAT
+from gxsim.analysis.base.fix_table import Fix, select_fixes
 from gxsim.analysis.placement.cost import summarise_cost
-from gxsim.analysis.remediation.actions import describe_decision
 from gxsim.analysis.remediation.changes import format_changes
 from gxsim.analysis.remediation.fixes import IMAGE_CONDITION, ZONE_CONDITION
 from gxsim.analysis.remediation.owner_plans import OwnerPlan, split_minor_steps
@@ -181,17 +181,16 @@ def describe_coverage(plan: Plan) -> Iterator[str]:
         yield f"The plan was simulated for {simulated}, and checked on the dependency graph for the rest."
 
 
-def describe_decisions(plan: Plan) -> list[str]:
-    """Word the decisions of *plan*, those with the same grounds together."""
-    groups: dict[tuple[bool, str], list[Decision]] = {}
-    for decision in plan.decisions:
-        groups.setdefault((is_zonal(decision), str(decision.grounds)), []).append(decision)
-    texts = []
-    for (only_zonal, _), decisions in sorted(groups.items(), key=lambda group: group[0][0]):
-        names = listed([_short_name(plan, decision.name) for decision in decisions], 3)
-        text = f"{describe_decision(decisions[0].grounds, names)}."
-        texts.append(f"{text} This matters only if a zone fails." if only_zonal else text)
-    return [*texts, *describe_optional_replicas(plan)]
+def describe_decisions(plan: Plan, fixes: Sequence[Fix]) -> list[str]:
+    """Give those *fixes* that are for the decisions of *plan*, each once. A decision without any gets its cause."""
+    names: dict[str, list[str]] = {}
+    for decision in sorted(plan.decisions, key=is_zonal):
+        texts = [f"{fix.label}: {fix.text}" for fix in select_fixes(fixes, decision.subjects)]
+        for text in texts or [as_sentence(decision.grounds.cause)]:
+            remark = " This matters only if a zone fails." if is_zonal(decision) else ""
+            names.setdefault(text + remark, []).append(_short_name(plan, decision.name))
+    lines = [f"No patch for {listed(list(dict.fromkeys(group)), 3)}. {text}" for text, group in names.items()]
+    return [*lines, *describe_optional_replicas(plan)]
 
 
 def describe_optional_replicas(plan: Plan) -> Iterator[str]:

@@ -5,6 +5,7 @@ from dataclasses import replace
 
 from gxsim.analysis.advice.whole_plan import WholePlan
 from gxsim.analysis.advice.written_fixes import WrittenFixes
+from gxsim.analysis.base.fix_table import Fix
 from gxsim.analysis.edits.at_source import SourceChange, WorkloadEdit
 from gxsim.analysis.remediation.owner_plans import OwnerPlan, split_by_owner
 from gxsim.analysis.remediation.plan import Plan, WorkloadFixes
@@ -73,7 +74,7 @@ def _write_summary(written: WrittenFixes, risks: Sequence[Risk], previews: Seque
     for owner in split_by_owner(whole) if whole else ():
         paired = [(edits.pop(_identify(step)), step) for step in owner.plan.steps if _identify(step) in edits]
         if paired or owner.plan.decisions:
-            blocks += _write_section(owner, paired, risks)
+            blocks += _write_section(owner, paired, risks, written.fixes)
     for title, group in _group_unplanned(edits.values()).items():
         blocks += [f"### {escape_markdown(title)}", _tabulate([(edit, None) for edit in group])]
     return "\n\n".join([*blocks, *_write_whole_plan(whole_plan)]) + "\n"
@@ -102,7 +103,7 @@ def _introduce(change: SourceChange, plan: Plan | None, whole: Plan | None) -> I
 
 
 def _write_section(
-    owner: OwnerPlan, edits: Sequence[tuple[WorkloadEdit, WorkloadFixes]], risks: Sequence[Risk]
+    owner: OwnerPlan, edits: Sequence[tuple[WorkloadEdit, WorkloadFixes]], risks: Sequence[Risk], fixes: Sequence[Fix]
 ) -> Iterator[str]:
     yield f"### {escape_markdown(name_owner(owner))}"
     if description := describe_owner(owner):
@@ -111,7 +112,7 @@ def _write_section(
         yield _tabulate(edits)
         yield from _quote_risks({step.target.key for _, step in edits}, risks)
     plan = replace(owner.plan, steps=tuple(step for _, step in edits))
-    if items := [*describe_decisions(plan), *plan_caveats(plan)]:
+    if items := [*describe_decisions(plan, fixes), *plan_caveats(plan)]:
         yield _list_items(items)
 
 

@@ -109,8 +109,8 @@ def _build_fix(gain: Recommendation) -> Fix:
     is_tried = bool(gain.changes) and finding.after is not None
     remark = describe_benefit(row) if is_tried else f"{NOT_SIMULATED} as one list of options"
     action = f"{describe_change(row)} ({remark})"
-    if is_tried and row["saved_per_month"] and row["goal"] == PRICE:
-        action = f"{describe_change(row)}, which {remark}"
+    if is_tried and row["goal"] == PRICE:  # a condition says why a saving is unknown
+        action = describe_change(row) + (f", which {remark}" if row["saved_per_month"] else "")
     name = row["workload"] or row["object"]
     moves_data = row["goal"] == OUTAGE and any(fix.kind is Remedy.MOVE_VOLUME for fix in row["change"].fixes)
     return Fix(

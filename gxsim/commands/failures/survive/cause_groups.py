@@ -118,7 +118,7 @@ def with_design_decisions(plan: Plan, groups: Iterable[CauseGroup]) -> Plan:
     for group in groups:
         for cause in group.causes if group.mitigation in DESIGN_GROUNDS else ():
             name = cause.application.selector if cause.object.kind == ENTRY else str(cause.object)
-            decisions.append(Decision(name, DESIGN_GROUNDS[group.mitigation], ()))
+            decisions.append(Decision(name, DESIGN_GROUNDS[group.mitigation], (), str(cause.object)))
     return replace(plan, decisions=(*decisions, *plan.decisions)) if decisions else plan
 
 

@@ -6,7 +6,7 @@ from pathlib import Path
 import pytest
 
 import gxsim
-from gxsim.analysis.base.fix_table import Label, list_fixes
+from gxsim.analysis.base.fix_table import Label, list_fixes, select_fixes
 from gxsim.analysis.remediation.outcomes import list_harm
 from gxsim.commands.changes.advise import cost_changes
 from gxsim.commands.changes.advise.cost_changes import FEWER_NODES
@@ -409,7 +409,7 @@ def test_whatif_names_the_data_and_the_job_that_end_with_a_node():
 @pytest.mark.slow
 def test_the_row_of_a_database_has_the_fix_and_the_gain_of_survive():
     result = gxsim.advise(remedy_clusters.load(*remedy_clusters.store("shop/db", "postgres:17")))
-    [fix] = (fix for fix in list_fixes(result.fixes) if fix.label is Label.FIX)
+    [fix] = (fix for fix in select_fixes(list_fixes(result.fixes), ["shop/db"]) if fix.label is Label.FIX)
     assert [change.value for change in fix.changes] == ["remedy=cloudnative-pg:shop/db"]
     assert 50 < fix.findings[0].after < 80
     assert fix in advise_answer(result).blocks[0].fixes

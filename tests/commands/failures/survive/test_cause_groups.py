@@ -132,7 +132,7 @@ def test_the_verdict_data_loss_leads_with_the_store():
 @pytest.mark.slow
 def test_the_plan_names_the_confirmation_that_a_patch_awaits():
     result = survive(single("web"), max_downtime="65s")
-    assert "--confirm-replica shop/web" in " ".join(describe_decisions(result.plan))
+    assert "--confirm-replica shop/web" in " ".join(describe_decisions(result.plan, ()))
 
 
 @pytest.mark.slow

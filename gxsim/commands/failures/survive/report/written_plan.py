@@ -8,6 +8,7 @@ from typing import Any
 from gxsim.analysis.advice.whole_plan import Step
 from gxsim.analysis.advice.written_fixes import WrittenFixes
 from gxsim.analysis.base.change import format_options
+from gxsim.analysis.base.fix_table import list_fixes
 from gxsim.analysis.remediation.plan import Standing
 from gxsim.commands.failures.survive.report.plan_summary import with_plan_summary
 from gxsim.commands.failures.survive.report.risks import list_risks
@@ -67,8 +68,9 @@ def _explain_fallbacks(written: WrittenPlan) -> Iterator[str]:
 
 def plan_files(result: Survival, written: WrittenPlan) -> dict[str, str]:
     """Return the text of the plan, its patches, source edits and proposed exceptions by their paths."""
-    fixes = WrittenFixes(written.full.patches, written.change, written.plan, written.full.settings, written.whole)
-    files = fix_files(fixes, list_risks(result), written.previews)
+    fixes, full = list_fixes(result.fixes), written.full
+    content = WrittenFixes(fixes, full.patches, written.change, written.plan, full.settings, written.whole)
+    files = fix_files(content, list_risks(result), written.previews)
     if written.exceptions:
         files[EXCEPTIONS] = format_proposed_suite(written.exceptions)
     return files
