@@ -8,7 +8,7 @@ from typing import NamedTuple
 
 from gxsim.analysis.advice.describe import TOLERATION_CAVEAT
 from gxsim.analysis.advice.whole_plan import Standings
-from gxsim.analysis.base.fix_table import Fix
+from gxsim.analysis.base.fix_table import Fix, list_fixes, select_fixes
 from gxsim.analysis.outage.effects import Effect
 from gxsim.analysis.outage.outages import API
 from gxsim.analysis.remediation.owner_plans import OwnerPlan, sort_plan, split_by_owner
@@ -28,7 +28,7 @@ from gxsim.loader.files.file_names import portable_text
 from gxsim.model.spec.suite import Disruption
 from gxsim.report.common.gaps import explain_gaps
 from gxsim.report.common.patch_files import patch_files, source_files
-from gxsim.report.common.plan_file import describe_left_out, tabulate_standings
+from gxsim.report.common.plan_file import describe_left_out, describe_plan_step, tabulate_standings
 from gxsim.report.common.risk import Risk
 from gxsim.report.failures.applications import (
     TITLES,
@@ -123,6 +123,8 @@ def survive_files(survival: Survival, written: WrittenPlan | None = None) -> dic
         sections=sections,
         is_zonal=is_zonal,
         select_risks=select_risks,
+        select_fixes=select_fixes,
+        fixes=list_fixes(survival.fixes),
         **_plan_context(written) if written else {},
         **map_context(survival),
     )
@@ -242,6 +244,7 @@ def _plan_context(written: WrittenPlan) -> dict[str, object]:
     if any(TOLERATION_CAVEAT in advice.caveats for advice in outages):  # also of a step that is applied by hand
         conditions.insert(0, as_sentence(TOLERATION_CAVEAT))
     return {
+        "steps": [*map(describe_plan_step, whole.steps)],
         "node_step": _describe_node_step(plan) if plan.new_nodes else "",
         "effect": _describe_effect(whole.standings) if whole.standings else "",
         "requests": describe_requests(plan) if plan.steps else "",
