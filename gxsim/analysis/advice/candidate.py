@@ -7,7 +7,7 @@ from typing import Any
 
 from gxsim.analysis.base.change import Change
 from gxsim.analysis.base.fix_locations import FixLocation
-from gxsim.analysis.base.fix_table import Effort, Label, Measure
+from gxsim.analysis.base.fix_table import Effort, Label, Measure, MeasuredFinding
 from gxsim.analysis.outage.comparison import DOWNTIME_NOISE_S
 from gxsim.analysis.remediation.fixes import TOPOLOGY_KEYS, group_by_workload
 from gxsim.analysis.remediation.proposal import Proposal
@@ -126,14 +126,14 @@ class Finding:
     describe_gain
         Words the first measure before and after a fix, for the brackets behind its action. A downtime needs none.
     describe_shared_gain
-        Takes its place if the fix also ends other findings. It gets the subjects of all of them.
+        Takes its place if the fix also ends other findings. It gets each of them with its first measure.
     """
 
     subjects: tuple[str, ...]
     measures: tuple[Measure, ...]
     candidates: Sequence[Candidate]
     describe_gain: Callable[[float, float], str] | None = None
-    describe_shared_gain: Callable[[Sequence[str]], str] | None = None
+    describe_shared_gain: Callable[[Mapping["Finding", MeasuredFinding]], str] | None = None
 
 
 def choose_label(proposal: Proposal) -> Label:

@@ -60,7 +60,7 @@ def describe_tried(attempt: Attempt, earlier: Sequence[Attempt]) -> Fix:
     _, before, after = attempt.measured[finding][0]
     gain = (finding.describe_gain or describe_downtime)(before or 0.0, after or 0.0)
     if finding.describe_shared_gain and len(attempt.measured) > 1:
-        gain = finding.describe_shared_gain([subject for ended in attempt.measured for subject in ended.subjects])
+        gain = finding.describe_shared_gain({ended: values[0] for ended, values in attempt.measured.items()})
     sentences: list[str] = []
     if attempt.nodes:
         is_shared = any(Counter(attempt.nodes) & Counter(other.nodes) for other in earlier)

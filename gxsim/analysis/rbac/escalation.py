@@ -145,22 +145,22 @@ class EscalationGraph:
             paths[group.workload] = min(known, path, key=lambda candidate: len(candidate.visible_steps))
         return paths
 
-    def find_best_fix(self, workloads: Collection[Key]) -> tuple[EscalationFix, int] | None:
-        """Return the single fix that leaves the most of *workloads* without any path, and their number; None if none.
+    def find_best_fix(self, workloads: Collection[Key]) -> tuple[EscalationFix, list[Key]] | None:
+        """Return the single fix that leaves the most of *workloads* without any path, and those; None if there is none.
 
         A fix must lie on a workload's shortest path to help it, so the number of those paths is an upper bound.
         """
         paths = [self.paths[key] for key in workloads]
         bounds = Counter(cut for path in paths for cut in {cut for step in path.steps for cut in step.fixes})
-        best, best_count = None, 0
+        best, helped = None, list[Key]()
         for cut in sorted(bounds, key=lambda cut: (-bounds[cut], cut.rank, cut.advice))[:MAX_TRIALS]:
-            if bounds[cut] <= best_count:
+            if bounds[cut] <= len(helped):
                 break
             first = self._first_steps(cut)
             still_escalating = {group.workload for group in self.groups if group in first}
-            if (count := sum(key not in still_escalating for key in workloads)) > best_count:
-                best, best_count = cut, count
-        return (best, best_count) if best else None
+            if len(safe := [key for key in workloads if key not in still_escalating]) > len(helped):
+                best, helped = cut, safe
+        return (best, helped) if best else None
 
     def reaching_any_node(self) -> list[WorkloadPods]:
         """List the pod groups that can run a pod with host access on any node."""

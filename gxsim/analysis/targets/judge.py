@@ -8,6 +8,7 @@ CD's web interface, which people use.
 
 import math
 from collections.abc import Iterable, Sequence
+from copy import copy
 from dataclasses import dataclass, field, replace
 from enum import IntEnum
 from functools import cached_property
@@ -161,6 +162,12 @@ class Judge:
         objects = self.applications.objects if targets else ()
         targeted = [ref for ref in objects if any(self._matches(target, ref) for target in targets)]
         return Importance(self.classifier, self.applications, targeted)
+
+    def without_tracking(self) -> "Judge":
+        """Return a judge whose judgements mark no exception as used."""
+        untracked = copy(self)
+        untracked.exceptions = self.exceptions.without_tracking()
+        return untracked
 
     def judge(
         self, impacts: Iterable[Impact], failure: Disruption | None, *, is_asked: bool = False

@@ -55,7 +55,15 @@ ROOT_CAUSES = TableSchema(
         Column("estimated", bool, "Whether the downtime is that of similar pods in the run of another failure"),
         *IMPORTANCE_COLUMNS,
     ),
-    given_by=("gxsim survive", "gxsim lose", "gxsim drain", "gxsim drain --all", "gxsim run"),
+    given_by=(
+        "gxsim survive",
+        "gxsim lose",
+        "gxsim drain",
+        "gxsim drain --all",
+        "gxsim run",
+        "gxsim check",
+        "gxsim whatif",
+    ),
 )
 
 

@@ -125,9 +125,9 @@ def remove_nodes_from_model(model: Model, removed_nodes: Collection[str]) -> tup
     if not (removed := [name for name in control_plane_nodes if name in removed_nodes]):
         return model, ()
     others = listed(left, 3) if (left := remaining(control_plane_nodes)) else "other machines; move it there first"
-    reason = f"loses {listed(removed, 3)} but keeps running on {others}"
+    reason = f"without {listed(removed, 3)}, it keeps running on {others}"
     code = NoteCode.CONTROL_PLANE_CONTINUES
-    return model, (Note(category=ASSUMED, subject="Control plane", reason=reason, first=True, code=code),)
+    return model, (Note(category=ASSUMED, subject="the control plane", reason=reason, first=True, code=code),)
 
 
 def find_api_server_nodes(model: Model, nodes: Sequence[Node]) -> frozenset[str]:

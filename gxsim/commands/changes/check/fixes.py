@@ -24,6 +24,7 @@ from gxsim.commands.changes.review.findings import ACCEPTED, ERROR, FINDINGS, Fi
 from gxsim.commands.changes.review.fixes import (
     ASKS_FOR_INPUT,
     build_trial_finding,
+    describe_gains,
     find_new_harm,
     list_untried_fixes,
     measure_finding,
@@ -56,7 +57,7 @@ class _CheckFixes:
         leading = choose_leading([group[0].stake for group in groups])
         errors = [at for at, group in enumerate(groups) if group[0].finding.severity == ERROR and at not in leading]
         leading = [*leading, *errors][:MAX_BLOCKS]
-        findings = [self._prepare(group) for group in groups]
+        findings = [replace(self._prepare(group), describe_shared_gain=describe_gains) for group in groups]
         fixes = try_fix(self._build_question(), [findings[position] for position in leading])
         for position, finding in enumerate(findings):
             if position not in leading:

@@ -4,7 +4,6 @@ The table ``findings`` has a row for each node, which names whatever happens to 
 """
 
 from collections.abc import Hashable, Iterable, Sequence
-from copy import copy
 from dataclasses import replace
 from functools import cached_property
 from typing import NamedTuple
@@ -130,8 +129,7 @@ class Problems:
 
 def assess_failures(judge: Judge, damages: Iterable[Damage], findings: Iterable[Finding], namespace: str) -> Assessment:
     """Judge the *damages* of nodes, and the zone outages among *findings*, without marking any exception as used."""
-    untracked = copy(judge)
-    untracked.exceptions = judge.exceptions.without_tracking()
+    untracked = judge.without_tracking()
     failures = list(judge_damages(untracked, damages))
     for finding in filter(is_zone_outage, findings):
         judgements = untracked.judge(finding.impacts, Disruption.ZONE)

@@ -1,7 +1,7 @@
 """Choose and try the fixes for the findings on a change, for ``diff`` and ``whatif``. Start with ``ChangeFixes``."""
 
 from collections import Counter
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import replace
 from typing import TYPE_CHECKING
 
@@ -11,12 +11,12 @@ from gxsim.analysis.advice.fix_sentences import describe_untried
 from gxsim.analysis.advice.question import ChangedCluster, Question, Reply
 from gxsim.analysis.advice.try_fix import TrialBudget, try_fix
 from gxsim.analysis.base.change import WITH, Change
-from gxsim.analysis.base.fix_table import Fix, Label
+from gxsim.analysis.base.fix_table import Fix, Label, MeasuredFinding
 from gxsim.analysis.edits.revisions import Revision
 from gxsim.analysis.remediation.fixes import find_copied_node
 from gxsim.analysis.remediation.proposal import MAX_CANDIDATES, Proposal
 from gxsim.analysis.remediation.remedy import Remedy
-from gxsim.analysis.runs.work_budget import is_large_cluster
+from gxsim.analysis.runs.work_budget import WorkBudget, is_large_cluster
 from gxsim.commands.changes.diff.finding_order import (
     ANY_RESTART,
     EDIT_RULES,
@@ -31,6 +31,7 @@ from gxsim.commands.changes.review.findings import ERROR, INFO, Finding, align_q
 from gxsim.commands.changes.review.fixes import (
     as_plain_candidate,
     build_trial_finding,
+    describe_gains,
     find_new_harm,
     list_candidates,
     list_untried_fixes,
@@ -58,9 +59,12 @@ class ChangeFixes:
         self._leads: list[tuple[Finding, Candidate]] = []  # each finding so far, with its first candidate
         self._guesses: set[tuple[tuple[str, ...], tuple[Change, ...]]] = set()  # whose failure says nothing
 
-    def prepare(self, finding: Finding) -> TrialFinding:
-        """Give *finding* its candidates. The fix for its cause comes first, so pass the ``findings`` in order."""
-        own = [with_nodes_first(item) for item in list_candidates(finding, self._classifier.case.cluster)]
+    def prepare(self, finding: Finding, shared: Sequence[Candidate] = ()) -> TrialFinding:
+        """Give *finding* its candidates, or the *shared* ones that are for similar findings too.
+
+        The fix for its cause comes first, so pass the ``findings`` in order.
+        """
+        own = list(map(with_nodes_first, shared or list_candidates(finding, self._classifier.case.cluster)))
         old_values = self._propose_old_values(finding, own[0])
         guesses = [item for item in own if _comes_too_late(finding, item)] + old_values
         is_undone = not isinstance(finding.fix, Proposal) or (self._prefers_old_values and _buys_nodes(own[0]))
@@ -71,7 +75,7 @@ class ChangeFixes:
             if lead[0].rule == "replicas" and _scales(finding):  # another count would contradict that of the lead
                 candidates = [as_plain_candidate(replace(finding, fix=""))]
             candidates.insert(0, lead[1])
-            guesses.append(lead[1])
+            guesses += [] if lead[1] in own else [lead[1]]
         else:
             self._leads.append((finding, candidates[0]))
         self._guesses.update(((finding.key,), guess.changes) for guess in guesses)
@@ -84,11 +88,14 @@ class ChangeFixes:
         apply: Callable[[Sequence[Change]], Revision],
         ask: Callable[[ChangedCluster], Reply],
         reply: Reply,
-        budget: TrialBudget | None = None,
+        rollout_work: int = 0,
     ) -> list[Fix]:
-        """Try the candidates of *findings*, and return all fixes of the review. The others are as in ``Question``."""
+        """Try the candidates of *findings*, and return all fixes of the review.
+
+        *rollout_work* is that of making the change again, if that may be much. The others are as in ``Question``.
+        """
         question = Question(self._classifier.case, reply, ask, apply=apply, checks_cluster=False)
-        fixes = try_fix(question, findings, budget or self._choose_budget())
+        fixes = try_fix(question, findings, self._choose_budget(rollout_work))
         fixes = [fix for fix in fixes if not self._is_failed_guess(fix)]
         advised = {subject for fix in fixes for subject in fix.subjects}
         remarks = (finding for finding in self._review.all_findings if finding.severity == INFO and finding.fix)
@@ -98,11 +105,11 @@ class ChangeFixes:
     def _is_failed_guess(self, fix: Fix) -> bool:
         return fix.label is Label.NO_FIX and (fix.subjects, fix.changes) in self._guesses
 
-    def _choose_budget(self) -> TrialBudget:
+    def _choose_budget(self, rollout_work: int) -> TrialBudget:
         state = self._classifier.state
-        if is_large_cluster(state):
-            return TrialBudget(0, 0)
-        return TrialBudget(ROLLOUTS_IF_SMALL if state.pod_active.sum() <= SMALL_CLUSTER_PODS else ROLLOUTS, 0)
+        rollouts = ROLLOUTS_IF_SMALL if state.pod_active.sum() <= SMALL_CLUSTER_PODS else ROLLOUTS
+        questions = WorkBudget().count_runs(rollout_work, rollouts) if rollout_work else rollouts
+        return TrialBudget(0, 0) if is_large_cluster(state) or not questions else TrialBudget(rollouts, 0, questions)
 
     def _propose_old_values(self, finding: Finding, own: Candidate) -> list[Candidate]:
         """Return the undoing of the edit behind *finding*, unless its rule knows a better step that cannot be tried."""
@@ -112,9 +119,12 @@ class ChangeFixes:
             return []
         return list(filter(None, [propose_old_values(finding, review.edits, review.object_changes)]))
 
-    def _count_cleared(self, subjects: Sequence[str]) -> str:
-        """Say how many findings a fix ends, as in "clears 3 of the 4 errors"."""
+    def _count_cleared(self, measured: Mapping[TrialFinding, MeasuredFinding]) -> str:
+        """Say how many findings a fix ends, as in "clears 3 of the 4 errors", unless it only shortens some outages."""
+        subjects = {subject for finding in measured for subject in finding.subjects}
         severities = Counter(finding.severity for finding in self.findings if finding.key in subjects)
+        if any(value.after for value in measured.values()):
+            return describe_gains(measured)
         severity = next(iter(severities))
         count, total = severities.pop(severity), sum(finding.severity == severity for finding in self.findings)
         if severities:

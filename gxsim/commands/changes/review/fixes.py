@@ -7,7 +7,7 @@ from gxsim.analysis.advice.candidate import Candidate
 from gxsim.analysis.advice.candidate import Finding as TrialFinding
 from gxsim.analysis.advice.fix_sentences import describe_downtime, describe_untried
 from gxsim.analysis.base.fix_locations import FixLocation
-from gxsim.analysis.base.fix_table import Fix, Label, Measure, tabulate_fixes
+from gxsim.analysis.base.fix_table import Fix, Label, Measure, MeasuredFinding, tabulate_fixes
 from gxsim.analysis.remediation.fixes import Objection, ObjectionCode
 from gxsim.analysis.remediation.proposal import Proposal
 from gxsim.commands.changes.review.findings import (
@@ -25,6 +25,7 @@ from gxsim.model.k8s.cluster import Cluster
 from gxsim.model.spec.suite import DATA_LOSS
 
 ASKS_FOR_INPUT = (NOT_JUDGED, UNRENDERED)
+MAX_PLACES = 3
 # A new warning of these rules rejects a fix. The others name a price, such as the cost of a node.
 HARMFUL_WARNINGS = frozenset({NO_ENDPOINT, NOT_READY, DATA_LOSS, "preempted", "overload", "quota", "refused"})
 GAINS = {
@@ -58,6 +59,14 @@ def build_trial_finding(finding: Finding, candidates: Sequence[Candidate]) -> Tr
     return TrialFinding((finding.key,), (measure_finding(finding),), candidates, describe_gain)
 
 
+def describe_gains(measured: Mapping[TrialFinding, MeasuredFinding]) -> str:
+    """Word what one fix does to several findings. Of those with the same kind of measure, the first speaks for all."""
+    gains: dict[str, str] = {}
+    for finding, (measure, before, after) in measured.items():
+        gains.setdefault(measure.name, (finding.describe_gain or describe_downtime)(before or 0.0, after or 0.0))
+    return "; ".join(gains.values())
+
+
 def list_candidates(finding: Finding, cluster: Cluster) -> list[Candidate]:
     """Return what the rule of *finding* proposes for *cluster*, cheapest first."""
     if isinstance(finding.fix, Proposal):
@@ -76,9 +85,13 @@ def list_untried_fixes(findings: Iterable[Finding]) -> list[Fix]:
 
 
 def with_places(fix: Fix, places: Mapping[str, Sequence[FixLocation]]) -> Fix:
-    """Give *fix* the *places* of its subjects, or only that of the first if it was tried, and so ends the others."""
+    """Give *fix* the *places* of its subjects, or only that of the first if it was tried, and so ends the others.
+
+    Many places are left out, because a reader could not tell which of them belongs to which object.
+    """
     subjects = fix.subjects[:1] if fix.changes else fix.subjects
-    return replace(fix, places=tuple(dict.fromkeys(place for subject in subjects for place in places.get(subject, ()))))
+    distinct = tuple(dict.fromkeys(place for subject in subjects for place in places.get(subject, ())))
+    return replace(fix, places=distinct if len(distinct) <= MAX_PLACES else ())
 
 
 def tabulate_measures(findings: Iterable[Finding]) -> dict[str, Table]:

@@ -10,19 +10,30 @@ from gxsim.analysis.outage.effects import Effect
 from gxsim.analysis.outage.find_impacts import find_impacts
 from gxsim.analysis.outage.impact import Impact, is_route, object_ref
 from gxsim.analysis.outage.impact_classes import ImpactClassifier
+from gxsim.analysis.outage.outages import CONTROL_PLANE
 from gxsim.analysis.remediation.proposal import Proposal
+from gxsim.analysis.remediation.remedy import Remedy
 from gxsim.analysis.runs.reschedule import pods_on_nodes
+from gxsim.analysis.targets.assessment import Assessment
 from gxsim.analysis.targets.judge import Judge, Judgement
 from gxsim.analysis.targets.mechanisms import Mechanism
-from gxsim.analysis.targets.root_causes import JudgedFailure, RootCause, find_root_causes, find_workload
+from gxsim.analysis.targets.root_causes import (
+    JudgedFailure,
+    RootCause,
+    find_root_causes,
+    find_workload,
+    root_causes_table,
+)
 from gxsim.analysis.targets.severe_harm import SevereHarm, classify_severe_harm
 from gxsim.commands.changes.review.finding_stakes import DRAIN_RULE, find_subject
 from gxsim.commands.changes.review.findings import ERROR, NO_ENDPOINT, NOT_READY, Finding
 from gxsim.kube.state import pod_workload_key
 from gxsim.model.base.object_ref import ObjectRef
+from gxsim.model.base.table import Table
 from gxsim.model.spec.suite import Disruption
 from gxsim.simulation.dependencies.graph import CHANNEL, PATH, SERVICE, Vertex
 from gxsim.simulation.dependencies.propagation import FAILS, MAY_FAIL, propagate_failure
+from gxsim.simulation.raft.control_plane_roles import control_plane_roles
 from gxsim.simulation.reasons import Reason, ReasonCode
 from gxsim.simulation.results.pod_reasons import volume_blocker
 
@@ -30,7 +41,8 @@ if TYPE_CHECKING:
     from gxsim.commands.changes.whatif.whatif import WhatIf
 
 POOL_SUBJECT, ORDER_SUBJECT = "node pools", "other orders"  # of the fixes that belong to no finding
-MOVE_DATA = "move its data to a volume on another node before you remove {node}"
+GROWTH = (Remedy.CONTROL_PLANE, Remedy.ZONAL_CONTROL_PLANE)
+MOVE_DATA = "move the data to a volume on another node before you remove {node}"
 
 
 class LostVolumeCause(NamedTuple):
@@ -48,6 +60,27 @@ class ChangeCauses:
         self._result, self.after = result, result.review.acceptance.judge
         # What is down after the change has no pods there, and so neither Services nor clients that show its reach.
         self.before = Judge(self.after.suite, ImpactClassifier(result.before.case, result.before.state))
+
+    def tabulate(self) -> Table:
+        """Return the table ``root_causes``: the outages of the change itself, and then those of later failures."""
+        first, last = self._result.revisions
+        during, later = [], []
+        for revision in last.since(first) or ():
+            for outage in revision.rolled_out.interruptions:
+                dependency = ObjectRef(*outage.dependency) if outage.dependency else None
+                impact = Impact(
+                    ObjectRef(*outage.vertex), Effect.DOWN, downtime_s=outage.downtime_s, dependency=dependency
+                )
+                kind = Disruption.DRAIN if outage.ends_with_drain else None
+                judgements = self.before.judge([self.before.classifier.classify_impact(impact)], kind)
+                during.append(JudgedFailure("", kind, judgements))
+        after = self.after.without_tracking()
+        for finding in self._result.review.all_findings:
+            if finding.downtime and finding.failure:
+                judgements = after.judge(finding.impacts, finding.failure)
+                later.append(JudgedFailure(finding.downtime.failure, finding.failure, judgements))
+        sides = Assessment(self.before, tuple(during)), Assessment(after, tuple(later))
+        return root_causes_table([cause for side in sides for cause in side.root_causes])
 
     def choose_judge(self, subject: ObjectRef) -> Judge:
         """Return the judge of the side on which *subject* has workloads, preferring the old one."""
@@ -90,7 +123,17 @@ class ChangeCauses:
             return lost.proposal
         if is_eviction(finding) and finding.needs_action:
             return adviser.propose(explain_eviction(self.before, finding.impacts[0])[1])[0]
+        if finding.root_cause == CONTROL_PLANE and isinstance(finding.fix, Proposal):
+            return self._count_removed_members(finding.fix)
         return finding.fix
+
+    def _count_removed_members(self, proposal: Proposal) -> Proposal:
+        """Correct the size in the options of *proposal*. ``--with`` precedes ``--remove-node``, so it counts those."""
+        before = self._result.before
+        members = control_plane_roles(before.state, before.case.model).api_servers
+        removed = sum(before.state.node_name(node) not in self._result.after.state.node_index for node in members)
+        fixes = (fix._replace(size=fix.size + removed) if fix.kind in GROWTH else fix for fix in proposal.fixes)
+        return replace(proposal, fixes=tuple(fixes), then=tuple(map(self._count_removed_members, proposal.then)))
 
     def propose_for_obstacle(self, obstacle: Impact, adviser: Adviser) -> Proposal:
         """Return the fix for one of ``list_obstacles``."""

@@ -1,9 +1,10 @@
 """Choose the fixes of ``whatif``, and try them by making the same changes again together with each one."""
 
 from collections import Counter
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Hashable, Iterator, Sequence
 from dataclasses import replace
 from functools import partial
+from itertools import chain
 from typing import TYPE_CHECKING
 
 from gxsim.analysis.advice.adviser import Adviser, propose_for_races
@@ -12,12 +13,15 @@ from gxsim.analysis.advice.candidate import Finding as TrialFinding
 from gxsim.analysis.advice.question import ChangedCluster, Reply
 from gxsim.analysis.base.change import Change
 from gxsim.analysis.base.fix_table import Fix, Label, Measure
+from gxsim.analysis.base.result import tables_by_name
 from gxsim.analysis.edits.revisions import Revision
 from gxsim.analysis.edits.rollouts import DRAIN_OBSTACLES
 from gxsim.analysis.outage.impact import Impact
 from gxsim.analysis.placement.refusal_fixes import advise_on_pool_refusals
+from gxsim.analysis.remediation.chooser import list_reason_codes
 from gxsim.analysis.remediation.proposal import Proposal
 from gxsim.analysis.runs.races import Outcome
+from gxsim.analysis.runs.work_budget import WORK_PER_DISPLACED_POD, estimate_work
 from gxsim.analysis.targets.suite import Suite
 from gxsim.commands.changes.diff.fixes import ChangeFixes, with_nodes_first
 from gxsim.commands.changes.review.findings import NO_ENDPOINT, Finding
@@ -37,18 +41,44 @@ def fix_whatif(result: "WhatIf", compare: Compare) -> list[Fix]:
     traced = [replace(finding, fix=causes.propose(finding, adviser)) for finding in review.all_findings]
     fixes = ChangeFixes(replace(review, all_findings=tuple(traced)), prefers_old_values=False)
     findings: list[TrialFinding] = []
+    shared = _share_candidates(fixes.findings, adviser)
     for finding in fixes.findings:
         if obstacles := causes.list_obstacles(finding):
             for impact in obstacles:
                 proposals[name_obstacle(impact)] = proposal = causes.propose_for_obstacle(impact, adviser)
                 findings.append(_prepare_obstacle(result, finding, impact, proposal))
         else:
-            findings.append(fixes.prepare(finding))
+            findings.append(fixes.prepare(finding, shared.get(finding.key, ())))
             if isinstance(finding.fix, Proposal):
                 proposals[finding.key] = finding.fix
-    rows = fixes.find(findings, _repeat_changes(result), partial(_ask, result, compare), _reply(result))
+    ask = partial(_ask, result, compare)
+    rows = fixes.find(findings, _repeat_changes(result), ask, _reply(result), _estimate_rollout_work(result))
     places = {key: adviser.list_candidates([proposal])[0].places for key, proposal in proposals.items()}
     return [*(with_places(fix, places) for fix in rows), *_advise_on_pools(result), *_advise_on_races(result)]
+
+
+def _share_candidates(findings: Sequence[Finding], adviser: Adviser) -> dict[str, list[Candidate]]:
+    """Return one list of candidates for the *findings* that have the same reason and kind of fix, by their keys."""
+    by_reason: dict[Hashable, list[dict[str, Proposal]]] = {}
+    for finding in findings:
+        if isinstance(proposal := finding.fix, Proposal) and proposal.name and not finding.root_cause:
+            groups = by_reason.setdefault((finding.rule, finding.severity, *list_reason_codes(finding.why)), [])
+            if group := next((group for group in groups if all(map(proposal.is_like, group.values()))), None):
+                group[finding.key] = proposal
+            else:
+                groups.append({finding.key: proposal})
+    shared: dict[str, list[Candidate]] = {}
+    for group in chain.from_iterable(by_reason.values()):
+        if len(group) > 1:
+            shared |= dict.fromkeys(group, adviser.list_candidates(list(group.values())))
+    return shared
+
+
+def _estimate_rollout_work(result: "WhatIf") -> int:
+    """Estimate the work of making the changes of *result* in as many orders of pods as it has needed."""
+    pods = sum(result.difference.moves.columns["pods"])
+    orders = max(1, sum(len(runs.outcomes) for runs in result.order_runs))
+    return orders * (estimate_work(result.before.state) + WORK_PER_DISPLACED_POD * pods)
 
 
 def _prepare_obstacle(result: "WhatIf", finding: Finding, impact: Impact, proposal: Proposal) -> TrialFinding:
@@ -77,8 +107,8 @@ def _ask(result: "WhatIf", compare: Compare, changed: ChangedCluster) -> Reply:
 
 
 def _reply(result: "WhatIf") -> Reply:
-    tables = tabulate_measures(result.review.all_findings) | {DRAIN_OBSTACLES.name: result.difference.drain_obstacles}
-    return Reply(tables, result.verdict)
+    others = tables_by_name(result.difference.drain_obstacles, result.root_causes)
+    return Reply(tabulate_measures(result.review.all_findings) | others, result.verdict)
 
 
 def _advise_on_pools(result: "WhatIf") -> Iterator[Fix]:

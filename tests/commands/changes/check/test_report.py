@@ -68,9 +68,9 @@ def test_a_noisy_rule_hides_no_other(check):
 def test_one_fix_closes_all_escalation_paths(check):
     workloads = [security.deployment(name) for name in ("shop/web", "ops/admin")]
     grants = [security.binding("ops/admin", "cluster-admin"), *security.granted("shop/web", "ops", "create pods/exec")]
-    [block] = render(check(*workloads, *grants)).blocks
-    assert "admin-cluster-admin" in block.fixes[0].text
-    assert "2 paths" in block.title
+    [risk] = [risk for risk in render(check(*workloads, *grants)).risks if "escalate" in risk.harm]
+    assert (risk.subjects, len(risk.fixes)) == (["ops/admin", "shop/web"], 1)
+    assert "admin-cluster-admin" in risk.fixes[0].text
 
 
 @pytest.mark.slow
@@ -172,5 +172,5 @@ def test_a_stalling_rollout_is_named_unless_it_has_a_block(check, others, is_nam
         objects += running(deployment(f"shop/app{number}"), "abc"[number % 3] * (number + 1))
         objects += [service(f"shop/app{number}"), pdb(f"shop/app{number}", minAvailable=number + 1)]
     answer = render(check(*snapshot(*NODES, *large, *ADD_ON, *objects)))
-    assert ("the next rollout stalls" in screen(answer)) is not is_named
+    assert ("shop/web: the next rollout stalls" in screen(answer)) is not is_named
     assert ("The next rollout of shop/web can stall." in screen(answer)) is is_named

@@ -5,6 +5,8 @@ import pytest
 import gxsim
 from gxsim.analysis.base.fix_table import Label, list_fixes, select_fixes
 from gxsim.analysis.remediation.remedy import Remedy
+from gxsim.analysis.runs.work_budget import DEFAULT_WORK
+from gxsim.commands.changes.whatif import fixes
 from gxsim.commands.report.render import render
 from tests.support import builders as b
 
@@ -41,5 +43,22 @@ def test_a_later_outage_that_lasts_for_want_of_a_control_plane_has_its_fix():
     outage = next(finding for finding in result.review.all_findings if finding.object == "shop/web")
     [fix] = select_fixes(list_fixes(result.fixes), [outage.key])
     [risk] = render(result).risks
-    assert outage.fix.remedy is Remedy.CONTROL_PLANE
-    assert (risk.fixes, "shop/web" in risk.breaks) == ((fix,), True)
+    assert outage.fix.steps[-1].remedy is Remedy.CONTROL_PLANE
+    assert (risk.fixes, fix.label, "shop/web" in risk.breaks) == ((fix,), Label.FIX, True)
+    assert "permanently" not in render(result).headline
+
+
+@pytest.mark.parametrize(("cpu", "is_permanent"), [("3", True), ("1", False)])
+def test_the_root_causes_give_the_downtime_of_the_change(cpu, is_permanent):
+    nodes = [b.node("a", cpu="4", ready=True), b.node("b", cpu="2", ready=True)]
+    web = [*b.running(b.deployment("shop/web", cpu=cpu), "a"), b.service("shop/web")]
+    causes = gxsim.whatif(b.snapshot(*nodes, *web), remove_node="a").tables["root_causes"]
+    [cause] = causes.where(lambda cause: cause["failure"] != "node").rows()
+    assert (cause["object"], cause["kind"], cause["permanent"]) == ("shop/web", "Deployment", is_permanent)
+    assert cause["downtime_s"] > 0
+
+
+def test_no_fix_is_tried_if_the_change_alone_takes_all_the_work(monkeypatch):
+    monkeypatch.setattr(fixes, "WORK_PER_DISPLACED_POD", DEFAULT_WORK)
+    fix = list_fixes(gxsim.whatif(SHOP, scale="shop/web=7").fixes)[0]
+    assert (fix.label, fix.changes[0].option) == (Label.TO_DO, "add_node")

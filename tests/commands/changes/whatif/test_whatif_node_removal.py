@@ -176,7 +176,7 @@ def test_size_and_whatif_respect_measured_memory(write, tmp_path, used, count):
 @pytest.mark.slow
 def test_findings_and_drain_plans_are_computed_only_when_read(write, monkeypatch):
     files = write(*NODES, *served("web", "ab"))
-    monkeypatch.delattr(whatif_module, "diff_revisions")
+    monkeypatch.delattr(whatif_module, "review_revisions")
     assert not gxsim.whatif(files, remove_node="a").difference.fails
     monkeypatch.delattr(node_removal, "drain")
     assert len(gxsim.cluster(files).remove("a").case.cluster.nodes) == 2

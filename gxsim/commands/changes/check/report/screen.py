@@ -15,7 +15,6 @@ from gxsim.commands.changes.review.report.findings import (
     count_severities,
     findings_grid,
     format_headline,
-    format_location,
     idle_exceptions,
     name_suites,
     suite_document,
@@ -28,7 +27,7 @@ from gxsim.model.base.notes import CAPACITY_NOT_JUDGED, GapReason
 from gxsim.report.capacity.names import MAX_TWO_LINES, first_that_fits, join_names
 from gxsim.report.common.answer import Answer, Essential
 from gxsim.report.common.assumed import assumed_caveats
-from gxsim.report.common.block import Block, Foot, NextStep
+from gxsim.report.common.block import Foot, NextStep
 from gxsim.report.common.document import tables_document
 from gxsim.report.common.risk import Risk, split_risks
 from gxsim.report.common.risk_list import RiskList
@@ -75,7 +74,6 @@ def check_answer(checked: CheckResult, *, with_fixes: bool = True) -> Answer:
         headline=with_accepted_risks(headline, checked.all_findings),
         bound=bound,
         risks=risks,
-        blocks=_list_best_cut(checked) if ranked and ranked[0].risk.tier is Tier.SECURITY else (),
         foot=Foot(
             checked=[
                 *_count_findings(checked, ranked, scope),
@@ -112,7 +110,8 @@ def _count_findings(checked: CheckResult, ranked: Sequence[FindingRisk], scope: 
     """Count the errors and warnings by their causes, and the accepted findings by their objects."""
     accepted = {(item.rule, item.object): item for item in checked.all_findings if item.severity == ACCEPTED}
     counts = count_severities([*(item.finding for item in ranked), *accepted.values()])
-    return [f"gxsim checked {scope}, and found {counts}."] if counts else []
+    place = scope if checked.workloads else "the cluster's own components"
+    return [f"There {'is' if len(ranked) + len(accepted) == 1 else 'are'} {counts} in {place}."] if counts else []
 
 
 def _list_gaps(checked: CheckResult) -> Iterator[str]:
@@ -178,16 +177,6 @@ def _choose_next_step(checked: CheckResult, first: FindingRisk, state: ClusterSt
     if any(pod_workload_key(state, pod) == subject for pod in state.pending_pods()):
         return NextStep("See why no node takes the pod", gxsim_command("explain", subject))
     return None
-
-
-def _list_best_cut(checked: CheckResult) -> list[Block]:
-    """Return a block on the one step that several paths to cluster-admin share."""
-    cut = checked.best_cut
-    if cut is None or cut.workloads < 2:
-        return []
-    title = f"{counted(cut.workloads, 'path')} to cluster-admin: they share one step"
-    why = "Each of these workloads needs that step to escalate."
-    return [Block(title=title, why=why, fixes=[cut.fix], place=format_location(cut.file, cut.line))]
 
 
 def _describe_stalling_rollouts(

@@ -185,9 +185,9 @@ def spare_capacity_findings(inspection: Inspection) -> Iterator[Finding]:
     workloads = listed(sorted({cause.name for cause in shortages[worst]}), MAX_NAMED)
     pods = counted(len(shortages[worst]), "pod")
     nodes = listed(list(shortages), MAX_NAMED)
-    summary = f"no N-1 capacity: losing {worst} leaves {pods} Pending"
+    summary = f"losing {worst} leaves {pods} Pending for lack of capacity"
     problem = f"no capacity for {pods} after a node failure"
-    message = f"no N-1 capacity for {nodes}. Losing {worst} leaves {pods} of {workloads} Pending"
+    message = f"no spare capacity for a failure of {nodes}. Losing {worst} leaves {pods} of {workloads} Pending"
     errors = [cause.fit_error for cause in shortages[worst]]
     why = listed(next(filter(None, map(_shortages, errors)), [])) or describe_blockers(errors[0])
     if not any(map(_shortages, errors)) and any(Constraint.TOPOLOGY_SPREAD in error.constraints for error in errors):

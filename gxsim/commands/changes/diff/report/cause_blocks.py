@@ -10,13 +10,15 @@ from gxsim.analysis.targets.mechanisms import MechanismFinder
 from gxsim.commands.changes.diff.diff import DiffResult
 from gxsim.commands.changes.diff.finding_order import FAILURE_RULES, PRICE_RULES, order_by_cause, order_findings
 from gxsim.commands.changes.diff.report.changes_table import describe_downtime, name_field
+from gxsim.commands.changes.diff.rules.unready_pods import STALLS
 from gxsim.commands.changes.review.base.object_changes import ChangeType, ObjectChange
+from gxsim.commands.changes.review.finding_stakes import DRAIN_RULE
 from gxsim.commands.changes.review.findings import Finding, Key
 from gxsim.commands.changes.review.report.finding_risks import finding_risk
 from gxsim.commands.changes.review.report.findings import format_headline, format_location
 from gxsim.report.common.block import Block
 from gxsim.report.text.formatting import approximate_duration, listed
-from gxsim.util.sentences import join_sentences
+from gxsim.util.sentences import as_sentence, join_sentences
 from gxsim.util.units import counted
 
 MAX_EFFECTS = 3  # sentences under Breaks
@@ -121,6 +123,8 @@ def _describe_effects(lead: Finding, others: Sequence[Finding]) -> list[str]:
 
 
 def _describe_effect(lead: Finding, finding: Finding) -> str:
+    if finding.rule == DRAIN_RULE and finding.object == lead.object and not finding.is_symptom:
+        return as_sentence(finding.message)
     if finding.downtime is None:
         return format_headline(finding)
     failure, _, after_s = finding.downtime
@@ -141,6 +145,8 @@ def with_block_texts(finding: Finding) -> Finding:
     """Give *finding* the short title of the screen, and a reason if it has none."""
     if finding.downtime:
         finding = replace(finding, problem=describe_downtime(finding.downtime))
+    if finding.problem == STALLS and finding.why:  # the reason says why the pods do not become Ready
+        return replace(finding, message=STALLS)
     if finding.explanation or finding.why:
         return finding
     return replace(finding, explanation=EDIT_CONSEQUENCES.get(finding.rule, ""))

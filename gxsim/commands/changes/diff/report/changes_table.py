@@ -32,7 +32,7 @@ from gxsim.report.text.formatting import approximate_duration, listed
 from gxsim.report.text.grid import Cell, Grid, Heading, row
 from gxsim.util.units import counted
 
-SIGNS = {ChangeType.ADD: "+", ChangeType.UPDATE: "~", ChangeType.REMOVE: "-"}  # without colour, which is for severities
+ACTIONS = {ChangeType.ADD: "Add", ChangeType.UPDATE: "Edit", ChangeType.REMOVE: "Remove"}  # colour is for severities
 INDENT = "  "  # of the rows on the fields and findings of an object
 CHANGES_TABLE = "changes"
 MAX_ROWS = 14  # above this, each object shows fewer fields and findings
@@ -74,7 +74,7 @@ def changes_grid(review: DiffResult, *, is_complete: bool) -> Grid:
                 rows.append(_merged_row(merged))
         if is_complete or len(rows) <= MAX_ROWS:
             break
-    columns = (Heading(""), Heading("Changed object", keep_if_constant=True))
+    columns = (Heading("Change", keep_if_constant=True), Heading("Object, fields and findings", keep_if_constant=True))
     return Grid(name=CHANGES_TABLE, title="Changes", columns=columns, rows=tuple(rows))
 
 
@@ -98,13 +98,14 @@ def _merged_row(entries: Sequence[ChangeRow]) -> tuple[Cell, ...]:
     names = listed([qualified_name(entry.key) for entry in entries if entry.key], MAX_NAMED)
     if findings:
         return row(LEVELS[findings[0].severity], f"Likewise for {counted(len(entries), 'more object')}: {names}")
-    sign = SIGNS[change.action if change else ChangeType.UPDATE]
-    return row(sign, f"{counted(len(entries), 'more object')}: {names}")
+    return row(
+        ACTIONS[change.action if change else ChangeType.UPDATE], f"{counted(len(entries), 'more object')}: {names}"
+    )
 
 
 def _object_row(key: Key | None, change: ObjectChange | None, findings: Sequence[Finding]) -> tuple[Cell, ...]:
-    """Build the row that introduces a changed object: ``+``, ``~`` or ``-``, then its kind, name, file and line."""
-    return row(SIGNS[change.action if change else ChangeType.UPDATE], _describe_object(key, change, findings))
+    """Build the row that introduces a changed object: the action, then its kind, name, file and line."""
+    return row(ACTIONS[change.action if change else ChangeType.UPDATE], _describe_object(key, change, findings))
 
 
 def _describe_object(key: Key | None, change: ObjectChange | None, findings: Sequence[Finding]) -> str:
@@ -122,7 +123,7 @@ def _field_rows(change: ObjectChange, findings: Sequence[Finding], limit: int) -
     explained = {finding.path for finding in findings if finding.rule == "replicas"}  # its message has both values
     texts = [format_field(change.key[0], field) for field in change.fields if field.path not in explained]
     if len(texts) > limit:
-        texts[limit - 1 :] = [f"{texts[limit - 1]} (+{counted(len(texts) - limit, 'field')})"]
+        texts[limit - 1 :] = [f"{texts[limit - 1]} (and {counted(len(texts) - limit, 'more field')})"]
     return [row("", Cell(f"{INDENT}{text}", "quiet")) for text in texts]
 
 
@@ -155,7 +156,7 @@ def _finding_rows(findings: Sequence[Finding], limit: int | None) -> Rows:
     lines = dict.fromkeys((finding.severity, _consequence(finding, is_brief=True)) for finding in order_by_cause(shown))
     rows = [row(LEVELS[severity], f"{INDENT}{text}") for severity, text in lines]
     if hidden := findings[len(shown) :]:
-        rows.append(row(LEVELS[hidden[0].severity], Cell(f"{INDENT}… plus {count_severities(hidden)} (-v)", "quiet")))
+        rows.append(row(LEVELS[hidden[0].severity], Cell(f"{INDENT}and {count_severities(hidden)} more", "quiet")))
     return rows
 
 

@@ -4,7 +4,6 @@ from collections.abc import Sequence
 from dataclasses import replace
 
 from gxsim.commands.changes.diff.report.changes_table import INDENT
-from gxsim.commands.changes.diff.report.changes_table import SIGNS as CHANGE_SIGNS
 from gxsim.model.spec.suite import Accepted
 from gxsim.report.common.answer import Answer, Essential
 from gxsim.report.common.block import Block, Foot
@@ -25,7 +24,6 @@ MAX_CHANGE_ROWS = 200
 MAX_EXCEPTIONS = 50
 OMITTED = "More rows are omitted. Use `-o json` for all."
 DETAILS_TITLE = "All findings, changed fields and assumptions"
-ACTIONS = {sign: action.capitalize() for action, sign in CHANGE_SIGNS.items()}
 
 
 def format_comment(answer: Answer, namespace: str = "", acceptance: str = "") -> str:
@@ -104,8 +102,7 @@ def _list_changes(table: Grid | None) -> list[str]:
     if table is None or not table.rows:
         return []
     lines = []
-    for sign, cell in table.rows[:MAX_CHANGE_ROWS]:
-        label = ACTIONS.get(sign.text, sign.text)
+    for (label, *_), cell in table.rows[:MAX_CHANGE_ROWS]:
         bullet = "  -" if cell.text.startswith(INDENT) else "-"
         lines.append(" ".join(filter(None, [bullet, label and f"**{label}**", escape_markdown(cell.text.strip())])))
     return ["\n".join(lines), *([OMITTED] if len(table.rows) > MAX_CHANGE_ROWS else [])]

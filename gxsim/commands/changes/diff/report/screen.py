@@ -11,7 +11,7 @@ from gxsim.analysis.base.fix_table import Fix, list_fixes, select_fixes
 from gxsim.analysis.base.verdict import Verdict
 from gxsim.analysis.inputs.input_summary import InputSummary
 from gxsim.commands.changes.diff.diff import DiffResult
-from gxsim.commands.changes.diff.finding_order import ANY_RESTART, find_lead
+from gxsim.commands.changes.diff.finding_order import ANY_RESTART, find_lead, is_outage
 from gxsim.commands.changes.diff.report.cause_blocks import CauseBlock, list_cause_blocks
 from gxsim.commands.changes.diff.report.changes_table import (
     CHANGES_TABLE,
@@ -51,6 +51,7 @@ from gxsim.commands.changes.review.suite.expectation_rules import AS_BEFORE, HOL
 from gxsim.loader.render.placeholders import ABOUT_PLACEHOLDERS
 from gxsim.model.base.notes import ASSUMED, CAPACITY_NOT_JUDGED
 from gxsim.model.k8s.names import namespace_in
+from gxsim.report.capacity.names import MAX_TWO_LINES, first_that_fits
 from gxsim.report.capacity.placement import moves_grids, totals_by_node_grid
 from gxsim.report.capacity.scale_down import drift_facts, drift_grids
 from gxsim.report.common.answer import Answer, Detail, Essential
@@ -86,7 +87,7 @@ def diff_answer(review: DiffResult, namespace: str = "", *, is_complete: bool = 
     return Answer(
         verdict=scoped.verdict,
         status="UNSAFE" if is_unsafe else "",
-        headline=with_accepted_risks(_headline(scoped, namespace), scoped.all_findings),
+        headline=with_accepted_risks(_with_second_cause(_headline(scoped, namespace), causes), scoped.all_findings),
         blocks=[cause.block for cause in causes],
         table=changes_grid(_without_findings_of(causes, scoped), is_complete=is_complete),
         foot=_build_foot(review, scoped, drift),
@@ -211,6 +212,15 @@ def _headline(review: DiffResult, namespace: str) -> str:
     if any(finding.impacts for finding in review.all_findings):
         return "The outages that the change adds are within their recovery targets."
     return f"The change adds no risk in {namespace}." if namespace else "The change adds no risk."
+
+
+def _with_second_cause(headline: str, causes: Sequence[CauseBlock]) -> str:
+    """Add the worst effect of the second cause of errors to a *headline* of one short sentence."""
+    errors = [[finding for finding in cause.findings if finding.severity == ERROR] for cause in causes]
+    if len(errors := list(filter(None, errors))) < 2 or headline not in map(format_headline, errors[0]):
+        return headline
+    second = format_headline(next(filter(is_outage, errors[1]), errors[1][0]))
+    return first_that_fits(f"{headline} {second}", headline, max_length=MAX_TWO_LINES)
 
 
 def _describe_worst(worst: Finding, findings: Sequence[Finding]) -> str:

@@ -99,8 +99,13 @@ class HeadroomChange(NamedTuple):
         """A sentence on the increase in headroom; empty if neither value grows or one of them shrinks."""
         if self.new == self.old or any(map(lt, self.new, self.old)):
             return ""
-        changes = [f"{old} → {new}" for old, new in zip(self.old, self.new, strict=True)]
-        return f"Headroom for pods {self.size} grows: {changes[0]} (N-1: {changes[1]})"
+        return f"The {self.text}"
+
+    @property
+    def text(self) -> str:
+        """A clause with both values on both sides."""
+        now, after_failure = (f"from {old} to {new}" for old, new in zip(self.old, self.new, strict=True))
+        return f"headroom goes {now} more pods {self.size}, and with one node down {after_failure}"
 
 
 def compare_headroom(change: ReviewedChange) -> HeadroomChange | None:
@@ -126,17 +131,16 @@ def _active_pod_count(side: ClusterView) -> int:
 
 def headroom_findings(headroom: HeadroomChange) -> Iterator[Finding]:
     """Warn if fewer pods fit after the change, with all nodes or at N-1."""
-    size, old, new = headroom
+    _, old, new = headroom
     if new[0] < old[0] or new[1] < old[1]:
-        summary = f"headroom for pods {size}: {old[0]} → {new[0]} (N-1: {old[1]} → {new[1]})"
         yield Finding(
             object=CLUSTER,
             rule="headroom",
             severity=WARNING,
             before=f"{old[0]} (N-1: {old[1]})",
             after=f"{new[0]} (N-1: {new[1]})",
-            message=summary,
-            summary=summary,
+            message=headroom.text,
+            summary=headroom.text,
             fix=Proposal(Remedy.LESS_HEADROOM, details={"pods": counted(new[1], "more pod")}),
         )
 

@@ -1,12 +1,16 @@
 """Report a change after which one node or zone failure newly takes down the control plane."""
 
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from dataclasses import replace
 
 from gxsim.analysis.base.verdict import Verdict
 from gxsim.analysis.edits.rollouts import loses_control_plane
 from gxsim.analysis.outage.outages import CONTROL_PLANE
+from gxsim.analysis.remediation.control_plane import ETCD_SIZES, plan_control_plane
+from gxsim.analysis.remediation.fixes import list_new_nodes
+from gxsim.analysis.remediation.proposal import Proposal
 from gxsim.analysis.remediation.propose import propose_control_plane
+from gxsim.analysis.remediation.remedy import Remedy
 from gxsim.analysis.runs.control_plane_failures import ControlPlaneFailures
 from gxsim.analysis.runs.failures import FailureKey, FailureKind, failures_by_key
 from gxsim.analysis.runs.runner import with_leader
@@ -62,8 +66,24 @@ def control_plane_findings(change: ReviewedChange) -> Iterator[Finding]:
             domain, why = new[kind]
             domain_label = label_with_leader(domain, control_plane_leader(change.new))
             message = f"losing {domain_label} now takes it down {UNTIL_REPAIRED} ({why})"
-            yield _finding(kind, cause, message, f"losing {domain.label} takes down the control plane")
+            finding = _finding(kind, cause, message, f"losing {domain.label} now takes down the control plane")
+            yield replace(
+                finding,
+                problem=f"down until repair if {domain.label} fails",
+                explanation=f"After the change, {why}.",
+                fix=_propose_members(change.new, after) if kind == NODE else finding.fix,
+            )
             return
+
+
+def _propose_members(side: ClusterView, members: Sequence[str]) -> Proposal:
+    """Propose to grow the control plane of *members*, on new nodes if *side* has too few that are eligible."""
+    proposal, size = propose_control_plane(), ETCD_SIZES[0]
+    if plan_control_plane(side.sweep.start, size, may_move=False):
+        return proposal
+    like, missing = members[0], max(1, size - len(members))
+    add_nodes = Proposal(Remedy.ADD_NODE, "the control plane", {"node": like}, list_new_nodes([like]), like=like)
+    return replace(add_nodes, times=missing, then=(proposal,))
 
 
 def _critical_domains(side: ClusterView) -> dict[str, tuple[FailureKey, str]]:

@@ -33,12 +33,12 @@ def request_findings(change: ReviewedChange) -> Iterator[Finding]:
             continue
         is_removed = any(_loses_request(pair, name) for name in names if name in ("cpu", "memory"))
         before, after = _format_amounts(old, names), _format_amounts(new, names)
-        text = f"each pod requests {after}"
+        text, detail = f"each pod requests {after}", f"was {before}"
         if not is_removed and (total := _describe_total(pair, names)):
-            text += f", {total}"
+            detail += f"; {total}"
         cause, path = _locate_edit(pair)
         severity = ERROR if is_removed else INFO
-        yield pair.finding("requests", severity, (before, after), text, detail=f"was {before}", path=path, cause=cause)
+        yield pair.finding("requests", severity, (before, after), text, detail=detail, path=path, cause=cause)
 
 
 def memory_unit_findings(change: ReviewedChange) -> Iterator[Finding]:
@@ -121,7 +121,7 @@ def _wants_pods(side: ClusterView, key: Key) -> bool:
 
 
 def _describe_total(pair: WorkloadChange, names: Sequence[str]) -> str:
-    """Say how the requests of all pods together change, as in ``+768Mi memory for 3 pods``."""
+    """Say how the requests of all pods together change, as in ``in total +768Mi memory for 3 pods``."""
     if pair.key[0] == "DaemonSet" and pair.change.has_assumed_nodes:
         return "on every node"
     old_pods, new_pods = (_count_pods(side, key) for side, key in pair.sides)
@@ -130,7 +130,7 @@ def _describe_total(pair: WorkloadChange, names: Sequence[str]) -> str:
     for name in names:
         if difference := new_pods * new.get(name, 0) - old_pods * old.get(name, 0):
             parts.append(f"{'+' if difference > 0 else '-'}{_format_amount(name, abs(difference))}")
-    return f"{listed(parts)} for {counted(new_pods, 'pod')}" if parts else ""
+    return f"in total {listed(parts)} for {counted(new_pods, 'pod')}" if parts else ""
 
 
 def _count_pods(side: ClusterView, key: Key) -> int:

@@ -42,6 +42,7 @@ from gxsim.report.failures.risks import build_risk, describe_victims, name_subje
 from gxsim.report.text.formatting import UNTIL_REPAIR, approximate_duration, listed
 from gxsim.simulation.dependencies.graph import GROUP
 from gxsim.simulation.reasons import Reason, ReasonCode
+from gxsim.util.sentences import NodeName, Sentence
 
 REPLICAS_RULE = "replicas"
 MAX_LATER_NAMES = 3
@@ -190,10 +191,13 @@ class ChangeRisks:
 def _with_later_outages(risks: Sequence[ChangeRisk]) -> list[ChangeRisk]:
     """Name under Breaks of each of *risks* the outages after a later failure that share its cause and its fix."""
     leads = {item.finding.key for item in risks if not item.finding.downtime}
+    root_causes = {item.finding.root_cause: item.finding.key for item in risks if item.finding.key in leads}
+    root_causes.pop(None, None)
     later: dict[str, list[ChangeRisk]] = {}
     kept = []
     for item in risks:
         lead = item.risk.fixes[0].subjects[0] if item.risk.fixes else ""
+        lead = root_causes.get(item.finding.root_cause, lead)
         if item.finding.downtime and lead in leads:
             later.setdefault(lead, []).append(item)
         else:
@@ -201,7 +205,8 @@ def _with_later_outages(risks: Sequence[ChangeRisk]) -> list[ChangeRisk]:
     for position, (risk, finding) in enumerate(kept):
         if outages := sorted(later.pop(finding.key, []), key=lambda item: item.risk.stake.rank):
             breaks = f"{risk.breaks} {_describe_later_outages(outages)}".strip()
-            kept[position] = ChangeRisk(replace(risk, breaks=breaks), finding)
+            stake = min(risk.stake, outages[0].risk.stake, key=lambda stake: stake.rank)
+            kept[position] = ChangeRisk(replace(risk, breaks=breaks, stake=stake), finding)
     return kept
 
 
@@ -240,7 +245,7 @@ def _complete(item: ChangeRisk) -> Risk:
     if risk.stake.is_permanent and not risk.stake.needs_later_failure:
         return replace(risk, stake=replace(risk.stake, severe_harm=SevereHarm.ENDLESS_OUTAGE))
     if item.finding.rule == NOT_READY and not risk.stake.is_down:  # its count of pods is per workload
-        return replace(risk, shared_trigger="in each")
+        return replace(risk, shared_trigger="in each workload")
     return risk
 
 
@@ -262,7 +267,8 @@ def _after_failure(risk: Risk, downtime: Downtime | None) -> Risk:
         risk = replace(risk, harm=f"down {UNTIL_REPAIR}")
     else:
         risk = replace(risk, harm="down", downtimes_s=(downtime.after_s,))
-    return replace(risk, trigger=f"if {downtime.failure} fails{before}")
+    trigger = Sentence("if ", NodeName(downtime.failure), " fails")
+    return replace(risk, trigger=trigger, failure="if a node or zone fails later", remark=before)
 
 
 def is_harm(finding: Finding) -> bool:

@@ -14,7 +14,7 @@ from gxsim.analysis.runs.races import Outcome, race_objects, races_in_namespace
 from gxsim.analysis.targets.stakes import Urgency
 from gxsim.commands.changes.diff.diff import DiffResult
 from gxsim.commands.changes.diff.report.cause_blocks import list_cause_blocks
-from gxsim.commands.changes.review.findings import ERROR, FINDINGS, NO_ENDPOINT, NOT_READY, WARNING, Finding
+from gxsim.commands.changes.review.findings import ERROR, FINDINGS, NO_ENDPOINT, NOT_READY, WARNING
 from gxsim.commands.changes.review.report.findings import (
     LEVELS,
     count_severities,
@@ -42,7 +42,7 @@ from gxsim.commands.changes.whatif.user_outages import find_change_harms
 from gxsim.commands.changes.whatif.whatif import WhatIf
 from gxsim.model.base.notes import UNKNOWN
 from gxsim.model.base.table import Table
-from gxsim.model.k8s.names import name_in, namespace_in
+from gxsim.model.k8s.names import name_in
 from gxsim.model.spec.placement_metrics import FIGURE_KEYS
 from gxsim.report.capacity.names import MAX_TWO_LINES, first_that_fits, join_names
 from gxsim.report.capacity.placement import moves_grids, totals_by_node_grid
@@ -55,7 +55,7 @@ from gxsim.report.capacity.scale_down import (
     scale_down_headline,
     settled_facts,
 )
-from gxsim.report.common.answer import Answer, Essential
+from gxsim.report.common.answer import Answer, Detail, Essential
 from gxsim.report.common.block import Block, Foot, NextStep
 from gxsim.report.common.cost import cost_lines
 from gxsim.report.common.document import tables_document
@@ -69,8 +69,7 @@ from gxsim.report.failures.races import race_clause, race_facts, race_grids
 from gxsim.report.failures.unknown_starts import describe_unprobed
 from gxsim.report.failures.user_harms import describe_user_harms
 from gxsim.report.sections.node_pools import pool_facts, pool_grids
-from gxsim.report.terminal import DEFAULT_WIDTH
-from gxsim.report.text.formatting import approximate_duration, approximate_range, counted, duration, listed, plural
+from gxsim.report.text.formatting import approximate_duration, approximate_range, counted, listed, plural
 from gxsim.report.text.grid import Grid, Heading, row
 from gxsim.report.text.name_lists import current_name_lists
 from gxsim.simulation.dependencies.build import DNS_SERVICES
@@ -79,7 +78,6 @@ from gxsim.simulation.results.node_pools import uncertain_workloads
 from gxsim.util.sentences import Option, Sentence, gxsim_command
 
 MAX_SIMILAR_FINDINGS = 2
-COLUMN_GAPS = 4
 NO_CHANGE_HINT = Sentence(
     *("Describe a change with ", Option("--scale"), ", ", Option("--set"), ", ", Option("--apply"), ", "),
     *(Option("--add-node"), " or ", Option("--remove-node"), "."),
@@ -124,9 +122,10 @@ def whatif_answer(result: WhatIf, namespace: str = "") -> Answer:
     risks = ChangeRisks(result, review).list_risks() if has_errors else []
     arranged, table = merge_risks(item.risk for item in risks), None
     if not risks and review.all_findings:
-        table = _summary_grid(review, difference)
+        table = _summary_grid(review)
     elif not risks:
         table = next(iter(moves_grids(difference.moves.rows())), None)
+    rules = [finding.rule for finding in review.all_findings]
     checked = [
         *(in_other_namespaces(result.difference, namespace) if namespace else ()),
         *race_facts(races, shown=_name_shown_outages(risks, arranged)),
@@ -137,7 +136,7 @@ def whatif_answer(result: WhatIf, namespace: str = "") -> Answer:
         *_describe_held(difference),
         *describe_objectives(review.objectives),
         *_cost_facts(result),
-        *_capacity_facts(result, () if risks else [finding.rule for finding in review.all_findings]),
+        *(map(Detail, _capacity_facts(result, ())) if risks else _capacity_facts(result, rules)),
         *idle_exceptions(review.exceptions, is_change=True),
         *name_suites(result.suite),
     ]
@@ -242,7 +241,7 @@ def _outages(result: WhatIf, difference: Difference, risks: Sequence[ChangeRisk]
         yield "takes down the control plane"
     permanent = [outage["service"] for outage in difference.down_services.rows() if outage["for_good"]]
     harms = find_change_harms(difference, result.after)
-    down = [item.risk for item in risks if item.risk.stake.is_down and not item.finding.downtime]
+    down = [item.risk for item in risks if item.risk.stake.is_down and not item.risk.stake.needs_later_failure]
     if harms and (not permanent or harms[0].downtime_s == math.inf) and (has_modelled_outage(harms) or not down):
         yield describe_user_harms(harms, "permanently", beginning=result.beginning)
     elif down:
@@ -322,33 +321,19 @@ def _services_phrase(services: Sequence[str]) -> str:
     return join_names(services, 40) if len(services) == 1 else counted(len(services), "Service")
 
 
-def _summary_grid(review: DiffResult, difference: Difference) -> Grid:
+def _summary_grid(review: DiffResult) -> Grid:
     """Tabulate the findings, worst first. Many of the same rule and effect share the row of the worst."""
     groups = defaultdict(list)
     for finding in review.all_findings:
         groups[finding.severity, finding.rule, finding.verdict].append(finding)
-    width = DEFAULT_WIDTH - len("Level") - max((len(rule) for _, rule, _ in groups), default=0) - COLUMN_GAPS
     rows = []
-    for (severity, rule, _), findings in groups.items():
+    for (severity, *_), findings in groups.items():
         is_merged = len(findings) > max(MAX_SIMILAR_FINDINGS, current_name_lists().min_names)
-        others = f" (and {len(findings) - 1} similar)" if is_merged else ""
+        others = f" {len(findings) - 1} more findings are similar." if is_merged else ""
         for finding in findings[:1] if others else findings:
-            summary = _rounded_summary(finding, difference)
-            name = name_in(finding.object)
-            brief = summary.replace(f"{namespace_in(finding.object)}/{name}", name)
-            text = first_that_fits(summary + others, brief + others, max_length=width)
-            rows.append(row(LEVELS[severity], rule, text))
-    columns = (Heading("Level"), Heading("Rule"), Heading("Finding"))
+            rows.append(row(LEVELS[severity], format_headline(finding) + others))
+    columns = (Heading("Level", keep_if_constant=True), Heading("Finding", keep_if_constant=True))
     return Grid(name=FINDINGS.name, title="Findings", columns=columns, rows=tuple(rows))
-
-
-def _rounded_summary(finding: Finding, difference: Difference) -> str:
-    """Return the summary of *finding*, with the downtime of its Service rounded."""
-    summary = finding.summary
-    for outage in (*difference.drain_gaps.rows(), *difference.down_services.rows()):
-        if outage["service"] == finding.object and (downtime_s := outage["none_s"]):
-            summary = summary.replace(f" {duration(downtime_s)} ", f" {approximate_duration(downtime_s)} ")
-    return summary
 
 
 def _cost_facts(result: WhatIf) -> list[str]:
@@ -398,8 +383,8 @@ def _capacity_facts(result: WhatIf, rules: Sequence[str]) -> Iterator[str]:
     before, after = ([now[step], n_minus_1[step]] for step in (result.names[0], result.names[-1]))
     if before != after and None not in (*before, *after) and "headroom" not in rules:
         yield (
-            f"Afterwards, {after[0]:.0f} more pods of median size fit (before: {before[0]:.0f}), "
-            f"or {after[1]:.0f} with one node down (before: {before[1]:.0f})."
+            f"The headroom goes from {before[0]:.0f} to {after[0]:.0f} more pods of median size, "
+            f"and with one node down from {before[1]:.0f} to {after[1]:.0f}."
         )
 
 
