@@ -31,7 +31,7 @@ from gxsim.report.common.block import Foot
 from gxsim.report.text.formatting import listed
 from gxsim.report.text.grid import Cell, Grid, Heading, row
 from gxsim.report.text.name_lists import current_name_lists
-from gxsim.util.sentences import Code, Option, Sentence, gxsim_command, join_sentences, without_full_stop
+from gxsim.util.sentences import Code, Option, Sentence, as_sentence, gxsim_command, join_sentences, without_full_stop
 from gxsim.util.units import counted, plural
 
 NOTES_GRID = "notes"  # JSON has them beside the tables
@@ -229,7 +229,8 @@ def _summarise_notes(category: str, notes: Sequence[Note]) -> Foot:
     if category != ASSUMED:
         return Foot(not_checked=[_summarise(category, notes)])
     subjects = list(dict.fromkeys(_subject(note) for note in notes))
-    sentences = [f"For {listed(subjects, count)}: {without_full_stop(notes[0].reason)}." for count in (3, 2, 1)]
+    reason = without_full_stop(notes[0].reason)  # in brackets, because a subject may be a noun or a whole clause
+    sentences = [as_sentence(f"{listed(subjects, count)} ({reason})") for count in (3, 2, 1)]
     return Foot(assumed=[next((text for text in sentences if len(text) <= MAX_CAVEAT_LENGTH), sentences[-1])])
 
 

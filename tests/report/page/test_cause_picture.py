@@ -77,7 +77,7 @@ def test_what_to_do_first_begins_with_the_first_cause_of_the_picture(tmp_path):
     path = b.write_yaml(tmp_path / "shop.yaml", [*shop(), *component("shop/cart", "cart", 1)])
     survival = gxsim.survive(path, suite=suite("unavailable(*) < 2m"), sizes=1, zones=False, score=False)
     first_steps = survive_files(survival, write_plan(survival))["report.html"].partition("<h2>Do first")[2]
-    assert first_steps.index("Protect db. ") < first_steps.index("Change cart")
+    assert first_steps.index("<b>shop/db: ") < first_steps.index("<b>shop/cart: ") < first_steps.index("</ol>")
 
 
 @pytest.mark.slow

@@ -77,7 +77,7 @@ def written(survival):
 
 
 def test_rows_agree_with_the_counts_before_and_after_the_plan(survival, written):
-    cart, web = application_rows(survival, written)
+    cart, web = application_rows(survival, written, render(survival).risks)
     assert (written.plan.before.failing_applications, written.plan.after.failing_applications) == (("cart",), ())
     assert [cell.tone for cell in (*cart.outcomes, cart.target, *cart.planned)] == ["bad", "bad", "good"]
     assert (cart.target.text, web.target.text) == ("exceeds 10s", "within 10s")
@@ -88,7 +88,7 @@ def test_rows_agree_with_the_counts_before_and_after_the_plan(survival, written)
 @pytest.mark.slow
 def test_a_lucky_application_has_its_fix_and_hides_no_undecided_target():
     survival = gxsim.survive([*NODES, *app("web", 3), CLIENTS_RETRY], sizes=1, score=False, max_downtime="10s")
-    [web] = application_rows(survival, write_plan(survival))
+    [web] = application_rows(survival, write_plan(survival), render(survival).risks)
     assert (web.target.text, web.is_minor) == ("met by luck", False)
     assert "topologySpreadConstraints" in web.fixes[0].text
     failures = (*survival.assessment.failures, JudgedFailure("d", Disruption.NODE, (), is_incomplete=True))
@@ -101,7 +101,7 @@ def test_a_second_replica_without_evidence_is_one_decision_on_the_page(tmp_path)
     objects = write_yaml(tmp_path / "cluster.yaml", [*NODES, *app("cart", 1), *app("mail", 1)])
     survival = gxsim.survive(objects, sizes=1, score=False, max_downtime="2m")
     page = survive_files(survival, write_plan(survival))["report.html"]
-    assert (page.count("Run a second replica of"), page.count(TOLERATION_CAVEAT[1:])) == (1, 1)
+    assert (page.count("a second replica, because"), page.count(TOLERATION_CAVEAT[1:])) == (1, 1)
 
 
 def test_no_application_is_green_if_a_failure_was_not_evaluated(survival):

@@ -23,11 +23,8 @@ EMPTY_SERVICES, ENTRY_POINT, LOCAL_POLICY = "empty Services", "entry point", "lo
 TRACES, UNKNOWN_WORKERS, UNMEASURED_CPU = "traces", "unknown workers", "unmeasured CPU"
 
 
-def find_fixes(result: PathsAnswer, *, has_entry_fix: bool = False) -> list[Fix]:
-    """List the fixes for failed requests and other problems, and then the input that is missing.
-
-    With *has_entry_fix*, the fixes for the outages in the cluster cover the entry point.
-    """
+def find_fixes(result: PathsAnswer) -> list[Fix]:
+    """List the fixes for failed requests and other problems, and then the input that is missing."""
     if result.rests_on_processes:  # the harm may not happen, and its gap says what to find out
         return []
     if result.is_contradicted:
@@ -37,6 +34,7 @@ def find_fixes(result: PathsAnswer, *, has_entry_fix: bool = False) -> list[Fix]
         fixes.append(Fix(Label.TO_DO, "Make the Service's selector match the labels of its pods.", (EMPTY_SERVICES,)))
     failures = group_failures(result)
     fixes += _allow_denied_calls(result, failures)
+    has_entry_fix = result.cluster_run is not None and result.locked_out  # among those of that run
     if failures and failures[0].cause == "edge_down" and not has_entry_fix:  # such as a failover that is only slow
         fixes.append(_check_entry_nodes(result))
     fixes += _reorder_pre_stop_hooks(result.traffic.plan)

@@ -65,7 +65,7 @@ def test_pairs_are_named_with_what_they_add_and_do_not_change_the_exit_code(tmp_
 @pytest.mark.slow
 @pytest.mark.parametrize(
     ("objects", "why"),
-    [(pinned_app("db", cpu="9"), "its pods are Pending"), (pinned_app("db")[1:], SELECTS_NO_POD)],
+    [(pinned_app("db", cpu="9"), "its pods are Pending, blocked by CPU"), (pinned_app("db")[1:], SELECTS_NO_POD)],
 )
 def test_a_service_without_an_endpoint_before_the_loss_fails(tmp_path: Path, objects: list[Object], why: str) -> None:
     path = written(tmp_path, [*pinned_app("web", replicas=3), *objects])

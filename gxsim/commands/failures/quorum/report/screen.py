@@ -145,7 +145,11 @@ def _summary_grid(result: QuorumAnswer, groups: Sequence[Group], places: Mapping
             timings = initial[group["group"]]
             cells += quorum.commit_range(timings), quorum.failover_cell(timings["mean_gap_s"])
         rows.append(row(group["group"], *cells, _weakness_cell(result, group)))
-    columns = [Heading("Group"), Heading("Members up", numeric=True), Heading("Members that may fail", numeric=True)]
+    columns = [
+        Heading("Group"),
+        Heading("Members up", numeric=True),
+        Heading("Member failures tolerated", numeric=True),
+    ]
     if is_weakened:
         columns.append(Heading("Time of the worst state", numeric=True, keep_if_constant=True))
     else:

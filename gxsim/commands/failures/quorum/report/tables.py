@@ -11,7 +11,7 @@ from gxsim.report.text.formatting import duration, latency, percent
 from gxsim.report.text.grid import Cell, Grid, Heading, headings, row
 
 Tables = Mapping[str, Table]
-TOLERANCES = ("Members that may fail", "Nodes that may fail")
+TOLERANCES = ("Member failures tolerated", "Node failures tolerated")
 REPEATED_ELECTIONS = Heading("Re-elections", numeric=True, meaning="share of failovers that take more than one term")
 
 

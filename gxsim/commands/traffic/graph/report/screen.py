@@ -23,7 +23,7 @@ from gxsim.report.text.formatting import counted, duration, listed, plural
 from gxsim.report.text.grid import Cell, Grid, Heading, headings, row
 from gxsim.simulation.dependencies.graph import FROM_OBJECTS, INFERRED, UNKNOWN, Dependency, Vertex
 
-MAX_TARGETS_LENGTH = 48  # characters, so that a row fits one line
+MAX_TARGETS_LENGTH = 45  # characters, so that a row fits one line
 
 
 def graph_answer(result: GraphAnswer) -> Answer:

@@ -83,7 +83,7 @@ def failures_grid(result: PathsAnswer, groups: Sequence[FailureGroup]) -> Grid:
     )
     is_certain = all(group.is_certain for group in groups)
     columns = (
-        Heading(f"Fails at ({namespace})" if namespace else "Fails at"),
+        Heading(f"Step in {namespace}" if namespace else "Step"),
         Heading("Failed requests" if is_certain else "Requests that may fail", numeric=True),
         Heading("Share of all requests", numeric=True),
         Heading("First failure", min_terminal_width=110),

@@ -18,7 +18,7 @@ KUBEOPS = SHARED / "truth/dumps/kubeops/dump.json"
 def test_groups_that_survive_any_node_failure_are_ok(request):
     answer = render(gxsim.quorum("gx"))
     assert answer.verdict is Verdict.OK
-    assert [(group["Group"], group["Members that may fail"]) for group in grid_rows(answer.table)] == [
+    assert [(group["Group"], group["Member failures tolerated"]) for group in grid_rows(answer.table)] == [
         ("etcd", "1"),
         ("orderers", "2"),
     ]
