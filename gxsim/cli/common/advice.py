@@ -30,7 +30,7 @@ Advise = Annotated[
     bool | None,
     typer.Option(
         "--advise/--no-advise",
-        help="Also check the fixes against every other failure and drain, as --out does, or skip them.",
+        help="Try the fixes of all risks without a limit, as --out does, or try none.",
         show_default=False,
     ),
 ]

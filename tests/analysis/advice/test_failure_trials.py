@@ -97,7 +97,7 @@ def test_pods_that_stay_pending_get_a_tried_node():
 def test_only_the_last_standby_needs_another(members, is_scaled):
     reads = k8s.service("pg/main-ro", selector={"cnpg.io/cluster": "main", "cnpg.io/instanceRole": "replica"})
     objects = cnpg(members)
-    objects[-1]["spec"] |= {"instances": len(members), "storage": {"size": "1Gi"}}
+    reads["metadata"]["ownerReferences"] = objects[0]["metadata"]["ownerReferences"]
     fixes = list_fixes(gxsim.lose(load(*objects, *[reads] * is_scaled), "a").fixes)
     tried = [change.value for fix in fixes if fix.label is Label.FIX for change in fix.changes]
     assert tried == (["pg/cluster/main:spec.instances=3"] if is_scaled else [])

@@ -158,8 +158,8 @@ def test_a_change_that_takes_the_room_of_another_service_is_no_advice(lose):
 def test_a_spent_budget_still_gives_the_first_fix_and_quiet_tries_nothing(lose, monkeypatch):
     monkeypatch.setattr(WorkBudget, "remaining", 0)
     assert "Change shop/cart: add topologySpreadConstraints over nodes" in lose(CART, "node-1")
-    monkeypatch.setattr("gxsim.analysis.advice.advice_tables.Planner", None)
-    assert "advise" not in lose(CART, "node-1", "--no-advise")
+    monkeypatch.setattr("gxsim.analysis.advice.question.Question.apply_changes", None)
+    assert "Fix:" not in lose(CART, "node-1", "--no-advise")
     assert len(lose(CART, "node-1", "-q", "--advise").splitlines()) == 1
 
 
@@ -367,7 +367,7 @@ def test_a_second_replica_with_data_on_its_node_needs_replication(lose):
 def test_a_run_with_a_change_has_a_folder_of_its_own_and_says_so_first(run):
     text = run(CART, scenario("node-stop"), "--with", "spread=cart")
     assert (Path("out/s").exists(), Path("out/s-changed/report.html").exists()) == (False, True)
-    assert "Assumed: Deployment shop/cart" in text
+    assert re.search("Changed: +--with spread=cart", text)
 
 
 @pytest.mark.slow

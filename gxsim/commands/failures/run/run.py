@@ -54,7 +54,7 @@ def run(
     changes : str or sequence of str, optional
         Fixes to apply first, as for ``--with``: for example ``spread=shop/cart``.
     advise : bool, optional
-        True searches fixes for all outages, and False for none. By default the search stops after a few seconds.
+        True tries the fixes of all risks, and False none. By default those of the leading risks are tried.
     namespace : str, optional
         Limit advice and expectations to this namespace.
     autoscaling : bool, default True
