@@ -90,7 +90,7 @@ def test_a_lucky_application_has_its_fix_and_hides_no_undecided_target():
     survival = gxsim.survive([*NODES, *app("web", 3), CLIENTS_RETRY], sizes=1, score=False, max_downtime="10s")
     [web] = application_rows(survival, write_plan(survival), render(survival).risks)
     assert (web.target.text, web.is_minor) == ("met by luck", False)
-    assert "topologySpreadConstraints" in web.fixes[0].text
+    assert "topologySpreadConstraint" in web.fixes[0].text
     failures = (*survival.assessment.failures, JudgedFailure("d", Disruption.NODE, (), is_incomplete=True))
     [web] = application_rows(replace(survival, assessment=replace(survival.assessment, failures=failures)), None)
     assert web.target.text == "undecided"

@@ -18,6 +18,7 @@ from gxsim.analysis.targets.applications import Application
 from gxsim.analysis.targets.assessment import Assessment
 from gxsim.analysis.targets.judge import Judgement
 from gxsim.analysis.targets.stakes import rank_applications
+from gxsim.commands.failures.survive.fixes import LUCK
 from gxsim.commands.failures.survive.report.cluster_map import map_context
 from gxsim.commands.failures.survive.report.screen import survive_answer
 from gxsim.commands.failures.survive.report.user_outages import list_harm_bars
@@ -138,13 +139,14 @@ def application_rows(
     """Yield a row for each application, worst first, with the fixes of those *risks* that concern it."""
     today = survival.assessment
     after = written.assessment if written and written.whole.steps else None
-    fixes = _index_fixes(risks)
+    fixes = _index_fixes(risks) | {LUCK: list(select_fixes(list_fixes(survival.fixes), [LUCK]))}
     failures = {id(item): failure.name for failure in today.failures for item in failure.judgements}
     for application in rank_applications(today):
         outcomes = today.outcomes.get(application, {})
         judgements = [item for outcome in outcomes.values() for item in outcome.judgements]
         names = [name for item in judgements for name in _list_related_names(today, item)]
-        names += (str(luck.workload) for luck in today.lucky_applications.get(application, ()))
+        if lucky := today.lucky_applications.get(application):
+            names += (LUCK, *(str(luck.workload) for luck in lucky))
         is_minor = only_pauses(outcomes) and (after is None or only_pauses(after.outcomes.get(application, {})))
         doubt = explain_doubt(today, application)
         yield ApplicationRow(
