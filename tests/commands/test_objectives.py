@@ -201,8 +201,7 @@ def test_headroom_passes_the_suite_on_to_the_next_command(tmp_path, bound, comma
     case = builders.write_yaml(tmp_path / "shop.yaml", shop(rate=10))
     file = builders.write_yaml(tmp_path / "suite.yaml", [suite(f"p99(all) < {bound}")])
     output = CliRunner().invoke(app, ["headroom", "-f", str(case), "--suite", str(file)]).stdout
-    suggested = output.partition("Next:")[2].split()
-    assert suggested[1] == command
+    suggested = output.partition(f"gxsim {command} ")[2].partition("\n\n")[0].split()
     assert suggested[suggested.index("--suite") + 1] == str(file)
 
 

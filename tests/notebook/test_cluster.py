@@ -107,7 +107,7 @@ def test_a_tenant_that_is_larger_than_a_node_takes_several(cluster):
     answer = cluster().scale("web", 28).headroom(tenant="shop")
     like_first = answer.shapes.set_index("like").loc["node-0"]
     assert (like_first.nodes_for_one, like_first.machine_type) == (3, "m5.xlarge")
-    assert any("420 USD" in fix.text for fix in render(answer.answer).fixes)
+    assert any("420 USD" in text for text in answer.fixes.text)
 
 
 @pytest.mark.slow_variations

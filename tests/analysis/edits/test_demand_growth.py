@@ -138,6 +138,6 @@ def test_the_headline_says_when_grow_adds_little(tmp_path, command):
         path = b.write_list(tmp_path / "cluster.json", [*NODES, *objects])
         return CliRunner().invoke(app, [command, "-f", str(path), "--grow", text, "-q"]).stdout
 
-    assert "raises memory requests by only 3%; size --growth" in headline("100%", WEB, DB)
+    assert "raises memory requests by only 3%; gxsim size --growth" in headline("100%", WEB, DB)
     assert "--growth" not in headline("100%", WEB)
     assert "--growth" not in headline("web=100%", WEB, DB)

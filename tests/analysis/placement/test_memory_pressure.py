@@ -6,7 +6,7 @@ import gxsim
 from gxsim.analysis.base.verdict import Verdict
 from gxsim.analysis.placement.memory_pressure import find_full_nodes
 from tests.support import builders as b
-from tests.support.answers import screen
+from tests.support.answers import outline
 
 GI = 2**30
 
@@ -45,4 +45,5 @@ def test_check_and_headroom_warn(tmp_path, renderer_gi, is_full):
     assert [row["object"] for row in findings if row["rule"] == "node-memory"] == (["small"] if is_full else [])
     result = gxsim.headroom(case, workload="data/db")
     assert result.verdict is (Verdict.WARNING if is_full else Verdict.OK)
-    assert ("98% of its memory: apps/renderer" in screen(result)) == is_full
+    blocks = [(block.title, "apps/renderer" in block.why) for block in outline(result).blocks]
+    assert blocks == ([("Node small: uses 98% of its memory", True)] if is_full else [])

@@ -116,7 +116,8 @@ def test_the_answer_names_the_dearest_groups_and_explains_their_cost(tmp_path):
     assert pods == {"data": "1", "ops": "1", "shop": "1", "(idle)": "", "total": "3"}
     unpriced = build_cluster(tmp_path, big_price=None)
     replies = (cluster.capacity("namespace"), cluster.capacity("pool"), unpriced.capacity("namespace"))
-    assert ["A pod costs" in " ".join(render(reply.answer).facts) for reply in replies] == [True, False, False]
+    checked = [" ".join(render(reply.answer).foot.checked) for reply in replies]
+    assert ["Each pod is charged" in text for text in checked] == [True, False, False]
 
 
 def test_a_label_that_only_pending_pods_have_names_no_group(tmp_path):
@@ -131,10 +132,10 @@ def test_a_single_group_has_no_total(tmp_path):
 
 
 @pytest.mark.slow
-def test_headroom_leads_with_the_totals_and_a_node_label_wins(tmp_path):
+def test_headroom_shows_the_totals_and_a_node_label_wins(tmp_path):
     cluster = build_cluster(tmp_path)
     default, by_namespace = cluster.headroom(), cluster.headroom(by="namespace")
-    assert [row["Pool"] for row in grid_rows(render(default.answer).table)] == ["front", "back", "total"]
+    assert [row["Pool"] for row in grid_rows(render(default.answer).grids[-1])] == ["front", "back", "total"]
     assert by_group(by_namespace) == by_group(cluster.capacity("namespace"))
     assert by_namespace.verdict is default.verdict
     assert list(by_group(cluster.headroom(by="workload", namespace="shop"))) == ["shop/web"]

@@ -113,7 +113,7 @@ def test_no_nodes_are_planned_if_some_pods_cannot_run_on_them(manifests):
 def test_options_work_and_the_other_tables_stay(command, table, manifests, tmp_path):
     answer = ask(*command, "-f", manifests, "-n", "ml", "--scale", "trainer=5", "--out", tmp_path / "out")
     assert (answer["verdict"], answer["tables"][table][0]["cpu_milli"]) == ("unknown", 10_000)
-    assert [name for name, rows in answer["tables"].items() if rows] == [table]
+    assert [name for name, rows in answer["tables"].items() if rows] == [table, "fixes"]  # for the quota
     assert (tmp_path / "out" / "report.html").exists()
     with_nodes = ask(*command, "-f", b.write_yaml(tmp_path / "web.yaml", MANIFESTS[:1]), "--node-shape", SHAPE)
     assert with_nodes.keys() <= answer.keys()

@@ -61,7 +61,7 @@ def test_a_later_limit_counts_the_pods_that_its_hpa_adds(tmp_path, used, max_rep
 
 @pytest.mark.slow
 def test_unknown_workers_make_the_factor_an_upper_bound(tmp_path):
-    assert "at most 2x" in screen(gxsim.headroom(shop(tmp_path, stations=[WEB])))
+    assert "at most 2 times" in screen(gxsim.headroom(shop(tmp_path, stations=[WEB])))
 
 
 def test_the_remaining_replicas_take_the_load_of_a_failed_one(tmp_path):

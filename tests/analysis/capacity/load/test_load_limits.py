@@ -119,7 +119,7 @@ def test_workloads_without_a_surviving_pod_are_named(tmp_path):
     result = gxsim.headroom(load_cluster(tmp_path, *objects))
     interrupted = {name: sorted(map(str, limit.interrupted)) for name, limit in result.load.limits.items()}
     assert interrupted == {NOW: [], N_MINUS_1: ["shop/cart"], ZONE_DOWN: ["shop/api", "shop/cart"]}
-    assert "can take down shop/cart" in screen(result)
+    assert "shop/cart can go down" in screen(result)
 
 
 @pytest.mark.slow

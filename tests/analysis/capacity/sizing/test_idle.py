@@ -55,8 +55,8 @@ def test_each_condition_keeps_its_nodes(tmp_path, objects):
         ("web", "stranded"): (None, 73),
     }
     assert len(result.idle) == 10
-    rows = [(row["USD/month"], row["Nodes"]) for row in grid_rows(render(result).second_table)]
-    assert rows == [("292", "1"), ("146", "1"), ("438", "2"), ("73", "–"), ("949", "")]
+    rows = [(row["Cost (USD/month)"], row["In which pools"]) for row in grid_rows(render(result).second_table)]
+    assert rows == [("292", "web"), ("146", "web"), ("438", "db"), ("73", "web"), ("949", "")]
     assert_fits_screen(screen(result))
 
 
@@ -70,7 +70,7 @@ def test_each_reason_names_only_its_own_nodes(tmp_path, objects):
 def test_without_prices_idle_capacity_is_counted_in_nodes(tmp_path):
     nodes = [b.node(f"web-{number}", cpu="8" if number else "4", labels={POOL: "web"}) for number in range(14)]
     result = size(tmp_path, [*nodes, *build_app("web", [0], "500m", "1Gi")])
-    assert grid_rows(render(result).second_table)[0]["Node equivalents"] == "12.0"
+    assert grid_rows(render(result).second_table)[0]["Amount (nodes)"] == "12.0"
 
 
 @pytest.mark.slow

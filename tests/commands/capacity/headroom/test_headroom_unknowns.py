@@ -74,7 +74,7 @@ def test_headroom_without_usage_does_not_repeat_the_requests(tmp_path: Path) -> 
 def test_headroom_counts_the_pods_with_known_usage(tmp_path: Path) -> None:
     result = gxsim.headroom(scenario(tmp_path, model=WEB_USAGE), usage=True)
     assert (result.usage.known, result.usage.pods) == (2, 4)
-    assert "2 of 4" in render(result).caveats[0]
+    assert "2 of 4" in " ".join(render(result).foot.not_checked)
 
 
 def test_allocation_without_usage_does_not_repeat_the_requests(tmp_path: Path) -> None:

@@ -10,9 +10,8 @@ from gxsim.analysis.capacity.sizing.problem import SizingProblem
 from gxsim.cli import app as cli
 from gxsim.commands.capacity.size.report.screen import size_answer
 from gxsim.errors import ScenarioError
-from gxsim.report.common.answer import Essential
 from tests.support import builders as b
-from tests.support.answers import screen
+from tests.support.answers import advice, foot_of, screen
 from tests.support.node_pools import app
 
 GROUP, SHAPE = "eks.amazonaws.com/nodegroup", "cpu=8,memory=32Gi,price=0.15EUR"
@@ -123,8 +122,7 @@ def test_spot_prices_are_asked_for_if_they_change_the_difference(write, replaced
     labels = {"node.kubernetes.io/instance-type": "m5.xlarge", "eks.amazonaws.com/capacityType": "SPOT"}
     path = write(*pool("a", "2"), b.node("spot-0", labels=labels | {GROUP: "spot"}), runs_in("a", 1))
     result = gxsim.size(path, SHAPE, replace_pool=replaced, set="node/a-0:metadata.annotations[gxsim/price]=0.1USD")
-    caveats = size_answer(result).caveats
-    assert any("node/spot" in text and isinstance(text, Essential) for text in caveats) is is_asked
+    assert any("node/spot" in text for text in advice(result, "Needs")) is is_asked
 
 
 @pytest.mark.slow_variations
@@ -132,14 +130,15 @@ def test_spot_prices_are_asked_for_if_they_change_the_difference(write, replaced
 def test_a_replacement_without_spare_capacity_leads_to_one_with_it(write, options):
     path = write(*pool("db", "4", "2"), b.deployment("shop/web", 5, cpu="1"))
     result = CliRunner().invoke(cli, ["size", "-f", str(path), "--shape", SHAPE, *options], catch_exceptions=False)
-    command = " ".join(result.output.partition("Next: ")[2].split())
+    command = foot_of(result.output)["Next"].partition(": ")[2].replace("\\ ", "")
     assert command.startswith("gxsim size --survive node")
     assert " ".join(options) in command
 
 
 def test_a_shape_without_a_price_has_no_comparison(two_pools):
-    facts = size_answer(gxsim.size(two_pools, "cpu=8,memory=32Gi", replace_pool="db")).facts
-    assert facts[0].startswith("The new nodes have no price")
+    foot = size_answer(gxsim.size(two_pools, "cpu=8,memory=32Gi", replace_pool="db")).foot
+    assert any(sentence.startswith("The new nodes have no price") for sentence in foot.not_checked)
+    assert not any("a month today" in sentence for sentence in foot.checked)
 
 
 def test_only_workloads_that_can_run_in_the_pool_are_sized(two_pools):

@@ -19,10 +19,10 @@ from gxsim.analysis.buying.offers import _list_existing_shapes
 from gxsim.analysis.capacity.sizing import mix_search, node_removal_search
 from gxsim.analysis.capacity.sizing.repacking import unbind_movable_pods
 from gxsim.cli import app
-from gxsim.commands.report.render import render
 from gxsim.kube.scheduler import Framework
 from gxsim.util.progress import watch_steps
 from tests.support import builders
+from tests.support.answers import advice
 from tests.support.cases.capacity import FOUR, HOST, QUOTA, RULES, ZONE, constrained_deployment, write_apps
 from tests.support.cases.remediation import deployment, running, write
 from tests.support.sampling import examples
@@ -477,7 +477,7 @@ def test_the_place_of_a_daemon_set_in_the_manifests_does_not_matter(tmp_path):
 def test_a_spread_that_counts_a_lost_zone_is_named_with_what_to_change(tmp_path):
     file = write_apps(tmp_path, constrained_deployment("web", 3, 1, "spread"))
     answer = gxsim.size(file, f"{FOUR},max=1", survive="zone")
-    assert (answer.passed, "nodeTaintsPolicy: Honor" in render(answer).fixes[0].text) == (False, True)
+    assert (answer.passed, "nodeTaintsPolicy: Honor" in advice(answer)[0]) == (False, True)
 
 
 def test_whatif_in_python_names_the_workloads_that_do_not_grow(tmp_path):
@@ -602,8 +602,8 @@ def test_no_label_is_advised_for_pods_that_select_a_node_by_its_name(tmp_path):
     pinned = constrained_deployment("pinned", 5, 1)
     pinned["spec"]["template"]["spec"]["nodeSelector"] = {HOST: "old-0"}
     answer = gxsim.size(write_apps(tmp_path, pinned), f"{FOUR},max=3", node_shapes=f"{FOUR},name=old,count=2")
-    (fix,) = render(answer).fixes
-    assert (answer.passed, "old-0" in fix.text, "label:" in fix.text) == (False, True, False)
+    (fix,) = advice(answer)
+    assert (answer.passed, "old-0" in fix, "label:" in fix) == (False, True, False)
 
 
 def with_disks(name, replicas):

@@ -4,7 +4,7 @@ import pytest
 
 import gxsim
 from gxsim.analysis.base.verdict import Verdict
-from tests.support.answers import screen
+from tests.support.answers import screen, unwrapped
 from tests.support.traced_shop import Span, load_shop
 
 pytestmark = pytest.mark.slow
@@ -56,7 +56,7 @@ def test_plans_give_the_range_and_say_when_the_load_is_inside_it(tmp_path):
     case = load_shop(tmp_path, REQUESTS, {"usage": [*MODEL["usage"], *idle]}, command="node server.js")
     near, far = (screen(gxsim.forecast(case, load=rate, horizon_days=365)) for rate in ("1%/month", "20%/month"))
     assert ("3.8–9.5x" in near, "uncertain" in near, "uncertain" in far) == (True, False, True)
-    assert "3–7.6x" in screen(gxsim.size(case, load="4x"))
+    assert "3 to 7.6 times" in unwrapped(screen(gxsim.size(case, load="4x")))
     assert "uncertain" in screen(gxsim.headroom(gxsim.cluster(case).load(4)))
 
 

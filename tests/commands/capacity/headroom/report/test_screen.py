@@ -1,13 +1,17 @@
 """The report of headroom."""
 
+import re
+
 import pytest
 
 import gxsim
+from gxsim.analysis.base.fix_table import list_fixes, select_fixes
 from gxsim.analysis.base.verdict import Verdict
 from gxsim.commands.capacity.headroom.report.headroom import nodes_grid, situations_grid
+from gxsim.commands.capacity.headroom.result import HeadroomConcern
 from gxsim.commands.report.render import render
 from tests.support import builders
-from tests.support.answers import assert_fits_screen, assert_transcript, grid_rows, screen
+from tests.support.answers import advice, assert_fits_screen, assert_transcript, grid_rows, screen
 from tests.support.cases.capacity import (
     FOUR,
     constrained_deployment,
@@ -37,7 +41,7 @@ def cluster(folder, replicas, *objects, nodes=3):
 def test_verdict(tmp_path, replicas, nodes, verdict, status):
     answer = render(gxsim.headroom(cluster(tmp_path, replicas, nodes=nodes)))
     assert (answer.verdict, answer.status_word) == (verdict, status)
-    assert bool(answer.fixes) == (verdict is not Verdict.OK)
+    assert bool(advice(answer)) == (verdict is not Verdict.OK)
 
 
 def test_tainted_control_plane_nodes_do_not_count_as_capacity(tmp_path):
@@ -54,7 +58,7 @@ def test_the_count_at_n_minus_1_stays_in_the_headline_beside_pending_pods(tmp_pa
     path = builders.write_list(tmp_path / "cluster.json", builders.snapshot(*nodes, *pods))
     podspec = builders.write_list(tmp_path / "pod.json", [builders.pod("shop/new", cpu="1")])
     headline = render(gxsim.headroom(path, podspec=podspec)).headline
-    assert headline.endswith("fit; 4 with one node down. A node failure already leaves 1 pod Pending.")
+    assert headline.endswith("fit, or 4 with one node down. A node failure already leaves 1 pod Pending.")
 
 
 @pytest.mark.parametrize(("disk", "has_column"), [("0", False), ("10Gi", True)])
@@ -69,13 +73,13 @@ def test_disk_is_shown_only_where_it_is_known_and_limits(tmp_path, disk, has_col
     pod["spec"]["containers"][0]["resources"] = {"requests": {"cpu": "1", "ephemeral-storage": disk}}
     podspec = builders.write_list(tmp_path / "pod.json", [pod])
     result = gxsim.headroom(builders.write_list(tmp_path / "cluster.json", objects), podspec=podspec)
-    assert ("By disk" in grid_rows(situations_grid(result))[0]) == has_column
-    assert [row["Disk"] for row in grid_rows(nodes_grid(result))] == ["unknown", "100Gi"]
+    assert ("More that fit by disk" in grid_rows(situations_grid(result))[0]) == has_column
+    assert [row["Free disk"] for row in grid_rows(nodes_grid(result))] == ["unknown", "100Gi"]
 
 
-def test_pods_without_requests_are_a_caveat(tmp_path):
+def test_pods_without_requests_are_not_checked(tmp_path):
     result = gxsim.headroom(cluster(tmp_path, 2, builders.deployment("idle", 3)))
-    assert (result.pods_without_requests, "3 of 5" in render(result).caveats[0]) == (3, True)
+    assert (result.pods_without_requests, "3 of 5" in render(result).foot.not_checked[0]) == (3, True)
 
 
 def test_full_cluster(request, tmp_path):
@@ -104,11 +108,12 @@ def test_advice_on_requests_names_the_resource(tmp_path):
     usage.write_text(
         "namespace,workload,cpu,memory\nshop,cart,50m,1500Mi\nshop,web,200m,200Mi\nshop,postgres,800m,1500Mi\n"
     )
-    fixes = render(gxsim.headroom([TESTS.parent / "docs/example/shop.yaml", usage], usage=True)).fixes
-    assert [fix.text.partition(" requests")[0] for fix in fixes] == [
-        "Raise the memory",
-        "Lower the CPU",
-        "Lower the memory",
+    result = gxsim.headroom([TESTS.parent / "docs/example/shop.yaml", usage], usage=True)
+    [fix] = select_fixes(list_fixes(result.fixes), [HeadroomConcern.REQUESTS])
+    assert re.findall(r"(\w+) the (\w+) requests", fix.text) == [
+        ("Raise", "memory"),
+        ("Lower", "CPU"),
+        ("Lower", "memory"),
     ]
 
 
@@ -116,8 +121,8 @@ def test_no_node_is_advised_for_pinned_pods(tmp_path):
     pinned = builders.deployment("mon", 1, pod_spec={"nodeSelector": {builders.HOSTNAME: "node-0"}})
     result = gxsim.headroom(cluster(tmp_path, 2, pinned))
     answer = render(result)
-    assert (result.movable_pending["requests"], answer.verdict, answer.fixes) == (0, Verdict.OK, [])
-    assert "cannot leave a failed node (up to 1)" in answer.facts[0]
+    assert (result.movable_pending["requests"], answer.verdict, advice(answer)) == (0, Verdict.OK, [])
+    assert "Up to 1 pod cannot leave a failed node" in " ".join(answer.foot.checked)
 
 
 @pytest.mark.slow

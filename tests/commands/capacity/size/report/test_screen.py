@@ -33,7 +33,8 @@ def cluster(folder, replicas, *objects, nodes=3):
 )
 def test_status_and_next_command(tmp_path, replicas, options, status, next_command):
     answer = render(gxsim.size(cluster(tmp_path, replicas), **options))
-    assert (answer.status_word, next(iter(answer.next_command), None)) == (status, next_command)
+    step = answer.foot.next_step
+    assert (answer.status_word, step and step.command.arguments[0]) == (status, next_command)
 
 
 def test_colocated_replicas_are_in_the_details(tmp_path):
@@ -72,7 +73,7 @@ def test_new_nodes_must_carry_the_usage_after_a_failure(usage, is_overloaded):
 @pytest.mark.slow
 def test_nodes_that_are_too_small_lead_the_other_effects_of_a_plan():
     answer = render(gxsim.size("gx", "cpu=8,memory=32Gi", new_nodes=True, survive="node"))
-    assert answer.headline.startswith("Requests fit 4 new nodes, but a node failure overloads")
+    assert answer.headline.startswith("On the planned nodes, a node failure overloads")
     assert "(assumed usage)." in answer.headline
     assert "goes down until repair" in screen(answer)
     assert "Raise the CPU requests of" in screen(answer)
