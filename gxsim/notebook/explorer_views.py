@@ -15,7 +15,7 @@ from gxsim.commands.capacity.headroom.report.fullness import describe_fullest, d
 from gxsim.commands.failures.lose.result import LossAnswer
 from gxsim.notebook.explorer_variants import Question, Settings, Variants
 from gxsim.notebook.pictures import chart_image, cluster_image, failure_image
-from gxsim.report.capacity.load import coverage_fact, load_headline, unseen_facts
+from gxsim.report.capacity.load import describe_coverage, describe_unseen_limits, load_headline
 from gxsim.report.capacity.names import join_names, join_nodes
 from gxsim.report.common.answer import Answer
 from gxsim.report.common.block import Foot
@@ -125,8 +125,8 @@ def _measure_limits(variants: Variants[Any], settings: Settings) -> tuple[Fullne
         headline, carried = describe_fullest(fullness, settings.load), load_headline(load)
         is_ambiguous = load.is_multiplied and settings.load != 1  # "this load" would read as the chosen one
         situation = "At 1x load with all nodes up" if is_ambiguous else "With all nodes up"
-        checked = [f"{situation}: " + carried, coverage_fact(load)]
-        foot = Foot(checked=checked, not_checked=list(unseen_facts(load)))
+        checked = [f"{situation}: " + carried, describe_coverage(load)]
+        foot = Foot(checked=checked, not_checked=list(describe_unseen_limits(load)))
     else:
         headline = describe_fullest_pool(fullness)
         foot = Foot(not_checked=[NO_LOAD_LIMIT] if settings.load != 1 else [])

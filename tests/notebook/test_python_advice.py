@@ -77,7 +77,7 @@ def test_the_advice_of_an_answer_runs(cluster):
 @pytest.mark.parametrize(("replicas", "is_at_risk"), [(2, False), (6, True)])
 def test_size_says_how_to_find_the_nodes_for_a_failure(cluster, replicas, is_at_risk):
     html = cluster.size(scale=f"shop/web={replicas}")._repr_html_()
-    assert ("Repeat with survive=&quot;node&quot;" in html) == is_at_risk
+    assert ("survive=&quot;node&quot;" in html) == is_at_risk
 
 
 @pytest.mark.parametrize(

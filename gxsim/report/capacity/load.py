@@ -206,7 +206,7 @@ def describe_recovery(load: LoadLimits) -> Iterator[str]:
         )
 
 
-def interruption_facts(load: LoadLimits) -> Iterator[str]:
+def describe_interruptions(load: LoadLimits) -> Iterator[str]:
     """Yield the workloads that the smallest failure leaves without a pod, which the factors do not show."""
     for name, what in FAILURES.items():
         if name in load.limits and (interrupted := sorted(map(str, load.limits[name].interrupted))):
@@ -221,7 +221,7 @@ def format_coverage(share: float) -> str:
     return f"{math.floor(100 * share + 1e-9)}%"
 
 
-def coverage_fact(load: LoadLimits) -> str:
+def describe_coverage(load: LoadLimits) -> str:
     """Say where the usage is from, how much of the requested CPU it covers, and at which time it was taken."""
     if load.basis.source is UsageSource.NONE:
         return "This rests on the Model's request rates alone; no usage is known."
@@ -233,7 +233,7 @@ def coverage_fact(load: LoadLimits) -> str:
     return f"{usage}, so other pods may reach a limit sooner{busy}." if load.coverage < 1 else f"{usage}{busy}."
 
 
-def unseen_facts(load: LoadLimits) -> Iterator[str]:
+def describe_unseen_limits(load: LoadLimits) -> Iterator[str]:
     """Yield the limits that may come first, but that the input does not show."""
     steps = join_names(load.basis.unknown_steps, 30)
     nouns = {

@@ -5,7 +5,7 @@ import pytest
 import gxsim
 from gxsim.analysis.base.fix_table import Label, list_fixes
 from gxsim.analysis.base.verdict import Verdict
-from gxsim.analysis.capacity.changes import merge_changes
+from gxsim.analysis.edits.revisions import apply_changes
 from gxsim.commands.report.render import render
 from tests.support import builders as b
 
@@ -21,7 +21,7 @@ def with_label(result, label):
 
 
 def ask_again(ask, objects, fix):
-    return ask(objects, **merge_changes(fix.changes))
+    return ask(apply_changes(gxsim.load(objects), fix.changes))
 
 
 def big_pod_on_the_only_big_node(*objects):

@@ -72,7 +72,7 @@ def test_all_commands_need_the_same_nodes_today(tmp_path, short_losses):
         needs[seed, has_proxy] = {
             "size": sizing.needs_nodes,
             "forecast": planned > 0,
-            "headroom": bool(headroom.waiting or headroom.stranded or headroom.reserves.missed),
+            "headroom": headroom.needs_nodes,
             "advise": gxsim.advise(case, most=1, tries=1).needs_nodes,
         }
         counts[seed, has_proxy] = (sum(sizing.counts), planned)
@@ -98,7 +98,7 @@ def test_every_fix_names_the_nodes_of_size(tmp_path, short_losses, seed):
     fixes = {
         "headroom": gxsim.headroom(path).pending_fix,
         "check": finding.fix,
-        "survive": gxsim.survive(path).propose_for_pending({}),
+        "survive": gxsim.survive(path).propose_for_pending(),
     }
     sized = count_sized(gxsim.size(path, survive="node"))
     assert {name: count_fixed(fix) for name, fix in fixes.items()} == dict.fromkeys(fixes, sized)
@@ -144,7 +144,7 @@ def test_the_plan_lacks_only_the_spare_nodes_of_autoscaled_pools(tmp_path):
         assert count_planned_today(path) == needed, seed
         assert count_planned_today(path, autoscaling=False) == sum(sizing.counts), seed
         headroom = gxsim.headroom(path)
-        assert bool(headroom.waiting or headroom.stranded or headroom.reserves.missed) == sizing.needs_nodes, seed
+        assert headroom.needs_nodes == sizing.needs_nodes, seed
         assert (count_fixed(headroom.pending_fix).total() if headroom.pending_fix else 0) == needed, seed
         outcomes.add((needed > 0, sizing.spare_nodes > 0))
     assert {(True, True), (False, True)} <= outcomes

@@ -165,7 +165,8 @@ def _build_plain_pod(
         policy = priority.manifest.get("preemptionPolicy") or template.preemption_policy
         template = replace(template, priority=priority.value, preemption_policy=policy)
     size = f"{human_cpu(cpu)}, {human_bytes(memory)}"
-    short = f"of {human_cpu(cpu)} CPU and {human_bytes(memory)}" + (f" in {namespace}" if namespace else "")
+    short = f"of {human_cpu(cpu)} CPU" + (f" and {human_bytes(memory)}" if memory else "")
+    short += f" in {namespace}" if namespace else ""
     return PodIncrement(name=f"{name} ({size})", single=template, size=short)
 
 

@@ -339,6 +339,11 @@ class Headroom(CommandResult):
         return min(missed, key=lambda limit: (-limit.today.verdict, limit.factor or 0.0), default=None)
 
     @property
+    def needs_nodes(self) -> bool:
+        """True if today's pods do not fit now or after a node failure, or miss a reserve."""
+        return bool(self.waiting_pods or self.by_requests.pending or self.reserves.missed)
+
+    @property
     def is_about_load(self) -> bool:
         """True if ``load`` is the main answer: rates or most of the usage are known, and no count was asked for."""
         return self.load is not None and (self.load.is_representative or self.load.basis.has_rates) and self.p95 is None

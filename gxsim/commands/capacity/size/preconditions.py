@@ -14,7 +14,7 @@ from gxsim.analysis.capacity.capacity_fixes import (
 )
 from gxsim.analysis.capacity.pool_limits import CLUSTER_RESOURCES
 from gxsim.analysis.capacity.requests.request_holds import HoldReason
-from gxsim.analysis.capacity.sizing.result import REMOVED, SCHEDULED, Sizing
+from gxsim.analysis.capacity.sizing.result import REMOVED, Sizing
 from gxsim.analysis.capacity.sizing.verification import CheckDoubt, list_new_overloads
 from gxsim.analysis.placement.blocker_labels import list_blockers, resource_label
 from gxsim.analysis.placement.cost import ADDED
@@ -219,8 +219,6 @@ def advise_on_prices(result: Sizing) -> Iterator[Fix]:
         yield Fix(Label.NEEDS, text, (SizeConcern.CURRENCIES,))
     costs = result.cost.rows() if result.cost else ()
     if any(entry["spot_on_demand"] for entry in costs if entry["which"] in (ADDED, REMOVED_COST)):
-        subject = SizeConcern.ADDITION if result.rows_of(SCHEDULED) else SizeConcern.REMOVAL
-        text = "Your Spot prices, because these nodes are counted at on-demand prices. " + describe_spot_fix(
-            result.prices
-        )
-        yield Fix(Label.NEEDS, text, (subject,))
+        subject = SizeConcern.REMOVAL if result.rows_of(REMOVED) else SizeConcern.ADDITION
+        need = "Your Spot prices, because these nodes are counted at on-demand prices. "
+        yield Fix(Label.NEEDS, need + describe_spot_fix(result.prices), (subject,))

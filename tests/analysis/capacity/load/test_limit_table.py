@@ -8,7 +8,7 @@ from gxsim.analysis.capacity.load.load_placement import LoadPlacer
 from gxsim.analysis.capacity.load.load_result import N_MINUS_1
 from gxsim.analysis.edits.load import LoadScope
 from gxsim.simulation.results.overloads import Resource
-from tests.support.answers import screen
+from tests.support.answers import assert_fits_screen, screen
 from tests.support.builders import document
 from tests.support.cases import loads
 from tests.support.cases.load import cpu_hpa, load_cluster, web
@@ -77,9 +77,8 @@ def test_a_failure_that_stops_a_path_leads_and_the_factors_cover_the_others(tmp_
     (outage,), limit = result.tables["path_outages"].rows(), result.load.limits[N_MINUS_1]
     assert (outage["failure"], outage["paths"], outage["causes"]) == ("a1", "buy", "shop/db")
     assert (result.verdict, limit.factor, limit.failure.name) == (Verdict.AT_RISK, 1.33, "a2")
-    headline, *_, closing = screen(result).strip().split("\n\n")
-    assert "losing a1 stops all requests" in headline
-    assert len(closing.splitlines()) <= 6  # with the fullest node
+    assert screen(result).startswith("AT RISK  Losing a1 stops all requests.")
+    assert_fits_screen(screen(result))
 
 
 @pytest.mark.slow

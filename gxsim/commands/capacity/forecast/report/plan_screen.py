@@ -31,13 +31,13 @@ from gxsim.report.capacity.load import (
     FAILURES,
     bottleneck_cells,
     bottleneck_headings,
-    coverage_fact,
+    describe_coverage,
     describe_situation,
     describe_undecided_objectives,
+    describe_unseen_limits,
     format_factor,
     list_load_gaps,
     path_outage_block,
-    unseen_facts,
 )
 from gxsim.report.capacity.names import join_names, join_nodes
 from gxsim.report.capacity.spare_replicas import describe_redundancy_saving
@@ -148,9 +148,9 @@ def _report_load(growth: LoadForecast, start: date | None, fixes: Sequence[Fix])
     foot = Foot(
         checked=list(_first_overload_facts(growth, start)),
         assumed=[*assumed_caveats(load.assumption), *_range_facts(growth, load, start)],
-        not_checked=[*_list_open_decisions(plan), *undecided, *unseen_facts(load), *list_load_gaps(load)],
+        not_checked=[*_list_open_decisions(plan), *undecided, *describe_unseen_limits(load), *list_load_gaps(load)],
     )
-    outage, coverage = path_outage_block(load, fixes), coverage_fact(load)
+    outage, coverage = path_outage_block(load, fixes), describe_coverage(load)
     section = replace(
         section,
         headline=mark_assumed(section.headline, load.assumption),

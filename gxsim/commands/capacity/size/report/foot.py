@@ -186,7 +186,7 @@ def _list_gaps(result: Sizing) -> Iterator[str]:
     if list_ineffective_zone_spreads(state):
         yield "All nodes are in one zone, so zone spread has no effect."
     if (any(result.survive) or result.resilience) and not result.verification:
-        yield Sentence("Downtime during a failure is not checked; ", gxsim_command("survive"), " simulates it.")
+        yield Sentence("Failures may still cause downtime; ", gxsim_command("survive"), " simulates that.")
 
 
 def _replaces_without_spare(result: Sizing) -> bool:

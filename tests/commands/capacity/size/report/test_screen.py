@@ -5,7 +5,7 @@ import pytest
 import gxsim
 from gxsim.commands.report.render import render
 from tests.support import builders
-from tests.support.answers import assert_fits_screen, assert_transcript, grid_rows, screen
+from tests.support.answers import assert_fits_screen, assert_transcript, grid_rows, screen, unwrapped
 from tests.support.cases.capacity import (
     FOUR,
     constrained_deployment,
@@ -75,5 +75,5 @@ def test_nodes_that_are_too_small_lead_the_other_effects_of_a_plan():
     answer = render(gxsim.size("gx", "cpu=8,memory=32Gi", new_nodes=True, survive="node"))
     assert answer.headline.startswith("On the planned nodes, a node failure overloads")
     assert "(assumed usage)." in answer.headline
-    assert "goes down until repair" in screen(answer)
+    assert "goes down until repair" in unwrapped(screen(answer))
     assert "Raise the CPU requests of" in screen(answer)
