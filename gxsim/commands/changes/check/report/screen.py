@@ -31,7 +31,7 @@ from gxsim.report.common.block import Foot, NextStep
 from gxsim.report.common.document import tables_document
 from gxsim.report.common.risk import Risk, split_risks
 from gxsim.report.common.risk_list import RiskList
-from gxsim.report.common.short_node_names import with_short_node_names
+from gxsim.report.common.short_node_names import name_node, with_short_node_names
 from gxsim.report.failures.arrange_risks import merge_risks
 from gxsim.report.failures.cause_headlines import describe_leading_failures, name_lose_target
 from gxsim.report.failures.risks import GENERATED_SUFFIX
@@ -111,7 +111,7 @@ def _count_findings(checked: CheckResult, ranked: Sequence[FindingRisk], scope: 
     accepted = {(item.rule, item.object): item for item in checked.all_findings if item.severity == ACCEPTED}
     counts = count_severities([*(item.finding for item in ranked), *accepted.values()])
     place = scope if checked.workloads else "the cluster's own components"
-    return [f"There {'is' if len(ranked) + len(accepted) == 1 else 'are'} {counts} in {place}."] if counts else []
+    return [f"gxsim found {counts} in {place}."] if counts else []
 
 
 def _list_gaps(checked: CheckResult) -> Iterator[str]:
@@ -169,10 +169,10 @@ def _choose_next_step(checked: CheckResult, first: FindingRisk, state: ClusterSt
         return None
     cause, subject = first.risk.root_cause, str(first.risk.subject)
     if target := name_lose_target(cause) if cause is not None and cause.failed else first.finding.failed_node:
-        return NextStep("See what that failure stops", gxsim_command("lose", target))
+        return NextStep("See what that failure stops", gxsim_command("lose", name_node(state, target)))
     if first.risk.stake.urgency is Urgency.BLOCKS_ANY_DRAIN:
         pods = (pod for pod in state.bound_pods().tolist() if pod_workload_key(state, pod) == subject)
-        node = next((state.node_name(int(state.pod_node[pod])) for pod in pods), None)
+        node = next((name_node(state, state.node_name(int(state.pod_node[pod]))) for pod in pods), None)
         return NextStep("Simulate a drain that is blocked", gxsim_command("drain", node)) if node else None
     if any(pod_workload_key(state, pod) == subject for pod in state.pending_pods()):
         return NextStep("See why no node takes the pod", gxsim_command("explain", subject))

@@ -14,7 +14,7 @@ from gxsim.analysis.runs.races import Outcome, race_objects, races_in_namespace
 from gxsim.analysis.targets.stakes import Urgency
 from gxsim.commands.changes.diff.diff import DiffResult
 from gxsim.commands.changes.diff.report.cause_blocks import list_cause_blocks
-from gxsim.commands.changes.review.findings import ERROR, FINDINGS, NO_ENDPOINT, NOT_READY, WARNING
+from gxsim.commands.changes.review.findings import ERROR, FINDINGS, NOT_READY, WARNING
 from gxsim.commands.changes.review.report.findings import (
     LEVELS,
     count_severities,
@@ -59,8 +59,6 @@ from gxsim.report.common.answer import Answer, Detail, Essential
 from gxsim.report.common.block import Block, Foot, NextStep
 from gxsim.report.common.cost import cost_lines
 from gxsim.report.common.document import tables_document
-from gxsim.report.common.risk import Risk, split_risks
-from gxsim.report.common.risk_list import RiskList
 from gxsim.report.common.scheduler_reasons import short_refusal
 from gxsim.report.common.short_node_names import with_short_node_names
 from gxsim.report.failures.arrange_risks import merge_risks
@@ -128,7 +126,7 @@ def whatif_answer(result: WhatIf, namespace: str = "") -> Answer:
     rules = [finding.rule for finding in review.all_findings]
     checked = [
         *(in_other_namespaces(result.difference, namespace) if namespace else ()),
-        *race_facts(races, shown=_name_shown_outages(risks, arranged)),
+        *race_facts(races),
         *(() if risks else _cause_facts(difference)),
         *drift_facts(difference.drifted_nodes),
         *pool_facts(difference.new_nodes, difference.pool_refusals, with_price=False),
@@ -182,13 +180,6 @@ def _list_race_blocks(result: WhatIf, races: Table) -> list[Block]:
         return []
     why = "New pods compete for capacity, and the order in which they reach the scheduler decides who gets it."
     return [Block(title=f"{listed(services, 2)}: may go down during the change", why=why, fixes=fixes)]
-
-
-def _name_shown_outages(risks: Sequence[ChangeRisk], arranged: Sequence[Risk]) -> set[str]:
-    """Name the Services of which a block among *arranged* says that they go down, in this order or in another."""
-    in_blocks = {(risk.name, risk.harm) for risk in split_risks(RiskList.of(arranged).blocks)}
-    outages = (item for item in risks if item.finding.rule == NO_ENDPOINT)
-    return {item.finding.object for item in outages if (item.risk.name, item.risk.harm) in in_blocks}
 
 
 def _count_warnings(review: DiffResult) -> Iterator[str]:
