@@ -30,6 +30,10 @@ class OwnerPlan:
     first: WorkloadFixes | Decision
     rating: Rating
 
+    @property
+    def begins_with_decision(self) -> bool:
+        return isinstance(self.first, Decision)
+
 
 def sort_plan(plan: Plan) -> Plan:
     """Return *plan* with its steps, and its decisions, in the order of their importance."""
