@@ -24,7 +24,7 @@ from gxsim.analysis.remediation.causes import Unavailability
 from gxsim.analysis.runs.failures import Failure
 from gxsim.analysis.runs.races import races_in_namespace
 from gxsim.analysis.runs.runner import SimulationStart
-from gxsim.analysis.runs.work_budget import count_work
+from gxsim.analysis.runs.work_budget import count_work, estimate_work
 from gxsim.analysis.targets.assessment import Assessment
 from gxsim.analysis.targets.event_risks import EventRecords
 from gxsim.analysis.targets.judge import Status
@@ -33,6 +33,8 @@ from gxsim.analysis.targets.severe_harm import SevereHarm, classify_severe_harm,
 from gxsim.analysis.targets.stakes import Urgency
 from gxsim.model.base.object_ref import CLUSTER
 from gxsim.simulation.dependencies.graph import ENTRY
+
+MIN_UPGRADE_RUNS = 4  # assumed: its other timings and scheduling orders cost at least as much as this many runs
 
 Plan = DrainPlan | UpgradePlan
 AnyPlan = TypeVar("AnyPlan", DrainPlan, UpgradePlan)
@@ -80,6 +82,8 @@ def with_drain_fixes(plan: AnyPlan, drain_again: DrainAgain, pod_order: int) -> 
     assert isinstance(advice, AdviceTables)
     assert advice.start is not None
     start, run_work = advice.start.in_order(pod_order), count_work(advice.health.timeline)
+    if isinstance(plan, UpgradePlan):  # once a fix has unblocked it, it drains every node, and in several orders
+        run_work = max(run_work, MIN_UPGRADE_RUNS * len(start.state.nodes) * estimate_work(start.state))
     fixes = LazyFixes(partial(_find_fixes, plan, start, drain_again, run_work), advice.advise)
     return replace(plan, lazy_fixes=fixes, advice=with_fixes(advice, fixes))
 

@@ -99,3 +99,10 @@ def test_outages_for_lack_of_capacity_share_the_nodes_for_all_pending_pods(tmp_p
     plan = drain(write_list(tmp_path / "cluster.json", objects), "a", advise=False)
     [risk] = drain_answer(plan).risks
     assert (set(risk.subjects), options_of(risk)) == ({"shop/api", "shop/search"}, ["node=a"])
+
+
+@pytest.mark.slow
+def test_an_upgrade_that_is_costly_to_repeat_tries_its_fixes_only_on_request(tmp_path, monkeypatch):
+    monkeypatch.setattr("gxsim.analysis.drain.fixes.MIN_UPGRADE_RUNS", 1000)
+    path = write_list(tmp_path / "cluster.json", snapshot(*NODES, *WEB))
+    assert [upgrade(path, advise=advise).fixes.columns["label"] for advise in (None, True)] == [["To do"], ["Fix"]]
