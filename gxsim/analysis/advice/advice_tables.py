@@ -220,7 +220,7 @@ class AdviceTables(Mapping[str, Table]):
     def _plan(self, base: Trial, scope: OneRun) -> Plan:
         guard = AllFailures(Outcomes(base.start, self.suite)) if self.advise else None
         budget = self._new_budget()
-        return Planner(base, scope, budget, guard=guard, shortens=self.shortens).plan()
+        return Planner(base, scope, budget, guard=guard, shortens=self.shortens, simulates_decisions=False).plan()
 
     @property
     def patches(self) -> list[Patch]:

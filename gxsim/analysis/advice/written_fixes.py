@@ -49,9 +49,11 @@ def collect_fixes(
     if plan and change.verification:
         plan = replace(plan, after=change.verification.standing)
     steps = list_steps(fixes)
-    before = prepare_outcomes(case, plan) if steps and checks_all_failures else None
-    if before is None:
-        return WrittenFixes(fixes, patches, change, plan, whole=build_whole_plan(steps, None))
-    settings = select_settings(fixes, before)
-    whole = with_standings(join_plan(fixes, before, plan), plan, settings)
+    has_outcomes = checks_all_failures or bool(plan and plan.measured)
+    before = prepare_outcomes(case, plan) if steps and has_outcomes else None
+    settings = select_settings(fixes, before) if before else ()
+    if before and checks_all_failures:
+        whole = with_standings(join_plan(fixes, before, plan), plan, settings)
+    else:
+        whole = build_whole_plan(steps, None)
     return WrittenFixes(fixes, patches, change, plan, settings, whole)

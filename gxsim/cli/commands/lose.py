@@ -122,7 +122,7 @@ def lose(
             progress=lambda done: progress.advance(done, runs),
             suite=suite,
             max_downtime=max_downtime,
-            advise=True if out and advise is None else advise,
+            advise=advise,
             brief=is_brief,
         )
         if not isinstance(result, ImmediateImpact):

@@ -30,7 +30,7 @@ Advise = Annotated[
     bool | None,
     typer.Option(
         "--advise/--no-advise",
-        help="Try the fixes of all risks without a limit, as --out does, or try none.",
+        help="Try the fixes of all risks without a limit, or try none.",
         show_default=False,
     ),
 ]

@@ -71,7 +71,7 @@ def test_the_pull_request_and_the_page_have_these_sections_although_no_source_is
     result, written = managed
     assert not written.change.written
     summary = plan_files(result, written)["pull-request.md"]
-    assert re.findall(r"^### (.*)", summary, re.MULTILINE) == ORDER
+    assert re.findall(r"^### (.*)", summary, re.MULTILINE) == [*ORDER, "The whole plan"]
     assert "| shop/tax | replicas 1 → 2" in summary
     assert "2 of the 4 patches matter" in summary
     assert re.search(r"^> \*\*shop/tax: down for .* Its only replica runs on b\.", summary, re.MULTILINE)
@@ -80,7 +80,7 @@ def test_the_pull_request_and_the_page_have_these_sections_although_no_source_is
     assert re.search(r"Today: down for [^<]* Its only replica runs on b\.", page)
 
 
-def test_without_a_source_or_a_release_the_patches_need_no_pull_request(tmp_path):
+def test_without_a_source_or_a_release_the_summary_still_compares_the_plan(tmp_path):
     files = plan_files(*survive(tmp_path, is_managed=False))
     assert any(name.startswith("patches/") for name in files)
-    assert "pull-request.md" not in files
+    assert "| with the whole plan |" in files["pull-request.md"]
