@@ -155,8 +155,8 @@ def describe_steps(steps: Sequence[PlanStep], *, with_shape: bool = True, names_
         tuned = join_names(subjects, NAME_LENGTH) if len(subjects) == 1 else f"{len(subjects)} workloads"
         return f"tune the {resources} of {tuned} ({len(steps)} edits)"
     first_resource = steps[0].cause.name
-    resources = [first_resource] if first_resource in step.amounts else list(step.amounts)[:1]
-    action = describe_action(step, resources, names_quota=names_quota)
+    named = [first_resource] if first_resource in step.amounts else list(step.amounts)[:1]
+    action = describe_action(step, named, names_quota=names_quota)
     if step.amounts and (raises := len({other.month for other in steps if other.subject == step.subject})) > 1:
         action += f" in {raises} steps"  # A block gives the amount of the first.
     if subjects[1:]:
