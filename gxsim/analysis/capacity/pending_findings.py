@@ -20,6 +20,7 @@ from gxsim.analysis.capacity.pending_pods import (
 )
 from gxsim.analysis.placement.cost import summarise_cost
 from gxsim.analysis.placement.scattered_capacity import ClearingMoves
+from gxsim.analysis.remediation.fixes import find_copied_node
 from gxsim.analysis.remediation.proposal import Proposal
 from gxsim.analysis.remediation.remedy import Remedy
 from gxsim.analysis.runs.reschedule import reschedule_stranded_pods
@@ -40,11 +41,12 @@ MAX_QUICK_PODS = 200  # Up to here, a trial can afford whole answers and timed f
 
 
 def list_pending_findings(
-    proposal: Proposal, pending: Table, state: ClusterState, *, is_for_now: bool
+    proposal: Proposal, pending: Table, state: ClusterState, *, is_for_now: bool, may_grow: bool = False
 ) -> list[Finding]:
     """Return the findings for the failures in the table *pending*. If *is_for_now*, they cover today's pods too.
 
-    New nodes are tried apart from the decisions of *proposal*, on the failures that need no decision.
+    New nodes are tried apart from the decisions of *proposal*, on the failures that need no decision. If the cluster
+    *may_grow*, the proposal leaves some pods to an autoscaler.
     """
     rows = [row for row in pending.rows() if row["failure"] or is_for_now]
     if not rows:
@@ -54,9 +56,8 @@ def list_pending_findings(
     undecided = {row["failure"] for row in rows if any(row["workload"] == step.name for step in decisions)}
     helped = [row for row in rows if row["failure"] not in undecided]
     if is_for_now or not (nodes and decisions and helped and all(step.is_decision for step in decisions)):
-        # An autoscaler adds the nodes for the other pods, or no node would take them.
-        helped = [row for row in rows if row["workload"] in proposal.workloads] or rows
-        return [_build_finding(proposal, rows, helped, state)]
+        helped = [row for row in rows if row["workload"] in proposal.workloads or (row["failure"] and not may_grow)]
+        return [_build_finding(proposal, rows, helped or rows, state)]
     decision = Candidate.from_proposal(join_steps(decisions, proposal.remains), state.cluster)
     return [
         _build_finding(join_steps(nodes, ""), rows, helped, state),
@@ -104,6 +105,12 @@ def measure_pending_again(state: ClusterState, profile: SchedulerProfile, findin
         if failure:
             situations.append(find_pending_after(state, profile, (state.node_index[failure],)))
     return tabulate_pending(map(PendingCounts.of, situations))
+
+
+def adds_only_nodes(findings: Sequence[Finding]) -> bool:
+    """Return True if the candidates of *findings* only add empty nodes, which harm no pod and no other fix."""
+    changes = (change for finding in findings for candidate in finding.candidates for change in candidate.changes)
+    return all(map(find_copied_node, changes))
 
 
 def choose_budget(state: ClusterState) -> TrialBudget:

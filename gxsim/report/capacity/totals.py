@@ -41,7 +41,8 @@ AMOUNTS: dict[str, tuple[str, Callable[[float], str]]] = {
 COSTS = ("cost_per_month", "idle_cost_per_month")
 MAX_SCREEN_GROUPS = 8  # of pods; the others share a row
 MAX_NAMED_GROUPS = 3
-WIDTH_FOR_CAPACITY, WIDTH_FOR_IDLE_COST = 110, 120  # in a narrower terminal, these columns may give way
+# In a narrower terminal, these columns may give way.
+WIDTH_FOR_COST, WIDTH_FOR_USAGE, WIDTH_FOR_CAPACITY, WIDTH_FOR_IDLE_COST = 95, 90, 110, 120
 ADJUSTED_POOLS = "Requested shares include Pending pods, and exclude the free capacity of unschedulable nodes."
 
 
@@ -247,7 +248,10 @@ def _list_node_columns(result: CapacityTotals, entries: Sequence[Row]) -> Iterat
         if pools:
             yield f"{title} requested if a node fails", after_failure
         if _has_values(entries, f"usage_{amount}"):
-            yield f"{title} used", [_share_cell(entry, "usage", amount) for entry in entries]
+            yield (
+                _optional(f"{title} used", WIDTH_FOR_USAGE),
+                [_share_cell(entry, "usage", amount) for entry in entries],
+            )
 
 
 def _optional(title: str, min_terminal_width: int) -> Heading:
@@ -297,6 +301,7 @@ def _list_cost_columns(entries: Sequence[Row], *, is_of_nodes: bool) -> Iterator
     period = f"({currency}/month)" if currency else "per month"
     titles: dict[str, str | Heading] = {"cost_per_month": f"Cost {period}"}
     if is_of_nodes:
+        titles["cost_per_month"] = _optional(f"Cost {period}", WIDTH_FOR_COST)
         titles["idle_cost_per_month"] = _optional(f"Idle cost {period}", WIDTH_FOR_IDLE_COST)
     else:
         titles["unused_cost_per_month"] = f"Cost of unused requests {period}"

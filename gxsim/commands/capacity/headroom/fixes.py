@@ -1,7 +1,7 @@
 """Choose the advice of ``headroom``, and try it by asking the same question about the changed cluster."""
 
 from collections.abc import Callable, Iterator, Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import Any
 
 from gxsim.analysis.advice.candidate import Candidate, Finding
@@ -20,6 +20,7 @@ from gxsim.analysis.capacity.capacity_fixes import (
 from gxsim.analysis.capacity.load.load_result import LOAD, N_MINUS_1, NOW
 from gxsim.analysis.capacity.pending_findings import (
     MAX_QUICK_PODS,
+    adds_only_nodes,
     advise_on_moves,
     choose_budget,
     describe_copies,
@@ -63,18 +64,31 @@ class HeadroomQuestion:
 
 def find_fixes(result: Headroom, question: HeadroomQuestion) -> list[Fix]:
     """Return all rows of the table ``fixes`` for the *result* of *question*."""
-    findings = [] if result.has_unknown_nodes else list(_list_findings(result, question))
-    trial = Question(question.case, _read_reply(result), lambda changed: _ask_again(result, question, changed))
     return [
         *advise_on_exceeded_quotas(result.added),
         *advise_on_caps(result.added.caps if result.added else ()),
         *advise_on_moves(result.pending_fix.moves if result.pending_fix else None, Concern.PENDING_NOW),
-        *try_fix(trial, findings, choose_budget(question.placed.state)),
+        *([] if result.has_unknown_nodes else _try_fixes(result, question)),
         *advise_on_stuck_pods(PendingCounts.of(result.stuck).by_workload if result.stuck else ()),
         *_advise_on_counts(result),
         *_advise_on_usage(result),
         *_advise_on_load(result),
     ]
+
+
+def _try_fixes(result: Headroom, question: HeadroomQuestion) -> list[Fix]:
+    state, of_pods = question.placed.state, []
+    if proposal := result.pending_fix:
+        is_for_now = result.waiting is not None
+        of_pods = list_pending_findings(
+            proposal, result.pending_pods, state, is_for_now=is_for_now, may_grow=result.may_grow
+        )
+    others, budget = list(_list_findings(result, question)), choose_budget(state)
+    trial = Question(question.case, _read_reply(result), lambda changed: _ask_again(result, question, changed))
+    is_independent = adds_only_nodes(of_pods) and not (result.lacks_capacity or question.buys)
+    if is_independent and len(state.pod_names) > MAX_QUICK_PODS:  # This spares the rollout of all fixes together.
+        return [*try_fix(replace(trial, checks_cluster=False), of_pods, budget), *try_fix(trial, others, budget)]
+    return try_fix(trial, [*of_pods, *others], budget)
 
 
 def _read_reply(result: Headroom) -> Reply:
@@ -101,11 +115,8 @@ def _ask_again(result: Headroom, question: HeadroomQuestion, changed: ChangedClu
 
 
 def _list_findings(result: Headroom, question: HeadroomQuestion) -> Iterator[Finding]:
-    """Yield what a change of the cluster may end, worst first."""
+    """Yield what a change of the cluster may end besides Pending pods, worst first."""
     state, fits = question.placed.state, result.main_fits
-    if result.pending_fix:
-        is_for_now = result.waiting is not None
-        yield from list_pending_findings(result.pending_fix, result.pending_pods, state, is_for_now=is_for_now)
     if proposal := fits.control_plane_fix:
         candidate = Candidate.from_proposal(proposal, state.cluster)
         yield _build_count_finding(HeadroomConcern.FATAL_FAILURE, N_MINUS_1, [candidate])

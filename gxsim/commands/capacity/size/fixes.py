@@ -14,6 +14,7 @@ from gxsim.analysis.capacity.changes import scale_to_recorded_peak
 from gxsim.analysis.capacity.load_relief import SETTINGS
 from gxsim.analysis.capacity.pending_findings import (
     MAX_QUICK_PODS,
+    adds_only_nodes,
     advise_on_moves,
     choose_budget,
     join_steps,
@@ -27,7 +28,6 @@ from gxsim.analysis.edits.edits import list_changes
 from gxsim.analysis.edits.revisions import Revision
 from gxsim.analysis.placement.admission_denials import describe_quota_limits
 from gxsim.analysis.placement.place import place_case
-from gxsim.analysis.remediation.fixes import find_copied_node
 from gxsim.analysis.remediation.remedy import Remedy
 from gxsim.commands.capacity.size.concerns import SizeConcern
 from gxsim.commands.capacity.size.preconditions import advise_on_obstacles, advise_on_prices, list_first_steps
@@ -151,8 +151,7 @@ def _advise_on_node_failure(result: Sizing, question: SizeQuestion) -> Iterator[
     if result.control_plane_workloads and 0 < len(steps) < len(proposal.steps):  # These have their own advice.
         proposal = join_steps(steps, proposal.remains)
     findings = list_pending_findings(proposal, result.pending_pods, state, is_for_now=False)
-    changes = (change for finding in findings for candidate in finding.candidates for change in candidate.changes)
-    moves_pods = not all(map(find_copied_node, changes))  # Empty nodes harm nobody.
+    moves_pods = not adds_only_nodes(findings)
     trial = Question(case, Reply(tables_by_name(result.pending_pods)), ask, checks_cluster=moves_pods)
     yield from try_fix(trial, findings, choose_budget(state))
 

@@ -54,8 +54,9 @@ def test_headroom_gives_the_same_range(tmp_path):
 def test_plans_give_the_range_and_say_when_the_load_is_inside_it(tmp_path):
     idle = [{**MODEL["usage"][0], "workload": name, "cpu": "1m"} for name in ("cart", "db")]
     case = load_shop(tmp_path, REQUESTS, {"usage": [*MODEL["usage"], *idle]}, command="node server.js")
-    near, far = (screen(gxsim.forecast(case, load=rate, horizon_days=365)) for rate in ("1%/month", "20%/month"))
-    assert ("3.8–9.5x" in near, "uncertain" in near, "uncertain" in far) == (True, False, True)
+    rates = ("1%/month", "20%/month")
+    near, far = (unwrapped(screen(gxsim.forecast(case, load=rate, horizon_days=365))) for rate in rates)
+    assert ("3.8 to 9.5" in near, "uncertain" in near, "uncertain" in far) == (True, False, True)
     assert "3 to 7.6 times" in unwrapped(screen(gxsim.size(case, load="4x")))
     assert "uncertain" in screen(gxsim.headroom(gxsim.cluster(case).load(4)))
 

@@ -108,7 +108,7 @@ def explain_limit(load: LoadLimits, first: FirstLimit, throttled: Container | No
         resource = f"its limit of {human_cpu(throttled.limits['cpu'])} CPU"
         user = f"a pod of {user}" if first.workloads[1:] else "a pod"
         if container := name_container(first, throttled):
-            user = f"{container} in {user}"
+            user = f"{container} in {user}" if first.workloads[1:] else container
     same = (row for row in load.rows if any(other[:2] == cause[:2] for other in row.causes))
     entry = next(same, None)
     if entry and math.isfinite(entry.used):
