@@ -26,7 +26,7 @@ from gxsim.analysis.runs.failures import Failure, fail_nodes
 from gxsim.analysis.targets.applications import Applications
 from gxsim.kube.controllers.volume.ephemeral_claims import create_trial_pod
 from gxsim.kube.scheduler import trial_state
-from gxsim.kube.state import PENDING
+from gxsim.kube.state import PENDING, ClusterState
 from gxsim.loader.scenario.targets import ObjectTarget
 from gxsim.model.catalogue.reservations import is_placeholder
 from gxsim.model.k8s.names import namespace_in, split_key
@@ -171,7 +171,12 @@ class ClusterChecks:
                 topology_spread_constraints=(),
             )
             pods.append(create_trial_pod(state, f"migrated-{len(pods)}", template))
-        unblocker = Unblocker(state, case.model, case.profile, is_wanted=lambda _, pod: pod in pods)
+        templates = set(state.pod_template[pods].tolist())  # rescheduling gives each pod a new row
+
+        def is_migrated(after: ClusterState, pod: int) -> bool:
+            return int(after.pod_template[pod]) in templates
+
+        unblocker = Unblocker(state, case.model, case.profile, is_wanted=is_migrated)
         proposal = unblocker.propose([Unavailability(pending=tuple(pods))], added=self._new_nodes) if pods else None
         return proposal.new_nodes if proposal else []
 
@@ -204,9 +209,8 @@ class ClusterChecks:
         if not 0 < len(self._new.list_pods(target)) <= self._new.find_pending(node)[key]:
             return False
         hosts = [host for (other, host) in self._old.placement if other == key]
-        return bool(hosts) and all(
-            self._old.find_pending(host)[key] < len(self._old.list_pods(target)) for host in hosts
-        )
+        placed = sum(self._old.placement[key, host] for host in hosts)  # a Pending pod was no spare
+        return bool(hosts) and all(self._old.find_pending(host)[key] < placed for host in hosts)
 
     def list_nodes_to_fail(self) -> Iterator[str]:
         """Yield the nodes whose failure is most likely to get worse: those with new pods, and then the fullest."""

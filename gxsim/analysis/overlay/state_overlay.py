@@ -18,6 +18,7 @@ from gxsim.loader.operators.detection import with_current_settings
 from gxsim.model.base.notes import NOT_MODELLED, Gap, GapReason, Note
 from gxsim.model.base.object_ref import ObjectRef
 from gxsim.model.k8s.cluster import Cluster, Workload, explain_held_back
+from gxsim.model.k8s.node import Node
 from gxsim.model.k8s.pod import OwnerReference, Pod
 
 Key = tuple[str, str, str]  # kind, namespace, name
@@ -50,7 +51,10 @@ def overlay_on_state(state: ClusterState, cluster: Cluster, recreated: Container
     applied_kinds = cluster.applied_kinds
     if any(not pod.node_name and pod.owner is None for pod in pods):
         applied_kinds = applied_kinds | {"Pod"}
-    if any(node.name not in state.node_index for node in cluster.nodes):
+    old_nodes = {node.name: node for node in state.cluster.nodes}
+    if any(
+        node.name not in state.node_index or _may_take_more(node, old_nodes.get(node.name)) for node in cluster.nodes
+    ):
         applied_kinds = applied_kinds | {"Node"}
     overlaid = replace(
         cluster.as_update_of(state.cluster.services, state.cluster.nodes),
@@ -81,6 +85,15 @@ def notes_on_smaller_nodes(state: ClusterState, cluster: Cluster) -> Iterator[No
 
 def _workloads_by_key(cluster: Cluster) -> dict[Key, Workload]:
     return {workload.full_key: workload for workload in cluster.workloads}
+
+
+def _may_take_more(node: Node, old: Node | None) -> bool:
+    """Return True if an edit of the *old* node may end a rejection that the real scheduler has reported."""
+    if old is None or old is node:
+        return False
+    is_larger = any(amount > old.allocatable.get(name, 0) for name, amount in node.allocatable.items())
+    is_opened = (old.unschedulable and not node.unschedulable) or any(taint not in node.taints for taint in old.taints)
+    return is_larger or is_opened or node.labels != old.labels
 
 
 def _with_old_defaults(old: Cluster, new: Cluster) -> Cluster:

@@ -11,6 +11,7 @@ that block a drain, and ``recovery_actions`` ends an ongoing outage. Commands wi
 This package decides:
 
 - Which fix follows from a cause, without simulating? ``propose_fix`` in ``propose``.
+- What lies behind a Pending pod, or one that is not Ready? ``scheduling`` and ``unready_pods``.
 - Which steps leave no pod Pending? ``Unblocker`` in ``unblock``.
   It tries ``spread_settings`` first, and takes its nodes from the package ``buying``, with ``mix_trials``.
   ``replica_trials`` gives it the pods that do not exist yet.

@@ -248,6 +248,7 @@ class Remedy(Enum):
         "an empty storageClassName rules out the default StorageClass",
     )
     VOLUME = "Provide the missing volume of {name}", "{why}"
+    UNSEEN_OBSTACLE = "Run {command} to read why no node takes {name}", "the input does not show the obstacle"
     SCHEDULING_RULES = "Relax the affinity or topology spread of {name}", "no node meets its scheduling constraints"
     POD_RULES = "Relax the pod affinity or topology spread of {name}", "it would also keep the pod off a new node"
     NO_NODE_HELPS = "Relax the scheduling constraints of {name}", "it stays Pending even with more nodes like {node}"

@@ -360,6 +360,10 @@ def _are_unavailable(cause: Unschedulable, state: ClusterState, nodes: Iterable[
 
 def _relax_rules(cause: Unschedulable) -> Proposal:
     name, error = cause.name, cause.fit_error
+    if Constraint.REJECTED_IN_SNAPSHOT in error.constraints:
+        words = "get", "events", "--field-selector", "reason=FailedScheduling"
+        command = kubectl_command(*words, namespace=cause.template.namespace)
+        return Proposal(Remedy.UNSEEN_OBSTACLE, name, {"command": Sentence(command)})
     if error.constraints & VOLUME_PLACE_CONSTRAINTS and not error.constraints & INTER_POD_CONSTRAINTS:
         return Proposal(Remedy.REACH_VOLUME, name)
     return Proposal(Remedy.SCHEDULING_RULES, name)

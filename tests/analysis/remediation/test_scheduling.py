@@ -124,3 +124,40 @@ def test_a_repair_is_not_rejected_because_what_it_repairs_can_then_fail():
     objects = [SMALL, big(unschedulable=True), *pending(k8s.deployment("shop/web", cpu="2")), k8s.service("shop/web")]
     fix = next(gxsim.check(k8s.snapshot(*objects)).tables["fixes"].rows())
     assert (fix["label"], fix["options"]) == ("Fix", "--with uncordon=big")
+
+
+def long_pending(manifest):
+    condition = {
+        "type": "PodScheduled",
+        "status": "False",
+        "reason": "Unschedulable",
+        "lastTransitionTime": k8s.CREATED,
+    }
+    *owners, pod = pending(manifest)
+    return [*owners, pod | {"status": {"phase": "Pending", "conditions": [condition]}}]
+
+
+def test_a_rejection_that_the_input_does_not_explain_is_blamed_on_no_rule():
+    proposal = propose(big(heartbeat="2026-01-01T02:00:00Z"), *long_pending(k8s.deployment("shop/web")))
+    assert proposal.remedy is Remedy.UNSEEN_OBSTACLE
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("options", "change"),
+    [({"pods": "1"}, "--set node/big:status.allocatable.pods=20"), ({"unschedulable": True}, "--with uncordon=big")],
+)
+def test_an_edit_of_its_node_ends_the_rejection_that_a_snapshot_reports(options, change):
+    objects = [big(heartbeat="2026-01-01T02:00:00Z", **options), *k8s.running(k8s.deployment("shop/api"), ["big"])]
+    fixes = gxsim.check(k8s.snapshot(*objects, *long_pending(k8s.deployment("shop/web")))).tables["fixes"]
+    assert change in [row["options"] for row in fixes.rows() if row["label"] == "Fix"]
+
+
+@pytest.mark.slow
+def test_a_setting_that_starts_a_pending_replica_needs_no_node_beside_it():
+    *objects, waiting = k8s.running(k8s.deployment("shop/web"), ["big", "big"])
+    del waiting["spec"]["nodeName"]
+    fixes = gxsim.check(k8s.snapshot(big(pods="1"), *objects, waiting | {"status": {"phase": "Pending"}})).tables[
+        "fixes"
+    ]
+    assert fixes.columns["options"][0] == "--set node/big:status.allocatable.pods=20"
