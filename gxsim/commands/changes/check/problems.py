@@ -9,6 +9,7 @@ from functools import cached_property
 from typing import NamedTuple
 
 from gxsim.analysis.outage.damage import Damage
+from gxsim.analysis.outage.ongoing_outages import find_down_workloads, find_ongoing_outages
 from gxsim.analysis.targets.assessment import Assessment, judge_damages
 from gxsim.analysis.targets.judge import Judge
 from gxsim.analysis.targets.risk_records import RiskRecord, is_screened_client, list_zone_causes, record_cause
@@ -22,6 +23,7 @@ from gxsim.analysis.targets.root_causes import (
 )
 from gxsim.analysis.targets.stakes import Stake
 from gxsim.commands.changes.check.rules import single_point_rules
+from gxsim.commands.changes.review.base.inspection import Inspection
 from gxsim.commands.changes.review.finding_stakes import find_subject, weigh_finding
 from gxsim.commands.changes.review.findings import ERROR, WARNING, Finding
 from gxsim.model.base.object_ref import ObjectRef
@@ -135,6 +137,18 @@ def assess_failures(judge: Judge, damages: Iterable[Damage], findings: Iterable[
         judgements = untracked.judge(finding.impacts, Disruption.ZONE)
         failures.append(JudgedFailure(finding.object, Disruption.ZONE, judgements))
     return Assessment(untracked, tuple(failures), namespace)
+
+
+def list_current_causes(judge: Judge, inspection: Inspection, namespace: str) -> tuple[RootCause, ...]:
+    """Return the causes of what is down without any failure. That is unknown unless the input has all nodes."""
+    if not inspection.has_all_nodes:
+        return ()
+    sweep = inspection.sweep
+    outages = sweep.find_outages(sweep.baseline, include_preexisting=True)
+    ongoing = find_ongoing_outages(sweep, outages, inspection.placed.beginning)
+    impacts = [*ongoing.values(), *find_down_workloads(sweep, outages)]
+    in_scope = (impact for impact in impacts if not namespace or impact.object.namespace in ("", namespace))
+    return Assessment(judge, (JudgedFailure("", None, judge.judge(in_scope, None)),), namespace).root_causes
 
 
 def is_zone_outage(finding: Finding) -> bool:

@@ -3,6 +3,7 @@
 from collections import Counter
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import replace
+from math import inf
 from typing import TYPE_CHECKING
 
 from gxsim.analysis.advice.candidate import Candidate
@@ -43,8 +44,7 @@ if TYPE_CHECKING:
     from gxsim.commands.changes.diff.diff import DiffResult
 
 # Each trial repeats the whole review, so there are fewer of them than of the rollouts that other commands get.
-SMALL_CLUSTER_PODS = 150
-ROLLOUTS_IF_SMALL, ROLLOUTS = 7, 2
+ROLLOUTS_UP_TO_PODS = {60: 7, 150: 3, inf: 2}
 
 
 class ChangeFixes:
@@ -107,7 +107,7 @@ class ChangeFixes:
 
     def _choose_budget(self, rollout_work: int) -> TrialBudget:
         state = self._classifier.state
-        rollouts = ROLLOUTS_IF_SMALL if state.pod_active.sum() <= SMALL_CLUSTER_PODS else ROLLOUTS
+        rollouts = next(count for pods, count in ROLLOUTS_UP_TO_PODS.items() if state.pod_active.sum() <= pods)
         questions = WorkBudget().count_runs(rollout_work, rollouts) if rollout_work else rollouts
         return TrialBudget(0, 0) if is_large_cluster(state) or not questions else TrialBudget(rollouts, 0, questions)
 

@@ -48,3 +48,10 @@ def test_a_new_error_or_disruption_rejects_a_fix(rule, before, after, is_harm):
     key = ("Deployment", "shop", "web")
     old, new = ([Finding.on(key, rule, severity, "text")] if severity else [] for severity in (before, after))
     assert bool(find_new_harm(old, new)) is is_harm
+
+
+@pytest.mark.parametrize(("cpu", "harms"), [("16", ["down_now"]), ("1", ["outage"])])
+def test_the_root_causes_include_what_is_down_already(cpu, harms):
+    objects = [b.node("a", cpu="4"), b.node("b", cpu="2"), b.deployment("shop/web", 1, cpu=cpu), b.service("shop/web")]
+    causes = gxsim.check(objects).root_causes
+    assert [(cause["object"], cause["harm"]) for cause in causes.rows()] == [("shop/web", harm) for harm in harms]

@@ -5,7 +5,7 @@ from collections.abc import Iterator, Sequence
 from dataclasses import replace
 from typing import NamedTuple
 
-from gxsim.analysis.base.fix_table import list_fixes, select_fixes
+from gxsim.analysis.base.fix_table import Label, list_fixes, select_fixes
 from gxsim.analysis.base.verdict import Verdict
 from gxsim.analysis.outage.effects import Effect
 from gxsim.analysis.outage.impact import Impact
@@ -196,7 +196,7 @@ def _with_later_outages(risks: Sequence[ChangeRisk]) -> list[ChangeRisk]:
     later: dict[str, list[ChangeRisk]] = {}
     kept = []
     for item in risks:
-        lead = item.risk.fixes[0].subjects[0] if item.risk.fixes else ""
+        lead = item.risk.fixes[0].subjects[0] if item.risk.fixes and item.risk.fixes[0].label is Label.FIX else ""
         lead = root_causes.get(item.finding.root_cause, lead)
         if item.finding.downtime and lead in leads:
             later.setdefault(lead, []).append(item)
