@@ -366,3 +366,11 @@ def test_the_nodes_for_all_pending_pods_replace_a_node_but_no_setting():
     proposals = {impact.name: adviser.propose(impact)[0] for impact in plan.impacts if impact.obstacle}
     assert proposals["shop/batch"] == shared
     assert [step.remedy for step in proposals["shop/web"].steps] == [Remedy.HONOR_TAINTS, Remedy.ADD_NODE]
+
+
+@pytest.mark.parametrize(("cpu", "new_nodes"), [("1500m", 1), ("8", 0)])
+def test_a_migration_needs_capacity_beside_the_old_pod(cpu, new_nodes):
+    nodes = [k8s.node("a", cpu="1200m"), k8s.node("b", cpu="1400m"), k8s.node("c", cpu=cpu)]
+    fix = find_fixes(gxsim.load(k8s.snapshot(*nodes, DISKS, *postgres())), "shop/db")[0]
+    assert fix.label is Label.FIX
+    assert len(list(filter(None, map(find_copied_node, fix.changes)))) == new_nodes
