@@ -156,7 +156,10 @@ def summary_grid(result: Headroom, load: LoadLimits) -> Grid:
 
 def _format_load(limit: LoadLimit, load: LoadLimits) -> str:
     bound = "at least " if limit.is_lower_bound else ""
-    return f"{bound}{format_multiple(limit.factor)} {load.reference}" if limit.factor else "none"
+    if limit.factor:
+        return f"{bound}{format_multiple(limit.factor)} {load.reference}"
+    names = join_names([str(entry.workload) for entry in limit.overloaded], MAX_NAME_LENGTH)
+    return f"none for {names}" if names else "none"
 
 
 def name_cause(cause: Shortage) -> str:

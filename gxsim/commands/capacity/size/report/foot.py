@@ -151,7 +151,7 @@ def _describe_growth(result: Sizing) -> Iterator[str]:
     yield from describe_added_pods(result.added)
     if result.grown and not result.added:
         before, after = result.grown
-        yield f"Growth raises the number of replicas from {before} to {after}."
+        yield f"The number of replicas rises from {before} to {after}."
 
 
 def _list_assumptions(result: Sizing) -> Iterator[str]:
