@@ -60,7 +60,7 @@ def list_pending_pods(state: ClusterState) -> list[int]:
 
 def tabulate_pending(situations: Iterable[PendingCounts]) -> Table:
     """Build the table ``pending_pods``. What is Pending now comes first, and then the worst failure."""
-    rows = []
+    rows: list[dict[str, object]] = []
     for failure, counts in sorted(situations, key=lambda entry: (bool(entry.failure), -entry.by_workload.total())):
         shared = {"situation": N_MINUS_1 if failure else NOW, "failure": failure}
         rows += (shared | {"workload": workload, "pods": pods} for workload, pods in counts.most_common())

@@ -39,7 +39,7 @@ def count_gpus_by_node(state: ClusterState) -> dict[int, DeviceTotals]:
     return {node: sum_devices(totals) for node, totals in by_node.items()}
 
 
-def device_facts(devices: Table | None, when: str = "") -> Iterator[str]:
+def describe_devices(devices: Table | None, when: str = "") -> Iterator[str]:
     """Yield a sentence on each of the most numerous types in the table *devices*. *when* follows the type's name.
 
     Types other than accelerators are left out unless some are in use.

@@ -73,20 +73,20 @@ def _with_workloads(node: Row) -> str:
     return f"{node['why']} ({join_names(node['workloads'].split(', '), 28)})" if node["workloads"] else str(node["why"])
 
 
-def scale_down_facts(scale_down: Table) -> Iterator[str]:
+def describe_scale_down(scale_down: Table) -> Iterator[str]:
     """Yield how to see the effect of the first removal that moves pods."""
     leaving = (node for node in scale_down.rows() if node["action"] == ScaleDownAction.REMOVE and node["to_move"])
     if node := next(leaving, None):
         yield f"See what a removal interrupts with --remove-node {node['node']}."
 
 
-def settled_facts(scale_down: Table, cost: Table, baseline: Table | None = None) -> list[str]:
+def describe_settled_cost(scale_down: Table, cost: Table, baseline: Table | None = None) -> list[str]:
     """Give the nodes and the cost that are left after the scale-down. For *baseline*, see ``settled_cost_lines``."""
     may_be_lower = ScaleDownAction.UNKNOWN in scale_down.columns["action"]
     return settled_cost_lines(cost, may_be_lower=may_be_lower, baseline=baseline)
 
 
-def keeping_facts(scale_down: Table) -> Iterator[str]:
+def describe_keeping_pods(scale_down: Table) -> Iterator[str]:
     """Yield the workloads whose pods keep nodes, and the causes."""
     kept = [node for node in scale_down.rows() if node["action"] == ScaleDownAction.KEEP and node["workloads"]]
     if kept:
@@ -95,7 +95,7 @@ def keeping_facts(scale_down: Table) -> Iterator[str]:
         yield f"Pods of {join_names(workloads, 36)} keep {counted(len(kept), 'node')} ({causes}; see -v)."
 
 
-def drift_facts(drifted: Table | None) -> Iterator[str]:
+def describe_drift(drifted: Table | None) -> Iterator[str]:
     """Yield a sentence on how many nodes drift, and how long their replacement takes."""
     drifted = drifted and drifted.where(lambda node: node["fields"] != DELETED)
     if drifted and (times_s := [node["ends_s"] for node in drifted.rows() if node["replaced"]]):

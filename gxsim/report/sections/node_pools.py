@@ -21,7 +21,9 @@ def find_pool_tables(tables: Mapping[str, Table]) -> tuple[Table | None, Table |
     return tables.get(NEW_NODES.name), tables.get(POOL_REFUSALS.name)
 
 
-def pool_facts(new_nodes: Table | None, refusals: Table | None, *, with_price: bool = True) -> Iterator[str]:
+def describe_pool_response(
+    new_nodes: Table | None, refusals: Table | None, *, with_price: bool = True
+) -> Iterator[str]:
     """Yield a sentence on the first workload that gets no new node, and one on the nodes that are added."""
     if refused := list_decisive_refusals(refusals):
         names = [name_in(entry["workload"]) for entry in refused if entry["why"] == refused[0]["why"]]

@@ -14,7 +14,7 @@ from gxsim.report.common.answer import Answer
 from gxsim.report.common.block import Block, Foot
 from gxsim.report.common.document import tables_document
 from gxsim.report.failures.mechanisms import describe_reason
-from gxsim.report.sections.node_pools import describe_refusal, pool_facts, pool_grids
+from gxsim.report.sections.node_pools import describe_pool_response, describe_refusal, pool_grids
 from gxsim.report.text.formatting import counted, time_of_day
 from gxsim.report.text.grid import Cell, Grid, Heading, headings, row
 from gxsim.simulation.reasons.causes import format_cause
@@ -36,7 +36,7 @@ def _scheduling_answer(result: Explained) -> Answer:
     nodes = sorted(result.nodes.rows(), key=lambda node: (not node["fits"], -(node["total"] or 0)))
     fitting = [node for node in nodes if node["fits"]]
     plugins = list(result.nodes.columns)[len(EXPLAIN.columns) - 1 :]
-    checked = [*_scheduling_facts(result, fitting, plugins), *pool_facts(result.new_nodes, None)]
+    checked = [*_scheduling_facts(result, fitting, plugins), *describe_pool_response(result.new_nodes, None)]
     checked += [] if any(NO_NODE in fix.subjects for fix in list_fixes(result.fixes)) else _list_refusals(result)
     return Answer(
         verdict=result.verdict,

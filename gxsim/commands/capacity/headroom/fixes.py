@@ -233,8 +233,8 @@ def _advise_on_usage(result: Headroom) -> Iterator[Fix]:
                 requests = f"{resource_label(resource)} requests of {listed(names, MAX_NAMES)}"
                 sentences.append(f"{advice.capitalize()} the {requests}.")
     if sentences:
-        text = " ".join([*sentences, "The command below finds the new values."])
-        yield _to_do(HeadroomConcern.REQUESTS, text, gxsim_command("size", Option("--usage")))
+        sentences.append("The command below finds the new values.")
+        yield _to_do(HeadroomConcern.REQUESTS, " ".join(sentences), gxsim_command("size", Option("--usage")))
 
 
 def _ask_for_usage(result: Headroom) -> str:

@@ -14,7 +14,7 @@ from gxsim.analysis.placement.place import NODE_REQUESTS, PODS_PLACED, Placed
 from gxsim.analysis.placement.placement_fixes import PlacementProblem
 from gxsim.kube.state import NO_OWNER
 from gxsim.model.k8s.names import is_in_namespace, namespace_in
-from gxsim.report.capacity.devices import device_facts, device_grids
+from gxsim.report.capacity.devices import describe_devices, device_grids
 from gxsim.report.capacity.names import first_that_fits, join_names, join_nodes, shared_namespace, title_with_namespace
 from gxsim.report.capacity.rejections import describe_rejection
 from gxsim.report.common.answer import Answer
@@ -40,7 +40,7 @@ def place_answer(
     jobs = [counted(count, kind) for kind, count in placed.unplaced(namespace).items()]
     devices, job_fits = build_device_table(placed.state), placed.find_oversized_jobs(namespace)
     headline = f"{'; '.join(problems)}." if problems else _all_placed(pods, namespace)
-    checked = [*_fullest_node(placed), *device_facts(devices)]
+    checked = [*_fullest_node(placed), *describe_devices(devices)]
     if job_fits and not problems:
         headline, checked = f"Job {job_fits[0].job.key}: {describe_job_fit(job_fits[0])}.", [headline, *checked]
     assumed = []

@@ -85,7 +85,7 @@ def _list_count_problems(result: Headroom) -> Iterator[Problem]:
     if failure := fits.fatal_failure:
         cause = "the control plane" if failure["losses_of_control_plane"] else "an admission webhook"
         node = NodeName(failure["worst_loss"])
-        title = Sentence("Node ", node, ": no new pod can start if it fails")
+        title: str = Sentence("Node ", node, ": no new pod can start if it fails")
         lead = Sentence("No new pod can start if ", node, " fails.") if is_about_load or result.may_grow else ""
         yield Problem((HeadroomConcern.FATAL_FAILURE,), Verdict.AT_RISK, title, f"It takes down {cause}.", lead)
     if fits.now.is_quota and not fits.now.count:

@@ -16,7 +16,7 @@ from gxsim.commands.capacity.size.report.size_changes import describe_right_sizi
 from gxsim.commands.capacity.size.report.tables import list_ineffective_zone_spreads
 from gxsim.commands.capacity.size.report.verification import describe_verification, find_assumption
 from gxsim.report.capacity.added_demand import describe_added_pods
-from gxsim.report.capacity.devices import device_facts
+from gxsim.report.capacity.devices import describe_devices
 from gxsim.report.capacity.extrapolation import MEASURE_AGAIN
 from gxsim.report.capacity.names import join_names
 from gxsim.report.capacity.reserves import describe_hidden_pool, describe_kept_reserves
@@ -96,7 +96,7 @@ def _list_checks(result: Sizing) -> Iterator[str]:
         resource = resource_label(state.resources[int(shares.argmax())])
         yield f"The fullest resource is {resource}, with {shares.max():.0%} requested."
     is_unchanged = result.is_enough and not result.rows_of(REMOVED)
-    yield from device_facts(result.devices, "" if is_unchanged else " afterwards")
+    yield from describe_devices(result.devices, "" if is_unchanged else " afterwards")
     if result.pool_limits and not result.is_enough:
         yield f"Without the limit of node pool {result.pool_limits.columns['pool'][0]}, another mix would be chosen."
 

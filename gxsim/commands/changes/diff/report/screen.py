@@ -53,7 +53,7 @@ from gxsim.model.base.notes import ASSUMED, CAPACITY_NOT_JUDGED
 from gxsim.model.k8s.names import namespace_in
 from gxsim.report.capacity.names import MAX_TWO_LINES, first_that_fits
 from gxsim.report.capacity.placement import moves_grids, totals_by_node_grid
-from gxsim.report.capacity.scale_down import drift_facts, drift_grids
+from gxsim.report.capacity.scale_down import describe_drift, drift_grids
 from gxsim.report.common.answer import Answer, Detail, Essential
 from gxsim.report.common.assumed import assumed_caveats
 from gxsim.report.common.block import Foot
@@ -63,7 +63,7 @@ from gxsim.report.common.document import tables_document
 from gxsim.report.common.gaps import explain_gaps
 from gxsim.report.common.input_summary import input_summary_document
 from gxsim.report.failures.unknown_starts import describe_unprobed
-from gxsim.report.sections.node_pools import pool_facts, pool_grids
+from gxsim.report.sections.node_pools import describe_pool_response, pool_grids
 from gxsim.report.text.formatting import approximate_duration, listed, plural
 from gxsim.report.text.grid import Cell, Grid, Heading, row
 from gxsim.report.text.name_lists import current_name_lists, use_name_lists
@@ -132,8 +132,8 @@ def _build_foot(review: DiffResult, scoped: DiffResult, drift: dict[str, list[st
         _rollout(scoped),
         *(Detail("To avoid the downtime: ", fix.text) for fix in _list_restart_fixes(scoped)[:1]),
         _side_effects(scoped),
-        *drift_facts(scoped.drifted_nodes),
-        *pool_facts(scoped.new_nodes, scoped.pool_refusals, with_price=False),
+        *describe_drift(scoped.drifted_nodes),
+        *describe_pool_response(scoped.new_nodes, scoped.pool_refusals, with_price=False),
         *_cost(scoped),
         *_describe_expectations(review, AS_BEFORE, "Before this change, the cluster already missed {}."),
         *idle_exceptions(review.exceptions, is_change=True),

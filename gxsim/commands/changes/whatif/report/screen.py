@@ -47,13 +47,13 @@ from gxsim.model.spec.placement_metrics import FIGURE_KEYS
 from gxsim.report.capacity.names import MAX_TWO_LINES, first_that_fits, join_names
 from gxsim.report.capacity.placement import moves_grids, totals_by_node_grid
 from gxsim.report.capacity.scale_down import (
-    drift_facts,
+    describe_drift,
+    describe_keeping_pods,
+    describe_scale_down,
+    describe_settled_cost,
     drift_grids,
-    keeping_facts,
-    scale_down_facts,
     scale_down_grid,
     scale_down_headline,
-    settled_facts,
 )
 from gxsim.report.common.answer import Answer, Detail, Essential
 from gxsim.report.common.block import Block, Foot, NextStep
@@ -66,7 +66,7 @@ from gxsim.report.failures.headlines import describe_outage
 from gxsim.report.failures.races import race_clause, race_facts, race_grids
 from gxsim.report.failures.unknown_starts import describe_unprobed
 from gxsim.report.failures.user_harms import describe_user_harms
-from gxsim.report.sections.node_pools import pool_facts, pool_grids
+from gxsim.report.sections.node_pools import describe_pool_response, pool_grids
 from gxsim.report.text.formatting import approximate_duration, approximate_range, counted, listed, plural
 from gxsim.report.text.grid import Grid, Heading, row
 from gxsim.report.text.name_lists import current_name_lists
@@ -103,8 +103,8 @@ def whatif_answer(result: WhatIf, namespace: str = "") -> Answer:
             headline=scale_down_headline(result.scale_down),
             table=scale_down_grid(result.scale_down),
             foot=Foot(
-                checked=settled_facts(result.scale_down, result.cost),
-                more=[*scale_down_facts(result.scale_down), NO_CHANGE_HINT],
+                checked=describe_settled_cost(result.scale_down, result.cost),
+                more=[*describe_scale_down(result.scale_down), NO_CHANGE_HINT],
             ),
             details=lambda: [emptying_grid(result)],
         )
@@ -128,8 +128,8 @@ def whatif_answer(result: WhatIf, namespace: str = "") -> Answer:
         *(in_other_namespaces(result.difference, namespace) if namespace else ()),
         *race_facts(races),
         *(() if risks else _cause_facts(difference)),
-        *drift_facts(difference.drifted_nodes),
-        *pool_facts(difference.new_nodes, difference.pool_refusals, with_price=False),
+        *describe_drift(difference.drifted_nodes),
+        *describe_pool_response(difference.new_nodes, difference.pool_refusals, with_price=False),
         *(() if risks else _describe_brief_outages(difference)),
         *_describe_held(difference),
         *describe_objectives(review.objectives),
@@ -331,8 +331,8 @@ def _cost_facts(result: WhatIf) -> list[str]:
     """Give the cost right after the change, and once the autoscalers have scaled down if it affects that."""
     facts = cost_lines(result.difference.cost, unknown=False)
     if result.scale_down and result.changes_scale_down:
-        facts += settled_facts(result.scale_down, result.cost, result.baseline_cost)
-        facts += keeping_facts(result.scale_down)
+        facts += describe_settled_cost(result.scale_down, result.cost, result.baseline_cost)
+        facts += describe_keeping_pods(result.scale_down)
     return list(dict.fromkeys(facts))
 
 

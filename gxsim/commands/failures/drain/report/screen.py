@@ -53,7 +53,7 @@ from gxsim.report.failures.races import race_clause, race_facts, race_grids
 from gxsim.report.failures.stores import with_store_notes
 from gxsim.report.failures.unknown_starts import describe_unprobed
 from gxsim.report.failures.user_fixes import load_caveats
-from gxsim.report.sections.node_pools import pool_facts, pool_grids
+from gxsim.report.sections.node_pools import describe_pool_response, pool_grids
 from gxsim.report.text.formatting import counted, duration, listed, time_range
 from gxsim.simulation.dependencies.graph import GROUP
 from gxsim.simulation.reasons import Cause
@@ -95,7 +95,7 @@ def drain_answer(
         checked=[
             *race_facts(_races(plan, namespace)),
             *overloaded_already_facts(impacts),
-            *pool_facts(plan.new_nodes, plan.pool_refusals),
+            *describe_pool_response(plan.new_nodes, plan.pool_refusals),
             *_drain_facts(plan),
         ],
         document=lambda: tables_document("DrainResult", plan.tables.values(), verdict=str(verdict), **fields),
@@ -131,7 +131,7 @@ def upgrade_answer(
             *race_facts(_races(plan, namespace)),
             *course,
             *overloaded_already_facts(impacts),
-            *pool_facts(plan.new_nodes, None),
+            *describe_pool_response(plan.new_nodes, None),
             *([] if plan.keeps_quorum is False else [_with_dns(quorum, plan) if len(plan.quorums) else Detail(quorum)]),
         ],
         document=lambda: tables_document("UpgradeResult", plan.tables.values(), verdict=str(verdict), **fields),

@@ -56,7 +56,7 @@ from gxsim.report.failures.overloads import overload_clause, overloaded_already_
 from gxsim.report.failures.races import race_clause, race_facts, race_grids
 from gxsim.report.failures.stores import name_undecided_stores, with_store_notes
 from gxsim.report.failures.user_fixes import load_caveats
-from gxsim.report.sections.node_pools import pool_facts, pool_grids
+from gxsim.report.sections.node_pools import describe_pool_response, pool_grids
 from gxsim.report.text.formatting import (
     UNTIL_REPAIR,
     approximate_duration,
@@ -360,7 +360,7 @@ def _list_checked(result: LossAnswer) -> Iterator[str]:
             ".",
         )
     yield from _data_facts(result)
-    yield from pool_facts(result.new_nodes, result.pool_refusals)
+    yield from describe_pool_response(result.new_nodes, result.pool_refusals)
     down = {service["service"] for service in result.lost}
     unanswered = (webhook.name for webhook in result.state.cluster.webhooks_calling(down))
     if webhooks := list(dict.fromkeys([*result.refused_by_webhooks.columns["webhook"], *unanswered])):

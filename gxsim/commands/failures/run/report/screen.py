@@ -32,7 +32,7 @@ from gxsim.report.failures.impact_table import impact_details, impact_grid
 from gxsim.report.failures.races import race_caveats, race_facts, race_grids
 from gxsim.report.failures.user_fixes import load_caveats
 from gxsim.report.sections.beyond_horizon import horizon_caveats
-from gxsim.report.sections.node_pools import find_pool_tables, pool_facts
+from gxsim.report.sections.node_pools import describe_pool_response, find_pool_tables
 from gxsim.report.text.grid import Grid
 from gxsim.util.sentences import Option, gxsim_command, join_sentences
 
@@ -63,7 +63,11 @@ def summary_answer(summary: RunSummary, *, with_fixes: bool = True) -> Answer:
     expectations = Essential(describe_expectations(result))  # they decide the exit code
     facts = list(filter(None, [describe_faults(result), expectations]))
     races = result.tables[RACES.name] if RACES.name in result.tables else RACES.table(())
-    facts = [*race_facts(races, is_worst_shown=False), *facts, *pool_facts(*find_pool_tables(result.tables))]
+    facts = [
+        *race_facts(races, is_worst_shown=False),
+        *facts,
+        *describe_pool_response(*find_pool_tables(result.tables)),
+    ]
     copies = [impact for impact in summary.caused if impact.effect is Effect.COPY_LOST]
     copies.sort(key=lambda impact: impact.payload_as(StoreLoss).recovery.lost_s or 0.0, reverse=True)
     facts = [*disk_loss_facts(copies, "Among replicated stores"), *facts]

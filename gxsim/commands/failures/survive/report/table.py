@@ -25,7 +25,7 @@ from gxsim.report.common.unknown import AT_LEAST, UNKNOWN_CELL, usage_note
 from gxsim.report.failures.applications import applications_grid, exceptions_grid
 from gxsim.report.failures.impacts import ShortNames, background_clause
 from gxsim.report.failures.overloads import overload_clause
-from gxsim.report.sections.node_pools import pool_facts
+from gxsim.report.sections.node_pools import describe_pool_response
 from gxsim.report.text.formatting import approximate_duration, approximate_range, counted, listed, percent
 from gxsim.report.text.grid import Cell, Grid, Heading, Wrapping, drop_constant_columns, row
 from gxsim.report.text.short_names import MAX_ROW_NAMES, list_whole_names
@@ -174,7 +174,11 @@ def detail_grids(result: Survival, *, with_causes: bool = True) -> Iterator[Grid
 def _new_nodes_grid(result: Survival) -> Grid:
     """Tabulate what node pools do in each failure, except those of several nodes."""
     damages = [damage for damage in result.damages if damage.kind in (ONE_NODE, *AREAS) and damage.pool_tables]
-    rows = (row(_failure_name(result, damage), fact) for damage in damages for fact in pool_facts(*damage.pool_tables))
+    rows = (
+        row(_failure_name(result, damage), fact)
+        for damage in damages
+        for fact in describe_pool_response(*damage.pool_tables)
+    )
     columns = (Heading("Failure"), Heading("Effect", keep_if_constant=True))
     return Grid(name="new_nodes_by_loss", title="Node pools", columns=columns, rows=tuple(rows))
 
