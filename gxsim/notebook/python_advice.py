@@ -53,6 +53,10 @@ def _spell_command(name: str, targets: Sequence[str], options: Sequence[Option])
     """Return the call of the method *name*, or "" if it lacks one of the *options*."""
     if name in NOT_COMMANDS or name not in _list_methods() or (targets and name not in COMMANDS_WITH_TARGETS):
         return ""
+    folder = next((option.value for option in options if option.name == "--out"), None)
+    if name == "lose" and folder:
+        call = _spell_command(name, targets, [option for option in options if option.name != "--out"])
+        return call and f"gxsim.write({call}.answer, {_quote(folder)})"
     parameters = _list_methods()[name].parameters
     receiver, values = "cluster", dict[str, list[str | None]]()
     for option in options:

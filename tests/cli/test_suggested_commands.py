@@ -90,6 +90,12 @@ def list_commands(outline):
     return [part for part in dict.fromkeys(parts) if part.program == "gxsim" and not PLACEHOLDER.search(str(part))]
 
 
+def is_shell_only(command):
+    """Return True if a cluster has no method for *command*, or if that writes files."""
+    writes_files = any(option.name == "--out" for option in command.options)
+    return writes_files or not hasattr(gxsim.Cluster, command.arguments[0].replace("-", "_"))
+
+
 def takes_value(command, option):
     return command.program == "gxsim" and list_options(command.arguments[0])[option.name]
 
@@ -108,8 +114,9 @@ def test_every_suggested_command_runs_and_none_is_plain_text(ask, line):
     for command in list_commands(outline):
         invoke([*command.words[1:], *inputs])
         python = spell_as_python(command)
+        assert isinstance(python, Code) or is_shell_only(command), command
         if isinstance(python, Code) and inputs[:1] == ["-f"]:
-            assert repr(eval(python.text, {"cluster": gxsim.cluster(inputs[1])}))  # noqa: S307
+            assert repr(eval(python.text, {"gxsim": gxsim, "cluster": gxsim.cluster(inputs[1])}))  # noqa: S307
     if step := with_input_options(outline, inputs).foot.next_step:
         assert step.purpose
 

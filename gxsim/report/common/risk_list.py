@@ -54,10 +54,12 @@ class RiskList(NamedTuple):
         triggers = {_get_trigger(risk) for risk in named}
         common_trigger = triggers.pop() if len(triggers) == 1 and not self._select(Tier.SECURITY) else ""
         rows = [_summarise_group(group, with_trigger=not common_trigger) for group in groups.values()]
-        if security := self._select(Tier.SECURITY):
-            rows.append(_summarise_security(security))
-        columns = (Heading(f"Other risks {common_trigger}".strip()), Heading("Affected", wrapping=Wrapping.WORDS))
         min_rows = min(sum(_is_grave(group[0]) for group in groups.values()), MAX_GRAVE_ROWS)
+        if security := self._select(Tier.SECURITY):
+            has_error = any(risk.stake.is_error for risk in security)  # it fails the gate, so its row is never cut
+            rows.insert(min_rows if has_error else len(rows), _summarise_security(security))
+            min_rows += has_error
+        columns = (Heading(f"Other risks {common_trigger}".strip()), Heading("Affected", wrapping=Wrapping.WORDS))
         return Grid(name="", title="Other risks", columns=columns, rows=tuple(rows), min_rows=min_rows)
 
     def point_to_rest(self) -> list[Sentence]:
