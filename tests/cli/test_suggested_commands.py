@@ -5,6 +5,7 @@ import re
 import shlex
 import shutil
 from functools import cache
+from itertools import pairwise
 from pathlib import Path
 
 import pytest
@@ -96,6 +97,16 @@ def is_shell_only(command):
     return writes_files or not hasattr(gxsim.Cluster, command.arguments[0].replace("-", "_"))
 
 
+def load_cluster(inputs):
+    """Return the cluster that a notebook has in place of the input options, which begin with one file."""
+    cluster = gxsim.cluster(inputs[1])
+    for flag, value in pairwise(inputs):
+        if flag == "--scale":
+            workload, _, replicas = value.partition("=")
+            cluster = cluster.scale(workload, int(replicas))
+    return cluster
+
+
 def takes_value(command, option):
     return command.program == "gxsim" and list_options(command.arguments[0])[option.name]
 
@@ -116,7 +127,7 @@ def test_every_suggested_command_runs_and_none_is_plain_text(ask, line):
         python = spell_as_python(command)
         assert isinstance(python, Code) or is_shell_only(command), command
         if isinstance(python, Code) and inputs[:1] == ["-f"]:
-            assert repr(eval(python.text, {"gxsim": gxsim, "cluster": gxsim.cluster(inputs[1])}))  # noqa: S307
+            assert repr(eval(python.text, {"gxsim": gxsim, "cluster": load_cluster(inputs)}))  # noqa: S307
     if step := with_input_options(outline, inputs).foot.next_step:
         assert step.purpose
 

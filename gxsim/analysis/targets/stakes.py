@@ -66,7 +66,8 @@ class Stake:
     downtime_s
         How long the harm lasts; 0 if that is unknown.
     severe_harm
-        The drain or change that was asked about does this harm by itself. That fails the gate, and so leads its tier.
+        The drain or change that was asked about does this harm by itself. That fails the gate, and so leads its tier,
+        except outside production, where it comes last.
     is_security
         It concerns permissions or hardening, and not availability.
     needs_zone_failure
@@ -114,9 +115,11 @@ class Stake:
         standing = self.rating.importance_class, -float((callers > 0) + (callers >= WIDE_REACH))
         if self.needs_zone_failure:
             standing = max(standing, ZONE_STANDING)
+        is_production = self.rating.importance_class is not ImportanceClass.NOT_PRODUCTION
         return (
             self.status <= Status.ACCEPTED,
             self.tier,
+            bool(self.severe_harm) and not is_production,
             -(self.severe_harm or 0),
             -max(self.status, Status.ACCEPTED),
             not self.is_error,

@@ -6,6 +6,7 @@ from gxsim.analysis.base.change import WITH, Change
 from gxsim.analysis.base.fix_table import Fix, Label
 from gxsim.analysis.base.verdict import Verdict
 from gxsim.analysis.targets.importance import FOUNDATION
+from gxsim.analysis.targets.severe_harm import SevereHarm
 from gxsim.analysis.targets.stakes import Urgency
 from gxsim.report.common.answer import Answer
 from gxsim.report.common.risk import rank_risks
@@ -73,12 +74,12 @@ def test_the_rest_is_named_in_production_and_counted_elsewhere():
     assert rest_rows(shown) == [
         ("down until repair", "blog"),
         ("loses its data", "logs"),
+        ('security: 1 error and 1 warning, such as "is cluster-admin"', "backup and agent"),
         ("down for 6-8m", "mail and web"),
         ("down for ~20s", "cache"),
         ("down if one zone fails", "queue"),
-        ('security: 1 error and 1 warning, such as "is cluster-admin"', "backup and agent"),
     ]
-    assert shown.summarise_rest().min_rows == 2
+    assert shown.summarise_rest().min_rows == 3
     assert shown.point_to_rest()[0].endswith("2 in ops and 1 in qa, with errors in db.")
 
 
@@ -151,3 +152,10 @@ def test_pages_and_markdown_have_the_blocks_and_escape_them():
     assert (html.count("<li "), "<b>One" in html, "All risks (7)" in html) == (MAX_BLOCKS, False, True)
     assert "1. **shop/app0: down**\n   - **Why:** It has one pod.\n   - **To do:** Add a pod." in markdown
     assert (" <b>One" in markdown, "| shop/app5 |" in markdown) == (False, True)
+
+
+@pytest.mark.parametrize(("rating", "first"), [(TOOL, "ops/cache"), (STAGING, "shop/web")])
+def test_severe_harm_leads_unless_it_is_outside_production(rating, first):
+    erased = risk("ops/cache", rating, Urgency.EPHEMERAL_DATA_LOSS, {"severe_harm": SevereHarm.LOST_DATA})
+    blocks = RiskList.of(rank_risks([erased, risk("shop/web")])).blocks
+    assert (blocks[0].name, len(blocks)) == (first, 2)

@@ -150,7 +150,7 @@ def test_a_pod_that_no_node_takes_gets_the_fix_of_check(tmp_path):
     path = builders.write_yaml(tmp_path / "cluster.yaml", objects)
     of_run, of_check = (
         {risk.name: fix_of(risk) for risk in render(result).risks}
-        for result in (gxsim.run(scenario([path]), advise=False), gxsim.check(path))
+        for result in (gxsim.run(scenario([path])), gxsim.check(path))
     )
     assert of_run == of_check
     assert "nodeSelector" in of_run["shop/unmatched"]
