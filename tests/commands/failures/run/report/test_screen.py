@@ -15,7 +15,7 @@ from gxsim.commands.report.render import render
 from gxsim.loader.scenario.kinds import scenario_names
 from gxsim.model.spec.expectation import Expectation
 from tests.support import builders
-from tests.support.answers import assert_fits_screen, assert_transcript, fix_of, grid_rows, risks, screen
+from tests.support.answers import assert_fits_screen, assert_transcript, fix_of, grid_rows, options_of, risks, screen
 from tests.support.cases.dependencies import need, scenario, shop, stop
 from tests.support.cases.remediation import store
 from tests.support.cases.runs import run_of, served
@@ -149,9 +149,10 @@ def test_a_pod_that_no_node_takes_gets_the_fix_of_check(tmp_path):
         objects.append(builders.deployment(f"shop/{name}", 1, pod_spec={"nodeSelector": {"disk": disk}}))
     path = builders.write_yaml(tmp_path / "cluster.yaml", objects)
     of_run, of_check = (
-        {risk.name: fix_of(risk) for risk in render(result).risks}
+        {risk.name: risk for risk in render(result).risks}
         for result in (gxsim.run(scenario([path])), gxsim.check(path))
     )
-    assert of_run == of_check
-    assert "nodeSelector" in of_run["shop/unmatched"]
-    assert "tolerations" in of_run["shop/intolerant"]
+    assert fix_of(of_run["shop/unmatched"]) == fix_of(of_check["shop/unmatched"])
+    assert "nodeSelector" in fix_of(of_run["shop/unmatched"])
+    assert options_of(of_run["shop/intolerant"]) == options_of(of_check["shop/intolerant"])
+    assert "tolerations" in options_of(of_run["shop/intolerant"])[0]
