@@ -100,5 +100,5 @@ def _list_patch_steps(plan: Plan | None, migrated: Collection[str] = ()) -> Iter
     for step in (step for step in plan.steps if step.patches and step.target.key not in migrated):
         caveats = dict.fromkeys(caveat for advice in step.outages for caveat in advice.caveats)
         assumes = (f"{step.target.key} is stateless",) if STATELESS_CONDITION in caveats else ()
-        text = f"Apply its patch: {format_changes(step.changes)}."
+        text = f"Apply the patch for {step.target.key}: {format_changes(step.changes)}."
         yield Step(text, tuple(list_fix_changes(step.fixes, cluster)), assumes=assumes, helps=(step.target.key,))

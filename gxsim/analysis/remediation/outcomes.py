@@ -33,7 +33,7 @@ from gxsim.analysis.targets.suite import Suite
 from gxsim.kube.scheduler import Framework
 from gxsim.kube.state import READY, pod_workload_key
 from gxsim.loader.scenario.targets import node_location
-from gxsim.simulation.dependencies.graph import SERVICE, Vertex
+from gxsim.simulation.dependencies.graph import ENTRY, SERVICE, Vertex
 from gxsim.simulation.reasons import brief_text
 from gxsim.simulation.reasons.causes import Cause
 from gxsim.util.units import human_duration, listed
@@ -190,8 +190,12 @@ def list_harm(before: Outcomes, after: Outcomes, fixed: Collection[str] = ()) ->
         was_down = {impact.object for impact in old if impact.is_down}
         simulated = (damage for damage in after.damages(kind) if damage.is_simulated)
         new = {impact: damage.failure for damage in simulated for impact in damage.impacts}
+        was_locked_out_s = _find_lockout_s(old)
+        lets_users_in = _find_lockout_s(new) < was_locked_out_s / 2
         for regression in find_regressions(old, new):
             impact = regression.after
+            if lets_users_in and impact.is_overload and (impact.downtime_s or 0.0) < was_locked_out_s / 2:
+                continue  # the requests of the users who were locked out for longer now arrive
             is_harmful = impact.effect.kind.verdict.is_error and impact.counts_as is not Meaning.LOST_REDUNDANCY
             is_lesser = impact.effect is not Effect.DOWN and (impact.is_downtime or impact.dependency is not None)
             was_hidden = is_lesser and (impact.name in fixed or impact.object in was_down)
@@ -205,6 +209,12 @@ def list_harm(before: Outcomes, after: Outcomes, fixed: Collection[str] = ()) ->
         pending_before, (pending, label) = before.count_pending(kind, fixed)[0], after.count_pending(kind, fixed)
         if pending.total() > pending_before.total():  # which pods stay Pending is random, but not how many
             yield f"pods of {listed(sorted(pending - pending_before), 2)} stay Pending if {label} fails"
+
+
+def _find_lockout_s(impacts: Iterable[Impact]) -> float:
+    """Return the longest time for which *impacts* keep a group of users out of the cluster."""
+    lockouts = (impact for impact in impacts if impact.is_down and impact.object.kind == ENTRY)
+    return max((impact.downtime_s or 0.0 for impact in lockouts), default=0.0)
 
 
 def _find_longest_s(outcomes: Outcomes, impacts: Iterable[Impact], like: Impact) -> float:

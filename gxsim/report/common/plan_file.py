@@ -5,6 +5,7 @@ from pathlib import Path
 from typing import Any
 
 from gxsim.analysis.advice.whole_plan import Standings, Step, WholePlan
+from gxsim.analysis.base.fix_table import Effort
 from gxsim.loader.files.reader import PLAN
 from gxsim.loader.nodes.prices import format_money
 from gxsim.loader.write_back.yaml_text import dump_yaml
@@ -54,8 +55,9 @@ def tabulate_standings(standings: Standings) -> Grid:
 
 
 def describe_plan_step(step: Step) -> str:
-    """Say what to do in *step*, and for whom. On a screen, the title of its block says the latter."""
-    return f"{listed(step.helps, 2)}: {step.text}" if step.helps else step.text
+    """Say what to do in *step*, and whose data a migration moves. On a screen, the title of its block says that."""
+    needs_name = step.helps and step.effort is Effort.MIGRATION
+    return f"{listed(step.helps, 2)}: {step.text}" if needs_name else step.text
 
 
 def describe_left_out(plan: WholePlan) -> Iterator[str]:

@@ -13,6 +13,7 @@ from gxsim.analysis.advice.whole_plan import Step, build_whole_plan
 from gxsim.analysis.base.change import WITH, Change
 from gxsim.analysis.edits.revisions import apply_changes
 from gxsim.analysis.remediation.fixes import ObjectionCode
+from gxsim.analysis.remediation.outcomes import NODE
 from gxsim.cli import app
 from tests.support import builders as k8s
 from tests.support.cases.remedy_clusters import DISKS, NODES, load, store, worst_downtime_s
@@ -90,3 +91,13 @@ def test_a_failover_may_briefly_stop_another_service_of_its_application():
     with_primary = prepare_outcomes(load(*objects, k8s.service("db/primary", selector=role)))
     assert build_whole_plan(steps, with_primary).steps == steps
     assert build_whole_plan(steps, prepare_outcomes(load(*objects))).steps == ()  # nothing went down before
+
+
+def test_users_who_were_locked_out_may_cause_a_shorter_overload():
+    def list_overloaded(outcomes):
+        return {impact.name for damage in outcomes.damages(NODE) for impact in damage.overloads}
+
+    before, steps = prepare_outcomes(gxsim.load("gx")), (Step("Check health.", (Change(WITH, "dns-checks=30s"),)),)
+    plan = build_whole_plan(steps, before)
+    assert plan.steps == steps
+    assert list_overloaded(plan.outcomes) > list_overloaded(before)

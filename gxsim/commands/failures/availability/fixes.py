@@ -2,6 +2,8 @@
 
 from collections.abc import Iterator
 
+from gxsim.analysis.advice.candidate import Candidate, Finding
+from gxsim.analysis.advice.fix_sentences import describe_untried
 from gxsim.analysis.base.fix_table import Fix, Label
 from gxsim.analysis.outage.impact_classes import ImpactClassifier
 from gxsim.analysis.remediation.causes import TooFewPods, find_too_few_pods
@@ -36,8 +38,9 @@ def advise_on_part(structure: ClusterFaultTree, part: int) -> list[Fix]:
     title, cluster = structure.failures[part].title, structure.steady.settled.case.cluster
     fixes: dict[str, Fix] = {}
     for proposal in _propose_each(structure, part):
-        fix = Fix(Label.TO_DO, str(proposal) + ".", (title, proposal.name), changes=proposal.list_options(cluster))
-        fixes.setdefault(proposal.name, fix)
+        candidate = Candidate.from_proposal(proposal, cluster)
+        finding = Finding((title, proposal.name), (), [candidate])
+        fixes.setdefault(proposal.name, describe_untried(candidate, [finding], ""))
         if len(fixes) == MAX_PROPOSALS:
             break
     return list(fixes.values()) or [Fix(Label.TO_DO, f"Shorten the time that a repair of {title} takes.", (title,))]

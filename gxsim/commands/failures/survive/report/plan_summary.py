@@ -75,7 +75,7 @@ def describe_steps(whole: WholePlan) -> str:
     text = f"The whole plan has {counted(len(whole.steps), 'step')}"
     if whole.migrations:
         text += f", of which {whole.migrations} {plural(whole.migrations, 'is a migration', 'are migrations')}"
-    return f"{text}. It makes no node or zone failure worse."
+    return f"{text}. No node or zone failure is then worse overall."
 
 
 def _describe_patches(patches: Plan) -> Iterator[str]:
