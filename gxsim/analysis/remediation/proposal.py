@@ -276,6 +276,6 @@ def _join_group(first: Proposal, *others: Proposal) -> Proposal:
     kinds = [Sentence(NodeName(first.details["node"]))]
     kinds += (Sentence(f"{count_nodes(step.times)} like ", NodeName(step.like)) for step in others)
     total = first.times + sum(step.times for step in others)
-    blocker = "; ".join(filter(None, [first.blocker, f"{total} nodes in all" if total > 2 else ""]))
+    hint = f"That is {total} nodes in all" if total > 2 else ""
     details = {**first.details, "node": join_sentences(kinds[:-1], ", ") + " and " + kinds[-1]}
-    return replace(first, details=details, blocker=blocker, alternative=others[-1].alternative or first.alternative)
+    return replace(first, details=details, hint=hint, alternative=others[-1].alternative or first.alternative)

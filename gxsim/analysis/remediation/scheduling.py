@@ -87,7 +87,6 @@ WITHOUT_OWN_CAUSE = (  # their sentences do not say what blocks the pod
     Remedy.FREE_NODE,
     Remedy.UNPIN,
     Remedy.ONLY_NODE,
-    Remedy.LARGER_NODE,
     Remedy.CONTROL_PLANE_NODE,
     Remedy.SCHEDULING_RULES,
 )
@@ -114,17 +113,21 @@ def propose_for_confinement(cause: Confined, state: ClusterState, model: Model) 
     proposal = _with_blocker(_make_schedulable(stranded, state, model), blocker)
     if proposal.remedy is Remedy.VOLUME_NODE:
         return replace(proposal, remains=STAYS_ATTACHED)
-    if proposal.remedy is Remedy.LARGER_NODE and (resources := _list_excess_requests(state, workload.template)):
-        return replace(proposal, blocker=f"blocked by {listed(resources)}")
     return proposal
 
 
-def _list_excess_requests(state: ClusterState, template: PodTemplate) -> list[str]:
-    """Name the resources of which a pod of *template* requests more than any of its nodes has."""
-    nodes = [state.nodes[row] for row in find_usable_nodes(state, template)]
-    requests = sorted(template.requests.items())
-    excess = (name for name, amount in requests if all(node.allocatable.get(name, 0) < amount for node in nodes))
-    return list(map(resource_label, excess))
+def _propose_larger_node(cause: Unschedulable, state: ClusterState) -> Proposal:
+    """Return the decision on a pod that requests more than any of its nodes has, and name those resources."""
+    nodes = [state.nodes[row] for row in find_usable_nodes(state, cause.template)]
+    requests = sorted(cause.template.requests.items())
+    excess = [name for name, amount in requests if all(node.allocatable.get(name, 0) < amount for node in nodes)]
+    if not excess:  # the pods of DaemonSets take the rest
+        return Proposal(
+            Remedy.LARGER_NODE, cause.name, {"requests": "requests"}, blocker=describe_blockers(cause.fit_error)
+        )
+    return Proposal(
+        Remedy.LARGER_NODE, cause.name, {"requests": f"{listed(list(map(resource_label, excess)))} requests"}
+    )
 
 
 def _make_schedulable(cause: Unschedulable, state: ClusterState, model: Model) -> Proposal:
@@ -227,7 +230,7 @@ def _free_own_node(cause: Unschedulable, state: ClusterState, model: Model, elig
     requests = state.request_vector(cause.template, cause.template.requests)
     large_enough = [row for row in eligible if (state.allocatable[row] >= requests).all()]
     if not large_enough and Constraint.RESOURCE in constraints:
-        return Proposal(Remedy.LARGER_NODE, name)
+        return _propose_larger_node(cause, state)
     node = min(large_enough or eligible)
     details = {"node": state.nodes[node].name}
     is_full = not constraints.isdisjoint(FULL_NODE_REMEDIES)
@@ -294,7 +297,7 @@ def _propose_first_node(cause: Unschedulable, state: ClusterState, model: Model,
         return Proposal(Remedy.CONTROL_PLANE_NODE, name)
     models = find_large_enough(cause, state, workers)
     if not models:
-        return Proposal(Remedy.LARGER_NODE, name)
+        return _propose_larger_node(cause, state)
     models = find_allowed_by_pod_rules(cause, state, models)
     if not models:
         return Proposal(Remedy.POD_RULES, name)

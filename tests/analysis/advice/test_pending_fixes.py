@@ -32,4 +32,4 @@ def test_a_pod_that_exceeds_every_node_is_told_the_resource(requests, resource):
     start = SimulationStart(gxsim.load([*NODES, k8s.deployment("shop/db", **requests)]))
     cause = Confined(start.case.cluster.workloads[0], "resource requests")
     proposal = propose_fix(cause, start.state, start.case.model)
-    assert (proposal.remedy, proposal.blocker) == (Remedy.LARGER_NODE, f"blocked by {resource}")
+    assert (proposal.remedy, proposal.details["requests"]) == (Remedy.LARGER_NODE, f"{resource} requests")

@@ -187,7 +187,7 @@ def _new_unready_finding(
     states = str(old["unready"] if old else pending_before), str(count or "refused")
     finding = replace(_finding(change, key, ERROR, states, text, summary, why), problem=problem)
     if change.has_assumed_nodes and (error := _fit_error(why)) and Constraint.RESOURCE in error.constraints:
-        finding = replace(finding, fix=Proposal(Remedy.LARGER_NODE, name))
+        finding = replace(finding, fix=Proposal(Remedy.LARGER_NODE, name, {"requests": "requests"}))
     if key not in change.edits and (preemptor := change.rollout.find_preemptor([key])):
         finding = replace(finding, fix=change.unblocker.propose_for_preemption(Preempted(name, preemptor)))
     doubt = ""
