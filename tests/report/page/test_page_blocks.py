@@ -3,9 +3,13 @@
 import pytest
 
 import gxsim
+from gxsim.analysis.base.fix_table import Fix, Label
 from gxsim.commands.failures.survive.report.page import survive_files
 from gxsim.commands.report.render import render
+from gxsim.report.common.block import Block
+from gxsim.report.html import block_html
 from gxsim.report.page.page_blocks import list_blocks, list_first_steps
+from gxsim.util.sentences import kubectl_command
 from tests.support import builders as b
 from tests.support.chromium import open_page
 
@@ -36,6 +40,14 @@ def test_the_first_steps_follow_the_blocks(survival):
     answer = render(survival)
     titles = [step.title for step in list_first_steps(answer)]
     assert titles == [entry.block.title for entry in list_blocks(answer) if not entry.is_minor]
+
+
+def test_destructive_commands_are_collapsed_and_follow_their_safeguard():
+    retain, delete = kubectl_command("patch", "pv", "disk"), kubectl_command("delete", "pvc", "data")
+    fix = Fix(Label.TO_DO, "Restore it.", commands=(delete,), safeguard=(retain,), is_destructive=True)
+    visible, _, collapsed = block_html(Block(title="db: down", why="", fixes=[fix])).partition("<details>")
+    assert "kubectl" not in visible
+    assert collapsed.index(str(retain)) < collapsed.index("cannot be undone") < collapsed.index(str(delete))
 
 
 @pytest.mark.slow

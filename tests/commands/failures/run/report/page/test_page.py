@@ -112,11 +112,6 @@ const layout = {
 };
 document.body.replaceChildren(Object.assign(document.createElement("pre"), {textContent: JSON.stringify(layout)}));
 """
-COMMANDS = """
-const commands = [...document.querySelectorAll(".fix code")].map(code =>
-  [code.textContent, code.closest("details:not([open])")?.querySelector("summary").textContent]);
-document.body.replaceChildren(Object.assign(document.createElement("pre"), {textContent: JSON.stringify({commands})}));
-"""
 SIZE_PERCENT = examples(100, few=20)  # shrinks the large runs and the limit of their pages alike
 BROWSER_BARS = 130  # pixels that tabs, address bar and task bar take from the screen
 SCHEMES = {"dark": 0, "light": 1}  # Blink's enum PreferredColorScheme
@@ -187,15 +182,6 @@ def test_verdict_tiles_and_timeline_fit_the_first_screen(page_of_four: str, tmp_
     layout = in_chromium(page_of_four, FIRST_SCREEN, tmp_path, "--window-size=1366,768")
     assert 0 < layout["verdict"] < layout["tiles"] < layout["timeline"] <= 768 - BROWSER_BARS
     assert layout["open"] == 0
-
-
-@pytest.mark.slow
-def test_destructive_commands_are_collapsed_and_follow_their_safeguard(page_of_four: str, tmp_path: Path) -> None:
-    commands = in_chromium(page_of_four, COMMANDS, tmp_path)["commands"]
-    deletions = [index for index, (text, _) in enumerate(commands) if "delete pvc" in text]
-    safeguards = [index for index, (text, _) in enumerate(commands) if "Retain" in text]
-    assert max(safeguards) < min(deletions)
-    assert {commands[index][1] for index in deletions} == {"Destructive commands"}
 
 
 def test_the_map_has_failed_nodes_first(tmp_path: Path) -> None:
