@@ -142,8 +142,9 @@ class FailureTrials:
         )
         if measure is None or state.cluster.has_placeholder_nodes:
             return None
-        impacts, origins, is_indirect = [trouble], [], False
-        if isinstance(trouble, RootCause):
+        if isinstance(trouble, Impact):
+            impacts, origins, is_indirect = [trouble], [], False
+        else:
             suffered = focus_on_victim(judge, trouble)
             impacts, origins = [item.impact for item in (*suffered.own, *trouble.own)], [trouble.object]
             is_indirect = suffered.object != trouble.object
