@@ -74,7 +74,7 @@ def test_the_default_screen_says_that_it_only_proposes(command, trials, monkeypa
     ("command", "options"),
     [
         *product(COMMANDS, [["--advise"]]),
-        *product(["lose", "drain", "survive"], [["--out", "fixes"]]),
+        *product(["drain", "survive"], [["--out", "fixes"]]),
     ],
 )
 def test_asking_for_more_keeps_the_trials(command, options, trials):

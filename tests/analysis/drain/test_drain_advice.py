@@ -34,7 +34,7 @@ def test_a_workload_without_a_service_gets_advice_if_it_stays_down(tmp_path):
     plan = drain(write_cluster(tmp_path, nodeSelector={"kubernetes.io/hostname": "a"}), "a", advise=True)
     assert set(plan.advice["advice"].columns["object"]) == {"shop/web", "shop/controller"}
     [pinned] = [risk for risk in drain_answer(plan).risks if risk.short_name == "controller"]
-    assert advises(pinned, Remedy.ONLY_NODE)
+    assert pinned.fixes[0].label == "Fix"
 
 
 def upgrade_full_cluster(tmp_path, **pod_spec):

@@ -8,9 +8,8 @@ import yaml
 
 import gxsim
 from gxsim.analysis.base.verdict import Verdict
-from gxsim.commands.report.render import render
 from tests.support import builders as b
-from tests.support.answers import fix_of, screen
+from tests.support.answers import advice, screen
 from tests.support.suites import component, exception, ingress, postgres, suite
 
 pytestmark = pytest.mark.slow
@@ -63,7 +62,7 @@ def test_an_unseen_workload_is_undecided(hidden):
     result = survive([*WEB, hidden])
     assert (result.verdict, result.assessment.fails) == (Verdict.UNKNOWN, True)
     assert statuses(result) == {"cache": "undecided", "web": "met"}
-    assert f"{hidden['kind']} shop/cache" in fix_of(render(result).risks[0])
+    assert f"{hidden['kind']} shop/cache" in " ".join(advice(result, "Needs"))
 
 
 @pytest.mark.parametrize("group", ["opensearch.org", "opensearch.opster.io"])
@@ -126,7 +125,7 @@ def test_another_namespace_is_not_affected():
 @pytest.mark.parametrize("hidden", [custom("Store", replicas=1), helm_release()], ids=["resource", "release"])
 def test_the_printed_exception_settles_the_doubt(hidden, nodes):
     objects = [*nodes, *WEB, hidden]
-    entry = re.search(r"\{.*\}", fix_of(render(survive(objects)).risks[0]))[0]
+    entry = re.search(r"\{.*\}", advice(survive(objects), "Needs")[0])[0]
     result = survive(objects, exceptions=[yaml.safe_load(entry)])
     assert (result.verdict, result.assessment.fails, result.assessment.accepted_risks) == (Verdict.OK, False, 1)
     assert statuses(result)["cache"] == "accepted"
