@@ -10,6 +10,7 @@ from gxsim.cli import WITHOUT_INPUT_FOLDERS, app
 from gxsim.errors import ScenarioError
 from gxsim.model.base.notes import GapReason, NoteCode
 from tests.support import builders as k8s
+from tests.support.answers import unwrapped
 from tests.support.cases.remediation import printed
 
 GIT_CRYPT = b"\0GITCRYPT\0\xde\xad\xbe\xef\x81\x82\x83"
@@ -116,7 +117,7 @@ def test_diff_fails_only_if_the_change_touches_the_unread_file():
 @pytest.mark.slow
 def test_commands_take_the_exclusion():
     write("k8s", {"secrets.yaml": GIT_CRYPT}, k8s.snapshot(*WEB))
-    assert "--exclude k8s/secrets.yaml" in printed("place", "-f", "k8s").output
+    assert "--exclude k8s/secrets.yaml" in unwrapped(printed("place", "-f", "k8s").output)
     assert "secrets.yaml could not" not in printed("place", "-f", "k8s", "--exclude", "secrets.yaml").output
     assert printed("snapshot", "out.json", "-f", "k8s", "--exclude", "secrets.yaml").exit_code == 0
     commands = {command.name: command.callback for command in app.registered_commands}

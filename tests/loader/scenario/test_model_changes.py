@@ -13,7 +13,7 @@ from gxsim.loader.render.options import use_render_options
 from gxsim.loader.scenario.model_changes import MAX_LAYERS
 from gxsim.model.spec.model import Model
 from tests.support import builders
-from tests.support.answers import screen
+from tests.support.answers import foot_of, screen
 
 CLUSTER = [builders.node("node-1"), builders.workload("Deployment", "shop/web"), builders.service("shop/web")]
 GROWTH = [
@@ -170,7 +170,8 @@ def test_the_dropped_model_is_named_before_every_other_caveat():
     write_model("other.yaml", "other", kubelet={"start": "17s"})
     builders.write_yaml("unknown.yaml", [builders.resource("Widget", "shop/widget", api_version="example.org/v1")])
     text = screen(gxsim.place(load("site.yaml", "other.yaml", "unknown.yaml")))
-    assert "\nIgnored: Model model.yaml (other.yaml is used instead; use extends to merge them)." in text
+    ignored = "Ignored: Model model.yaml (other.yaml is used instead; use extends to merge them)."
+    assert foot_of(text)["Not checked"].startswith(ignored)
 
 
 @pytest.mark.parametrize("key", [r".example\.org/team", "[example.org/team]"])
