@@ -128,7 +128,8 @@ class _CheckFixes:
             failures = assess_failures(again.acceptance.judge, damages, findings, run.namespace)
             tables = tables_by_name(root_causes_table(failures.root_causes))
             return self._reply(findings, tables, _find_untimed(measures, tables))
-        names = {dict(measure.where)["rule"] for measure in measures if measure.table == FINDINGS.name}
+        selections = (dict(measure.where) for measure in measures if measure.table == FINDINGS.name)
+        names = {(selection["rule"], selection["object"]) for selection in selections}
         measured = self._failure_trials.measure(changed) if any(map(_is_of_cause, measures)) else {}
         if not names:
             return Reply({}, measured=measured)

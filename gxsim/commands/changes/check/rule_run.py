@@ -144,7 +144,7 @@ class RuleRun:
     """Applies the rules to *case* under *suite*, and keeps the findings on *namespace*.
 
     ``inspection`` is the cluster as given. ``scheduled`` is the same, or has assumed nodes if the input has none.
-    ``sources`` records the rules that have reported each rule ID.
+    ``sources`` records the rules that have reported each pair of a rule ID and an object.
     """
 
     def __init__(self, case: Case, suite: Suite, namespace: str, known_state: ClusterState | None = None):
@@ -154,7 +154,7 @@ class RuleRun:
         self.scheduled = self.inspection if assumed is case else Inspection(place_case(assumed), case.objects)
         self.acceptance = Acceptance(suite, self.failing.side)
         self.rules = tuple(RULES)
-        self.sources: dict[str, set[Rule]] = {}
+        self.sources: dict[tuple[str, str], set[Rule]] = {}
 
     @property
     def failing(self) -> Inspection:
@@ -167,7 +167,7 @@ class RuleRun:
         findings = _expectation_findings(scheduled, acceptance)  # first, so that the rules see the simulated downtimes
         for rule in filter(rules.__contains__, self.rules):
             for finding in rule(scheduled if rule in RESILIENCE_RULES else inspection):
-                self.sources.setdefault(finding.rule, set()).add(rule)
+                self.sources.setdefault((finding.rule, finding.object), set()).add(rule)
                 findings.append(finding)
         if inspection.has_all_nodes and len(rules) == len(self.rules):  # it reports only what no other rule does
             findings += list(quorum_domain_rules.quorum_domain_findings(inspection, acceptance.judge, findings))
