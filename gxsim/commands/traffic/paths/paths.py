@@ -175,7 +175,8 @@ def paths(
         assumed = replace(result.beginning.assumed, requests=None)
         result = replace(result, beginning=replace(result.beginning, assumed=assumed))
     result = replace(_add_process_gap(_add_cpu_gap(result)), tables=tables, local_overload=routing.overload)
-    return replace(result, tables=ChainMap({"fixes": defer_fixes(lambda: _list_all_fixes(result))}, tables))
+    fixes = {"fixes": defer_fixes(lambda: _list_all_fixes(result))}
+    return replace(result, tables=ChainMap(fixes, tables))  # type: ignore[arg-type]  # never written to
 
 
 def _list_all_fixes(result: PathsAnswer) -> list[Fix]:

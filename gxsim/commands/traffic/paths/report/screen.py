@@ -178,7 +178,7 @@ def _summarise(
 ) -> tuple[str, list[str]]:
     """Return the headline, and the remaining findings that have no block, worst first."""
     concerns = result.concerns
-    empty = [as_sentence(f"{subject}: the Service selects no pod") for subject in result.empty_services]
+    empty: list[str] = [as_sentence(f"{subject}: the Service selects no pod") for subject in result.empty_services]
     findings = [(concerns[PathConcern.EMPTY_SERVICES], text) for text in empty]
     findings += describe_open_objectives(result.objectives)
     trace_concerns = dict(describe_trace_concerns(result))
