@@ -64,7 +64,7 @@ DERIVED_CASES = {
         "shop/first",
         member_services(),
         dict.fromkeys(STATIC, "it meets every target") | {"lose": "it says that the group keeps its quorum"},
-        words=("other members of cache", "Other members take over from first"),
+        words=("other members of cache", "first stops, but other members"),
     ),
     Effect.STARTS_UNPROBED: EffectCase(
         "shop/web",

@@ -184,7 +184,7 @@ EFFECT_CASES = {
         "shop/web",
         [*app("cache", on("a")), *app("web", apart("web"), 3), model(needs=[need("web", "cache", "degrades")])],
         HAS_ROOT_CAUSE,
-        words=("degrades", "Degraded service in web"),
+        words=("degrades", "It degrades web"),
     ),
     Effect.DENIED: EffectCase("shop/web", policy_for_one_node(), words=("connection",)),
     Effect.JOB_FAILS: EffectCase("shop/import", [JOB], RUNS_ONCE),

@@ -155,4 +155,4 @@ def test_a_pod_that_no_node_takes_gets_the_fix_of_check(tmp_path):
     assert fix_of(of_run["shop/unmatched"]) == fix_of(of_check["shop/unmatched"])
     assert "nodeSelector" in fix_of(of_run["shop/unmatched"])
     assert options_of(of_run["shop/intolerant"]) == options_of(of_check["shop/intolerant"])
-    assert "tolerations" in options_of(of_run["shop/intolerant"])[0]
+    assert options_of(of_run["shop/intolerant"]) == ["taint=shop/intolerant:gpu"]
