@@ -5,7 +5,7 @@ from dataclasses import dataclass, replace
 from functools import cache
 from typing import NamedTuple
 
-from gxsim.report.common.answer import Answer
+from gxsim.report.common.answer import Answer, Essential
 from gxsim.report.common.block import Block, Foot
 from gxsim.report.common.caveats import NOTES_GRID, detail_grids, with_brief_assumptions
 from gxsim.report.common.outline import MAX_LABEL_LINES, WIDE, Outline, build_outline
@@ -163,8 +163,9 @@ def _block_lines(number: int, block: Block, screen: Screen) -> list[Line]:
 def _foot_lines(changed: Sequence[str], foot: Foot, width: int) -> list[Line]:
     """Lay out the foot. Each fact starts a line, and the next command has one to itself."""
     by_label = {"Changed": changed, **foot.by_label}
-    if foot.more:
-        by_label["More"] = [join_sentences(foot.more)]
+    if foot.more:  # mere pointers share a paragraph
+        pointers = join_sentences(sentence for sentence in foot.more if not isinstance(sentence, Essential))
+        by_label["More"] = [*(text for text in foot.more if isinstance(text, Essential)), *filter(None, [pointers])]
     if step := foot.next_step:
         by_label["Next"] = [*([step.purpose + ":"] if step.purpose else []), Sentence(step.command)]
     lines = []

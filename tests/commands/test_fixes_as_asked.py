@@ -10,7 +10,6 @@ from gxsim.analysis.remediation.propose import propose_fix
 from gxsim.analysis.remediation.remedy import Remedy
 from gxsim.analysis.remediation.unblock import FIRST_STEP
 from gxsim.analysis.runs.runner import SimulationStart
-from gxsim.commands.changes.check.report.screen import SHARED_NODES
 from gxsim.commands.report.render import render
 from tests.support import builders as k8s
 from tests.support.answers import fixes, risks
@@ -84,7 +83,7 @@ def test_survive_shows_a_spot_outage_of_production(namespace, names):
     answer = render(result)
     assert [impact.name for impact in result.spot_outages] == names
     assert any("Spot reclaim" in fact for fact in answer.foot.sentences) == bool(names)
-    assert "only Spot nodes" in fixes(answer)
+    assert "on-demand nodes" in fixes(answer)
 
 
 def spread(key):
@@ -130,7 +129,7 @@ def test_single_replicas_do_not_use_up_the_searches_of_a_rollout(monkeypatch):
 @pytest.mark.parametrize(("replicas", "is_shared"), [(4, False), (7, True)])
 def test_check_says_that_two_fixes_may_share_nodes(replicas, is_shared):
     answer = render(gxsim.check([k8s.node("a", cpu="6"), k8s.node("b"), *app(replicas, cpu="2")]))
-    assert (SHARED_NODES in answer.foot.sentences) == is_shared
+    assert ("unless an earlier fix has added them" in fixes(answer)) == is_shared
 
 
 def test_a_replica_that_would_run_out_of_memory_gets_a_node():

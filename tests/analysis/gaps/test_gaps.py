@@ -92,14 +92,14 @@ def test_unknown_names_the_object_and_what_to_supply(tmp_path):
     answer = render(gxsim.headroom(manifests(tmp_path, BROKER)))
     assert answer.verdict_line.startswith("UNKNOWN  At best: ")
     assert answer.headline.endswith("Not counted: 1 Broker.")
-    assert answer.facts[0] == "The pods of Broker data/events are not in the input."
-    assert "gxsim snapshot" in answer.fixes[0].text
+    assert answer.blocks[0].why == "The pods of Broker data/events are not in the input."
+    assert "gxsim snapshot" in answer.blocks[0].fixes[0].text
 
 
 def test_a_proven_shortage_stays_one(tmp_path):
     result = gxsim.place(manifests(tmp_path, BROKER, deployment("shop/huge", cpu="64")))
     assert result.verdict is Verdict.DEGRADED
-    assert "The pods of Broker data/events are not in the input." in render(result).caveats
+    assert "The pods of Broker data/events are not in the input." in caveats(result)
 
 
 def test_a_snapshot_has_the_pods_of_its_operators(tmp_path):

@@ -9,7 +9,7 @@ from gxsim.analysis.remediation.plan import AddedRequests
 from gxsim.analysis.remediation.remedy import Remedy
 from gxsim.analysis.remediation.second_replica import confirm_replicas, needs_confirmation
 from gxsim.errors import ScenarioError
-from gxsim.report.failures.plan import decision_fixes, plan_caveats
+from gxsim.report.failures.plan import describe_optional_replicas, plan_caveats
 from tests.support import builders as b
 
 NODES = [b.node(name) for name in "abc"]
@@ -73,7 +73,7 @@ def test_without_evidence_the_plan_shortens_the_toleration_and_offers_the_replic
     assert {target.name for target in plan.optional_replicas} == {"web", "api"}
     assert (plan.after.failing_applications, plan.added_requests.pods) == ((), 0)
     assert sum("drain" in caveat and "partition" in caveat for caveat in plan_caveats(plan)) == 1
-    assert "--confirm-replica shop/" in decision_fixes(plan)[0].text
+    assert "--confirm-replica shop/" in next(describe_optional_replicas(plan))
 
 
 @pytest.mark.slow
