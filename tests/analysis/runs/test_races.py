@@ -66,7 +66,8 @@ def test_drain_shows_the_order_that_preempts_a_service_and_its_share(bystander):
     assert (plan.verdict, plan.seed) == (Verdict.PERMANENT_OUTAGE, 1)
     (share,) = (impact.order_share for impact in plan.impacts if impact.is_down)
     assert 0 < share.affected < share.orders == MAX_RUNS
-    assert f"can take down shop/search until uncordon (in {share.affected} of 32 scheduling" in " ".join(str(plan).split())
+    text = " ".join(str(plan).split())
+    assert f"can take down shop/search until uncordon (in {share.affected} of 32 scheduling orders)" in text
 
 
 @pytest.mark.slow
