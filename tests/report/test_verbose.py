@@ -22,7 +22,8 @@ def lines_of(sizes, *, rows=3, wide=False, reserved_lines=0):
         headline="Down.",
         table=grid("main", rows),
         details=lambda: grids,
-        document=lambda: {"tables": {"main": {}, "detail0": {}}},
+        document=dict,
+        list_tables=lambda: ["main", "detail0"],
     )
     return terminal_lines(answer, Screen(verbose=True, wide=wide, reserved_lines=reserved_lines))
 
@@ -61,7 +62,7 @@ def test_the_lines_that_the_command_prints_afterwards_count_towards_the_budget()
 
 
 def test_the_notes_on_the_input_are_not_confused_with_a_table_of_that_name():
-    answer = Answer(verdict=Verdict.OK, headline="Up.", document=lambda: {"tables": {NOTES_GRID: {}, "main": {}}})
+    answer = Answer(verdict=Verdict.OK, headline="Up.", document=dict, list_tables=lambda: [NOTES_GRID, "main"])
     pointers = Pointers(answer, is_verbose=True)
     assert [pointers.has_table(grid(name, 1)) for name in ("main", NOTES_GRID)] == [True, False]
 
