@@ -93,6 +93,8 @@ class AdviceTables(Mapping[str, Table]):
         The targets to aim at. Unless the user asked about this run, only those that name its kind of failure count.
     shortens
         Whether fixes that only shorten an outage are advised even if it has no target.
+    simulates_decisions
+        Whether ``plan`` also measures the fixes that have no patch.
     fixes
         Those of the result, of which ``advice`` is a view.
     selector
@@ -112,6 +114,7 @@ class AdviceTables(Mapping[str, Table]):
     suite: Suite = field(default_factory=Suite)
     is_asked: bool = True
     shortens: bool = True
+    simulates_decisions: bool = True
     fixes: LazyFixes = field(default_factory=LazyFixes)
     namespace: str = ""
     left_out: Collection[str] = ()
@@ -220,7 +223,10 @@ class AdviceTables(Mapping[str, Table]):
     def _plan(self, base: Trial, scope: OneRun) -> Plan:
         guard = AllFailures(Outcomes(base.start, self.suite)) if self.advise else None
         budget = self._new_budget()
-        return Planner(base, scope, budget, guard=guard, shortens=self.shortens, simulates_decisions=False).plan()
+        planner = Planner(
+            base, scope, budget, guard=guard, shortens=self.shortens, simulates_decisions=self.simulates_decisions
+        )
+        return planner.plan()
 
     @property
     def patches(self) -> list[Patch]:

@@ -104,7 +104,8 @@ def _write_run(result: Result, folder: str | Path, *, page: bool, loss: LossAnsw
     advice, fixes = result.advice, list_fixes(result.fixes)
     is_thorough = isinstance(advice, AdviceTables) and advice.advise is True
     if loss is not None and isinstance(advice, AdviceTables) and advice.advise is None:
-        advice = replace(advice, advise=True)  # a patch must make no other failure worse
+        # A patch must make no other failure worse. What has no patch was measured for the table ``fixes``.
+        advice = replace(advice, advise=True, simulates_decisions=False)
     patches, plan = advised_patches(advice), advised_plan(advice)
     written = collect_fixes(result.case, patches, plan, fixes, checks_all_failures=is_thorough)
     texts |= fix_files(written, answer.risks)
