@@ -68,11 +68,10 @@ def test_no_copy_is_offered_if_all_nodes_of_a_pod_match_the_selector(label, reme
 
 
 @pytest.mark.slow
-def test_the_planner_fails_a_new_node_with_the_others():
+def test_the_advice_has_no_copy_that_would_fail_with_the_other_nodes():
     result = gxsim.lose([*MIXED, *app(2, nodeSelector={"pool": "cheap"})], selector="pool=cheap")
-    [options] = result.tables["advice"].columns["options"]
-    assert "any-node=" in options
-    assert "--with node=" not in options
+    [advice] = result.tables["advice"].rows()
+    assert (advice["options"], "on-demand node" in advice["change"]) == ("", True)
 
 
 @pytest.mark.slow
@@ -115,7 +114,8 @@ def test_the_fix_for_a_rollout_says_if_it_is_only_a_first_step(monkeypatch, bloc
     cluster = [k8s.node("a", cpu="5"), k8s.node("b"), *app(2, cpu="3")]
     quotas = [k8s.resource("ResourceQuota", "shop/cap", spec={"hard": {"pods": "2"}})] if blocker == "quota" else []
     fix = find_fix(gxsim.check([*cluster, *quotas]), blocker)
-    assert (FIRST_STEP in str(fix)) == (not searches)
+    with_capacity = fix.candidates[-1] if blocker == "strategy" else fix  # a setting before it needs no further step
+    assert (FIRST_STEP in str(with_capacity)) == (not searches)
 
 
 def test_single_replicas_do_not_use_up_the_searches_of_a_rollout(monkeypatch):
