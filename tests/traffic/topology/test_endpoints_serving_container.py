@@ -8,7 +8,7 @@ import pytest
 import gxsim
 from gxsim.analysis.scenario.traffic_problems import ProblemKind, find_problems
 from gxsim.commands.inputs.snapshot.values import pause
-from gxsim.commands.traffic.paths.report.serving_containers import serving_caveats, serving_fixes
+from gxsim.commands.traffic.paths.report.serving_containers import serving_caveats
 from gxsim.commands.traffic.paths.simulate import PathsAnswer
 from gxsim.kube.decode.pods import parse_pre_stop
 from gxsim.model.k8s.pod import PreStop
@@ -92,7 +92,10 @@ def test_a_guess_that_decides_names_its_container_or_command(
 ) -> None:
     answer = played(tmp_path, ROLLOUT, objects)
     assert failed(answer) == refused
-    remarks = [*serving_caveats(answer.traffic.plan), *serving_fixes(answer.traffic.plan)]
+    remarks = [
+        *serving_caveats(answer.traffic.plan),
+        *(fix for fix in advice(answer) if fix.startswith("Sleep before")),
+    ]
     assert words in remarks[0] if words else not remarks
 
 
