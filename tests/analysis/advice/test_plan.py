@@ -1,5 +1,7 @@
 """One plan holds all safe fixes, is simulated as a whole, and leaves nothing new for a second round."""
 
+import json
+
 import pytest
 from typer.testing import CliRunner
 
@@ -41,8 +43,9 @@ def test_after_applying_the_folder_a_second_plan_has_no_patches(write, tmp_path)
     assert names == [f"app{index}" for index in range(5)]
     assert "1 application instead of 6" in " ".join(screen.split())
     assert "Sentinel" in screen
-    screen = run("survive", "-f", path, "--apply", first / "patches", "--out", second, "-v")
-    assert "No safe patch is left; 1 decision remains" in screen
+    run("survive", "-f", path, "--apply", first / "patches", "--out", second)
+    decisions = json.loads((second / "result.json").read_text())["plan"]["decisions"]
+    assert {decision["object"] for decision in decisions} == {"default/cache"}
     assert not list(second.glob("patches/*"))
 
 
@@ -53,8 +56,9 @@ def test_a_plan_with_a_node_leaves_nothing_either(write, tmp_path):
     run("survive", "-f", path, "--out", tmp_path / "out", "--no-score")
     models = [fix.target.name for fix in plan.fixes if fix.kind == Remedy.ADD_NODE]
     nodes = [word for name in models for word in ("--add-node", f"like={name}")]
-    screen = run("survive", "-f", path, "--apply", tmp_path / "out/patches", *nodes, "--advise", "-v")
-    assert "Nothing needs a fix" in screen
+    run("survive", "-f", path, "--apply", tmp_path / "out/patches", *nodes, "--no-score", "--out", tmp_path / "second")
+    second = json.loads((tmp_path / "second/result.json").read_text())["plan"]
+    assert (second["changes"], second["decisions"], second["before"]["unsafe_nodes"]) == ([], [], [])
 
 
 def test_a_patch_that_replaces_a_list_can_be_applied(write, tmp_path):

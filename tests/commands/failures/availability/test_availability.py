@@ -111,7 +111,7 @@ def test_default_rates_are_named_beside_the_figures_that_rest_on_them(answer):
 @pytest.mark.slow
 def test_the_command_and_the_scenario_of_each_cut_set_stop_the_service(answer, file, tmp_path):
     write_availability(answer, tmp_path)
-    assert render(answer).fixes[0].text in (tmp_path / "report.html").read_text()
+    assert render(answer).blocks[0].title in (tmp_path / "report.html").read_text()
     for cut_set in answer.cut_sets.where(lambda one: one["kind"] == "product").rows():
         assert CliRunner().invoke(app, shlex.split(cut_set["command"])[1:]).exit_code == 1
         services = gxsim.simulate([file, tmp_path / cut_set["scenario"]]).tables["uptime"]
