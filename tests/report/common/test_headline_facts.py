@@ -24,4 +24,4 @@ def test_a_canary_with_a_pause_has_no_duration(is_argo):
             workload["spec"]["strategy"] = {"canary": {"steps": [{"setWeight": 20}, {"pause": {}}]}}
         return [*nodes(), workload, b.service("shop/web")]
 
-    assert ("done in" in screen(gxsim.diff(side("100m"), side("200m")))) != is_argo
+    assert ("and takes ~" in screen(gxsim.diff(side("100m"), side("200m")))) != is_argo
