@@ -303,7 +303,7 @@ def test_diff_shows_production_before_staging(tmp_path):
     answer = render(review)
     assert review.findings.columns["object"][0] == "a-staging/web"
     assert "shop/web" in answer.headline
-    assert "shop/web" in answer.risks[0].title
+    assert "shop/web" in answer.blocks[0].title
 
 
 @pytest.mark.slow
