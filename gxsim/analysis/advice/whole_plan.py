@@ -198,6 +198,7 @@ def _check_steps(checker: _Checker, steps: Sequence[Step]) -> WholePlan | Object
             supplies.nodes += result.find_nodes()
         if supplies.changes == supplied:
             break
+    assert isinstance(result, Setback)
     return result.objection
 
 
