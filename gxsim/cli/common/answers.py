@@ -23,7 +23,7 @@ from gxsim.report.common.answer import STATUS_WORDS, Answer, Essential
 from gxsim.report.common.block import Foot
 from gxsim.report.common.caveats import input_gaps, note_caveats
 from gxsim.report.common.changed import describe_ineffective_changes
-from gxsim.report.common.gaps import describe_uncounted, explain_gaps
+from gxsim.report.common.gaps import describe_uncounted, explain_gaps, leads_with_uncounted
 from gxsim.report.common.input_summary import answer_document
 from gxsim.report.common.namespace_filter import NamespaceFilter
 from gxsim.report.progress import can_preview, show_preview
@@ -88,7 +88,7 @@ def _show_report(answer: Answer, view: View, row_filter: NamespaceFilter | None,
         echo_text(line_text(verdict_lines(answer, sys.maxsize)[0], colour=use_colour()) + "\n")
         if row_filter and not answer.cluster_wide_parts:
             echo(_cluster_wide_caveat(answer, view.namespace), err=True)
-        _warn_about_input(answer, shown=answer.headline)
+        _warn_about_input(answer, shows_headline=True)
     elif view.output == Format.markdown:
         from gxsim.report.markdown import answer_markdown
 
@@ -152,12 +152,12 @@ def _cluster_wide_caveat(answer: Answer, namespace: str) -> str:
     return f"The verdict is cluster-wide; -n {namespace} only filters rows."
 
 
-def _warn_about_input(answer: Answer, shown: str = "") -> None:
-    """Say on standard error what the input lacks, where the output has no place for it and has not *shown* it."""
+def _warn_about_input(answer: Answer, *, shows_headline: bool = False) -> None:
+    """Say on standard error what the input lacks, where the output has no place for it."""
     if answer.beginning is not None:
         gaps = [*describe_ineffective_changes(answer.changes), *input_gaps(answer.beginning, answer.about)]
         uncounted = describe_uncounted(answer.beginning.gaps)
-        if uncounted and uncounted not in shown:
+        if uncounted and not (shows_headline and leads_with_uncounted(answer.verdict, answer.beginning.gaps)):
             gaps.insert(0, uncounted)
         for caveat in dict.fromkeys((*gaps, *note_caveats(answer.beginning.notes))):
             echo(caveat, err=True)

@@ -3,8 +3,9 @@
 Only a ``NodeName`` is shortened. Commands and options keep full names, which kubectl and manifests need.
 """
 
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from dataclasses import replace
+from functools import partial
 
 from gxsim.analysis.base.fix_table import Fix
 from gxsim.kube.state import ClusterState
@@ -56,13 +57,17 @@ def find_short_names(state: ClusterState) -> dict[str, str]:
     return shorten_node_names((node.name for node in state.nodes), reserved=workloads)
 
 
-def _build_shortener(state: ClusterState) -> Shorten:
-    short_names = find_short_names(state)
+def apply_short_names(text: str, short_names: Mapping[str, str]) -> str:
+    """Replace each node in *text* by its entry in *short_names*."""
 
     def shorten(part: Part) -> Part:
         return NodeName(short_names.get(part.name, part.name)) if isinstance(part, NodeName) else part
 
-    return lambda text: map_parts(text, shorten) if isinstance(text, Sentence) else text
+    return map_parts(text, shorten) if isinstance(text, Sentence) else text
+
+
+def _build_shortener(state: ClusterState) -> Shorten:
+    return partial(apply_short_names, short_names=find_short_names(state))
 
 
 def _shorten_block(block: Block, shorten: Shorten) -> Block:

@@ -1,14 +1,13 @@
 """Render the Jinja templates of the pages. Text is escaped unless it comes from ``gxsim.report.html``."""
 
 import json
-import re
 from collections.abc import Callable, Mapping
 from dataclasses import replace
 from functools import cache
 from typing import Any, NamedTuple
 
 from jinja2 import Environment, PackageLoader, StrictUndefined
-from markupsafe import Markup, escape
+from markupsafe import Markup
 
 from gxsim.loader.files.file_names import portable_text
 from gxsim.report import html
@@ -74,7 +73,6 @@ def _environment() -> Environment:
         fix=_trusted(html.fix_html),
         code=_trusted(html.code),
         json=lambda value: json.dumps(value, separators=(",", ":")),
-        backticks=_format_backticks,
     )
     return environment
 
@@ -82,7 +80,3 @@ def _environment() -> Environment:
 def _trusted(fragment: Callable[..., str]) -> Callable[..., Markup]:
     """Wrap a function that escapes its own text, so that Jinja does not escape it again."""
     return lambda *arguments: Markup(fragment(*arguments))
-
-
-def _format_backticks(text: str) -> Markup:
-    return Markup(re.sub(r"`([^`]+)`", r"<code>\1</code>", str(escape(text))))

@@ -64,6 +64,7 @@ from gxsim.simulation.dependencies.graph import GROUP
 from gxsim.simulation.engine.components import ETCD
 from gxsim.util.gc_tuning import collector_paused
 from gxsim.util.rng import Streams
+from gxsim.util.sentences import join_sentences
 from gxsim.util.shell_command import format_variables
 from gxsim.util.units import human_duration, listed
 
@@ -463,7 +464,9 @@ class _SolvedSubjects:
         for cut_set in solution.cut_sets.worst(self.max_cut_sets):
             yield {
                 **self._subject_cells(key),
-                "parts": PART_SEPARATOR.join(self.structure.failures[part].title for part in cut_set.parts),
+                "parts": join_sentences(
+                    (self.structure.failures[part].title for part in cut_set.parts), PART_SEPARATOR
+                ),
                 "order": len(cut_set.parts),
                 "down_minutes": cut_set.unavailability * YEAR_MINUTES,
                 "share_percent": 100 * cut_set.unavailability / solution.unavailability,

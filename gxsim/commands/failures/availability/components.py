@@ -23,6 +23,7 @@ from gxsim.model.spec.fault import Fault, FaultSelector
 from gxsim.model.spec.model import Model
 from gxsim.model.spec.storage import Backup
 from gxsim.simulation.engine.control_plane_recovery import resolve_partitions
+from gxsim.util.sentences import NodeName, Sentence
 
 
 class NodeLocalData(NamedTuple):
@@ -107,7 +108,7 @@ def list_part_failures(
     def failure(kind: str, name: str, title: str, fault: Fault, pod: int | None = None) -> PartFailure:
         part = RepairablePart(name, kind, rates[kind].mtbf_s, rates[kind].repair_s)
         duration_s = round(max(min(part.mean_repair_s, longest_s), min(part.repair_s[1], timers.settled_s), 1.0))
-        timed = replace(fault, name=title, at_s=steady.at_s, duration_s=float(duration_s))
+        timed = replace(fault, name=str(title), at_s=steady.at_s, duration_s=float(duration_s))
         return PartFailure(
             part=part, title=title, fault=timed, duration_s=duration_s, starts_s=timers.starts_s, pod=pod
         )
@@ -138,11 +139,11 @@ def _describe_nodes_and_disks(state: ClusterState, pods: Sequence[int]) -> Itera
     """
     names = _running_node_names(state, range(len(state.nodes)))
     for name in names:
-        yield NODE, name, f"node {name}", _node_stop_fault([name])
+        yield NODE, name, Sentence("node ", NodeName(name)), _node_stop_fault([name])
     with_data = {data.node for data in find_node_local_data(state, pods)}.union(*disk_nodes_by_pvc(state).values())
     for name in _running_node_names(state, sorted(with_data)):
         erased = replace(_node_stop_fault([name]), action="node-reinstall", parameters={"rejoinsEtcd": True})
-        yield DISK, name, f"disk of {name}", erased
+        yield DISK, name, Sentence("disk of ", NodeName(name)), erased
 
 
 def _describe_zones(state: ClusterState, model: Model) -> Iterator[PartDescription]:

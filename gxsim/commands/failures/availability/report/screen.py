@@ -1,6 +1,5 @@
 """Report of ``gxsim availability``."""
 
-import re
 import shlex
 from bisect import bisect
 from collections import Counter, defaultdict
@@ -27,9 +26,11 @@ from gxsim.commands.failures.availability.tables import (
     RECOVERIES,
 )
 from gxsim.model.base.notes import ABOUT_NODE_FAILURE, ABOUT_OUTAGES
+from gxsim.model.k8s.node_names import shorten_node_names
 from gxsim.report.common.answer import Answer, Essential
 from gxsim.report.common.block import Block, Foot, NextStep
 from gxsim.report.common.document import tables_document
+from gxsim.report.common.short_node_names import apply_short_names
 from gxsim.report.text.formatting import approximate_duration, approximate_range, listed, percent, plural
 from gxsim.report.text.grid import Cell, Grid, Heading, Tone, headings, row
 from gxsim.report.text.short_names import list_whole_names
@@ -46,7 +47,6 @@ BANDS = (99.0, 99.7, 99.9, 99.99, 99.999)  # subjects between two of these perce
 TONES: Mapping[int, Tone] = {0: "bad", 1: "bad", 2: "bad", 3: "warn"}  # by band
 BACKGROUND_GROUP = ("background, so not counted", len(BANDS))  # as its cause and band
 REDUNDANT = "simultaneous failures"  # the cause for all subjects in the best band that survive any single failure
-NODE_DOMAIN = re.compile(r"\b((?:node|disk of) [a-z0-9-]+)\.[a-z][a-z0-9.-]*")
 NOUNS = {SUBJECT_KINDS[ENTRY]: "entry point", SUBJECT_KINDS[PATH]: "request path"}
 RECOVERY = {NOT_BY_ITSELF: "manually", AFTER_REPAIR: "after repair", BEFORE_REPAIR: "before repair"}
 RATE_ORIGINS = {"default": "default", "chosen": "assumed", "stated": "configured"}
@@ -183,7 +183,7 @@ def _count_subjects(keys: Collection[str]) -> str:
 def _subjects_table(result: Availability) -> Grid:
     """Tabulate the availability of Services and paths, worst first. Similar ones with one main cause share a row."""
     subjects = [subject for subject in result.availability.rows() if subject["kind"] != PRODUCT]
-    main_causes = {_name(cut_set): _short_cause(cut_set) for cut_set in _top_of_each(result.cut_sets.rows(), 1)}
+    main_causes = {_name(cut_set): _short_cause(result, cut_set) for cut_set in _top_of_each(result.cut_sets.rows(), 1)}
     single_causes = {_name(cut_set) for cut_set in result.cut_sets.rows() if cut_set["order"] == 1}
     groups = defaultdict[tuple[str, int], list[Row]](list)
     for subject in subjects:
@@ -223,17 +223,17 @@ def _main_namespace(names: Sequence[str]) -> str:
     return next((namespace for namespace, count in counts.items() if 2 * count > len(names)), "")
 
 
-def _short_component(title: str) -> str:
+def _short_component(result: Availability, title: str) -> str:
     """Drop the DNS domain from a node's name."""
-    return NODE_DOMAIN.sub(r"\1", title)
+    return apply_short_names(title, shorten_node_names(node.name for node in result.case.cluster.nodes))
 
 
-def _short_cause(cut_set: Row) -> str:
+def _short_cause(result: Availability, cut_set: Row) -> str:
     """Name the components of *cut_set*, whose joint failure causes an outage.
 
     Several components that exceed ``CAUSE_WIDTH`` are counted instead, as in "3 simultaneous failures".
     """
-    cause = _short_component(cut_set["parts"])
+    cause = _short_component(result, cut_set["parts"])
     if cut_set["order"] > 1 and len(cause) > CAUSE_WIDTH:
         return f"{cut_set['order']} simultaneous failures"
     return cause
@@ -257,7 +257,7 @@ def _blocks(result: Availability) -> Iterator[Block]:
         )
     worst = next(result.fix_first.rows(), None)
     if worst and (for_worst := select_fixes(fixes, [worst["part"]])):
-        part = _short_component(worst["part"])
+        part = _short_component(result, worst["part"])
         yield Block(
             title=f"{part[0].upper()}{part[1:]}: causes {format_downtime(worst['gain_minutes'])} of downtime a year",
             why=_explain_part(result, worst),
@@ -266,7 +266,7 @@ def _blocks(result: Availability) -> Iterator[Block]:
     if cut_set := result.control_plane_cut_set:
         yield Block(
             title=f"Control plane: down {format_downtime(cut_set['down_minutes'])} a year",
-            why=f"etcd loses its quorum if {_short_cause(cut_set)} fails.",
+            why=f"etcd loses its quorum if {_short_cause(result, cut_set)} fails.",
             fixes=select_fixes(fixes, [CONTROL_PLANE]),
         )
 
@@ -285,7 +285,7 @@ def _explain_part(result: Availability, fix: Row) -> str:
 
 def _list_checks(result: Availability) -> Iterator[str]:
     cut_sets = _overall_rows(result.cut_sets.rows())[:MAX_CAUSES]
-    if causes := [f"{_short_component(cut_set['parts'])} ({_share(cut_set)})" for cut_set in cut_sets]:
+    if causes := [f"{_short_component(result, cut_set['parts'])} ({_share(cut_set)})" for cut_set in cut_sets]:
         yield f"The overall downtime comes mostly from failures of {listed(causes)}."
 
 

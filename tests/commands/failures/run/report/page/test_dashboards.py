@@ -70,7 +70,7 @@ def test_a_pod_with_a_new_address_keeps_its_line_and_two_ports_of_a_pod_do_not_s
 
 @pytest.mark.slow
 def test_a_panel_without_series_is_named_with_what_it_needs(five: Result) -> None:
-    assert "<code>dataPlane: [traffic]</code>" in render(five)
+    assert "dataPlane: [traffic]" in render(five)
 
 
 @pytest.mark.slow
