@@ -48,8 +48,10 @@ if TYPE_CHECKING:
     from gxsim.commands.capacity.size.size import size
     from gxsim.commands.changes.advise.advise import Improvements, advise
     from gxsim.commands.changes.check.check import CheckResult, check
-    from gxsim.commands.changes.diff.diff import DiffResult, diff
-    from gxsim.commands.changes.whatif.whatif import WhatIf, whatif
+    from gxsim.commands.changes.diff.diff import diff
+    from gxsim.commands.changes.diff.result import DiffResult
+    from gxsim.commands.changes.whatif.result import WhatIf
+    from gxsim.commands.changes.whatif.whatif import whatif
     from gxsim.commands.failures.alerts.alerts import alerts
     from gxsim.commands.failures.alerts.result import Alerting
     from gxsim.commands.failures.alerts.rule_tests import RuleTests, rule_tests
@@ -196,7 +198,7 @@ _MODULES = {
     "Cluster": "notebook.cluster",
     "CommandResult": "analysis.base.result",
     "Comparison": "commands.studies.validate.backtest.compare",
-    "DiffResult": "commands.changes.diff.diff",
+    "DiffResult": "commands.changes.diff.result",
     "DrainPlan": "analysis.drain.drain_plan",
     "Effect": "analysis.outage.effects",
     "Explained": "commands.capacity.explain.explain",
@@ -232,7 +234,7 @@ _MODULES = {
     "Table": "model.base.table",
     "UpgradePlan": "analysis.drain.upgrade_plan",
     "Verdict": "analysis.base.verdict",
-    "WhatIf": "commands.changes.whatif.whatif",
+    "WhatIf": "commands.changes.whatif.result",
     "advise": "commands.changes.advise.advise",
     "alerts": "commands.failures.alerts.alerts",
     "allocation": "analysis.placement.allocation",

@@ -35,7 +35,7 @@ if TYPE_CHECKING:
 
     from gxsim.analysis.base.result import Size
     from gxsim.analysis.targets.suite import SuiteInput
-    from gxsim.commands.changes.diff.diff import DiffResult
+    from gxsim.commands.changes.diff.result import DiffResult
     from gxsim.notebook.explorer import Explorer
 
 

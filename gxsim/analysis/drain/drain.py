@@ -183,8 +183,17 @@ def drain(
         plan = replace(plan, ranges=build_ranges_table(by_seed))
     elif len(plan.pods) and plan.beginning:
         plan = replace(plan, beginning=replace(plan.beginning, one_run=SingleRun(plan.seed, "drain")))
-    options = {"selector": selector, "timeout_s": timeout_s, "with_range": with_range, "namespace": namespace}
-    return with_drain_fixes(plan, partial(drain, nodes=nodes, advise=False, suite=suite, **options), fixed.pod_order)
+    drain_again = partial(
+        drain,
+        nodes=nodes,
+        selector=selector,
+        timeout_s=timeout_s,
+        with_range=with_range,
+        advise=False,
+        namespace=namespace,
+        suite=suite,
+    )
+    return with_drain_fixes(plan, drain_again, fixed.pod_order)
 
 
 def _collect_metrics(plan: DrainPlan) -> dict[MetricKey, float | None]:

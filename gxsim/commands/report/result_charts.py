@@ -14,7 +14,7 @@ from gxsim.commands.capacity.headroom.report.bars import draw_headroom
 from gxsim.commands.capacity.headroom.result import Headroom
 from gxsim.commands.capacity.replay.report.plot import draw_replay
 from gxsim.commands.capacity.size.report.size_plot import draw_sizing
-from gxsim.commands.changes.whatif.whatif import WhatIf
+from gxsim.commands.changes.whatif.result import WhatIf
 from gxsim.commands.failures.drain.report.bars import draw_drains
 from gxsim.commands.failures.lose.report.endpoints_over_time import course_of_loss, course_of_run, draw_course
 from gxsim.commands.failures.lose.result import LossAnswer

@@ -4,7 +4,6 @@ from collections import Counter
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import replace
 from math import inf
-from typing import TYPE_CHECKING
 
 from gxsim.analysis.advice.candidate import Candidate
 from gxsim.analysis.advice.candidate import Finding as TrialFinding
@@ -28,6 +27,7 @@ from gxsim.commands.changes.diff.finding_order import (
     order_findings,
 )
 from gxsim.commands.changes.diff.old_values import propose_old_values
+from gxsim.commands.changes.diff.result import DiffResult
 from gxsim.commands.changes.review.findings import ERROR, INFO, Finding, align_quota_fixes
 from gxsim.commands.changes.review.fixes import (
     as_plain_candidate,
@@ -40,9 +40,6 @@ from gxsim.commands.changes.review.fixes import (
 )
 from gxsim.util.units import counted
 
-if TYPE_CHECKING:
-    from gxsim.commands.changes.diff.diff import DiffResult
-
 # Each trial repeats the whole review, so there are fewer of them than of the rollouts that other commands get.
 ROLLOUTS_UP_TO_PODS = {60: 7, 150: 3, inf: 2}
 
@@ -50,7 +47,7 @@ ROLLOUTS_UP_TO_PODS = {60: 7, 150: 3, inf: 2}
 class ChangeFixes:
     """Finds the fixes for *review*. With *prefers_old_values*, to undo an edit comes before buying nodes for it."""
 
-    def __init__(self, review: "DiffResult", *, prefers_old_values: bool):
+    def __init__(self, review: DiffResult, *, prefers_old_values: bool):
         assert review.acceptance is not None
         self._review, self._prefers_old_values = review, prefers_old_values
         self._classifier = review.acceptance.judge.classifier
@@ -138,7 +135,7 @@ class ChangeFixes:
                 yield describe_untried(Candidate(str(proposal)), [TrialFinding((ANY_RESTART,), (), ())])
 
 
-def fix_diff(review: "DiffResult", repeat: Callable[[Sequence[Change]], "DiffResult"]) -> list[Fix]:
+def fix_diff(review: DiffResult, repeat: Callable[[Sequence[Change]], DiffResult]) -> list[Fix]:
     """Return the fixes for *review*. *repeat* compares both sides again, with further changes to the new one."""
     assert review.acceptance is not None
     classifier = review.acceptance.judge.classifier

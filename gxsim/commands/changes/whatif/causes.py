@@ -1,7 +1,7 @@
 """Find the causes and the victims of the outages that a change brings about."""
 
 from dataclasses import replace
-from typing import TYPE_CHECKING, NamedTuple
+from typing import NamedTuple
 
 from gxsim.analysis.advice.adviser import Adviser
 from gxsim.analysis.drain.blockers import Obstacle
@@ -27,6 +27,7 @@ from gxsim.analysis.targets.root_causes import (
 from gxsim.analysis.targets.severe_harm import SevereHarm, classify_severe_harm
 from gxsim.commands.changes.review.finding_stakes import DRAIN_RULE, find_subject
 from gxsim.commands.changes.review.findings import ERROR, NO_ENDPOINT, NOT_READY, Finding
+from gxsim.commands.changes.whatif.result import WhatIf
 from gxsim.kube.state import pod_workload_key
 from gxsim.model.base.object_ref import ObjectRef
 from gxsim.model.base.table import Table
@@ -36,9 +37,6 @@ from gxsim.simulation.dependencies.propagation import FAILS, MAY_FAIL, propagate
 from gxsim.simulation.raft.control_plane_roles import control_plane_roles
 from gxsim.simulation.reasons import Reason, ReasonCode
 from gxsim.simulation.results.pod_reasons import volume_blocker
-
-if TYPE_CHECKING:
-    from gxsim.commands.changes.whatif.whatif import WhatIf
 
 POOL_SUBJECT, ORDER_SUBJECT = "node pools", "other orders"  # of the fixes that belong to no finding
 GROWTH = (Remedy.CONTROL_PLANE, Remedy.ZONAL_CONTROL_PLANE)
@@ -55,7 +53,7 @@ class LostVolumeCause(NamedTuple):
 class ChangeCauses:
     """Traces the findings of *result* to what the change does, in the cluster ``before`` and ``after`` it."""
 
-    def __init__(self, result: "WhatIf"):
+    def __init__(self, result: WhatIf):
         assert result.review.acceptance is not None
         self._result, self.after = result, result.review.acceptance.judge
         # What is down after the change has no pods there, and so neither Services nor clients that show its reach.
@@ -162,7 +160,7 @@ def is_eviction(finding: Finding) -> bool:
     return finding.is_symptom and finding.failure is Disruption.DRAIN and not lacks_dependency(finding)
 
 
-def explain_lost_volume(result: "WhatIf", workload: ObjectRef) -> LostVolumeCause | None:
+def explain_lost_volume(result: WhatIf, workload: ObjectRef) -> LostVolumeCause | None:
     """Explain a pod of *workload* whose local volume is on a node that *result* removes. Return None for none."""
     state = result.before.state
     removed = [row for name, row in state.node_index.items() if name not in result.after.state.node_index]

@@ -5,7 +5,6 @@ from collections.abc import Callable, Hashable, Iterator, Sequence
 from dataclasses import replace
 from functools import partial
 from itertools import chain
-from typing import TYPE_CHECKING
 
 from gxsim.analysis.advice.adviser import Adviser, propose_for_races
 from gxsim.analysis.advice.candidate import Candidate
@@ -27,14 +26,12 @@ from gxsim.commands.changes.diff.fixes import ChangeFixes, with_nodes_first
 from gxsim.commands.changes.review.findings import NO_ENDPOINT, Finding
 from gxsim.commands.changes.review.fixes import find_new_harm, tabulate_measures, with_places
 from gxsim.commands.changes.whatif.causes import ORDER_SUBJECT, POOL_SUBJECT, ChangeCauses, name_obstacle
+from gxsim.commands.changes.whatif.result import WhatIf
 
-if TYPE_CHECKING:
-    from gxsim.commands.changes.whatif.whatif import WhatIf
-
-Compare = Callable[[Revision, Revision, Suite], "WhatIf"]
+Compare = Callable[[Revision, Revision, Suite], WhatIf]
 
 
-def fix_whatif(result: "WhatIf", compare: Compare) -> list[Fix]:
+def fix_whatif(result: WhatIf, compare: Compare) -> list[Fix]:
     """Return the fixes for the findings, node pools and races of *result*, which *compare* has made."""
     review, causes = result.review, ChangeCauses(result)
     adviser, proposals = Adviser(causes.after), dict[str, Proposal]()
@@ -74,14 +71,14 @@ def _share_candidates(findings: Sequence[Finding], adviser: Adviser) -> dict[str
     return shared
 
 
-def _estimate_rollout_work(result: "WhatIf") -> int:
+def _estimate_rollout_work(result: WhatIf) -> int:
     """Estimate the work of making the changes of *result* in as many orders of pods as it has needed."""
     pods = sum(result.difference.moves.columns["pods"])
     orders = max(1, sum(len(runs.outcomes) for runs in result.order_runs))
     return orders * (estimate_work(result.before.state) + WORK_PER_DISPLACED_POD * pods)
 
 
-def _prepare_obstacle(result: "WhatIf", finding: Finding, impact: Impact, proposal: Proposal) -> TrialFinding:
+def _prepare_obstacle(result: WhatIf, finding: Finding, impact: Impact, proposal: Proposal) -> TrialFinding:
     """Return one of the obstacles that *finding* stands for. A fix may rename its pod, so the cause is a surer key."""
     assert impact.obstacle is not None
     node, pod, cause = impact.obstacle.node, impact.obstacle.pod, str(impact.obstacle.cause)
@@ -94,30 +91,30 @@ def _prepare_obstacle(result: "WhatIf", finding: Finding, impact: Impact, propos
     return TrialFinding(subjects, (Measure(DRAIN_OBSTACLES.name, "", where),), candidates, lambda *_: gain)
 
 
-def _repeat_changes(result: "WhatIf") -> Callable[[Sequence[Change]], Revision]:
+def _repeat_changes(result: WhatIf) -> Callable[[Sequence[Change]], Revision]:
     """Return a function that makes the changes of *result* and those of a fix, as one command line would."""
     first, last = result.revisions
     given = dict.fromkeys(change for revision in last.since(first) or () for change in revision.edit.changes)
     return lambda changes: first.apply_changes([*(result.given_changes or given), *changes], result.variables)
 
 
-def _ask(result: "WhatIf", compare: Compare, changed: ChangedCluster) -> Reply:
+def _ask(result: WhatIf, compare: Compare, changed: ChangedCluster) -> Reply:
     again = compare(result.revisions[0], changed.revision, result.suite)
     return replace(_reply(again), harm=find_new_harm(result.review.all_findings, again.review.all_findings))
 
 
-def _reply(result: "WhatIf") -> Reply:
+def _reply(result: WhatIf) -> Reply:
     others = tables_by_name(result.difference.drain_obstacles, result.root_causes)
     return Reply(tabulate_measures(result.review.all_findings) | others, result.verdict)
 
 
-def _advise_on_pools(result: "WhatIf") -> Iterator[Fix]:
+def _advise_on_pools(result: WhatIf) -> Iterator[Fix]:
     if result.difference.newly_pending:
         for fix in advise_on_pool_refusals(result.difference.pool_refusals):
             yield replace(fix, subjects=(POOL_SUBJECT, *fix.subjects))
 
 
-def _advise_on_races(result: "WhatIf") -> Iterator[Fix]:
+def _advise_on_races(result: WhatIf) -> Iterator[Fix]:
     """Yield advice for the Services that go down only in other orders of pods, unless a finding has them."""
     reported = {finding.object for finding in result.review.all_findings if finding.rule == NO_ENDPOINT}
     races = result.races.where(lambda race: race["outcome"] != Outcome.GOES_DOWN or race["object"] not in reported)

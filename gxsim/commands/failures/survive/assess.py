@@ -483,7 +483,7 @@ def _explain_down_services(
             yield name, f"it depends on {min(lacking)}, which is down" if lacking else "a dependency is down"
         elif waiting := workloads & pending.keys():
             error = pending[min(waiting)]
-            yield name, ", ".join(filter(None, ["its pods are Pending", error and describe_blockers(error)]))
+            yield name, ", ".join(filter(None, ["its pods are Pending", describe_blockers(error) if error else ""]))
         elif workloads & rejected:
             yield name, "admission rejects its pods"
         elif name in services and (ports := find_unresolved_target_ports(state, services[name])):

@@ -6,7 +6,8 @@ from typing import Any
 import pytest
 
 from gxsim.commands.changes.check.check import check
-from gxsim.commands.changes.diff.diff import DiffResult, diff
+from gxsim.commands.changes.diff.diff import diff
+from gxsim.commands.changes.diff.result import DiffResult
 from tests.support.cases.downtime import cluster, files
 from tests.support.small_runs import Object
 

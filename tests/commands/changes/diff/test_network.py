@@ -10,7 +10,7 @@ from typer.testing import CliRunner
 
 import gxsim
 from gxsim import cli
-from gxsim.commands.changes.diff.diff import DiffResult
+from gxsim.commands.changes.diff.result import DiffResult
 from gxsim.commands.changes.diff.rules import denied_connections
 from gxsim.loader.scenario.kinds import bundled_folder
 from tests.support.builders import Object

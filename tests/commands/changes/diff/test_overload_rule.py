@@ -6,7 +6,7 @@ import pytest
 
 import gxsim
 from gxsim.analysis.base.verdict import Verdict
-from gxsim.commands.changes.diff.diff import DiffResult
+from gxsim.commands.changes.diff.result import DiffResult
 from tests.support.builders import deployment, hpa, node, write_text, write_yaml
 from tests.support.cases.load import NODES, cpu_hpa, limited, load_cluster, web
 

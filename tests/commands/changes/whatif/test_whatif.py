@@ -16,7 +16,8 @@ from gxsim.analysis.comparison.placement_diff import compare_placements
 from gxsim.analysis.edits.keep_placement import roll_out_change
 from gxsim.analysis.placement.place import Placed, place
 from gxsim.analysis.state.initial_state import build_initial_state
-from gxsim.commands.changes.whatif.whatif import WhatIf, whatif
+from gxsim.commands.changes.whatif.result import WhatIf
+from gxsim.commands.changes.whatif.whatif import whatif
 from gxsim.errors import ScenarioError
 from gxsim.kube.state import PENDING
 from gxsim.loader.apply.manifests import build_cluster

@@ -12,7 +12,8 @@ from gxsim.analysis.placement.place import place
 from gxsim.analysis.scenario.simulate import simulate
 from gxsim.commands.capacity.explain.explain import explain
 from gxsim.commands.changes.diff.diff import diff
-from gxsim.commands.changes.whatif.whatif import WhatIf, whatif
+from gxsim.commands.changes.whatif.result import WhatIf
+from gxsim.commands.changes.whatif.whatif import whatif
 from tests.support.paths import TESTS
 
 NODE = """

@@ -7,9 +7,9 @@ from typing import NamedTuple
 
 from gxsim.analysis.base.fix_table import Fix, list_fixes, select_fixes
 from gxsim.analysis.targets.mechanisms import MechanismFinder
-from gxsim.commands.changes.diff.diff import DiffResult
 from gxsim.commands.changes.diff.finding_order import FAILURE_RULES, PRICE_RULES, order_by_cause, order_findings
 from gxsim.commands.changes.diff.report.changes_table import describe_downtime, name_field
+from gxsim.commands.changes.diff.result import DiffResult
 from gxsim.commands.changes.diff.rules.unready_pods import STALLS
 from gxsim.commands.changes.review.base.object_changes import ChangeType, ObjectChange
 from gxsim.commands.changes.review.finding_stakes import DRAIN_RULE

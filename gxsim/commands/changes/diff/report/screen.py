@@ -10,7 +10,6 @@ from typing import Any
 from gxsim.analysis.base.fix_table import Fix, list_fixes, select_fixes
 from gxsim.analysis.base.verdict import Verdict
 from gxsim.analysis.inputs.input_summary import InputSummary
-from gxsim.commands.changes.diff.diff import DiffResult
 from gxsim.commands.changes.diff.finding_order import ANY_RESTART, find_lead, is_outage
 from gxsim.commands.changes.diff.report.cause_blocks import CauseBlock, list_cause_blocks
 from gxsim.commands.changes.diff.report.changes_table import (
@@ -20,6 +19,7 @@ from gxsim.commands.changes.diff.report.changes_table import (
 )
 from gxsim.commands.changes.diff.report.comment import format_acceptance, format_comment
 from gxsim.commands.changes.diff.report.unchanged import NO_EFFECT
+from gxsim.commands.changes.diff.result import DiffResult
 from gxsim.commands.changes.diff.rules.connection_table import CLOSES, OPENS
 from gxsim.commands.changes.diff.rules.removal import RECREATED
 from gxsim.commands.changes.review.base.object_changes import ChangeType

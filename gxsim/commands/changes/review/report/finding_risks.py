@@ -97,6 +97,6 @@ def _explain(finding: Finding, harm: str) -> str:
         return f"{describe_preemption(finding.preemptor)} {finding.explanation}".strip()
     if finding.explanation:
         return finding.explanation
-    sentences = [as_sentence(finding.message, [name_in(finding.object)])] if finding.message != harm else []
-    sentences += describe_reason(finding.why), CONSEQUENCES.get(finding.rule, "")
+    message = as_sentence(finding.message, [name_in(finding.object)]) if finding.message != harm else ""
+    sentences = message, describe_reason(finding.why), CONSEQUENCES.get(finding.rule, "")
     return " ".join(filter(None, sentences)) or f"{CATALOGUE[finding.rule].description}."

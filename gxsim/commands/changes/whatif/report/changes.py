@@ -6,7 +6,8 @@ from typing import Any
 
 from gxsim.analysis.comparison.placement_diff import Difference
 from gxsim.analysis.edits.rollouts import UNREADY_ROLLOUTS
-from gxsim.commands.changes.whatif.whatif import EMPTYING, FIGURES_BY_CHANGE, STEPS, WhatIf
+from gxsim.commands.changes.whatif.emptying import EMPTYING
+from gxsim.commands.changes.whatif.result import FIGURES_BY_CHANGE, STEPS, WhatIf
 from gxsim.model.spec.placement_metrics import FIGURE_KEYS, HIGHER, LOWER, METRICS
 from gxsim.report.capacity.placement import change_tone
 from gxsim.report.common.answer import Essential

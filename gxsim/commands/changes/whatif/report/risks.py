@@ -16,9 +16,9 @@ from gxsim.analysis.targets.mechanisms import Mechanism, MechanismFinder, find_p
 from gxsim.analysis.targets.risk_records import list_keys
 from gxsim.analysis.targets.severe_harm import SevereHarm, classify_severe_harm
 from gxsim.analysis.targets.stakes import Urgency, weigh_impact
-from gxsim.commands.changes.diff.diff import DiffResult
 from gxsim.commands.changes.diff.finding_order import FAILURE_RULES
 from gxsim.commands.changes.diff.report.cause_blocks import with_block_texts
+from gxsim.commands.changes.diff.result import DiffResult
 from gxsim.commands.changes.review.finding_stakes import find_subject
 from gxsim.commands.changes.review.findings import ERROR, NOT_READY, WARNING, Downtime, Finding
 from gxsim.commands.changes.review.report.finding_risks import finding_risk
@@ -32,7 +32,7 @@ from gxsim.commands.changes.whatif.causes import (
     lacks_dependency,
     name_obstacle,
 )
-from gxsim.commands.changes.whatif.whatif import WhatIf
+from gxsim.commands.changes.whatif.result import WhatIf
 from gxsim.model.base.object_ref import ObjectRef
 from gxsim.model.spec.suite import Disruption
 from gxsim.report.common.risk import Risk

@@ -12,8 +12,8 @@ from gxsim.analysis.comparison.placement_diff import Difference
 from gxsim.analysis.outage.user_harms import has_modelled_outage
 from gxsim.analysis.runs.races import Outcome, race_objects, races_in_namespace
 from gxsim.analysis.targets.stakes import Urgency
-from gxsim.commands.changes.diff.diff import DiffResult
 from gxsim.commands.changes.diff.report.cause_blocks import list_cause_blocks
+from gxsim.commands.changes.diff.result import DiffResult
 from gxsim.commands.changes.review.findings import ERROR, FINDINGS, NOT_READY, WARNING
 from gxsim.commands.changes.review.report.findings import (
     LEVELS,
@@ -38,8 +38,8 @@ from gxsim.commands.changes.whatif.report.changes import (
     unready_grid,
 )
 from gxsim.commands.changes.whatif.report.risks import ChangeRisk, ChangeRisks, is_harm, loses_data
+from gxsim.commands.changes.whatif.result import WhatIf
 from gxsim.commands.changes.whatif.user_outages import find_change_harms
-from gxsim.commands.changes.whatif.whatif import WhatIf
 from gxsim.model.base.notes import UNKNOWN
 from gxsim.model.base.table import Table
 from gxsim.model.k8s.names import name_in
