@@ -134,3 +134,22 @@ def test_a_drain_that_strands_a_zonal_volume_needs_a_node_and_no_migration(tmp_p
 @pytest.mark.slow
 def test_a_pending_pod_needs_no_repair(tmp_path):
     assert "Repair" not in read_advice(ask("whatif --remove-node a", PLANTS["CPU"].objects, tmp_path))
+
+
+def read_why(screen):
+    return " ".join(" ".join(re.findall(r"^( +)Why: (.*(?:\n\1 +\S.*)*)", screen, re.MULTILINE)[0]).split())
+
+
+@pytest.mark.slow
+def test_survive_names_the_resource_that_leaves_pods_pending_without_an_outage(tmp_path):
+    objects = [*nodes(), *app("cart", "aaabbc", cpu="2500m"), *app("mail", "abc")]
+    why = read_why(ask("survive", objects, tmp_path))
+    assert "shop/cart is blocked by CPU" in why
+    assert "mail" not in why
+
+
+@pytest.mark.slow
+def test_check_names_the_rule_that_leaves_no_node_for_the_surge_pod(tmp_path):
+    why = read_why(ask("check", [*nodes(), *kept_apart("cart")], tmp_path))
+    assert "anti-affinity" in why
+    assert "CPU" not in why

@@ -104,7 +104,7 @@ def _stuck_rollouts(inspection: Inspection) -> Iterator[Finding]:
                 WARNING,
                 text,
                 problem=effect,
-                explanation="With maxUnavailable 0, a new pod must start before an old one stops. No node fits it.",
+                explanation=surges.explain_stall(key),
                 summary=f"{owner.key}: {effect}",
                 path=("spec", "strategy"),
                 root_cause=root_cause,

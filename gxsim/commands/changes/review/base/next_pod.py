@@ -7,6 +7,7 @@ from functools import cached_property
 import numpy as np
 from numpy.typing import NDArray
 
+from gxsim.analysis.placement.blocker_labels import describe_blockers
 from gxsim.analysis.placement.rollout_bounds import find_rollout_bounds
 from gxsim.analysis.remediation.causes import Unschedulable
 from gxsim.analysis.remediation.proposal import Proposal
@@ -244,6 +245,13 @@ class SurgeCheck:
         if framework.preempt(pod, decision) is not None:
             return False
         return not can_get_new_node(framework.state, pod, framework.profile)
+
+    def explain_stall(self, key: Key) -> str:
+        """Say why the rollout of *key* cannot begin, for which ``is_stuck`` found no node."""
+        error = self._errors[key]
+        blockers = describe_blockers(error) if error else ""
+        obstacle = f"No node fits it ({blockers})." if blockers else "No node fits it."
+        return f"With maxUnavailable 0, a new pod must start before an old one stops. {obstacle}"
 
     def propose_fix(self, key: Key) -> Proposal:
         """Return the steps after which the surge pod of *key* starts, for which ``is_stuck`` found no node."""

@@ -183,7 +183,7 @@ def _answer(
     answer = Answer(
         verdict=plan.verdict,
         risks=attach_fixes(risks.open, fixes),
-        blocks=list(build_event_blocks(fixes, races)),
+        blocks=list(build_event_blocks(fixes, impacts, races)),
         foot=Foot(
             checked=[*_describe_other_namespaces(plan), *risks.list_facts(), *checked],
             assumed=[*load_caveats(impacts, harms, plan.beginning), *_list_assumed(plan)],

@@ -105,7 +105,7 @@ def lose_answer(
         verdict=result.verdict,
         headline=headline,
         risks=attach_fixes(risks.open, fixes),
-        blocks=[*build_event_blocks(fixes, result.races), *_build_data_blocks(result, fixes)],
+        blocks=[*build_event_blocks(fixes, result.impacts, result.races), *_build_data_blocks(result, fixes)],
         foot=Foot(
             checked=[
                 *_describe_quorums(result, quorums),

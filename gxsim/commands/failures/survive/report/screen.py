@@ -162,7 +162,9 @@ def survive_answer(
 
 def _build_other_blocks(result: Survival, fixes: Sequence[Fix]) -> Iterator[Block]:
     """Yield the blocks that belong to no single risk: on Pending pods, Spot pools and luck."""
-    yield from build_pending_block(fixes, "after a failure")
+    damages = [damage for damage in result.damages if damage.kind == ONE_NODE and damage.pods_short]
+    impacts = (impact for damage in damages or result.damages for impact in damage.impacts)
+    yield from build_pending_block(fixes, impacts, "after a failure")
     reclaimed = (impact for damage in result.single_points(SPOT_POOLS) for impact in damage.felt)
     names = list(dict.fromkeys(impact.name for impact in result.spot_outages or reclaimed))
     why = "The provider can reclaim all Spot nodes of a pool at once."
