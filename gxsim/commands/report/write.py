@@ -92,11 +92,12 @@ def _write_run(result: Result, folder: str | Path, *, page: bool, loss: LossAnsw
         result = replace(result, tables=ChainMap(impacts, result.tables))  # type: ignore[arg-type]  # only read
     answer = render_answer(result, with_fixes=False)
     content = answer.json_document()
+    tables = table_files(result.tables, answer)
     if loss is not None:  # the same answer as in the terminal and on the page
         answer = render_answer(loss, with_fixes=False)
         content |= {"verdict": str(answer.verdict), "headline": answer.headline}
         content["answer"] = list_statements(answer)
-    texts = {DOCUMENT: document.format_json(content) + "\n", **table_files(result.tables)}
+    texts = {DOCUMENT: document.format_json(content) + "\n", **tables}
     if page:
         from gxsim.commands.failures.run.report.page.html import render
 

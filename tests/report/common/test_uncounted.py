@@ -1,17 +1,21 @@
 """The count of what an answer leaves out, and its place on the screen."""
 
+import csv
 from dataclasses import replace
 
 import pytest
 
 import gxsim
+from gxsim.analysis.base.fix_table import Label
 from gxsim.analysis.base.verdict import Verdict
+from gxsim.commands.report.render import render
 from gxsim.model.base.notes import FILE, Gap, GapReason
 from gxsim.model.base.object_ref import ObjectRef
 from gxsim.report.common.answer import Answer
 from gxsim.report.common.block import Foot
 from gxsim.report.common.gaps import describe_uncounted, explain_gaps
 from gxsim.report.common.outline import build_outline
+from gxsim.report.page.files import table_files
 from tests.support import builders as b
 
 
@@ -61,3 +65,16 @@ def test_a_full_screen_keeps_the_count():
     )
     assert outline.omitted.not_checked
     assert "Not counted: 1 Deployment." in outline.foot.not_checked
+
+
+@pytest.mark.parametrize(("pdbs", "needs"), [([], 1), ([b.pdb("shop/web", maxUnavailable=1)], 0)])
+def test_what_a_gap_needs_is_a_row_of_fixes_in_every_output(pdbs, needs):
+    web = [*b.running(b.deployment("shop/web"), "ab"), b.service("shop/web")]
+    reply = gxsim.cluster(b.snapshot(b.node("a", cpu="8"), b.node("b", cpu="4"), *web, *pdbs)).drain("a")
+    answer = render(reply.answer)
+    shown = [fix.text for block in answer.blocks for fix in block.fixes if fix.label is Label.NEEDS]
+    in_json = answer.json_document()["tables"]["fixes"]["columns"]["text"]
+    in_csv = csv.DictReader(table_files(reply.answer.tables, answer)["tables/fixes.csv"].splitlines())
+    assert len(shown) == needs
+    assert reply.fixes.query("label == 'Needs'").text.tolist() == shown
+    assert reply.fixes.text.tolist() == in_json == [row["text"] for row in in_csv]
