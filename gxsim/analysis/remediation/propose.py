@@ -458,7 +458,8 @@ def _find_confinement(state: ClusterState, workload: Workload, *, is_zonal: bool
 
 def _decision(state: ClusterState, name: str, workload: Workload | None, *objections: Objection) -> Proposal:
     grounds = find_grounds(state, workload, objections)
-    details = {"action": choose_action(grounds), "grounds": describe_grounds(grounds), "why": grounds.no_fix}
+    details = {"action": choose_action(grounds), "grounds": describe_grounds(grounds)}
+    details |= {"why": grounds.no_fix, "known": grounds.remedy}
     remedy = Remedy.NO_KNOWN_FIX if grounds.no_fix else Remedy.DECISION
     return Proposal(remedy, name, details, objections=grounds.objections)
 
