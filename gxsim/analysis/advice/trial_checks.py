@@ -70,12 +70,9 @@ class ClusterBefore:
     def applications(self) -> Applications:
         return Applications(self.sweep.classifier)
 
-    @cached_property
+    @property
     def down_now(self) -> set[str]:
-        """The keys of the Services and workloads that are down without any failure."""
-        if not self._question.case.cluster.nodes:
-            return set()
-        return {outage.name for outage in self.sweep.observed_baseline.outages if outage.is_permanent}
+        return self.sweep.down_now if self._question.case.cluster.nodes else set()
 
     @cached_property
     def required_quotas(self) -> RequiredQuotas:

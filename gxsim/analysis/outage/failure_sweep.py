@@ -282,6 +282,11 @@ class FailureSweep:
         return ObservedRun(self.start, self.baseline, self.begin_s)
 
     @cached_property
+    def down_now(self) -> set[str]:
+        """The keys of the Services and workloads that are down without any failure."""
+        return {outage.name for outage in self.observed_baseline.outages if outage.is_permanent}
+
+    @cached_property
     def baseline(self) -> Health:
         """The run without a failure."""
         if self.start.case.cluster.has_placeholder_nodes:

@@ -194,6 +194,8 @@ def list_harm(before: Outcomes, after: Outcomes, fixed: Collection[str] = ()) ->
         lets_users_in = _find_lockout_s(new) < was_locked_out_s / 2
         for regression in find_regressions(old, new):
             impact = regression.after
+            if impact.is_down and impact.name in before.sweep.down_now:
+                continue  # what a change repairs can then fail, and is still better off
             if lets_users_in and impact.is_overload and (impact.downtime_s or 0.0) < was_locked_out_s / 2:
                 continue  # the requests of the users who were locked out for longer now arrive
             is_harmful = impact.effect.kind.verdict.is_error and impact.counts_as is not Meaning.LOST_REDUNDANCY

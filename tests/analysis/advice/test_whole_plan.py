@@ -101,3 +101,9 @@ def test_users_who_were_locked_out_may_cause_a_shorter_overload():
     plan = build_whole_plan(steps, before)
     assert plan.steps == steps
     assert list_overloaded(plan.outcomes) > list_overloaded(before)
+
+
+def test_a_workload_that_a_step_starts_may_then_go_down_with_its_node():
+    steps = (Step("Shrink it.", (Change("set", "shop/deploy/web:spec.template.spec.containers[0].resources={}"),)),)
+    before = prepare_outcomes(gxsim.load([*NODES, k8s.deployment("shop/web", 1, cpu="999")]))
+    assert build_whole_plan(steps, before).steps == steps
