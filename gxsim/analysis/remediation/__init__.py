@@ -16,6 +16,7 @@ This package decides:
   It tries ``spread_settings`` first, and takes its nodes from the package ``buying``, with ``mix_trials``.
   ``replica_trials`` gives it the pods that do not exist yet.
 - Does a workload get a second replica or a spread constraint? ``list_redundancy_fixes`` in ``redundancy``.
+- Which of several PDBs stays with a pod, and what becomes of the others? ``overlapping_pdbs``.
 - Is there evidence that a workload can run twice? ``needs_confirmation`` in ``second_replica``.
 - Is a known remedy safe here, and does this version have its keys? ``preconditions`` and ``installed_versions``.
 - Which remedy ends a root cause? ``RemedyChooser`` in ``chooser``. All remedies are members of ``remedy.Remedy``.

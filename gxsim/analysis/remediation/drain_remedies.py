@@ -12,6 +12,7 @@ from gxsim.analysis.outage.roles import role_candidates, role_keys
 from gxsim.analysis.placement.increments import ReplicaIncrement
 from gxsim.analysis.placement.resource_measures import REQUESTS, RequestRewriter
 from gxsim.analysis.remediation.changes import PDB, allow_one_eviction, format_changes, list_edits, scale_to, set_field
+from gxsim.analysis.remediation.overlapping_pdbs import choose_pdb_to_keep, propose_single_pdb
 from gxsim.analysis.remediation.patches import ONE_AT_A_TIME, hpa_patches
 from gxsim.analysis.remediation.proposal import Proposal
 from gxsim.analysis.remediation.propose import propose_for_pinned_pdb, propose_narrower_pdb
@@ -28,7 +29,7 @@ from gxsim.kube.controllers.disruption.pdb import compute_pdb_status, pdbs_for_l
 from gxsim.kube.controllers.operators.copy_eviction import plan_copy_eviction
 from gxsim.kube.controllers.operators.migration import can_migrate
 from gxsim.kube.scheduler import Framework, SchedulerProfile
-from gxsim.kube.state import NO_OWNER, PENDING, ClusterState, Owner, pod_top_owner
+from gxsim.kube.state import NO_OWNER, PENDING, ClusterState, Owner, pod_top_owner, pod_workload_key
 from gxsim.kube.state.operators import group_pods, is_operator_running, returns_with_node
 from gxsim.kube.state.roles import current_leader
 from gxsim.loader.case import Case
@@ -63,22 +64,12 @@ def _choose_remedy(state: ClusterState, pod: int, drained_nodes: Sequence[int], 
     if len(pdbs) == 1:
         return _unblock_pdb(state, pod, pdbs[0], drained_nodes, case)
     if not pdbs or group:
-        return Proposal.from_text("keep only one of the PDBs that cover it")
+        return Proposal.from_text("change the selectors of its PDBs, so that only one covers it")
     kept = choose_pdb_to_keep(state, pdbs)
-    only = Proposal.from_text(f"keep only PDB {kept.name} of those that cover it")
+    only = propose_single_pdb(state, pdbs, kept, pod_workload_key(state, pod))
     if compute_pdb_status(state, kept).disruptions_allowed:
         return only
     return only.followed_by(_unblock_pdb(state, pod, kept, drained_nodes, case))
-
-
-def choose_pdb_to_keep(state: ClusterState, pdbs: Sequence[PodDisruptionBudget]) -> PodDisruptionBudget:
-    """Choose among overlapping *pdbs*: one that an operator owns, or else the strictest that lets a pod go."""
-
-    def rank(pdb: PodDisruptionBudget) -> tuple[bool, bool, int, str]:
-        allowed = compute_pdb_status(state, pdb).disruptions_allowed
-        return not check_edit(pdb), not allowed, allowed, pdb.name
-
-    return min(pdbs, key=rank)
 
 
 def _unblock_pdb(

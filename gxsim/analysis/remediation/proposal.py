@@ -30,7 +30,14 @@ if TYPE_CHECKING:
     from gxsim.analysis.remediation.known_remedies import KnownRemedy
 
 MAX_CANDIDATES = 3
-HIDDEN_CAUSES = (Remedy.RELIEVE_NODE, Remedy.STARTUP_TAINT, Remedy.REPAIR_NODE, Remedy.GIVE_UP_VOLUME)
+HIDDEN_CAUSES = (
+    Remedy.RELIEVE_NODE,
+    Remedy.STARTUP_TAINT,
+    Remedy.REPAIR_NODE,
+    Remedy.GIVE_UP_VOLUME,
+    Remedy.HOST_PORT,
+    Remedy.CREATE_CLASS,
+)
 
 
 @dataclass(frozen=True, slots=True)

@@ -167,6 +167,7 @@ class Remedy(Enum):
     CONFIGURATION = (
         "Make sure that the keys which {name} reads exist in {objects}. Run {command} to see what the kubelet lacks"
     )
+    PROBE_PORT = "Give the probes of {name} the number of their port, or declare a containerPort with that name"
     OOM_LIMIT = "Raise the memory limit of container {container} in {name} above {limit}, or find the leak"
     OOM_REQUEST = "Give container {container} in {name} a memory request that covers its usage, or find the leak"
     NODE_PLUGIN = "Run the node plugin of the CSI driver {driver} on {node}"
@@ -240,14 +241,18 @@ class Remedy(Enum):
         "no StorageClass can provision a volume",
     )
     CREATE_CLASS = (
-        "Create the missing StorageClass {wanted}, or recreate the empty PVC {pvc} with another class",
-        "the PVC names a class that does not exist",
+        "Create the missing StorageClass {wanted}, or recreate the empty PVC {pvc} with {other}",
+        "its PVC names the StorageClass {wanted}, which does not exist",
     )
     STATIC_VOLUME = (
         "Create a PV for PVC {pvc}, or recreate it without its empty storageClassName",
         "an empty storageClassName rules out the default StorageClass",
     )
     VOLUME = "Provide the missing volume of {name}", "{why}"
+    HOST_PORT = (
+        "Move {name} or {holder} to another port, or run only one of them on each node",
+        "host port {port} is taken by {holder}",
+    )
     UNSEEN_OBSTACLE = "Run {command} to read why no node takes {name}", "the input does not show the obstacle"
     SCHEDULING_RULES = "Relax the affinity or topology spread of {name}", "no node meets its scheduling constraints"
     POD_RULES = "Relax the pod affinity or topology spread of {name}", "it would also keep the pod off a new node"
@@ -309,6 +314,9 @@ class Remedy(Enum):
     SLOWER_ROLLOUT = "Roll out {name} in smaller steps", "too many pods stop at once to carry the load"
     PLAN_DOWNTIME = "Plan downtime for each rollout of {name}", "{grounds}"
     NARROW_PDB = "Limit the selector of PDB {pdb} to the pods of {name}, so that it leaves out those of {others}"
+    DELETE_PDB = "Delete PDB {pdb}, and keep only PDB {kept} for {name}"
+    SEPARATE_PDB = "Change the selector of PDB {pdb} so that it leaves out {name}, but still protects {others}"
+    LABEL_FOR_PDB = "Add {label} to the selector of PDB {pdb}, so that it protects {others} and leaves out {name}"
     SHARED_PDB = "Limit the selector of PDB {pdb} to {name}", "its pods are Ready, but the PDB also counts other pods"
     EVICTION_WITH_DOWNTIME = "Plan downtime for {name}, and delete its pod when PDB {pdb} blocks the drain", "{grounds}"
 

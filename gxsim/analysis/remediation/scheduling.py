@@ -5,6 +5,7 @@ The step follows from the nodes that the pod may use, because the scheduler's me
 
 from collections.abc import Iterable, Sequence
 from dataclasses import replace
+from itertools import product
 
 from gxsim.analysis.buying.copy_market import choose_node_to_copy
 from gxsim.analysis.placement.blocker_labels import describe_blockers, resource_label
@@ -28,9 +29,11 @@ from gxsim.analysis.remediation.safety import (
 )
 from gxsim.analysis.remediation.unbound_claims import propose_for_unbound_claim
 from gxsim.analysis.remediation.usable_nodes import find_usable_nodes, lacks_on_demand_node, list_untolerated_keys
+from gxsim.analysis.runs.reschedule import pods_on_nodes
 from gxsim.kube.controllers.admission.node_name import allowed_nodes
+from gxsim.kube.scheduler.plugins.node_ports import ports_conflict
 from gxsim.kube.scheduler.plugins.taint_toleration import first_untolerated
-from gxsim.kube.state import ClusterState, pod_workload_kind
+from gxsim.kube.state import ClusterState, pod_workload_key, pod_workload_kind
 from gxsim.kube.state.ownership import pods_by_top_owner
 from gxsim.kube.state.volume_nodes import (
     describe_volume_topology,
@@ -159,6 +162,8 @@ def _make_schedulable(cause: Unschedulable, state: ClusterState, model: Model) -
         return Proposal(Remedy.REACH_VOLUME, name)
     if relief := _repair_node(cause, state, eligible):
         return relief
+    if conflict := _find_port_conflict(cause, state, eligible, is_bound=is_bound):
+        return conflict
     if Constraint.DEVICES in error.constraints and not is_bound:
         return Proposal(Remedy.DEVICES, name)
     if is_bound:
@@ -192,6 +197,23 @@ def _repair_node(cause: Unschedulable, state: ClusterState, eligible: set[int]) 
             details = {"node": node, "taint": taint.key, "agent": STARTUP_TAINTS[taint.key]}
             return Proposal(Remedy.STARTUP_TAINT, cause.name, details, subject=ObjectRef("Node", "", node))
     return None
+
+
+def _find_port_conflict(
+    cause: Unschedulable, state: ClusterState, eligible: set[int], *, is_bound: bool
+) -> Proposal | None:
+    """Name the workload that holds a host port of the pod on its *eligible* nodes, if a new node would not help."""
+    if Constraint.HOST_PORT not in cause.fit_error.constraints:
+        return None
+    held: dict[int, dict[str, str]] = {}
+    for pod in pods_on_nodes(state, eligible):
+        holder, is_daemon = pod_workload_key(state, pod), pod_workload_kind(state, pod) == "DaemonSet"
+        if holder == cause.name or not (is_bound or is_daemon):  # only a DaemonSet follows it to a new node
+            continue
+        for wanted, taken in product(cause.template.host_ports, state.template_of(pod).host_ports):
+            if ports_conflict(wanted, taken):
+                held.setdefault(int(state.pod_node[pod]), {"holder": holder, "port": str(wanted.port)})
+    return Proposal(Remedy.HOST_PORT, cause.name, held[min(held)]) if held.keys() == eligible else None
 
 
 def _give_up_volume(cause: Unschedulable, state: ClusterState, volume: Volume, host: str) -> Proposal:

@@ -27,7 +27,9 @@ def _propose(cluster: Cluster, claim: Claim, name: str) -> Proposal | None:
     details = {"pvc": claim.key, "wanted": claim.storage_class or "", "classes": listed(names, MAX_CLASSES, "or")}
     if claim.storage_class:
         is_missing = all(known.name != claim.storage_class for known in cluster.storage_classes)
-        return Proposal(Remedy.CREATE_CLASS, name, details) if is_missing else None
+        details["other"] = f"storageClassName {details['classes']}" if names else "another class"
+        subject = ObjectRef("StorageClass", "", claim.storage_class)
+        return Proposal(Remedy.CREATE_CLASS, name, details, subject=subject) if is_missing else None
     if claim.storage_class == "":
         return Proposal(Remedy.STATIC_VOLUME, name, details)
     if not names:

@@ -38,6 +38,11 @@ def find_broken_liveness_probes(spec: Object) -> list[str]:
     ]
 
 
+def lacks_probe_port(spec: Object) -> bool:
+    """Return True if ``why_never_ready`` blames a probe that names an undeclared port."""
+    return bool(why_never_ready(spec)) and not waiting_reason(spec)
+
+
 def _probes_without_port(container: Object, *kinds: str) -> Iterator[str]:
     """Describe each probe of *kinds* that names an undeclared port (ResolveContainerPort in pkg/probe/util.go)."""
     names = {port.get("name") for port in container.get("ports") or ()}

@@ -438,7 +438,8 @@ def _restore_running(state: ClusterState, row: int, pod: Pod) -> None:
     elif pod.ready:
         state.mark_pod_ready(row, to_simulation_time_s(state, pod.ready_since_unix_s))
     elif state.node_ready[state.pod_node[row]] == READY:
-        state.details.pod_stuck[row] = _unready_s(state, row, pod) > _readiness_deadline_s(state, row)
+        is_overdue = _unready_s(state, row, pod) > _readiness_deadline_s(state, row)
+        state.details.pod_stuck[row] = is_overdue or bool(pod.template.why_never_ready)
         state.pod_answering[row] = False
 
 

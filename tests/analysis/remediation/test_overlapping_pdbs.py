@@ -1,8 +1,13 @@
 """The advice on a pod that several PDBs cover."""
 
 import gxsim
-from gxsim.analysis.remediation.drain_remedies import choose_pdb_to_keep, pdb_remedy
+from gxsim.analysis.base.fix_table import Label, list_fixes
+from gxsim.analysis.edits.revisions import apply_changes
+from gxsim.analysis.remediation.drain_remedies import pdb_remedy
+from gxsim.analysis.remediation.overlapping_pdbs import choose_pdb_to_keep
+from gxsim.analysis.remediation.remedy import Remedy
 from gxsim.analysis.runs.runner import SimulationStart
+from gxsim.kube.controllers.disruption.pdb import pdbs_for_labels
 from tests.support import builders as k8s
 
 OPERATOR = {"apiVersion": "example.com/v1", "kind": "Shop", "name": "shop", "uid": "1", "controller": True}
@@ -19,9 +24,33 @@ def build_start(loose_owner=None):
 
 def test_a_drain_keeps_the_strictest_pdb_that_lets_a_pod_go():
     start = build_start()
-    assert str(pdb_remedy(start.state, 0, [0], start.case)) == "Keep only PDB strict of those that cover it"
+    proposal = pdb_remedy(start.state, 0, [0], start.case)
+    assert (proposal.remedy, proposal.details) == (Remedy.DELETE_PDB, {"pdb": "loose", "kept": "strict"})
 
 
 def test_the_pdb_of_an_operator_is_kept():
     state = build_start(OPERATOR).state
     assert choose_pdb_to_keep(state, state.cluster.disruption_budgets).name == "loose"
+
+
+def load_team(*others):
+    """Load ``web`` with its own PDB, and a stricter PDB over it and the *others* of its team."""
+    workloads = [k8s.deployment(f"shop/{name}", 3, labels={"app": name, "team": "shop"}) for name in ("web", *others)]
+    pdbs = [k8s.pdb("shop/web", maxUnavailable=2), k8s.pdb("shop/all", {"team": "shop"}, maxUnavailable=1)]
+    return gxsim.load([k8s.node("a", cpu="8"), k8s.node("b"), *workloads, *pdbs])
+
+
+def test_a_pdb_that_also_protects_another_workload_is_narrowed_to_that():
+    case = load_team("cart")
+    [fix] = list_fixes(gxsim.check(case).fixes)
+    assert fix.label is Label.FIX
+    state = SimulationStart(apply_changes(case, fix.changes)).state
+    for app, expected in (("web", ["web"]), ("cart", ["all"])):
+        assert [pdb.name for pdb in pdbs_for_labels(state, "shop", {"app": app, "team": "shop"})] == expected
+
+
+def test_a_pdb_is_not_narrowed_by_a_label_that_some_of_its_other_workloads_lack():
+    start = SimulationStart(load_team("cart", "search"))
+    pod = next(pod for pod, name in enumerate(start.state.pod_names) if name.startswith("web"))
+    proposal = pdb_remedy(start.state, pod, [0], start.case)
+    assert (proposal.remedy, proposal.details["pdb"], proposal.edits) == (Remedy.SEPARATE_PDB, "all", ())

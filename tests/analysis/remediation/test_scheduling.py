@@ -161,3 +161,19 @@ def test_a_setting_that_starts_a_pending_replica_needs_no_node_beside_it():
         "fixes"
     ]
     assert fixes.columns["options"][0] == "--set node/big:status.allocatable.pods=20"
+
+
+def with_host_port(build, key, port):
+    return build(key, containers=[k8s.container(ports=[{"containerPort": port, "hostPort": port}])])
+
+
+@pytest.mark.parametrize(("holder", "adds_node"), [(k8s.daemon_set, False), (k8s.deployment, True)])
+def test_a_new_node_does_not_free_the_host_port_of_a_daemon_set(holder, adds_node):
+    holders = k8s.running(with_host_port(holder, "edge/proxy", 443), ["small", "big"])
+    bystanders = k8s.running(with_host_port(k8s.daemon_set, "edge/agent", 9100), ["small", "big"])
+    proposal = propose(SMALL, big(), *bystanders, *holders, *pending(with_host_port(k8s.deployment, "shop/web", 443)))
+    assert bool(proposal.new_nodes) is adds_node
+    assert adds_node or (proposal.remedy, proposal.details) == (
+        Remedy.HOST_PORT,
+        {"holder": "edge/proxy", "port": "443"},
+    )

@@ -1,5 +1,7 @@
 """The fixes of ``gxsim check`` hold when the changed cluster is checked again."""
 
+import json
+
 import pytest
 
 import gxsim
@@ -55,3 +57,50 @@ def test_the_root_causes_include_what_is_down_already(cpu, harms):
     objects = [b.node("a", cpu="4"), b.node("b", cpu="2"), b.deployment("shop/web", 1, cpu=cpu), b.service("shop/web")]
     causes = gxsim.check(objects).root_causes
     assert [(cause["object"], cause["harm"]) for cause in causes.rows()] == [("shop/web", harm) for harm in harms]
+
+
+def as_pending(pod):
+    spec = {field: value for field, value in pod["spec"].items() if field != "nodeName"}
+    return pod | {"spec": spec, "status": {"phase": "Pending"}}
+
+
+def list_error_fixes(*objects):
+    checked = gxsim.check(b.snapshot(*NODES, *objects))
+    return [fix for fix in list_fixes(checked.fixes) if any(key.startswith("not-ready") for key in fix.subjects)]
+
+
+@pytest.mark.parametrize(("replicas", "is_surge"), [(3, True), (4, False)])
+def test_a_pending_surge_pod_gets_a_strategy_and_a_missing_replica_a_node(replicas, is_surge):
+    strategy = {"rollingUpdate": {"maxSurge": 1, "maxUnavailable": 0}}
+    web = b.deployment("shop/web", replicas, pod_spec={"affinity": b.anti_affinity("web")}, strategy=strategy)
+    owner, old, *pods, last = b.running(web, "abcc")
+    objects = [owner, old, *pods, as_pending(last)]
+    if is_surge:
+        owner["spec"]["template"]["spec"]["containers"][0]["image"] = "a:2"
+        _, new, surge_pod = json.loads(json.dumps(b.running(owner, "a")).replace("5d9c", "7e1f"))
+        new["spec"]["replicas"] = 1
+        objects = [owner, old, *pods, new, as_pending(surge_pod)]
+    [fix] = list_error_fixes(*objects)
+    assert fix.label is Label.FIX
+    assert ("maxUnavailable=1" in str(fix.changes), "node=" in str(fix.changes)) == (is_surge, not is_surge)
+    assert any(key.startswith("strategy") for key in fix.subjects) is is_surge
+
+
+def test_probes_on_an_undeclared_port_keep_even_new_pods_unready_and_have_one_fix():
+    probe = {"httpGet": {"port": "http"}}
+    web = b.deployment("shop/web", containers=[b.container(readinessProbe=probe, livenessProbe=probe)])
+    *owners, pod = b.running(web, "a")
+    now = pod["metadata"]["creationTimestamp"]
+    pod["status"]["conditions"] = [{"type": "Ready", "status": "False", "lastTransitionTime": now}]
+    pod["status"]["containerStatuses"] = [{"name": "main", "state": {"running": {"startedAt": now}}}]
+    [fix] = list_error_fixes(*owners, pod)
+    assert "containerPort" in fix.text
+    assert any(key.startswith("probe") for key in fix.subjects)
+
+
+def test_a_missing_storage_class_is_reported_once_and_names_those_that_exist():
+    claim = b.live(b.pvc("shop/data", storageClassName="default"))
+    volumes = [{"name": "data", "persistentVolumeClaim": {"claimName": "data"}}]
+    *owners, pod = b.running(b.deployment("shop/web", pod_spec={"volumes": volumes}), "a")
+    [fix] = list_error_fixes(b.storage_class("block"), claim, *owners, as_pending(pod))
+    assert "storageClassName block" in fix.text

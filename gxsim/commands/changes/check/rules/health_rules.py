@@ -19,7 +19,7 @@ from gxsim.analysis.remediation.causes import Unschedulable
 from gxsim.analysis.remediation.effect_remedies import propose_scale_up
 from gxsim.analysis.remediation.proposal import Proposal
 from gxsim.analysis.remediation.remedy import Remedy
-from gxsim.analysis.remediation.rollout_settings import propose_for_multi_attach
+from gxsim.analysis.remediation.rollout_settings import offer_strategy, propose_for_multi_attach
 from gxsim.analysis.remediation.unready_pods import propose_for_unready, propose_reading_events
 from gxsim.analysis.runs.reschedule import belongs_to_node, pending_reason
 from gxsim.analysis.state.service_status import ServiceStatus
@@ -27,6 +27,7 @@ from gxsim.analysis.state.unready_pods import explain_unready
 from gxsim.commands.changes.check.rules.single_point_rules import describe_impact, name_hosts
 from gxsim.commands.changes.review.base.assumed_cluster import UNLESS_NODE_LOCAL, is_multi_attach_assumed
 from gxsim.commands.changes.review.base.inspection import Inspection
+from gxsim.commands.changes.review.base.next_pod import SurgeCheck
 from gxsim.commands.changes.review.findings import (
     ERROR,
     NO_ENDPOINT,
@@ -46,7 +47,9 @@ from gxsim.kube.state.columns import NOT_CREATED
 from gxsim.loader.apply.settling import is_lingering
 from gxsim.loader.source_locations import ObjectField
 from gxsim.model.base.object_ref import ObjectRef
+from gxsim.model.k8s.cluster import Workload
 from gxsim.model.k8s.denial import POD_SECURITY, QUOTA_UNSPECIFIED
+from gxsim.model.k8s.never_ready import lacks_probe_port
 from gxsim.model.k8s.node_pool import RefusalCause
 from gxsim.model.k8s.pod import BACK_OFF, CONFIG_ERROR, PULL_ERRORS, STARTING, Pod, PodTemplate
 from gxsim.simulation.bootstrap.snapshot import is_crash_looping
@@ -61,6 +64,7 @@ from gxsim.util.units import counted, human_duration
 
 NODE_NOT_READY, NO_QUORUM = "node-not-ready", "no-quorum"
 OOM_CODES = (ReasonCode.KILLED_AT_LIMIT, ReasonCode.KILLED_WITHOUT_LIMIT)
+WAITS_FOR_SURGE = "Its rollout is stalled, because a new pod must start before an old one stops."
 RELEASE_STUCK_POD = "Check the finalizers of the Terminating pod, and whether its kubelet can unmount its volumes"
 
 
@@ -296,7 +300,13 @@ def _template_problems(inspection: Inspection) -> Iterator[tuple[Key, _Problem]]
     examined = {workload_key(inspection.state, pod) for pod in inspection.restarts.running}
     for key, owner in inspection.active_workloads.items():
         if key not in examined and (why := _why_template_fails(inspection, owner.workload.template)):
-            yield key, _Problem(status="cannot start", why=why)
+            yield key, _Problem(status="cannot start", why=why, fix=_propose_for_template(key, owner.workload.template))
+
+
+def _propose_for_template(key: Key, template: PodTemplate) -> Proposal | str:
+    """Return the fix for a mistake in the *template* of the workload *key*, or "" for the default one."""
+    is_probe = lacks_probe_port(template.manifest.get("spec") or {})
+    return Proposal(Remedy.PROBE_PORT, qualified_name(key)) if is_probe else ""
 
 
 def _why_template_fails(inspection: Inspection, template: PodTemplate) -> str:
@@ -432,7 +442,18 @@ class _PodDiagnoser:
             problem = replace(problem, fix=fix, explanation=fix.cause)
             if fix.cause:  # a new node would leave that cause in place
                 return replace(problem, root_cause=astuple(fix.subject) if fix.subject else None)
+            if workload := self._find_surging_workload(pod):
+                fix = offer_strategy(fix, state, inspection.case.profile, [workload])
+                problem = replace(problem, fix=fix, explanation=f"{WAITS_FOR_SURGE} {problem.why.rstrip('.')}.")
         return _with_new_node(problem, predictions) if predictions else problem
+
+    def _find_surging_workload(self, pod: int) -> Workload | None:
+        """Return the Deployment of the Pending *pod* if all its replicas run, and its rollout waits for this one."""
+        side, key = self._inspection.side, workload_key(self._state, pod)
+        if not self._surges.needs_surge(key):
+            return None
+        owner = side.workloads[key]
+        return owner.workload if self._state.pod_ready[side.pods[key]].sum() >= owner.replicas else None
 
     def _diagnose_bound(self, pod: int, node: int) -> _Problem:
         """Explain why *pod*, which is bound to *node*, is not Ready. Both are row indices."""
@@ -458,7 +479,9 @@ class _PodDiagnoser:
             why = _why_template_fails(self._inspection, template) or (reported and reported.waiting) or symptom
             is_unexplained = why in (symptom, reported and reported.waiting)
             fix = propose_for_unready(state, self._inspection.case, pod) if is_unexplained else None
-            return _Problem(status="not Ready", why=why, fix=fix or "")
+            return _Problem(
+                status="not Ready", why=why, fix=fix or _propose_for_template(workload_key(state, pod), template)
+            )
         reading = propose_reading_events(reported, qualified_name(workload_key(state, pod))) if reported else ""
         return _Problem(status="starting", why="pods are starting", severity=None, is_transient=True, fix=reading)
 
@@ -485,6 +508,10 @@ class _PodDiagnoser:
         state = self._state
         terminating = np.flatnonzero(state.pod_exists & state.pod_terminating).tolist()
         return {workload_key(state, pod) for pod in terminating if state.details.pod_stuck[pod]}
+
+    @cached_property
+    def _surges(self) -> SurgeCheck:
+        return SurgeCheck(self._inspection.side)
 
     @cached_property
     def _framework(self) -> Framework:

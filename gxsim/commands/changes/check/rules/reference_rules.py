@@ -15,6 +15,7 @@ from gxsim.loader.files.fields import nearest_name
 from gxsim.loader.objects.hpa import KIND as AUTOSCALER
 from gxsim.loader.objects.precedence import identity_of
 from gxsim.loader.render.unrendered import may_create_in
+from gxsim.model.k8s.names import split_key
 
 PRIORITY = "PriorityClass"
 # The rule ID and the effect of a missing class. Sources: kubernetes
@@ -61,10 +62,13 @@ def find_references(document: Document | None, namespace: str) -> Iterator[Objec
 
 
 def reference_findings(inspection: Inspection) -> Iterator[Finding]:
-    """Warn of names that are likely wrong. For live workloads, their pods show the effect instead."""
+    """Warn of names that are likely wrong. For live workloads and PVCs, their pods show the effect instead."""
     defined = defined_objects(inspection.case) | inspection.side.workloads.keys()
+    state = inspection.state
+    pending = state.pending_pods() if inspection.has_all_nodes else ()
+    awaited = {(PVC_KIND, *split_key(claim)) for pod in pending for claim in state.template_of(pod).claim_keys}
     for key, document in inspection.documents.items():
-        if document.is_live and pod_spec_path(key[0]):
+        if document.is_live and (pod_spec_path(key[0]) or key in awaited):
             continue
         for reference in find_references(document, key[1]):
             if not is_undefined(reference.target, defined):

@@ -1,10 +1,13 @@
 """Report workloads whose next pod, next rollout or liveness probe cannot work."""
 
-from collections.abc import Iterator
+from collections.abc import Hashable, Iterator
 
 from gxsim.analysis.placement.new_node import GetsNode, NewNodePredictor
+from gxsim.analysis.placement.restarts import workload_key
 from gxsim.analysis.placement.unschedulable import explain_denial
 from gxsim.analysis.remediation.causes import Confined
+from gxsim.analysis.remediation.proposal import Proposal
+from gxsim.analysis.remediation.remedy import Remedy
 from gxsim.analysis.remediation.rollout_settings import propose_for_multi_attach
 from gxsim.commands.changes.review.base.assumed_cluster import UNLESS_NODE_LOCAL, is_multi_attach_assumed
 from gxsim.commands.changes.review.base.edits import pod_spec_path
@@ -21,7 +24,7 @@ from gxsim.commands.changes.review.base.next_pod import (
 from gxsim.commands.changes.review.findings import ERROR, NOT_READY, WARNING, Finding
 from gxsim.kube.controllers.admission.admission import Admission
 from gxsim.model.k8s.cluster import SCALABLE_KINDS
-from gxsim.model.k8s.never_ready import find_broken_liveness_probes
+from gxsim.model.k8s.never_ready import find_broken_liveness_probes, lacks_probe_port
 
 PINNED, STRATEGY, PROBE = "pinned", "strategy", "probe"
 MULTI_ATTACH = (
@@ -41,9 +44,13 @@ def workload_findings(inspection: Inspection) -> Iterator[Finding]:
 def _ineffective_probes(inspection: Inspection) -> Iterator[Finding]:
     """Report the liveness probes that have no effect."""
     for key, owner in inspection.active_workloads.items():
-        for why in find_broken_liveness_probes(owner.workload.template.manifest.get("spec") or {}):
+        spec = owner.workload.template.manifest.get("spec") or {}
+        for why in find_broken_liveness_probes(spec):
             path = *pod_spec_path(key[0]), "containers"
-            yield Finding.on(key, PROBE, ERROR, "livenessProbe has no effect", why=why, path=path)
+            fix = Proposal(Remedy.PROBE_PORT, owner.key)
+            root_cause = key if lacks_probe_port(spec) else None  # the same mistake keeps its pods from being Ready
+            text = "livenessProbe has no effect"
+            yield Finding.on(key, PROBE, ERROR, text, why=why, path=path, fix=fix, root_cause=root_cause)
 
 
 def _rejected_jobs(inspection: Inspection) -> Iterator[Finding]:
@@ -91,13 +98,18 @@ def _stuck_rollouts(inspection: Inspection) -> Iterator[Finding]:
     """Warn of Deployments whose next rollout needs a surge pod that fits on no node."""
     side, surges = inspection.side, SurgeCheck(inspection.side)
     new_nodes = NewNodePredictor(side.state, inspection.case.profile)
+    pending = {workload_key(side.state, pod) for pod in side.state.pending_pods()}
     for key, owner in inspection.active_workloads.items():
         is_complete = len(side.pods[key]) == owner.replicas  # otherwise its Pending pods are the finding
         if is_complete and surges.needs_surge(key) and surges.may_be_stuck(key) and surges.is_stuck(key):
             new_node = new_nodes.predict(side.pods[key][-1])
             effect, detail = describe_stuck_rollout(has_node_autoscaler=new_node.is_possible)
             text = f"{effect} ({detail})"
-            root_cause = None if surges.count_nodes_with_capacity(key) else STRATEGY  # full nodes are one cause
+            root_cause: Hashable = None
+            if key in pending:  # its surge pod waits already, and is the finding
+                root_cause = key
+            elif not surges.count_nodes_with_capacity(key):  # full nodes are one cause
+                root_cause = STRATEGY
             yield Finding.on(
                 key,
                 STRATEGY,

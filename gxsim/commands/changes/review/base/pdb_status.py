@@ -5,7 +5,8 @@ from typing import NamedTuple
 import numpy as np
 
 from gxsim.analysis.remediation.causes import BlockingPdb
-from gxsim.analysis.remediation.drain_remedies import choose_pdb_to_keep, pdb_remedy
+from gxsim.analysis.remediation.drain_remedies import pdb_remedy
+from gxsim.analysis.remediation.overlapping_pdbs import choose_pdb_to_keep, propose_single_pdb
 from gxsim.analysis.remediation.proposal import Proposal
 from gxsim.analysis.remediation.propose import propose_narrower_pdb
 from gxsim.commands.changes.review.base.change import ClusterView
@@ -67,8 +68,12 @@ def find_pdb_fix(side: ClusterView, key: Key, coverage: PdbCoverage) -> Proposal
     names, owner = listed([pdb.name for pdb in coverage.pdbs]), side.workloads.get(key)
     if coverage.is_ambiguous:
         kept = choose_pdb_to_keep(side.state, coverage.pdbs)
-        alone, text = _coverage(side, [[kept]], coverage.pods), f"Keep only PDB {kept.name} for {qualified_name(key)}"
-        return text if alone.allowed else f"{text}. {find_pdb_fix(side, key, alone)}"
+        alone = _coverage(side, [[kept]], coverage.pods)
+        single = propose_single_pdb(side.state, coverage.pdbs, kept, qualified_name(key))
+        if alone.allowed:
+            return single
+        further = find_pdb_fix(side, key, alone)
+        return single.followed_by(further if isinstance(further, Proposal) else Proposal.from_text(further))
     if remedy := _find_operator_remedy(side, key, coverage.pdbs[0]):
         return remedy
     if operator := coverage.pdbs[0].owner:
