@@ -16,9 +16,10 @@ from gxsim.model.base.object_ref import ObjectRef
 from gxsim.model.k8s.cluster import Workload
 
 
-def propose_for_multi_attach(workload: Workload) -> Proposal:
-    """Return the fix for a pod of *workload* that waits for a volume which another of its pods holds."""
-    if workload.kind == "Deployment" and workload.replicas == 1:
+def propose_for_multi_attach(workload: Workload, pods: int) -> Proposal:
+    """Return the fix for one of the *pods* of *workload*, which waits for a volume that another pod holds."""
+    has_surge_pod = workload.kind == "Deployment" and workload.replicas == 1 and pods > 1
+    if has_surge_pod:
         return _stop_old_pod_first(workload)
     return Proposal(Remedy.OWN_PVC, workload.key)
 

@@ -16,6 +16,7 @@ from gxsim.kube.apiserver.pod_references import ACCOUNT, find_absent_references
 from gxsim.kube.controllers.volume.attach_detach import VolumeHolders
 from gxsim.kube.scheduler import Framework
 from gxsim.kube.state import NO_OWNER, PENDING, ClusterState, pod_top_owner, pod_workload_key
+from gxsim.kube.state.ownership import pods_by_top_owner
 from gxsim.loader.case import Case
 from gxsim.model.catalogue.lookup import is_withdrawn_image
 from gxsim.model.k8s.pod import Pod
@@ -44,7 +45,7 @@ def propose_for_unready(state: ClusterState, case: Case, pod: int, reported: Pod
     if row != NO_OWNER and reported.template.claims and reported.node_name and not state.pod_running[pod]:
         running = (state.pod_active & state.pod_running).nonzero()[0].tolist()
         if VolumeHolders(state, running).take(pod) is not None:
-            return propose_for_multi_attach(state.owners[row].workload)
+            return propose_for_multi_attach(state.owners[row].workload, len(pods_by_top_owner(state)[row]))
     return _after_dependency(propose_reading_events(reported, name), state, case, pod)
 
 

@@ -6,6 +6,7 @@ from typing import Any
 import numpy as np
 import pytest
 
+import gxsim
 from gxsim.analysis.scenario.simulate import simulate
 from gxsim.analysis.scenario.traffic_problems import ProblemKind, find_problems
 from gxsim.errors import ScenarioError
@@ -162,13 +163,13 @@ def test_an_outage_that_nothing_bridges_fails_all_requests(tmp_path: Path) -> No
 @pytest.mark.slow
 def test_tries_that_find_no_endpoint_are_counted(tmp_path: Path) -> None:
     scale = {"kind": "Operation", "action": "scale", "selector": WEB, "at": "10s", "parameters": {"replicas": 0}}
-    answer = paths(one_pod(tmp_path, {"retries": RETRIES | {"attempts": 2, "backoff": "1s"}}, fault=scale))
+    answer = gxsim.paths(one_pod(tmp_path, {"retries": RETRIES | {"attempts": 2, "backoff": "1s"}}, fault=scale))
     assert any("3.0" in line for line in first_lines(answer))
 
 
 @pytest.mark.slow
 def test_a_rate_limit_that_fails_requests_has_a_remedy(tmp_path: Path) -> None:
-    answer = paths(world(tmp_path, faults=[], edge={"rateLimit": 0.01}))
+    answer = gxsim.paths(world(tmp_path, faults=[], edge={"rateLimit": 0.01}))
     assert Like("...proxy...0.01/s...") in first_lines(answer) or Like("...rate limit...proxy...") in first_lines(
         answer
     )

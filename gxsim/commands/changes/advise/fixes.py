@@ -92,7 +92,7 @@ def describe_benefit(gain: Row) -> str:
         return f"room for {counted(more, 'more pod')}, or {with_node_down} with a node down"
     if gain["none_with_change_s"] is None:
         return "the downtime is shorter, but was not measured"
-    without_outage = WITHOUT_OUTAGE[gain["change"].remaining_errors]
+    without_outage = "the failover time" if is_standby(gain) else WITHOUT_OUTAGE[gain["change"].remaining_errors]
     return describe_downtime(_get_downtime_s(gain), gain["none_with_change_s"], without_outage)
 
 

@@ -325,7 +325,7 @@ def test_a_pod_that_waits_for_the_disk_of_its_zone_leaves_the_others_their_room(
 def test_a_pod_with_a_disk_for_one_node_gets_a_standby_and_no_second_replica():
     gains = list(gxsim.advise(write("case.json", [*in_zones("cc"), *db_with_a_disk("c", "n1")])).gains.typed_rows())
     assert [row["options"] for row in gains] == ["--with standby=shop/db"]
-    assert describe_benefit(gains[0]).endswith("→ the failover time")
+    assert describe_benefit(gains[0]) == "cuts the downtime to the failover time"
 
 
 @pytest.mark.slow

@@ -491,8 +491,8 @@ class _PodDiagnoser:
         workload = workload_key(self._state, pod)
         owner = self._inspection.side.workloads.get(workload)
         fix = Proposal(Remedy.OWN_PVC, qualified_name(workload))
-        if owner and len(self._inspection.side.pods[workload]) > 1:  # another of its pods holds the volume
-            fix = propose_for_multi_attach(owner.workload)
+        if owner:
+            fix = propose_for_multi_attach(owner.workload, len(self._inspection.side.pods[workload]))
         return _Problem(
             status="not Ready",
             why="volume is attached to another node",

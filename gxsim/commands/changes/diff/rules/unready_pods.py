@@ -86,7 +86,7 @@ def _unready_fix(change: ReviewedChange, key: Key, why: Reason | str) -> Proposa
     """
     name, owner = qualified_name(key), change.new.workloads.get(key)
     if owner and is_multi_attach(why):
-        return propose_for_multi_attach(owner.workload)
+        return propose_for_multi_attach(owner.workload, len(change.new.pods[key]))
     if isinstance(why, Reason) and why.code is ReasonCode.SEALED:
         return Proposal.from_text(UNSEAL, ObjectRef(*key))
     if owner and isinstance(why, Reason) and why.code is ReasonCode.EXCEEDS_MEMORY:
@@ -194,7 +194,7 @@ def _new_unready_finding(
     if _may_get_node(change, name):
         doubt = " unless a node is added"
     if is_multi_attach(why):
-        finding = replace(finding, fix=propose_for_multi_attach(change.new.workloads[key].workload))
+        finding = replace(finding, fix=_unready_fix(change, key, why))
         if is_multi_attach_assumed(change.sides.new.cluster, change.new.workloads[key].workload.template):
             summary, doubt = f"{name} gets a Multi-Attach error", UNLESS_NODE_LOCAL
     if doubt:
@@ -234,7 +234,7 @@ def _next_stall_finding(pair: WorkloadChange) -> Finding:
         text,
         detail="Multi-Attach error",
         path=pair.pod_field_path("volumes") if has_new_pvc else (),
-        fix=propose_for_multi_attach(pair.new.workload),
+        fix=propose_for_multi_attach(pair.new.workload, pair.new.workload.replicas + 1),
     )
     effect = Verdict.UNKNOWN if is_assumed else Verdict.AT_RISK
     explanation = (

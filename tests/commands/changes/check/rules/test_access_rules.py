@@ -198,7 +198,8 @@ def test_a_node_gives_the_tokens_of_its_own_pods_and_a_server_all(tmp_path, on, 
     if path:
         assert through in path["message"]
         assert BY_PLACEMENT not in path["message"]
-        assert line_of(path, tmp_path) == "privileged: true"
+        # Without the binding, neither workload is an admin, so that is the one place to fix.
+        assert line_of(path, tmp_path) == ("- kind: ServiceAccount" if on == "a" else "privileged: true")
 
 
 @pytest.mark.parametrize(("servers", "by_placement"), [("a", True), ("ab", False)])

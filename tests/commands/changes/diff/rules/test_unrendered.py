@@ -140,9 +140,9 @@ def test_plain_manifests_and_snapshots_count_as_seen(others, releases, fails):
 
 
 @pytest.mark.slow
-def test_a_long_reason_is_shortened_to_its_cause():
+def test_a_long_reason_stays_out_of_the_title():
     review([release(), WEB], [release("2.0.0-" + "x" * 60), WEB])
-    assert "not rendered (not in the chart cache)" in run(*DIFF).output
+    assert "1. ERROR shop/queue: not rendered\n" in run(*DIFF).output
 
 
 @pytest.mark.slow
