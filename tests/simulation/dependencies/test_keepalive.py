@@ -170,9 +170,7 @@ def test_tries_that_find_no_endpoint_are_counted(tmp_path: Path) -> None:
 @pytest.mark.slow
 def test_a_rate_limit_that_fails_requests_has_a_remedy(tmp_path: Path) -> None:
     answer = gxsim.paths(world(tmp_path, faults=[], edge={"rateLimit": 0.01}))
-    assert Like("...proxy...0.01/s...") in first_lines(answer) or Like("...rate limit...proxy...") in first_lines(
-        answer
-    )
+    assert Like("...proxy...0.01/s...raise the limit...") in first_lines(answer)
 
 
 def test_a_rate_may_name_a_service_without_its_namespace(tmp_path: Path) -> None:

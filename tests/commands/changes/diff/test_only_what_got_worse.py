@@ -26,7 +26,7 @@ def bump(*others, **options):
 def test_a_restart_gap_is_only_in_the_rollout_line():
     result = bump(b.service("shop/web"), replicas=1, **RECREATE)
     assert (result.verdict, result.fails, result.down_services.columns["service"]) == (Verdict.OK, False, ["shop/web"])
-    assert "Rollout: downtime for shop/web" in screen(result)
+    assert "The rollout takes down shop/web (~45s), as any restart would." in screen(result)
     assert not result.stopped
 
 
@@ -38,8 +38,8 @@ def test_a_new_gap_is_still_an_error():
 @pytest.mark.parametrize(
     ("options", "stopped", "line"),
     [
-        (RECREATE, ("shop/web",), "all pods of shop/web stop"),
-        ({"build": b.stateful_set, "replicas": 1}, ("shop/web",), "all pods of shop/web stop"),
+        (RECREATE, ("shop/web",), "All pods of shop/web stop"),
+        ({"build": b.stateful_set, "replicas": 1}, ("shop/web",), "All pods of shop/web stop"),
         ({"build": b.stateful_set, "updateStrategy": {"type": "OnDelete"}}, (), "shop/web keeps old pods"),
         ({}, (), "restarts shop/web without downtime"),
     ],

@@ -65,7 +65,10 @@ def failure_blocks(
     shown: set[Fix] = set()
     for group in failures:
         subject = subjects.ENTRY_POINT if group.cause == "edge_down" else group.step
-        new_fixes = [fix for fix in select_fixes(fixes, [subject]) if fix not in shown]
+        keys = [subject]
+        if group.cause == "rate_limited":  # the limit may be that of the proxy in front of the step
+            keys += (stop.name for stop in result.traffic.plan.stops if stop.edge and stop.edge.rate_limit)
+        new_fixes = [fix for fix in select_fixes(fixes, keys) if fix not in shown]
         if new_fixes or (group is failures[0] and subject not in explained):
             shown.update(new_fixes)
             name = "Entry point" if subject == subjects.ENTRY_POINT else step_name(group.step) or "Users"
