@@ -1,15 +1,18 @@
 """Services that call each other, with their entry points and request load."""
 
 from collections.abc import Sequence
+from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
 import pytest
 
 import gxsim
+from gxsim.analysis.base.fix_table import FIXES, defer_fixes
 from gxsim.analysis.inputs.case import load
 from gxsim.analysis.latency.request_load import prepare_requests
 from gxsim.analysis.scenario.simulate import simulate
+from gxsim.commands.traffic.paths.fixes import find_fixes
 from gxsim.commands.traffic.paths.simulate import PathsAnswer, simulate_paths
 from gxsim.loader.case import Case
 from gxsim.traffic.topology.routes import TrafficPlan, plan_traffic
@@ -52,8 +55,9 @@ def written(folder: Path, *parts: list[Object]) -> Path:
 
 
 def paths(case, *, rate=None) -> PathsAnswer:
-    """Simulate the requests of *case* once, without advice."""
-    return simulate_paths(prepare_requests(load(case), rate))
+    """Simulate the requests of *case* once, and try no fix for the cluster."""
+    result = simulate_paths(prepare_requests(load(case), rate))
+    return replace(result, tables={**result.tables, FIXES.name: defer_fixes(lambda: find_fixes(result))})
 
 
 def played(folder: Path, fault: Object, *parts: list[Object]) -> PathsAnswer:

@@ -131,7 +131,7 @@ def test_a_required_value_gets_a_stand_in(helm, action):
     begin(CHART | values | {"apps/web/templates/secret.yaml": secret})
     result = CliRunner().invoke(app, ["diff", "--base", "main", "-f", "nodes.yaml", "-f", "apps", "-o", "markdown"])
     assert result.exit_code == 0
-    assert "auth.key" in result.stdout.partition("<details>")[0]
+    assert "auth.key" in result.stdout.partition("**Assumed:**")[2]
 
 
 @pytest.mark.slow
@@ -198,7 +198,7 @@ def test_a_side_from_standard_input_gets_stand_ins_too():
     write_files({"nodes.yaml": NODES, "old.yaml": WEB})
     text = WEB.replace("replicas: 2", "replicas: ${N:=1}")
     result = CliRunner().invoke(app, ["diff", "old.yaml", "-", "-f", "nodes.yaml"], text, catch_exceptions=False)
-    assert "2 → 1 replicas" in result.stdout
+    assert "shop/web: 1 replica instead of 2" in result.stdout
 
 
 @pytest.mark.slow

@@ -73,8 +73,8 @@ def test_a_snapshot_of_nodes_and_pods_shows_drift_by_its_pods():
 def test_drift_is_said_once(form, more):
     review([deployment()], [deployment(replicas=2)], [deployment(replicas=2), *more])
     words = ["diff", "old.json", "new.json", "-f", "cluster.json", *["-o", form] * (form != "table")]
-    text = " ".join(CliRunner().invoke(app, words, catch_exceptions=False).output.partition("<details>")[0].split())
-    assert (text.count(LINE), text.count("shop/api")) == (1, 1)
+    text = " ".join(CliRunner().invoke(app, words, catch_exceptions=False).output.partition("\n### ")[0].split())
+    assert (text.count("differ"), text.count("shop/api")) == (1, 1)
 
 
 @pytest.mark.slow
