@@ -1,6 +1,6 @@
 """Inputs that exist only in memory, such as the snapshot of a live cluster. They are named like any other file."""
 
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterable, Iterator
 from contextlib import contextmanager
 from contextvars import ContextVar
 
@@ -43,3 +43,8 @@ def count_mounted() -> int:
 def find_memory_file(path: object) -> MemoryFile | None:
     """Return the mounted file that *path* names, if any."""
     return next((file for file in _mounted.get() if file.name == str(path)), None)
+
+
+def find_memory_files(paths: Iterable[object]) -> tuple[MemoryFile, ...]:
+    """Return the mounted files among *paths*. A result that reads them later must keep them, and mount them again."""
+    return tuple(filter(None, map(find_memory_file, paths)))

@@ -246,7 +246,8 @@ class Adviser:
 
     def _share_nodes(self, proposal: Proposal) -> Proposal:
         """Return the nodes for all Pending pods in place of a *proposal* that only adds nodes for some of them."""
-        shared, only_adds_nodes = self._for_pending, all(step.like for step in proposal.steps)
+        shared = self._for_pending
+        only_adds_nodes = all(step.like or step.remedy is Remedy.NODE_FOR_VICTIM for step in proposal.steps)
         if shared and only_adds_nodes and proposal.name in shared.workloads and shared.new_nodes:
             return shared
         return proposal

@@ -82,7 +82,7 @@ def describe_untried(candidate: Candidate, findings: Sequence[Finding], why: str
         remark = f"{NOT_SIMULATED}, because {candidate.obstacle}"
     elif candidate.changes:
         remark = NOT_SIMULATED + why
-    sentences = [_with_remark(candidate.text, remark), *filter(None, [candidate.prerequisite]), *candidate.conditions]
+    sentences = [*filter(None, [candidate.prerequisite]), _with_remark(candidate.text, remark), *candidate.conditions]
     return _build_fix(candidate.label, sentences, candidate, findings, candidate.changes)
 
 

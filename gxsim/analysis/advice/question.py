@@ -19,6 +19,7 @@ from gxsim.analysis.remediation.fixes import Objection
 from gxsim.analysis.runs.runner import SimulationStart
 from gxsim.loader.case import Case
 from gxsim.model.base.table import Table
+from gxsim.util.memory_files import mounted
 
 
 @dataclass(frozen=True)
@@ -108,11 +109,11 @@ class Question:
         if given is None or given.objects is not self.case.objects or lacks_nodes(given.case):
             return self.first.apply_edits(parse_edits(changes))
         earlier = [Change(*change) for change in given.changes]
-        if _come_last(changes, expand_plans(earlier)):
-            return self.first.apply_edits(parse_edits(changes))
-        return self._unchanged.apply_edits(
-            parse_edits([*earlier, *changes], given.variables, namespace=given.namespace)
-        )
+        with mounted(*given.memory_files):
+            if _come_last(changes, expand_plans(earlier)):
+                return self.first.apply_edits(parse_edits(changes))
+            edits = parse_edits([*earlier, *changes], given.variables, namespace=given.namespace)
+            return self._unchanged.apply_edits(edits)
 
     @cached_property
     def first(self) -> Revision:

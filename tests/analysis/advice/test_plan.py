@@ -81,17 +81,21 @@ def test_fixes_that_fit_alone_do_not_together_take_the_capacity_of_a_drain(write
     big = served(k8s.deployment("big", cpu="3", strategy={"type": "Recreate"}), "a")
     path = write(*nodes, *big, *single("web", "c", "600m"), *single("cart", "c", "600m"))
     rows = gxsim.lose(path, "c").tables["advice"].columns
-    changes = [word for options in rows["options"] for word in options.split()[1::2]]
+    [options] = set(rows["options"])  # they share one fix
     assert rows["none_with_change_s"] == [0, 0]
-    assert not len(gxsim.drain(path, "a", changes=list(dict.fromkeys(changes)), advise=False, with_range=False).pending)
+    assert not len(gxsim.drain(path, "a", changes=options.split()[1::2], advise=False, with_range=False).pending)
 
 
 def test_a_replica_that_would_preempt_another_workload_comes_with_a_node(write):
     urgent = k8s.deployment("web", cpu="3", pod_spec={"priorityClassName": "high", "priority": 100})
     others = served(k8s.deployment("blog", 2, cpu="1500m"), "b", "b")
     path = write(k8s.node("a"), k8s.node("b"), k8s.priority_class("high", 100), *served(urgent, "a"), *others)
-    row = next(row for row in gxsim.lose(path, "a").tables["advice"].rows() if row["object"] == "default/web")
-    assert ("preempts default/blog" in row["tried"], "--with node=" in row["options"]) == (True, True)
+    rows = {row["object"]: row for row in gxsim.lose(path, "a").tables["advice"].rows()}
+    assert (rows["default/blog"]["is_tried"], rows["default/blog"]["options"]) == (True, "--with node=a")
+    changes = rows["default/web"]["options"].split()[1::2]
+    assert {"node=a", "replica=default/web"} <= set(changes)
+    assert not gxsim.whatif(path, changes=changes).difference.newly_pending
+    assert gxsim.whatif(path, changes="replica=default/web").difference.newly_pending
 
 
 def test_a_plan_can_be_verified_on_other_input(write):

@@ -4,9 +4,9 @@ import pytest
 
 import gxsim
 from gxsim.analysis.targets.judge import Status
-from gxsim.report.failures.applications import suite_facts
 from gxsim.simulation.reasons import ReasonCode
 from tests.support import builders as k8s
+from tests.support.answers import advice
 
 HOST = "shop.example.com"
 NODES = [k8s.node(name, ready=True) for name in "ab"]
@@ -93,4 +93,4 @@ def test_a_backend_that_the_manifests_lack_is_undecided(tmp_path):
     result = survive(path)
     assert statuses_of_host(result) == {Status.UNDECIDED}
     assert (result.already_down, result.verdict) == ({}, "unknown")
-    assert list(suite_facts(result.assessment))[-1] == "Add shop/elsewhere to the input, or correct the route."
+    assert "Add shop/elsewhere to the input, or correct the route." in advice(result, "Needs")

@@ -27,6 +27,7 @@ from gxsim.commands.changes.review.findings import NO_ENDPOINT, Finding
 from gxsim.commands.changes.review.fixes import find_new_harm, tabulate_measures, with_places
 from gxsim.commands.changes.whatif.causes import ORDER_SUBJECT, POOL_SUBJECT, ChangeCauses, name_obstacle
 from gxsim.commands.changes.whatif.result import WhatIf
+from gxsim.util.memory_files import mounted
 
 Compare = Callable[[Revision, Revision, Suite], WhatIf]
 
@@ -95,7 +96,12 @@ def _repeat_changes(result: WhatIf) -> Callable[[Sequence[Change]], Revision]:
     """Return a function that makes the changes of *result* and those of a fix, as one command line would."""
     first, last = result.revisions
     given = dict.fromkeys(change for revision in last.since(first) or () for change in revision.edit.changes)
-    return lambda changes: first.apply_changes([*(result.given_changes or given), *changes], result.variables)
+
+    def apply(changes: Sequence[Change]) -> Revision:
+        with mounted(*result.memory_files):
+            return first.apply_changes([*(result.given_changes or given), *changes], result.variables)
+
+    return apply
 
 
 def _ask(result: WhatIf, compare: Compare, changed: ChangedCluster) -> Reply:

@@ -40,6 +40,7 @@ from gxsim.model.base.table import Column, Table, TableSchema
 from gxsim.model.k8s.node import Node
 from gxsim.model.k8s.node_pool import find_pool
 from gxsim.simulation.storage.replica_disks import ReplicaDisks
+from gxsim.util.memory_files import MemoryFile
 
 FIGURES_BY_CHANGE = TableSchema(
     "figures",
@@ -101,6 +102,7 @@ class WhatIf(CommandResult):
     suite: Suite = field(default_factory=Suite, repr=False)
     given_changes: tuple[Change, ...] = field(default=(), repr=False)  # if empty, the revisions tell them
     variables: Mapping[str, str] | None = field(default=None, repr=False)
+    memory_files: tuple[MemoryFile, ...] = field(default=(), repr=False, compare=False)  # that the changes apply
 
     @cached_property
     def review(self) -> DiffResult:
