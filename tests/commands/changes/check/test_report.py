@@ -32,6 +32,16 @@ def test_clean_cluster(check, request):
     assert_transcript(request, "check_clean", screen(checked))
 
 
+def test_a_folder_without_kubernetes_objects_is_not_ok(tmp_path):
+    (tmp_path / "cities.json").write_text('[{"city": "Oslo"}]')
+    assert screen(gxsim.check(tmp_path)).startswith("UNKNOWN  Nothing was checked")
+
+
+def test_an_input_without_workloads_can_be_ok(check):
+    settings = {"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "settings", "namespace": "shop"}}
+    assert screen(check(settings)).startswith("OK")
+
+
 def test_findings(check, request):
     web = running(deployment("shop/web"), "aa")
     checked = check(*snapshot(*NODES, *ADD_ON, *web, service("shop/web"), pdb("shop/web", minAvailable=2)))

@@ -58,7 +58,9 @@ def check_answer(checked: CheckResult, *, with_fixes: bool = True) -> Answer:
     scope = counted(checked.workloads, "workload") + (f" in {checked.namespace}" if checked.namespace else "")
     headline = _headline(checked, failures, ranked) if ranked else f"No errors or warnings in {scope}."
     bound = ""
-    if checked.is_unseen and checked.verdict is Verdict.UNKNOWN:
+    if checked.is_unseen and not (checked.unrendered or ranked):
+        headline = bound = "Nothing was checked, because the input has no Kubernetes object."
+    elif checked.is_unseen and checked.verdict is Verdict.UNKNOWN:
         seen = f"Only {scope} checked" if checked.workloads else "No workload was checked"
         headline, bound = f"{seen}: {name_releases(checked.unrendered)} could not be rendered.", f"{seen}."
     elif ranked and checked.gaps and all(gap.reason in ONLY_HIDE_FINDINGS for gap in checked.gaps):
