@@ -209,8 +209,8 @@ class DemandGrowth:
             return [Note(category=UNKNOWN, subject="growth of CPU and memory", reason=reason, gap=gap)]
         if not lacking:
             return []
-        subject = f"{lacking} of {pods} growing pods ({lacking / pods:.0%})"
-        reason = "they have no requests, so their growth needs no CPU or memory"
+        subject = f"growth needs no CPU or memory for {lacking} of {pods} pods"
+        reason = "they have no requests"
         return [Note(category=ASSUMED, subject=subject, reason=reason, first=True)]
 
     def _sort_by_size(self, indexes: list[int]) -> list[int]:

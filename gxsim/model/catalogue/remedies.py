@@ -65,7 +65,7 @@ POSTGRESQL = (
     RemedyEntry(
         name="cloudnative-pg",
         effort=MIGRATION,
-        action="for a failover, move the data to a new CloudNativePG Cluster",
+        action="to get automatic failover, move the data to a new CloudNativePG Cluster",
         set={"spec.instances": 3},
         scales="spec.instances",
         preconditions=(

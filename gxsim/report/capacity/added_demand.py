@@ -12,7 +12,7 @@ def describe_added_pods(added: AddedDemand | None) -> Iterator[str]:
     """Yield a sentence that counts the new replicas and stand-ins, if there are any."""
     parts = [counted(added.replicas, "replica")] if added and added.replicas else []
     if added and added.stand_ins:
-        parts.append(f"{counted(added.stand_ins, 'pod')} sized like those of workloads that cannot have more replicas")
+        parts.append(f"{counted(added.stand_ins, 'pod')} as stand-ins for workloads that cannot scale out")
     if parts:
         yield f"Growth adds {', and '.join(parts)}."
 

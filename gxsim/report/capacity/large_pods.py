@@ -14,7 +14,8 @@ def describe_preemption_saving(saving: PreemptionSaving) -> Essential:
         nodes = f"add {counted(saving.nodes, 'node')} instead of {saving.planned}"
     else:
         nodes = f"add {counted(saving.nodes, 'cheaper node')}"
+    names = list_first_names(saving.workloads, 2)
     return Essential(
-        f"This plan keeps a gap on one node for the largest pods, those of {list_first_names(saving.workloads, 2)}. "
+        f"This plan keeps enough free capacity on a single node for the largest pods, those of {names}. "
         f"If a higher PriorityClass lets them preempt other pods, {nodes}."
     )

@@ -200,10 +200,7 @@ def describe_recovery(load: LoadLimits) -> Iterator[str]:
     """Yield the higher load that is carried after a failure, once its pods run elsewhere."""
     recovered = [(name, limit.recovered) for name, limit in load.limits.items() if limit.recovered]
     if factors := [f"{format_multiple(limit.factor)} with {FAILURES[name]} down" for name, limit in recovered]:
-        yield (
-            "The load figures for failures apply until the failed pods are replaced. "
-            f"After that, they rise to {listed(factors)}."
-        )
+        yield f"Once the failed pods are replaced, the load that fits rises to {listed(factors)}."
 
 
 def describe_interruptions(load: LoadLimits) -> Iterator[str]:
@@ -242,7 +239,7 @@ def describe_unseen_limits(load: LoadLimits) -> Iterator[str]:
     }
     if names := list(dict.fromkeys(nouns.get(limit, str(limit)) for limit in load.basis.unseen)):
         resources = listed(names, 6, conjunction="or")
-        yield f"Less load may fit, because the input does not show when {resources} would run out."
+        yield f"The real limit may be lower: the input does not show at what load {resources} would run out."
 
 
 def list_load_assumptions(load: LoadLimits) -> Iterator[str]:
@@ -259,11 +256,11 @@ def list_load_gaps(load: LoadLimits) -> Iterator[str]:
     """Yield the failures and workloads that the factors leave out. They belong under ``Not checked``."""
     if stops := load.list_stops(N_MINUS_1) or load.list_stops(ZONE_DOWN):
         failures = listed([_name_failure(stop) for stop in stops], 2)
-        yield f"The load figures leave out the failure of {failures}, which stops requests at any load."
+        yield f"The load that fits ignores the failure of {failures}, which stops requests at any load."
     for name, what in FAILURES.items():
         if name in load.limits and (stranded := sorted(map(str, load.limits[name].stranded))):
             names = join_names(stranded, 44)
-            yield f"The load figure with {what} down leaves out {names}, whose pods cannot move."
+            yield f"The load that fits with {what} down ignores {names}, whose pods cannot move to another node."
             break
     if contested := [SITUATIONS[name] for name, limit in load.limits.items() if limit.is_contested]:
         situations = "" if len(contested) == len(load.limits) else f" with {listed(contested, conjunction='or')}"

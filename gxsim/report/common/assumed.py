@@ -25,7 +25,7 @@ def describe_assumed(value: str, field: str, source: str, quantity: str = "load"
     """Name the assumed *value* of a *quantity*, and the *field* of the Model that sets it. ``-v`` has its *source*."""
     note = f'The author of the Model noted where {value} comes from: "{source}".'
     sources = [Detail(note)] if source else []
-    return [f"The {quantity} is {value}. To correct this, set {field} in your Model file.", *sources]
+    return [f"The {quantity} is {value}. To correct this, set {field} in a file of kind Model.", *sources]
 
 
 def _format_value(assumption: Assumption) -> str:

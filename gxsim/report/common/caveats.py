@@ -49,9 +49,10 @@ TITLES = {
     ASSUMED: "Assumed",
     UNKNOWN: "Unknown",
 }
-CONSEQUENCES = {  # of a missing kind whose role is not obvious
-    "EndpointSlice": "Services without a selector are not checked",
-    "Pod": "their placement is simulated",
+CONSEQUENCES = {  # of missing kinds whose role is not obvious
+    ("EndpointSlice",): "Services without a selector are not checked",
+    ("PersistentVolumeClaim", "PersistentVolume"): "pods may be tied to a node or zone by their volumes",
+    ("Pod",): "their placement is simulated",
 }
 
 
@@ -143,7 +144,7 @@ def input_gaps(beginning: InputSummary, about: Collection[str] = ()) -> Iterator
         summary = _summarise(LEFT_OUT, skipped)
         yield Essential(summary) if any(note.gap for note in skipped) else summary
     if kinds := missing_kinds(beginning, about):
-        consequence = CONSEQUENCES.get(kinds[0], "") if len(kinds) == 1 else ""
+        consequence = CONSEQUENCES.get(tuple(kinds), "")
         if kinds == ["Pod"] and not (beginning.placed and "Pod" in _absent_kinds(beginning)):
             consequence = "the capacity that they use counts as free"
         yield missing_kinds_caveat(beginning, kinds, consequence=consequence)
@@ -215,9 +216,9 @@ def describe_notes(notes: Sequence[Note]) -> Foot:
             foot += _summarise_notes(category, others)
         if category == NOT_MODELLED and operators:
             kinds = list(dict.fromkeys(note.subject.partition(" ")[0] for note in operators))
-            subject = f"The {plural(len(kinds), 'operator', 'operators')} of {listed(kinds, 3)}"
-            verb = plural(len(kinds), "is", "are")
-            foot += Foot(not_checked=[f"{subject} {verb} not simulated, so those pods may recover differently."])
+            owned = f"Pods that belong to {listed(kinds, 3)} objects may recover differently"
+            operator = plural(len(kinds), "operator is", "operators are")
+            foot += Foot(not_checked=[f"{owned}: their {operator} not simulated."])
     for note in notes:
         if note.code is NoteCode.GIVEN_PLACEMENT:
             foot += _mark(_summarise_notes(note.category, [note]), Detail)

@@ -45,7 +45,7 @@ TEXTS = {
         "The pods of {objects} are not simulated: the manifest is invalid.", CORRECT_MANIFEST
     ),
     GapReason.UNKNOWN_CONTROLLER: GapText(
-        "How {cause} replaces the pods of {names} is not simulated.",
+        "How the operator of {cause} replaces the pods of {names} is not simulated.",
         Sentence(
             "To simulate that operator, describe {cause} in an OperatorProfile file, and add it with ",
             Option("-f"),

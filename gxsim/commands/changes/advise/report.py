@@ -191,7 +191,7 @@ def _list_gaps(result: Improvements) -> Iterator[str]:
     if not result.reserves.missed:
         yield from map(Essential, describe_reserve_problems(result.reserves))
     if len(result.gains) > 1 and set(result.gains.columns["goal"]) != {OUTAGE}:
-        yield "Each change for headroom or cost was simulated alone, so it may not fit with the others."
+        yield "Each change that adds headroom or cuts cost was simulated alone, not together with the other fixes."
     if untried := result.no_advice.columns["verdict"].count(NOT_TRIED):
         subject = f"{counted(untried, 'more change')} might help. To try more than {result.tries}, raise "
         yield Sentence(subject, Option("--tries"), ".")
@@ -211,9 +211,9 @@ def _list_options(result: Improvements) -> Iterator[str]:
         yield Sentence(
             "To right-size requests, add ",
             Option("--usage"),
-            " and a day of usage, as from ",
+            ". It needs a day of measured usage, which ",
             Option("--prometheus"),
-            ".",
+            " can supply.",
         )
     elif not result.is_by_usage:
         yield Sentence("Add ", Option("--usage"), " to right-size requests.")

@@ -127,7 +127,7 @@ def test_load_leads_only_with_most_of_the_requests_measured(tmp_path):
     case = load_cluster(tmp_path, *web(400), *web(None, key="shop/other", request="2", limit=None))
     result, asked = gxsim.headroom(case), gxsim.headroom(case, usage=True)
     assert (result.load_coverage, result.load) == (pytest.approx(1 / 3), None)
-    assert (asked.load.limits[NOW].factor, asked.leads_with_load) == (2.5, False)
+    assert (asked.load.limits[NOW].factor, asked.is_about_load) == (2.5, False)
     assert gxsim.headroom(load_cluster(tmp_path, *web(None))).load is None
     assert gxsim.headroom(load_cluster(tmp_path, *web(400)), workload="shop/web").load is None
 

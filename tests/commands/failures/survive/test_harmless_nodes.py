@@ -44,7 +44,7 @@ def test_a_node_whose_pod_fits_nowhere_else_is_not_safe():
 
 
 def test_the_screen_says_if_every_node_failure_is_an_outage():
-    assert "No node can fail without an outage." in screen(survive(*ADD_ON, *lone_replicas("abcd")))
+    assert "All 4 nodes are single points of failure." in screen(survive(*ADD_ON, *lone_replicas("abcd")))
 
 
 @pytest.mark.parametrize("method", [EvaluationMethod.INCONCLUSIVE, EvaluationMethod.SCREENED])

@@ -100,7 +100,7 @@ def _describe_last_step(plan: CapacityPlan) -> Iterator[str]:
     """Explain why the last row of the plan costs more than the last month of its total."""
     if plan.budget.bill and any(step.nodes and step.month == plan.months for step in plan.steps):
         cost = format_money(plan.bill_in(plan.months), plan.currency)
-        yield Essential(f"The bill rises to {cost} a month only as the period ends, so that is not in the total.")
+        yield Essential(f"The last nodes come as the period ends, so the total leaves out the final bill of {cost}.")
 
 
 def _describe_missing_prices(plan: CapacityPlan) -> Iterator[str]:
@@ -141,7 +141,7 @@ def _peak_facts(plan: CapacityPlan) -> Iterator[str]:
     priced = [entry for entry in plan.pool_months if entry.cost_per_month is not None]
     if plan.peak_pools:
         pools = join_names(plan.peak_pools, 30)
-        yield Essential(f"Pool {pools} never scales in. Given a week of usage, gxsim would bill it by the hour.")
+        yield Essential(f"The cost counts pool {pools} at its peak size, for lack of a week of usage.")
     if workloads := sorted({key for entry in priced if entry.bill for key in entry.bill.unmeasured}):
         yield Essential(f"The cost counts {join_names(workloads, 40)} at the peak, for lack of a week of usage.")
 

@@ -37,7 +37,8 @@ def plan_headline(plan: CapacityPlan, start: date | None) -> str:
     if plan.hourly_pools and bill:
         actions = actions or ["you need not order any node"]
     elif plan.autoscaled_nodes:
-        actions.append(_describe_autoscaling(plan) + (" besides" if budget.orders else f" {horizon}"))
+        autoscaling = _describe_autoscaling(plan)
+        actions.append(f"in addition, {autoscaling}" if budget.orders else f"{autoscaling} {horizon}")
     elif not budget.orders:
         further = "further" if plan.timeline.select(EventKind.DELIVERY) else "new"
         actions.append(f"no {further} node is needed" if bill else f"no {further} node is needed {horizon}")

@@ -36,6 +36,8 @@ def describe_plan(result: Sizing, fixes: Sequence[Fix]) -> str:
         condition = "With the quota raised: "
     elif result.lacks_usage:
         condition = "With today's requests: "
+    elif result.added:
+        condition = "After this growth: "
     is_spared = any(
         fix.label is Label.FIX and fix.changes[0].option != "add_node" and SizeConcern.ADDITION in fix.subjects
         for fix in fixes

@@ -19,8 +19,8 @@ PART_NAMES = {
     IdlePart.REMOVABLE: "removable now",
     IdlePart.WITHHELD: "removable after a fix",
     IdlePart.FAILOVER: "kept in case a {failure} fails",
-    IdlePart.PINNED: "on nodes that cannot be removed",
-    IdlePart.STRANDED: "in gaps too small to free a whole node",
+    IdlePart.PINNED: "on nodes whose pods cannot move safely",
+    IdlePart.STRANDED: "left over, but frees no whole node",
     IdlePart.UNSPLIT: "unexplained, because the search ended",
 }
 MAX_POOLS = 3  # in a cell

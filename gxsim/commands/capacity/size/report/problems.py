@@ -219,8 +219,9 @@ def explain_limit(result: Sizing) -> str:
         is_subset = result.state is not None and limit.nodes < result.state.node_exists.sum()
         planned = "all nodes" if result.is_enough and not result.rows_of(REMOVED) else "all planned nodes"
         requested = f"{limit.share:.0%} of it is requested" + (f" on {nodes}" if is_subset else "")
+        usage = f"With {planned} up, {requested}"
         when = " after a failure" if any(result.survive) else ""
-        return f"Fewer nodes would have too little {limit_label(limit)}{when}. With {planned} up, {requested}."
+        return f"With fewer nodes, a pod finds no node with enough free {limit_label(limit)}{when}. {usage}."
     if limit.kind == RESERVE:
         return f"Fewer nodes would miss {limit_label(limit)}."
     if limit.kind != LOSS and not limit.violation:

@@ -107,5 +107,5 @@ def describe_verification(verification: SavingVerification | None) -> Iterator[s
     if verification.has_targets and verification.verdict is Verdict.OK:
         yield "All recovery targets hold."
     if names:
-        known = f"With or without it, a failure can disrupt {join_names(names, 36)}; "
+        known = f"With or without this plan, a failure can disrupt {join_names(names, 36)}; "
         yield Sentence(known, gxsim_command("survive"), " ranks such outages.")

@@ -171,7 +171,7 @@ def _describe_downtime(result: Availability) -> str:
         return f"No simulated failure causes downtime for {_count_subjects(members)}."
     if len(members) == 1:
         return f"{_display_name(members[0])} is down {downtime} a year ({availability} available)."
-    return f"Expect {downtime} of downtime a year across {_count_subjects(members)} ({availability} available)."
+    return f"Expect {downtime} a year in which any of {_count_subjects(members)} is down ({availability} available)."
 
 
 def _count_subjects(keys: Collection[str]) -> str:
@@ -286,7 +286,7 @@ def _explain_part(result: Availability, fix: Row) -> str:
 def _list_checks(result: Availability) -> Iterator[str]:
     cut_sets = _overall_rows(result.cut_sets.rows())[:MAX_CAUSES]
     if causes := [f"{_short_component(result, cut_set['parts'])} ({_share(cut_set)})" for cut_set in cut_sets]:
-        yield f"The overall downtime comes mostly from failures of {listed(causes)}."
+        yield f"The largest {plural(len(causes), 'share', 'shares')} of the overall downtime: {listed(causes)}."
 
 
 def _manual_recoveries(result: Availability) -> list[str]:

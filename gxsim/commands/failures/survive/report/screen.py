@@ -399,9 +399,7 @@ def _describe_harmless_nodes(result: Survival) -> Iterator[str]:
         return
     short_names = find_short_names(result.judge.classifier.state)
     names = [short_names.get(name, name) for name in result.harmless_nodes]
-    if len(result.single_points()) == len(result.nodes):
-        yield "No node can fail without an outage."
-    elif 0 < len(names) < len(result.nodes):
+    if 0 < len(names) < len(result.nodes):
         yield Essential(f"Any one of these nodes can fail safely: {join_nodes(names, MAX_HARMLESS_WIDTH)}.")
 
 

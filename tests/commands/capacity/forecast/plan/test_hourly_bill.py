@@ -77,7 +77,7 @@ def test_without_a_week_the_bill_is_that_of_the_peak(tmp_path):
     result = forecast(write_case(tmp_path, days=3))
     assert apps_by_month(result)[0] == (None, None, 4)
     assert result.plan.bill_in(0) == result.plan.cost_in(0)
-    assert "never scales in" in screen(result)
+    assert "at its peak size" in screen(result)
 
 
 @pytest.mark.slow_variations

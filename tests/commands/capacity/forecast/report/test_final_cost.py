@@ -25,5 +25,5 @@ def test_a_step_at_the_horizon_is_in_the_table_but_not_in_the_total(tmp_path):
     final = format_money(plan.bill_in(plan.months), "")
     assert plan.bill_in(plan.months) > plan.bill_in(plan.months - 1)
     assert f"to {format_money(plan.bill_in(plan.months - 1), 'USD')} a month" in plan_headline(plan, None)
-    assert f"rises to {final} USD a month" in unwrapped(screen(result))
+    assert f"leaves out the final bill of {final} USD" in unwrapped(screen(result))
     assert plan_grid(plan, None).rows[-1][-1].text == f"{final} USD"
