@@ -2,20 +2,23 @@
 
 from dataclasses import replace
 
+import pytest
+
+from gxsim.analysis.base.verdict import Verdict
 from gxsim.analysis.inputs.input_summary import InputSummary, summarise_input
 from gxsim.kube.state import ClusterState
 from gxsim.kube.state.columns import ORIGIN_PLACEMENT, ORIGIN_SCHEDULER, ORIGIN_SNAPSHOT
 from gxsim.loader.case import Case
-from gxsim.model.base.notes import ABOUT_NODE_FAILURE, ABOUT_START_UPS, ASSUMED, LEFT_OUT, NoGap, Note
+from gxsim.model.base.notes import ABOUT_NODE_FAILURE, ABOUT_START_UPS, ASSUMED, LEFT_OUT, NoGap, Note, NoteCode
 from gxsim.model.k8s.cluster import Cluster, Service, Unmodelled
 from gxsim.model.k8s.node import Node
 from gxsim.model.k8s.pod import PodTemplate
 from gxsim.model.k8s.selectors import LabelSelector, Requirement
 from gxsim.model.spec.model import Model
 from gxsim.model.spec.scenario import Scenario
-from gxsim.report.common.answer import Answer
+from gxsim.report.common.answer import Answer, Detail
 from gxsim.report.common.block import Foot
-from gxsim.report.common.caveats import MAX_CAVEAT_LENGTH, describe_input, input_grid
+from gxsim.report.common.caveats import MAX_CAVEAT_LENGTH, describe_input, input_grid, with_brief_assumptions
 from gxsim.report.common.input_summary import input_summary_document
 from tests.support.answers import grid_rows
 
@@ -92,3 +95,31 @@ def test_a_missing_kind_counts_only_where_the_answer_depends_on_it():
     assert (caveats(initial), input_summary_document(initial)["missing"]) == ([], "")
     assert "PersistentVolumes" in caveats(initial, about=[ABOUT_NODE_FAILURE])[0]
     assert "kubectl get ns,pv -A -o json" in input_summary_document(initial, about=[ABOUT_NODE_FAILURE])["missing"]
+
+
+@pytest.mark.parametrize(("verdict", "is_detail"), [(Verdict.OK, False), (Verdict.AT_RISK, True)])
+def test_a_given_placement_is_on_the_screen_only_if_no_failure_does_harm(verdict, is_detail):
+    note = Note(category=ASSUMED, subject="the placement", reason="from a file", code=NoteCode.GIVEN_PLACEMENT)
+    [caveat] = caveats(begun(CLUSTER, (ORIGIN_PLACEMENT,), note), about=[ABOUT_START_UPS], verdict=verdict)
+    assert isinstance(caveat, Detail) == is_detail
+
+
+@pytest.mark.parametrize(("excess", "names_both"), [(0, True), (1, False)])
+def test_assumptions_with_one_reason_name_the_subjects_that_fit_a_line(excess, names_both):
+    reason = "x" * (MAX_CAVEAT_LENGTH - len("Web and warehouse-worker ().") + excess)
+    notes = [Note(category=ASSUMED, subject=name, reason=reason, first=True) for name in ("web", "warehouse-worker")]
+    [caveat] = caveats(begun(CLUSTER, (ORIGIN_SNAPSHOT,), *notes))
+    assert ("warehouse-worker" in caveat) == names_both
+
+
+def test_the_details_do_not_repeat_an_assumption_of_the_foot():
+    shown, other = (Note(category=ASSUMED, subject=name, reason="a guess", first=True) for name in ("rate", "size"))
+    skipped = Note(category=LEFT_OUT, subject="rate", reason="a guess", no_gap=NoGap.AS_IN_CLUSTER)
+    assumed = caveats(begun(CLUSTER, (ORIGIN_SNAPSHOT,), shown))
+    brief = with_brief_assumptions(begun(CLUSTER, (ORIGIN_SNAPSHOT,), shown, other, skipped), assumed)
+    assert set(brief.notes) == {other, skipped}
+
+
+def test_missing_volumes_say_what_they_could_change():
+    note = Note(category=ASSUMED, subject="a", reason="b", missing=("PersistentVolumeClaim", "PersistentVolume"))
+    assert "tied to a node or zone" in caveats(begun(CLUSTER, (ORIGIN_SNAPSHOT,), note))[0]

@@ -4,6 +4,7 @@ from dataclasses import replace
 
 import pytest
 
+from gxsim.analysis.base.fix_locations import FixLocation
 from gxsim.analysis.base.fix_table import Fix, Label
 from gxsim.analysis.base.verdict import Verdict
 from gxsim.report.common.answer import Answer, Detail, Essential
@@ -13,6 +14,7 @@ from gxsim.report.html import answer_html, foot_html
 from gxsim.report.markdown import answer_markdown
 from gxsim.report.terminal import Screen, terminal_lines
 from gxsim.report.text.grid import Grid, Heading, row
+from gxsim.report.text.markdown import escape_markdown
 from gxsim.util.sentences import Aside, Code, Command, Option, Sentence, gxsim_command, join_sentences
 from tests.support.answers import foot_of, screen, unwrapped
 from tests.support.risks import KEY, risk
@@ -160,3 +162,29 @@ def test_a_cut_table_points_to_its_name_without_building_the_document(names):
     grid = Grid(name="nodes", title="Nodes", columns=(Heading("Node"),), rows=tuple(row(f"n{n}") for n in range(60)))
     report = Answer(headline="Nodes.", table=grid, document=pytest.fail, list_tables=lambda: names)
     assert ("--table nodes" in screen(report)) == bool(names)
+
+
+def test_a_fix_is_made_in_its_own_place_and_only_the_first_falls_back_on_that_of_the_block():
+    plain, placed = (
+        Fix(Label.TO_DO, "Add a pod."),
+        Fix(Label.TO_DO, "Add a PDB.", places=(FixLocation(None, "a.yaml"),)),
+    )
+
+    def list_places(*fixes):
+        entries = Block(title="Web: down", why="It has one pod.", fixes=fixes, place="b.yaml").list_entries()
+        return [entry.text for entry in entries if entry.label == "Where"]
+
+    assert list_places(plain, placed) == ["b.yaml", "a.yaml"]
+    assert list_places(placed, plain) == ["a.yaml"]
+
+
+@pytest.mark.parametrize(("risk_count", "max_full_blocks", "is_named"), [(3, None, True), (3, 1, False), (0, 1, True)])
+def test_a_full_screen_names_hidden_blocks_only_if_it_names_no_other_risks(risk_count, max_full_blocks, is_named):
+    risks = [risk(f"shop/app{number}", KEY) for number in range(risk_count)]
+    report = answer(risks=risks, blocks=[block(number) for number in range(4)])
+    outline = build_outline(report, max_blocks=2, max_full_blocks=max_full_blocks)
+    assert any(grid.title == "Other findings" for grid in outline.others) == is_named
+
+
+def test_a_code_span_has_more_backticks_than_the_longest_run_in_it():
+    assert escape_markdown(Sentence(Code("a`b``c"))) == "``` a`b``c ```"

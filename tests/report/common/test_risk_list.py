@@ -6,6 +6,7 @@ from gxsim.analysis.base.change import WITH, Change
 from gxsim.analysis.base.fix_table import Fix, Label
 from gxsim.analysis.base.verdict import Verdict
 from gxsim.analysis.targets.importance import FOUNDATION
+from gxsim.analysis.targets.judge import Status
 from gxsim.analysis.targets.severe_harm import SevereHarm
 from gxsim.analysis.targets.stakes import Urgency
 from gxsim.report.common.answer import Answer
@@ -159,3 +160,8 @@ def test_severe_harm_leads_unless_it_is_outside_production(rating, first):
     erased = risk("ops/cache", rating, Urgency.EPHEMERAL_DATA_LOSS, {"severe_harm": SevereHarm.LOST_DATA})
     blocks = RiskList.of(rank_risks([erased, risk("shop/web")])).blocks
     assert (blocks[0].name, len(blocks)) == (first, 2)
+
+
+def test_a_row_says_that_its_risks_miss_a_target():
+    missed, other = risk("shop/web", stake={"status": Status.VIOLATED}), risk("shop/mail")
+    assert rest_rows(RiskList([], [missed, other])) == [("down (target not met)", "web"), ("down", "mail")]
