@@ -10,6 +10,7 @@ from typing import NamedTuple
 import pytest
 from typer.testing import CliRunner
 
+import gxsim
 from gxsim.cli import app as cli
 from tests.support import builders as k8s
 
@@ -153,3 +154,13 @@ def test_check_names_the_rule_that_leaves_no_node_for_the_surge_pod(tmp_path):
     why = read_why(ask("check", [*nodes(), *kept_apart("cart")], tmp_path))
     assert "anti-affinity" in why
     assert "CPU" not in why
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(("neighbour_cpu", "needs_node"), [("3", True), ("500m", False)])
+def test_a_second_replica_that_is_left_to_a_person_comes_with_the_node_that_it_needs(neighbour_cpu, needs_node):
+    shipper = [*k8s.running(k8s.stateful_set("shop/shipper", cpu="3"), "a"), k8s.service("shop/shipper")]
+    objects = k8s.snapshot(k8s.node("a", cpu="5"), k8s.node("b", cpu="4"), *shipper, *app("web", "b", neighbour_cpu))
+    text = gxsim.cluster(objects).lose("a").fixes.text[0]
+    assert "2 replicas" in text
+    assert bool(NEW_NODES.search(text)) == needs_node

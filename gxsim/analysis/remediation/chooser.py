@@ -364,6 +364,10 @@ class RemedyChooser:
             if cause.failure is Disruption.DRAIN and last_step.remedy is Remedy.VOLUME_NODE:
                 return Choice(Remedy.MATCHING_NODE, last_step)  # an evicted pod releases its volume
             choice = classify_proposal(for_pods)
+            if [objection.code for objection in for_pods.objections] == [ObjectionCode.HAS_IDENTITY]:
+                # No trial follows this decision, so nothing else would find that its second pod needs a node or quota.
+                unblocker = self._get_unblocker(NodeDisruption.FAILURE)
+                choice = choice._replace(proposal=unblocker.complete(replace(for_pods, replicas=2)))
             if not (cause.lead.impact.reason or choice.weakness):
                 choice = choice._replace(weakness=_find_placement_weakness(too_few))
             has_one_node = for_pods.has_objection(ObjectionCode.PINNED) or for_pods.remedy is Remedy.SECOND_NODE
