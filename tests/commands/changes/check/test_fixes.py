@@ -104,3 +104,11 @@ def test_a_missing_storage_class_is_reported_once_and_names_those_that_exist():
     *owners, pod = b.running(b.deployment("shop/web", pod_spec={"volumes": volumes}), "a")
     [fix] = list_error_fixes(b.storage_class("block"), claim, *owners, as_pending(pod))
     assert "storageClassName block" in fix.text
+
+
+def test_a_rollout_that_can_stall_on_its_volume_gets_the_strategy_recreate():
+    volumes = [{"name": "data", "persistentVolumeClaim": {"claimName": "data"}}]
+    storage = [b.storage_class("block", "ebs.csi.aws.com"), b.pvc("shop/data", storageClassName="block")]
+    checked = gxsim.check([*NODES, *storage, b.deployment("shop/web", 1, pod_spec={"volumes": volumes})])
+    [fix] = [fix for fix in list_fixes(checked.fixes) if any(key.startswith("strategy") for key in fix.subjects)]
+    assert "Recreate" in fix.text

@@ -141,6 +141,6 @@ def _volume_stalls(inspection: Inspection) -> Iterator[Finding]:
                 problem=effect,
                 explanation=f"{MULTI_ATTACH}{doubt}.",
                 path=("spec", "strategy"),
-                fix=propose_for_multi_attach(owner.workload),
+                fix=propose_for_multi_attach(owner.workload, owner.replicas + 1),
                 stalls_rollout=True,
             )
