@@ -51,7 +51,7 @@ TITLES = {
 }
 CONSEQUENCES = {  # of missing kinds whose role is not obvious
     ("EndpointSlice",): "Services without a selector are not checked",
-    ("PersistentVolumeClaim", "PersistentVolume"): "pods may be tied to a node or zone by their volumes",
+    ("PersistentVolumeClaim", "PersistentVolume"): "volumes may pin pods",
     ("Pod",): "their placement is simulated",
 }
 

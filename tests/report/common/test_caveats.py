@@ -122,4 +122,4 @@ def test_the_details_do_not_repeat_an_assumption_of_the_foot():
 
 def test_missing_volumes_say_what_they_could_change():
     note = Note(category=ASSUMED, subject="a", reason="b", missing=("PersistentVolumeClaim", "PersistentVolume"))
-    assert "tied to a node or zone" in caveats(begun(CLUSTER, (ORIGIN_SNAPSHOT,), note))[0]
+    assert "may pin pods" in caveats(begun(CLUSTER, (ORIGIN_SNAPSHOT,), note))[0]

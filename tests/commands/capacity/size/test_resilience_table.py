@@ -101,7 +101,7 @@ def test_what_limits_the_plan(tmp_path, workloads, options, limit):
     file = write_apps(tmp_path, *(constrained_deployment(*workload) for workload in workloads))
     answer = gxsim.size(file, **{"shapes": FOUR} | options)
     assert (answer.limit and (answer.limit.kind, answer.limit.name, answer.limit.share, answer.limit.nodes)) == limit
-    assert ("Fewer nodes" in screen(answer, verbose=True)) == bool(limit)
+    assert ("fewer nodes" in screen(answer, verbose=True).lower()) == bool(limit)
 
 
 def test_a_type_of_the_file_takes_further_fields(web, tmp_path):
