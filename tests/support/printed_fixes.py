@@ -6,27 +6,38 @@ import re
 from tests.support import builders as k8s
 
 NEW_NODES = re.compile(r"\b(a|\d+) (?:more )?nodes? like ([\w-]+)")
+POD_LIMITS = re.compile(r"maxPods on (.+?) to (\d+)")
 QUOTA_LIMITS = re.compile(r"ResourceQuota \S+ to at least ((?:[\w.]+=\w+(?:, | and )?)+)")
 QUOTA_INCREASE = re.compile(r"([\w.]+) by (\d+)(?= in ResourceQuota| and )")
 
 
 def read_advice(screen):
-    """Return the lines ``Fix`` as one line. Without them, the advice of ``size`` is its table."""
-    blocks = re.findall(r"^ *(Fix: .*(?:\n +\S.*)*)", screen, re.MULTILINE)
+    """Return the lines ``Fix`` and ``To do`` as one line. Without them, the advice of ``size`` is its table."""
+    blocks = re.findall(r"^   (?:Fix|To do): (.*(?:\n {4,}\S.*)*)", screen, re.MULTILINE)
     rows = re.findall(r"^like (\S+) +\S+ +(\d+)", screen, re.MULTILINE)
     return " ".join(" ".join([*blocks, *(f"Add {count} nodes like {like}." for like, count in rows)]).split())
 
 
 def add_nodes(advice, nodes):
     """Return *nodes* and the copies that *advice* asks for. A sentence that is printed twice counts once."""
+    nodes = _raise_pod_limits(advice, nodes)
     by_name, added = {node["metadata"]["name"]: node for node in nodes}, []
-    for sentence in dict.fromkeys(re.split(r"(?<=\.) (?:Fix: )?(?=[A-Z])", advice.removeprefix("Fix: "))):
+    for sentence in dict.fromkeys(re.split(r"(?<=\.) (?=[A-Z])", advice)):
         for count, like in NEW_NODES.findall(sentence):
             for _ in range(1 if count == "a" else int(count)):
                 added.append(copy.deepcopy(by_name[like]))
                 metadata = added[-1]["metadata"]
                 metadata["name"] = metadata["labels"][k8s.HOSTNAME] = f"new-{len(added)}"
     return [*nodes, *added]
+
+
+def _raise_pod_limits(advice, nodes):
+    nodes = copy.deepcopy(nodes)
+    for names, limit in POD_LIMITS.findall(advice):
+        for node in nodes:
+            if node["metadata"]["name"] in re.split(", | and ", names):
+                node["status"]["allocatable"]["pods"] = limit
+    return nodes
 
 
 def edit_objects(advice, objects):
@@ -65,6 +76,8 @@ def _edit_workload(advice, spec):
         rule = {"topologyKey": k8s.HOSTNAME, "maxSkew": 1, "whenUnsatisfiable": "DoNotSchedule"}
         rule |= {"labelSelector": spec["selector"], "nodeTaintsPolicy": "Honor"}
         pod.setdefault("topologySpreadConstraints", []).append(rule | {"matchLabelKeys": ["pod-template-hash"]})
+    if re.search("[Ss]et maxUnavailable: 1 in shop/web", advice):
+        spec["strategy"] = {"rollingUpdate": {"maxUnavailable": 1}}
     if "nodeTaintsPolicy: Honor" in advice:
         for rule in pod["topologySpreadConstraints"]:
             rule["nodeTaintsPolicy"] = "Honor"

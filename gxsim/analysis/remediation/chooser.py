@@ -445,7 +445,8 @@ class RemedyChooser:
         if for_node is None or not for_node.like:
             return None
         for_pods = propose_fix(too_few._replace(gets_node=True), self._state, self._case.model)
-        return for_node.followed_by(for_pods if for_pods.fixes else None)
+        # The node alone still ends a permanent outage, if a second replica would not start.
+        return for_node.followed_by(for_pods).or_else(for_node) if for_pods.fixes else for_node
 
     def _has_misplaced_data(self, cause: RootCause) -> bool:
         """Return True if the workload of *cause* has a persistent volume, but writes its data elsewhere."""

@@ -9,6 +9,7 @@ import re
 import zlib
 from dataclasses import dataclass, field, replace
 from itertools import combinations
+from math import inf
 
 import pytest
 
@@ -115,9 +116,9 @@ SITUATIONS = {
     "failure": (Scene(3, 3), ["lose", "drain", "survive", "headroom", "remove"]),
     "single": (Scene(1, 1), ["lose", "drain", "check"]),
 }
-# These have a test of their own: the node that ends their harm reveals another, which the node alone does not end.
+# A spare node would end their harm too, but reveal another, which the node alone does not end.
 TWO_HARMS = [("rollout", (anti_affinity, hard_spread), "check"), ("rollout", (host_port, hard_spread), "check")]
-# This fix lacks nodeTaintsPolicy: Honor for its second replica. A test of its own checks that the screen admits that.
+# A second replica would lack nodeTaintsPolicy: Honor here. A test of its own checks that the fix is only the node.
 INCOMPLETE = ("single", (hard_spread, taint), "lose")
 
 
@@ -128,7 +129,7 @@ def list_cases():
         for pair in combinations(BLOCKERS, 2):
             names = "+".join(blocker.__name__ for blocker in pair)
             for command in commands:
-                if (situation, pair, command) not in (*TWO_HARMS, INCOMPLETE):
+                if (situation, pair, command) != INCOMPLETE:
                     cases.append(pytest.param(situation, pair, command, id=f"{situation}-{names}-{command}"))
     return sorted(cases, key=lambda case: zlib.crc32(case.id.encode()))
 
@@ -187,7 +188,7 @@ def test_a_spread_is_blamed_once_a_spare_node_makes_it_the_only_blocker(situatio
     assert "stalls" in first
     assert "nodeTaintsPolicy" not in first  # with one pod per node and no spare, that setting would place no pod
 
-    nodes = add_nodes(read_advice(first), nodes)
+    nodes = add_nodes("Add a node like n2", nodes)
     with_spare_node = COMMANDS[command](nodes, old, new)
     second = screen(with_spare_node)
     assert "stalls" not in second
@@ -197,7 +198,8 @@ def test_a_spread_is_blamed_once_a_spare_node_makes_it_the_only_blocker(situatio
     assert is_cleared(with_spare_node, COMMANDS[command](nodes, old, fixed))
 
 
-def test_a_fix_whose_second_replica_stays_pending_says_that_it_is_not_enough():
+def test_a_fix_whose_second_replica_stays_pending_gives_way_to_its_node():
     before, after = follow_advice(*INCOMPLETE)
-    assert not is_cleared(before, after)
-    assert "that was not enough" in read_advice(screen(before))
+    [fix] = before.fixes.rows()
+    assert (fix["label"], fix["options"], fix["before"]) == ("Fix", "--with node=n1", inf)
+    assert max(after.tables["root_causes"].columns["downtime_s"]) == pytest.approx(fix["after"], rel=0.1)

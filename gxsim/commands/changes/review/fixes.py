@@ -11,6 +11,7 @@ from gxsim.analysis.base.fix_table import Fix, Label, Measure, MeasuredFinding, 
 from gxsim.analysis.remediation.fixes import Objection, ObjectionCode
 from gxsim.analysis.remediation.proposal import Proposal
 from gxsim.commands.changes.review.findings import (
+    CLUSTER,
     ERROR,
     FINDINGS,
     NO_ENDPOINT,
@@ -43,7 +44,14 @@ def measure_finding(finding: Finding) -> Measure:
     where = (("object", finding.object), ("rule", finding.rule))
     if finding.downtime:
         return Measure(FINDINGS.name, "downtime_s", where)
+    if _counts_pending_pods(finding):
+        return Measure(FINDINGS.name, "after", where)
     return Measure(FINDINGS.name, "", (*where, ("severity", finding.severity)))
+
+
+def _counts_pending_pods(finding: Finding) -> bool:
+    """Return True if a node failure leaves more pods Pending. Its row remains after a fix if the requests grow too."""
+    return finding.rule == "capacity" and finding.object == CLUSTER and int(finding.after) > int(finding.before)
 
 
 def build_trial_finding(finding: Finding, candidates: Sequence[Candidate]) -> TrialFinding:
@@ -52,6 +60,8 @@ def build_trial_finding(finding: Finding, candidates: Sequence[Candidate]) -> Tr
     def describe_gain(before: float, after: float) -> str:
         if finding.downtime:
             return describe_downtime(before, after)
+        if after and _counts_pending_pods(finding):
+            return f"Pending pods after a node failure {before:.0f} → {after:.0f}"
         if finding.rule == "drain" and finding.impacts:
             return "the drain no longer does this harm"
         return GAINS.get(finding.rule, f"clears this {finding.severity}")

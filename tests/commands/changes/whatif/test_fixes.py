@@ -62,3 +62,15 @@ def test_no_fix_is_tried_if_the_change_alone_takes_all_the_work(monkeypatch):
     monkeypatch.setattr(fixes, "WORK_PER_DISPLACED_POD", DEFAULT_WORK)
     fix = list_fixes(gxsim.whatif(SHOP, scale="shop/web=7").fixes)[0]
     assert (fix.label, fix.changes[0].option) == (Label.TO_DO, "add_node")
+
+
+def test_fixes_are_tried_after_an_applied_dict():
+    result = gxsim.whatif(SHOP, apply=b.deployment("shop/web", 7, cpu="1"))
+    fix = list_fixes(result.fixes)[0]
+    assert (fix.label, fix.changes[0].option) == (Label.FIX, "add_node")
+
+
+def test_a_node_for_pending_pods_helps_although_the_requests_still_grow():
+    result = gxsim.whatif(SHOP, scale="shop/web=3")
+    [row] = (row for row in result.fixes.rows() if "rule=capacity" in row["where"])
+    assert (row["label"], row["before"], row["after"]) == ("Fix", 1, 0)
