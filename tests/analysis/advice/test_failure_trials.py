@@ -101,3 +101,10 @@ def test_only_the_last_standby_needs_another(members, is_scaled):
     fixes = list_fixes(gxsim.lose(load(*objects, *[reads] * is_scaled), "a").fixes)
     tried = [change.value for fix in fixes if fix.label is Label.FIX for change in fix.changes]
     assert tried == (["pg/cluster/main:spec.instances=3"] if is_scaled else [])
+
+
+def test_the_gain_of_a_fix_for_a_blocked_drain_is_that_the_drain_goes_on():
+    web = [*k8s.running(k8s.deployment("shop/web"), "ab"), k8s.service("shop/web")]
+    web.append(k8s.pdb("shop/web", maxUnavailable=0))
+    [fix] = list_fixes(gxsim.drain(k8s.snapshot(k8s.node("a", cpu="2"), k8s.node("b"), *web), "a").fixes)
+    assert (fix.label, "no longer blocks the drain" in fix.text) == (Label.FIX, True)

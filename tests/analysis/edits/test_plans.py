@@ -165,3 +165,10 @@ def test_a_command_shows_the_plan(question):
     assert "shop/cart is stateless" in foot["Assumed"]
     [change] = json.loads(CliRunner().invoke(app, [*words, "-o", "json"]).stdout)["changed"]
     assert change["plan"]["after"]["nodes"] == 4
+
+
+def test_an_error_is_not_blamed_on_another_option_of_the_plan_with_the_same_value(shop):
+    write_plan({"changes": [{"scale": "shop/web=2"}]})
+    with pytest.raises(gxsim.ScenarioError) as raised:
+        apply_changes(shop, {"apply": "plan", "changes": "shop/web=2"})
+    assert "plan.yaml" not in str(raised.value)

@@ -43,3 +43,15 @@ def test_the_only_replica_gets_the_node_that_a_second_one_lacks():
 def test_replicas_that_a_drain_evicts_together_get_a_pdb():
     (fix,) = gxsim.drain(build_cluster(["a", "a"]), "a").tables["fixes"].rows()
     assert (fix["label"], fix["options"], fix["after"]) == ("Fix", "--with budget=shop/web", 0)
+
+
+@pytest.mark.parametrize("has_cordoned", [False, True])
+def test_a_pdb_that_waits_for_a_pending_pod_gets_no_new_node_while_another_is_cordoned(has_cordoned):
+    cordoned = [k8s.node("c", ready=True, unschedulable=True)] if has_cordoned else []
+    objects = build_cluster(["a", "b"], k8s.pdb("shop/web", minAvailable=1), *cordoned, spare_cpu="500m")
+    last = [obj for obj in objects if obj["kind"] == "Pod"][-1]
+    del last["spec"]["nodeName"]
+    last["status"] = {"phase": "Pending"}
+    objects[0].setdefault("spec", {})["unschedulable"] = True
+    start = SimulationStart(gxsim.load(objects))
+    assert pdb_remedy(start.state, 0, [0], start.case).new_nodes == ([] if has_cordoned else ["a"])

@@ -177,3 +177,22 @@ def test_a_new_node_does_not_free_the_host_port_of_a_daemon_set(holder, adds_nod
         Remedy.HOST_PORT,
         {"holder": "edge/proxy", "port": "443"},
     )
+
+
+@pytest.mark.parametrize("has_operator", [False, True])
+def test_a_toleration_is_tried_only_if_no_operator_would_revert_it(has_operator):
+    operator = {"apiVersion": "example.com/v1", "kind": "Shop", "name": "shop", "uid": "1", "controller": True}
+    metadata = {"ownerReferences": [operator]} if has_operator else None
+    web = k8s.deployment("shop/web", pod_spec={"nodeSelector": {k8s.HOSTNAME: "big"}}, metadata=metadata)
+    proposal = propose(SMALL, big("team"), *pending(web))
+    assert (proposal.remedy, bool(proposal.fixes)) == (Remedy.SELECTED_TAINT, not has_operator)
+
+
+@pytest.mark.parametrize(
+    ("options", "remedy"),
+    [({"cpu": "1500m"}, Remedy.ADD_NODE), ({"pod_spec": {"affinity": k8s.anti_affinity("api")}}, Remedy.SEPARATE_NODE)],
+)
+def test_a_new_node_comes_with_what_blocks_the_pod_on_the_old_one(options, remedy):
+    api = k8s.running(k8s.deployment("shop/api", cpu="1"), ["big"])
+    proposal = propose(big(cpu="2"), *api, *pending(k8s.deployment("shop/web", **options)))
+    assert (proposal.remedy, proposal.new_nodes) == (remedy, ["big"])
