@@ -357,6 +357,7 @@ def test_the_line_for_the_model_gives_the_same_answer(tmp_path: Path) -> None:
     pasted = json.loads(answer(scenario(tmp_path, costs=costs), "-o", "json"))["tables"]
     assert with_fit.pop("ledger_fit_rounds")["columns"]["shows"] == [CAPACITY, QUERY, NOTHING]
     assert with_fit.pop("ledger_fit")["columns"]["measured_per_s"] == [108.0]
+    assert with_fit.pop("fixes")["columns"]["text"][1:] == pasted.pop("fixes")["columns"]["text"]  # after "paste this"
     assert with_fit == pasted
     assert pasted["ledger_limit"]["columns"]["per_s"] == pytest.approx([108.0], rel=2e-4)
 

@@ -192,11 +192,12 @@ def _count_warnings(review: DiffResult) -> Iterator[str]:
 def _headline(
     result: WhatIf, review: DiffResult, difference: Difference, namespace: str, risks: Sequence[ChangeRisk]
 ) -> str:
-    """Say what the change breaks, beginning with the first of *risks*, or else which pods move.
+    """Say what the change breaks, beginning with the harm that fails the gate, or else which pods move.
 
     *review* holds the findings and *difference* the effects of the change, both already limited to *namespace*.
     """
     subject = f"In {namespace}, the change" if namespace else "The change"
+    risks = sorted(risks, key=lambda item: -(item.risk.stake.severe_harm or 0))  # even outside production
     erased = list(dict.fromkeys(item.risk.name for item in risks if loses_data(item.risk)))
     outages = list(_outages(result, difference, risks, erased))
     others = list(_harms(result, difference, namespace, risks))

@@ -14,7 +14,6 @@ from gxsim.commands.changes.review.source.drift import SnapshotDrift
 from tests.support.cases.remediation import SCALER, deployment, manifest, running, write
 
 API = ("Deployment shop/api",)
-LINE = "manifests differ from the snapshot"
 
 
 SERVICE = manifest("v1", "Service", "api", selector={"app": "api"}, ports=[{"port": 80}])

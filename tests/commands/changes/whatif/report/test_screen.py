@@ -178,8 +178,8 @@ def test_the_headline_names_a_permanent_outage_before_a_brief_one():
     nodes = [builders.node(name, ready=True) for name in "ab"]
     web = [*builders.running(builders.deployment("shop/web"), "a"), builders.service("shop/web")]
     answer = render(gxsim.whatif(builders.snapshot(*nodes, *web, *local_store("staging/queue", "a")), remove_node="a"))
-    assert (answer.risks[0].name, answer.risks[-1].name) == ("staging/queue", "shop/web")
-    assert "staging/queue permanently" in answer.headline
+    assert [risk.name for risk in answer.risks[:2]] == ["shop/web", "staging/queue"]  # production has the first block
+    assert answer.headline.startswith("The change takes down staging/queue permanently")
 
 
 @pytest.mark.parametrize(("hosts", "is_down"), [("a", True), ("ab", False)])
