@@ -163,7 +163,8 @@ def _may_end(lead: Finding, candidate: Candidate, finding: Finding) -> bool:
         return False
     if finding.rule in PRICE_RULES:
         return candidate.can_be_tried and is_about_deploying(lead)
-    is_related = shares_workload or lead.object == finding.object or not lead.workloads
+    is_general = not lead.workloads and lead.root_cause is None  # the findings of a root cause name it
+    is_related = shares_workload or lead.object == finding.object or is_general
     return is_outage(finding) and lead.severity == ERROR and is_related and lead.rule != "drain"
 
 
