@@ -225,6 +225,9 @@ class Adviser:
             yield _convert_recorded_remedy(impact.obstacle.remedy, cause.object)
         hits_any_pod = not HITS_ANY_POD.isdisjoint(list_reason_codes(impact.reason))
         known_remedies = () if hits_any_pod else self._finder.for_cause(cause, self._judge.applications)
+        if known_remedies and cause.failure is Disruption.DRAIN and impact.is_permanent:
+            # A place for the evicted pod is far less work than a migration, and ends the outage within a restart.
+            yield from filter(None, [self._chooser.propose_node(cause)])
         yield from (Proposal.from_known(known, str(cause.object)) for known in known_remedies)
         yield from propose_for_standbys(self._state, (judgement.impact for judgement in cause.judgements))
         yield from filter(None, map(propose_for_timeout, cause.own))
