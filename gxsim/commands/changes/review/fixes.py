@@ -51,7 +51,9 @@ def measure_finding(finding: Finding) -> Measure:
 
 def _counts_pending_pods(finding: Finding) -> bool:
     """Return True if a node failure leaves more pods Pending. Its row remains after a fix if the requests grow too."""
-    return finding.rule == "capacity" and finding.object == CLUSTER and int(finding.after) > int(finding.before)
+    if finding.rule != "capacity" or finding.object != CLUSTER or not finding.before:  # check compares nothing
+        return False
+    return int(finding.after) > int(finding.before)
 
 
 def build_trial_finding(finding: Finding, candidates: Sequence[Candidate]) -> TrialFinding:
