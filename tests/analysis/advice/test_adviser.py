@@ -376,10 +376,10 @@ def test_a_migration_needs_capacity_beside_the_old_pod(cpu, new_nodes):
     assert len(list(filter(None, map(find_copied_node, fix.changes)))) == new_nodes
 
 
-@pytest.mark.parametrize(("spare_cpu", "effort"), [("500m", Effort.SETTING), ("3", Effort.MIGRATION)])
-def test_a_drained_store_that_fits_nowhere_gets_a_node_before_a_migration(spare_cpu, effort):
+@pytest.mark.parametrize(("spare_cpu", "needs_node"), [("500m", True), ("3", False)])
+def test_a_drained_store_that_fits_nowhere_gets_a_node_before_a_migration(spare_cpu, needs_node):
     cpus = {"a": "4", "b": spare_cpu, "c": spare_cpu, "d": spare_cpu}
     nodes = [k8s.node(name, cpu=cpu, memory="32Gi", ready=True) for name, cpu in cpus.items()]
     (fix, *_) = list_fixes(gxsim.drain(k8s.snapshot(*nodes, DISKS, *postgres()), "a").fixes)
-    assert (fix.label, fix.effort) == (Label.FIX, effort)
-    assert all(map(find_copied_node, fix.changes)) == (effort is Effort.SETTING)
+    assert (fix.label is Label.FIX and all(map(find_copied_node, fix.changes))) == needs_node
+    assert ("CloudNativePG" in fix.text) != needs_node
