@@ -35,9 +35,8 @@ def find_names(text):
 def test_the_options_of_the_pointer_list_every_name(ask, command):
     screen = ask(command)
     assert find_names(screen) != NAMES
-    (pointer,) = re.findall(r"All (?:names|risks): (.*)$", screen, re.MULTILINE)
-    for words in pointer.split(", or "):
-        assert find_names(ask(f"{command} {words}")) == NAMES
+    (words,) = re.findall(r"Add (-o wide) for all (?:names|risks)", screen)
+    assert find_names(ask(f"{command} {words}")) == NAMES
 
 
 def test_a_node_selector_shows_the_same_risks_as_the_name_of_its_node(ask):

@@ -25,7 +25,7 @@ from gxsim.analysis.targets.assessment import Assessment
 from gxsim.analysis.targets.mechanisms import DELAY_CODES
 from gxsim.analysis.targets.risk_records import RiskRecord, rank_records
 from gxsim.analysis.targets.root_causes import Harm, RootCause
-from gxsim.analysis.targets.stakes import choose_leading
+from gxsim.analysis.targets.tiers import choose_leading
 from gxsim.model.base.table import Table
 from gxsim.model.spec.suite import Disruption
 
@@ -74,7 +74,8 @@ class RiskFixes:
     @cached_property
     def leading(self) -> list[list[RiskRecord]]:
         """The groups that get a block."""
-        return [self.groups[position] for position in choose_leading([group[0].stake for group in self.groups])]
+        positions = choose_leading([group[0].stake.tier for group in self.groups])
+        return [self.groups[position] for position in positions]
 
     def propose(self, risk: RiskRecord) -> Proposal:
         """Return the first proposal for *risk*."""

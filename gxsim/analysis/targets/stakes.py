@@ -25,8 +25,6 @@ from gxsim.analysis.targets.severe_harm import SevereHarm
 from gxsim.analysis.targets.tiers import Tier
 from gxsim.simulation.dependencies.graph import CONTROL_PLANE, DNS, GROUP, PATH, SERVICE
 
-MAX_BLOCKS = 5
-MAX_URGENT_BLOCKS = 3  # so that what is broken now never displaces all other risks
 BRIEF_S = 60.0  # a shorter outage yields to longer ones, whatever its reach
 WIDE_REACH = 3  # replicated callers
 # Zones fail less often than nodes, so even the control plane then yields to the workloads that have callers.
@@ -183,18 +181,6 @@ def weigh_impact(judge: Judge, impact: Impact, status: Status, consequences: Ite
         user_harm=_measure_user_harm(judge, dict.fromkeys([impact, *consequences])),
         downtime_s=impact.downtime_s or 0.0,
     )
-
-
-def choose_leading(stakes: Sequence[Stake], most: int = MAX_BLOCKS) -> list[int]:
-    """Return the positions of those ranked *stakes* that get a block. Lesser tiers do only if there is nothing else."""
-    chosen: list[int] = []
-    for last_tier in (Tier.WARNING, Tier.NOT_PRODUCTION, Tier.SECURITY):
-        chosen = chosen or [position for position, stake in enumerate(stakes) if stake.tier <= last_tier]
-    if any(stakes[position].tier in (Tier.MISSED, Tier.FAILURE) for position in chosen):
-        urgent = [position for position in chosen if stakes[position].tier.is_urgent]
-        surplus = set(urgent[min(MAX_URGENT_BLOCKS, max(most - 1, 1)) :])
-        chosen = [position for position in chosen if position not in surplus]
-    return chosen[:most]
 
 
 def rank_causes(judge: Judge, causes: Iterable[RootCause]) -> list[RootCause]:

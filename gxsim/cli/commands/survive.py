@@ -221,7 +221,6 @@ def _show_cluster(
     """Print the report on one cluster. With quiet or machine-readable output, warnings go to standard error."""
     from gxsim.cli.common.answers import show_answer
     from gxsim.commands.failures.survive.report.drift import drift_caveats
-    from gxsim.commands.failures.survive.report.plan_summary import with_plan_summary
     from gxsim.commands.failures.survive.report.screen import survive_answer
     from gxsim.report.common.block import Foot
 
@@ -234,6 +233,8 @@ def _show_cluster(
         if _shows_instructions(view):
             answer = with_instructions(answer, written, out)
     elif whole and result.plan:
+        from gxsim.commands.failures.survive.report.plan_summary import with_plan_summary
+
         answer = with_plan_summary(answer, result.plan, whole, options)
     if written or whole:
         answer = replace(answer, foot=Foot(assumed=drift) + answer.foot)

@@ -9,8 +9,7 @@ from typing import NamedTuple
 
 from gxsim.analysis.base.fix_table import Label
 from gxsim.analysis.targets.importance import ImportanceClass
-from gxsim.analysis.targets.stakes import MAX_BLOCKS, choose_leading
-from gxsim.analysis.targets.tiers import Tier
+from gxsim.analysis.targets.tiers import MAX_BLOCKS, Tier, choose_leading
 from gxsim.report.common.risk import ERROR_LEVEL, MAX_TITLE_NAMES, Risk, split_risks
 from gxsim.report.text.formatting import time_range
 from gxsim.report.text.grid import Cell, Grid, Heading, Wrapping, drop_constant_columns, row
@@ -103,7 +102,7 @@ def risks_grid(risks: Sequence[Risk]) -> Grid:
 
 def _choose_blocks(risks: Sequence[Risk], max_blocks: int) -> list[Risk]:
     """Choose the first of *risks*. Lesser tiers get a block only if there is nothing else to say."""
-    candidates = [risks[position] for position in choose_leading([risk.stake for risk in risks], max_blocks)]
+    candidates = [risks[position] for position in choose_leading([risk.tier for risk in risks], max_blocks)]
     # An error fails the gate wherever it is, so its fix is worth a block that nothing else needs.
     errors = [risk for risk in risks if risk.level == ERROR_LEVEL and risk.tier >= Tier.TOOL]
     candidates += [risk for risk in errors if risk not in candidates]

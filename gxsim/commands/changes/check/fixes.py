@@ -16,7 +16,7 @@ from gxsim.analysis.base.result import tables_by_name
 from gxsim.analysis.remediation.chooser import list_reason_codes
 from gxsim.analysis.remediation.proposal import Proposal
 from gxsim.analysis.targets.root_causes import ROOT_CAUSES, root_causes_table
-from gxsim.analysis.targets.stakes import MAX_BLOCKS, choose_leading
+from gxsim.analysis.targets.tiers import MAX_BLOCKS, choose_leading
 from gxsim.commands.changes.check.problems import Problem, Problems, assess_failures
 from gxsim.commands.changes.check.rule_run import RuleRun
 from gxsim.commands.changes.review.finding_stakes import find_subject
@@ -54,7 +54,7 @@ class _CheckFixes:
 
     def find(self) -> list[Fix]:
         groups = sorted([*self._group_causes(), *self._group_findings()], key=lambda group: group[0].stake.rank)
-        leading = choose_leading([group[0].stake for group in groups])
+        leading = choose_leading([group[0].stake.tier for group in groups])
         errors = [at for at, group in enumerate(groups) if group[0].finding.severity == ERROR and at not in leading]
         leading = [*leading, *errors][:MAX_BLOCKS]
         findings = [replace(self._prepare(group), describe_shared_gain=describe_gains) for group in groups]

@@ -20,7 +20,7 @@ from gxsim.analysis.targets.assessment import APPLICATIONS
 from gxsim.analysis.targets.judge import Judge
 from gxsim.analysis.targets.luck import find_luck
 from gxsim.analysis.targets.risk_records import RiskRecord, list_cause_risks
-from gxsim.analysis.targets.stakes import MAX_BLOCKS
+from gxsim.analysis.targets.tiers import MAX_BLOCKS
 from gxsim.commands.failures.survive.planning import propose_for_spot
 from gxsim.commands.failures.survive.result import SURVIVAL, Survival
 from gxsim.util.units import approximate_duration

@@ -4,11 +4,11 @@ from collections import defaultdict
 from collections.abc import Container, Iterator, Sequence
 from dataclasses import replace
 from datetime import date
+from typing import TYPE_CHECKING
 
 import numpy as np
 
 from gxsim.analysis.advice.candidate import Candidate, Finding
-from gxsim.analysis.advice.question import ChangedCluster, Question, Reply
 from gxsim.analysis.base.change import Change
 from gxsim.analysis.base.fix_table import (
     Fix,
@@ -46,6 +46,9 @@ from gxsim.simulation.storage.retention import ShorterRetention
 from gxsim.util.rng import Streams
 from gxsim.util.sentences import Command, Option, Sentence
 from gxsim.util.units import human_duration, listed, plural
+
+if TYPE_CHECKING:
+    from gxsim.analysis.advice.question import ChangedCluster
 
 ROUNDING_MARGIN = 1.005  # A size that is rounded to three digits must still be enough.
 NEEDED_INPUT = {
@@ -155,12 +158,19 @@ class StorageAdviser:
         return f"Resize the {name} to {needed}", step.changes
 
     def _try(self, resizes: Sequence[Finding]) -> list[Fix]:
-        from gxsim.analysis.advice.try_fix import try_fix  # start-up time
+        if not resizes:
+            return []
+        # Start-up time: these import the simulator.
+        from gxsim.analysis.advice.question import ChangedCluster, Question, Reply
+        from gxsim.analysis.advice.try_fix import try_fix
+
+        def ask(changed: ChangedCluster) -> Reply:
+            return Reply({}, measured=self._forecast_again(changed))
 
         today = Reply({}, measured=_read_chances(self._levels))
-        return try_fix(Question(self._case, today, self._forecast_again, checks_cluster=False), resizes)
+        return try_fix(Question(self._case, today, ask, checks_cluster=False), resizes)
 
-    def _forecast_again(self, changed: ChangedCluster) -> Reply:
+    def _forecast_again(self, changed: "ChangedCluster") -> dict[Measure, float | None]:
         """Forecast the disks that the changes are for."""
         case, levels = changed.case, self._levels
         draws = RandomDraws(Streams(case.scenario.seed), levels.paths)
@@ -172,8 +182,7 @@ class StorageAdviser:
             _read_chances(forecast_plan(planned.select_rows(rows), levels.horizon_days, levels.paths)) if rows else {}
         )
         # A size that was measured stays as it is, whatever the manifest says. That leaves a resize undecided.
-        measured = {key: after[key] if after.get(key, before[key]) != before[key] else None for key in measures}
-        return Reply({}, measured=measured)
+        return {key: after[key] if after.get(key, before[key]) != before[key] else None for key in measures}
 
 
 def _measure_disk(disk: StorageRow) -> Measure:

@@ -28,7 +28,7 @@ from gxsim.analysis.targets.exceptions import EXCEPTIONS
 from gxsim.analysis.targets.importance import ImportanceClass
 from gxsim.analysis.targets.judge import Status
 from gxsim.analysis.targets.root_causes import ROOT_CAUSES, Harm
-from gxsim.analysis.targets.stakes import MAX_BLOCKS
+from gxsim.analysis.targets.tiers import MAX_BLOCKS
 from gxsim.commands.failures.survive.cause_groups import CAUSE_GROUPS
 from gxsim.commands.failures.survive.fixes import LUCK, SPOT_NODES
 from gxsim.commands.failures.survive.report.drift import drift_caveats
