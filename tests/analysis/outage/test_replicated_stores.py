@@ -8,10 +8,10 @@ from gxsim.analysis.outage.effects import Effect
 from gxsim.analysis.outage.failure_sweep import FailureSweep
 from gxsim.analysis.runs.failures import fail_nodes
 from gxsim.analysis.runs.runner import SimulationStart
-from gxsim.commands.report.render import render
 from gxsim.model.catalogue.store_settings import SENTINEL as SENTINEL_RULES
 from gxsim.simulation.dependencies.build import get_graph
 from tests.support import builders as b
+from tests.support.answers import advice
 from tests.support.cases.operator_clusters import TOLERANT, load
 
 pytestmark = pytest.mark.usefixtures("short_losses")
@@ -57,7 +57,7 @@ def test_a_member_is_lost_redundancy_for_a_client_of_all_members(tmp_path):
 
 
 def test_a_redundant_member_needs_no_fix(tmp_path):
-    assert not render(gxsim.lose(load(tmp_path, *redis()), "a")).fixes
+    assert not advice(gxsim.lose(load(tmp_path, *redis()), "a"))
 
 
 INGRESS = b.resource(

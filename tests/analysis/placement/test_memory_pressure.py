@@ -29,7 +29,9 @@ def find(case):
 
 
 def test_the_workload_furthest_above_its_request_is_named(tmp_path):
-    assert find(load_cluster(tmp_path, 4)) == [("small", 0.9, ("apps/renderer", 4 * GI, GI))]
+    [(node, share, overrun)] = find(load_cluster(tmp_path, 4))
+    assert (node, share, overrun.workload) == ("small", 0.9, "apps/renderer")
+    assert (overrun.used_bytes, overrun.requested_bytes) == (4 * GI, GI)
     assert find(load_cluster(tmp_path, 3.9)) == []
 
 

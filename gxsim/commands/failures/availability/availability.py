@@ -1,5 +1,6 @@
 """Compute the yearly downtime of each Service and its causes, for ``gxsim availability``."""
 
+import math
 import shlex
 import sys
 from collections import Counter, defaultdict
@@ -77,6 +78,7 @@ PRECISION, PRECISION_TO_CHECK = 0.02, 0.05  # relative half-width of the 95% int
 EVENTS, EVENTS_TO_CHECK = 10_000_000, 2_000_000  # sampling budget; smaller if sampling only checks analytic results
 YEAR_MINUTES = YEAR_S / 60
 MIN_SAVING_MINUTES = 1 / 60  # less is not worth a fix
+TIE = 0.01  # parts whose shares of the downtime differ by less than this fraction gain alike
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -316,9 +318,17 @@ def _list_fixes(result: Availability, structure: ClusterFaultTree, worst_parts: 
     if result.failing:
         yield advise_on_present_outages()
     if worst_parts and result.fix_first.columns["gain_minutes"][0] >= MIN_SAVING_MINUTES:
-        yield from advise_on_part(structure, worst_parts[0])
+        yield from advise_on_part(structure, worst_parts[0], _list_tied_parts(result))
     if result.control_plane_cut_set:
         yield advise_on_control_plane()
+
+
+def _list_tied_parts(result: Availability) -> list[str]:
+    """Return the part that causes the most downtime, and then those that cause about as much."""
+    worst = result.fix_first.columns["part"][0]
+    shares = {row["part"]: row["fussell_vesely"] for row in result.importance.rows() if row["kind"] == PRODUCT}
+    least = (1 - TIE) * shares.pop(worst, math.inf)
+    return [worst, *(part for part, share in shares.items() if share >= least)]
 
 
 def solve_tractable_subjects(system: FaultTree) -> dict[str, ExactSolution]:

@@ -1,6 +1,6 @@
 """The table ``fixes`` of ``availability``. None is tried, because each trial would take a whole fault tree."""
 
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 
 from gxsim.analysis.advice.candidate import Candidate, Finding
 from gxsim.analysis.advice.fix_sentences import describe_untried
@@ -15,8 +15,9 @@ from gxsim.simulation.dependencies.graph import PATH, Vertex
 from gxsim.simulation.dependencies.propagation import FAILS, propagate_failure
 from gxsim.simulation.dependencies.single_points import SinglePoints
 from gxsim.util.sentences import Sentence, gxsim_command
+from gxsim.util.units import listed
 
-MAX_PROPOSALS = 2
+MAX_PROPOSALS, MAX_NAMES = 2, 3
 DOWN_NOW, CONTROL_PLANE = "down now", "control plane"  # the subjects of fixes, besides the titles of parts
 
 
@@ -30,10 +31,11 @@ def advise_on_control_plane() -> Fix:
     return Fix(Label.TO_DO, str(propose_control_plane()) + ".", (CONTROL_PLANE,))
 
 
-def advise_on_part(structure: ClusterFaultTree, part: int) -> list[Fix]:
+def advise_on_part(structure: ClusterFaultTree, part: int, tied: Sequence[str]) -> list[Fix]:
     """Return actions for the workloads that the failure of *part* alone takes down, or else for its repair.
 
-    Those that stop the most request paths come first, then those with the longest downtime.
+    Those that stop the most request paths come first, then those with the longest downtime. The repair is that of the
+    *tied* parts, which cause as much downtime and include *part*.
     """
     title, cluster = structure.failures[part].title, structure.steady.settled.case.cluster
     fixes: dict[str, Fix] = {}
@@ -43,7 +45,8 @@ def advise_on_part(structure: ClusterFaultTree, part: int) -> list[Fix]:
         fixes.setdefault(proposal.name, describe_untried(candidate, [finding], ""))
         if len(fixes) == MAX_PROPOSALS:
             break
-    return list(fixes.values()) or [Fix(Label.TO_DO, f"Shorten the time that a repair of {title} takes.", (title,))]
+    repair = f"Shorten the time that a repair of {listed(tied, MAX_NAMES)} takes."
+    return list(fixes.values()) or [Fix(Label.TO_DO, repair, (title,))]
 
 
 def _propose_each(structure: ClusterFaultTree, part: int) -> Iterator[Proposal]:

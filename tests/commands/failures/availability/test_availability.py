@@ -21,7 +21,7 @@ from gxsim.commands.studies.audit.measures.long_run import measure_recovery_time
 from gxsim.commands.studies.audit.subject import AuditSubject
 from gxsim.errors import ScenarioError
 from gxsim.loader.case import load_case
-from tests.support.answers import grid_rows
+from tests.support.answers import advice, grid_rows
 from tests.support.cases import remediation
 
 NODE_MINUTES = 365 * 24 * 60 * 6 / (100 * 24 + 6)  # six hours of repair after a hundred days
@@ -203,7 +203,7 @@ def test_parts_that_gain_alike_are_named_together(tmp_path):
     objects = [*documents([])]
     objects[2]["kind"], objects[2]["spec"]["template"]["spec"]["nodeSelector"] = "DaemonSet", {}
     (file := tmp_path / "cluster.yaml").write_text("\n---\n".join(map(json.dumps, objects)))
-    assert "node a, node b" in render(gxsim.availability(file)).fixes[0].text
+    assert "node a and node b" in advice(gxsim.availability(file))[0]
 
 
 def model(**spec):
