@@ -48,9 +48,7 @@ def test_gaps_in_the_input_are_named_once_after_the_verdict(command: str, output
     verdict, _, rest = CliRunner().invoke(app, [*command.split(), "-o", output]).stdout.partition("\n")
     shown = rest.partition("<details")[0].replace("Service default/b", "Service b")
     for gap in ("Service a", "Service b", "ReplicaSets"):
-        # The screen of drain also asks for PDBs, and has no line left.
-        is_left_to_verbose = gap == "ReplicaSets" and command.startswith("drain") and output == "table"
-        assert (gap in verdict, shown.count(gap)) == (False, 0 if is_left_to_verbose else 1), rest
+        assert (gap in verdict, shown.count(gap)) == (False, 1), rest
 
 
 def test_a_diff_lists_the_gaps_that_both_sides_share_with_v() -> None:

@@ -2,7 +2,6 @@
 
 import json
 import re
-import shlex
 from pathlib import Path
 from typing import Any
 
@@ -145,11 +144,14 @@ def test_paths_has_the_advice_of_run_for_the_services_at_which_requests_fail(fil
 
 
 @pytest.mark.slow
-def test_the_command_in_the_advice_of_paths_shows_its_gain(file: str) -> None:
+def test_following_the_advice_of_paths_shows_a_gain(file: str) -> None:
     text = invoke("paths", "-f", file, "-n", "blog", "--advise", "-v").stdout
-    (command,) = re.findall(r"(?m)^ +gxsim (paths .*)", text.replace("\\\n", ""))
+    assert "To do:  Widen the nodeSelector or node affinity of blog/web" in text
+    options = [word for kind in ("any-node", "replica", "spread") for word in ("--with", f"{kind}=blog/web")]
+    fixed = invoke("paths", "-f", file, "-n", "blog", *options).stdout
     assert "no ready endpoint" in " ".join(text.split())
-    assert "no ready endpoint" not in " ".join(invoke(*shlex.split(command)).stdout.split())
+    assert "no ready endpoint" not in " ".join(fixed.split())
+    assert "requests" in fixed
 
 
 @pytest.mark.parametrize(

@@ -292,6 +292,8 @@ def test_the_answers_are_the_same(file, tmp_path):
         after = lose(starts[1], [names[node.name]], advise=False)
         assert set(before.tables) == set(after.tables)
         for name, table in before.tables.items():
+            if name == "fixes":  # risks share one only if their guessed importance is equal
+                continue
             skipped = {"successor", "why"} if "needs" in table.columns else {"successor"}  # a reason names a variable
             skipped |= {"application"} if name == "root_causes" else set()  # app:dns is no name from the cluster
             skipped |= {"message"} if name == "impacts" else set()
