@@ -18,6 +18,7 @@ from gxsim.util.sentences import Option, Sentence, join_sentences
 from gxsim.util.units import counted
 
 MAX_NAMES = 7  # in one list below the blocks
+OUTSIDE_PRODUCTION = "outside production"
 MAX_NAMESPACES = 4
 MAX_GRAVE_ROWS = 7  # that a full screen still shows
 DURATION_CLASSES_S = (120, 1800)  # outages in one class share a row
@@ -157,12 +158,14 @@ def _summarise_security(risks: Sequence[Risk]) -> tuple[Cell, ...]:
 
 def _count_minor(tools: Sequence[Risk], not_production: Sequence[Risk]) -> str:
     parts = []
-    for risks, kind in ((tools, "in platform tools"), (not_production, "outside production")):
+    for risks, kind in ((tools, "in platform tools"), (not_production, OUTSIDE_PRODUCTION)):
         if risks:
             errors = _list_names(risk for risk in risks if risk.stake.is_error)
             remark = f", with errors in {listed(errors, MAX_NAMESPACES)}" if errors else ""
             namespaces = list(_list_namespaces(risks))
-            place = f"{kind} ({listed(namespaces, MAX_NAMESPACES)})" if namespaces[1:] else f"in {namespaces[0]}"
+            # Only the reader can tell whether the guess about production is right.
+            names_kind = len(namespaces) > 1 or kind == OUTSIDE_PRODUCTION
+            place = f"{kind} ({listed(namespaces, MAX_NAMESPACES)})" if names_kind else f"in {namespaces[0]}"
             parts.append(f"{len(risks)} {place}{remark}")
     return " and ".join(parts)
 
