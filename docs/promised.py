@@ -31,7 +31,7 @@ TABLES = {
     "gxsim run --replay": "history limits replicas",
     "gxsim scenarios": "scenarios",
     "gxsim size": "idle mixes request_decisions requests resilience",
-    "gxsim survive": "applications impacts survival",
+    "gxsim survive": "applications fixes impacts survival",
     "gxsim sweep": "failed_runs points",
     "gxsim validate": "agreement",
     "gxsim whatif": "figures steps",
