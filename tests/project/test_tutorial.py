@@ -11,7 +11,9 @@ from tests.support.paths import ROOT
 
 TUTORIAL = ROOT / "docs" / "tutorial"
 BLOCK = re.compile(r"^```.*?^```$", re.MULTILINE | re.DOTALL)
-TRIMS_OUTPUT = re.compile(r"[|>]| (-q|--quiet|--no-advise|--no-score)\b|advise=False")
+COMMAND = re.compile(r"^\$ gxsim .*|\b(?:gxsim|gx)\.\w+\(.*", re.MULTILINE)
+SKIPS_WORK = re.compile(r" --no-(advise|score)\b|advise=False")
+TRIMS_OUTPUT = re.compile(rf"[|>]| (-q|--quiet)\b|{SKIPS_WORK.pattern}")
 
 
 def read_examples(page):
@@ -53,14 +55,18 @@ def test_the_index_of_questions_uses_existing_options():
 
 
 @pytest.mark.parametrize(
-    "page",
-    [ROOT / "README.md", ROOT / "docs" / "quickstart.md", *sorted(TUTORIAL.glob("*.md"))],
-    ids=lambda page: page.stem,
+    "page", [ROOT / "docs" / "quickstart.md", *sorted(TUTORIAL.glob("*.md"))], ids=lambda page: page.stem
 )
 def test_first_examples_show_whole_default_answers(page):
-    commands = re.findall(r"^\$ gxsim .*|\b(?:gxsim|gx)\.\w+\(.*", page.read_text("utf-8"), re.MULTILINE)
+    commands = COMMAND.findall(page.read_text("utf-8"))
     assert commands
     assert [command for command in commands if TRIMS_OUTPUT.search(command)] == []
+
+
+def test_the_readme_shows_the_beginning_of_default_answers():
+    commands = COMMAND.findall((ROOT / "README.md").read_text("utf-8"))
+    assert commands
+    assert [command for command in commands if SKIPS_WORK.search(command)] == []
 
 
 def test_the_readme_stays_short():

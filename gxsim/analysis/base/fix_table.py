@@ -24,7 +24,20 @@ FIXES = TableSchema(
         Column("before", float, "The measure without the options; inf for a permanent outage"),
         Column("after", float, "The measure with the options; empty if they were not tried"),
     ),
-    given_by=("gxsim survive",),
+    given_by=(
+        "gxsim survive",
+        "gxsim advise",
+        "gxsim availability",
+        "gxsim check",
+        "gxsim diff",
+        "gxsim drain",
+        "gxsim forecast",
+        "gxsim headroom",
+        "gxsim lose",
+        "gxsim run",
+        "gxsim size",
+        "gxsim whatif",
+    ),
 )
 
 
