@@ -130,8 +130,8 @@ def survive(
     says how each row was obtained.
 
     Once a failure is an error, the default output skips pairs of nodes and repeats in other scheduling orders. Above
-    1,000 pods, it also skips the durations of zone failures, and marks its fixes as "not simulated". ``-v``, JSON and
-    ``--out`` keep everything, and ``--advise`` simulates the fixes.
+    1,000 pods, it also skips the durations of zone failures, and leaves its fixes as ``To do``. ``-v``, JSON and
+    ``--out`` keep every run, and ``--advise`` tries the fixes.
 
     If pods stay Pending, the fix lists every setting and new node that they need, and names what blocks them. That
     search stops early in a large cluster, and then says what remains. ``size`` counts all nodes.
