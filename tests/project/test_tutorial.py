@@ -23,19 +23,13 @@ def read_examples(page):
 @pytest.mark.parametrize(
     ("page", "claim", "evidence"),
     [
-        ("failures", "survive any single node failure, and no more", r"orderers +5/5 +2 .* 2 failed nodes"),
-        ("failures", "locked out for the whole time", r"users in emea .* ~6h"),
-        ("failures", "that node holds a majority", r"orderers +5/5 +2 +\d\.\d-\d+ms .* srv1089618"),
+        ("failures", "survive any single node failure, and no more", r"orderers +5 of 5 +2 .* 2 nodes at once"),
+        ("failures", "no request succeeds until it is repaired", r"srv1089618\s+stops all requests until repair"),
+        ("failures", "the whole plan achieves more than its patches", r"patches alone +20 .*\n.*whole plan +1\d "),
+        ("failures", "it has hours of downtime left", r"\nchannel mainnet .* ~\d+h "),
         ("capacity", "The ResourceQuota of the namespace runs out", r" 4 +backend-mainnet +limits\.cpu"),
-        ("capacity", "no load is low enough", r"losing srv1089618 stops all requests"),
-        ("capacity", "fills first, but much sooner", r"srv1089618 is full in 10 months.*\n.*is full in 2 months"),
-        ("capacity", "the nodes last for over a year", r"--start 2027-01-01\n.*add 1 node in\s+\w+ 2028"),
-        (
-            "failures",
-            "no request succeeds until it is repaired",
-            r"srv1089618\s+stops all requests until repair",
-        ),
-        ("ci", "The test passes", r"(?s)\nOK  No regression[^`]*(?i:cpu) requested[^`]*exit code 0\n"),
+        ("capacity", "no load is low enough", r"Losing srv1089618 stops all requests"),
+        ("capacity", "A quota comes first, and the nodes last for over a year", r"quota .* 2027\. Add 1 .* 2028"),
         ("ci", "The test fails", r"(?s)\nFAILED [^\n]*quorum of orderers[^`]*exit code 1\n"),
     ],
 )
@@ -67,6 +61,11 @@ def test_the_readme_shows_the_beginning_of_default_answers():
     commands = COMMAND.findall((ROOT / "README.md").read_text("utf-8"))
     assert commands
     assert [command for command in commands if SKIPS_WORK.search(command)] == []
+
+
+def test_the_readme_quotes_the_downtime_with_inferred_dependencies():
+    hours = re.search(r"With them, the downtime\s+rises to ~(\d+)h", read_examples("failures"))[1]
+    assert f"the plan leaves {hours} hours" in (ROOT / "README.md").read_text("utf-8")
 
 
 def test_the_readme_stays_short():
