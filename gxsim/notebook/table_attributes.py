@@ -86,6 +86,7 @@ class TableAttributes:
     findings: DataFrame
     fits: DataFrame
     fix_first: DataFrame
+    fixes: DataFrame
     full_disks: DataFrame
     gains: DataFrame
     gate: DataFrame
@@ -167,6 +168,7 @@ class TableAttributes:
     pauses: DataFrame
     pending: DataFrame
     pending_at_end: DataFrame
+    pending_pods: DataFrame
     pinned_outages: DataFrame
     placement: DataFrame
     plan_steps: DataFrame
