@@ -11,7 +11,7 @@ from typing import Any
 from gxsim.analysis.advice.goals import Goals
 from gxsim.analysis.advice.lazy_fixes import LazyFixes
 from gxsim.analysis.advice.planner import Planner
-from gxsim.analysis.advice.scopes import AllFailures, OneRun
+from gxsim.analysis.advice.scopes import AllFailures, OneRun, sort_outages
 from gxsim.analysis.advice.trial import Trial
 from gxsim.analysis.base.change import format_options
 from gxsim.analysis.base.fix_table import Fix, Label, list_fixes, select_fixes
@@ -237,7 +237,8 @@ class AdviceTables(Mapping[str, Table]):
         if not self._subjects:
             return ADVICE.table(())
         fixes, roots = list_fixes(self.fixes.table), self._outages.find_root_causes(self._subjects)
-        rows = (self._build_row(item, select_fixes(fixes, [item.name]), roots.get(item)) for item in self._subjects)
+        subjects = sort_outages(self._outages, self._subjects, self._classifier, is_upgrade=self.is_upgrade)
+        rows = (self._build_row(item, select_fixes(fixes, [item.name]), roots.get(item)) for item in subjects)
         return ADVICE.table(rows)
 
     def _build_row(self, subject: OutageSubject, fixes: Sequence[Fix], root: OutageSubject | None) -> dict[str, Any]:

@@ -119,16 +119,10 @@ class OneRun:
         return Importance(self.classifier, Applications(self.classifier))
 
     def list_problems(self) -> list[Problem]:
-        """Order by importance and hosts, then by dependents. An upgrade puts the longest outages first instead."""
         before = self.before
         subjects = [subject for subject in self.subjects if subject != API]
         causes = before.find_root_causes(subjects)
-        subjects = before.sort_by_dependents(subjects, causes)
-        if self.candidates.is_upgrade:
-            subjects.sort(key=lambda subject: -before.downtime_s[subject])
-        subjects.sort(key=lambda subject: -before.count_hosts(subject, self.classifier))
-        importance = self.get_importance()
-        subjects.sort(key=lambda subject: importance.of(ObjectRef(*before.vertex(subject))).importance_class)
+        subjects = sort_outages(before, subjects, self.classifier, is_upgrade=self.candidates.is_upgrade)
         problems = []
         for subject in [API, *subjects] if API in self.subjects else subjects:
             impact_class = before.impact_class(subject, self.classifier)
@@ -451,3 +445,15 @@ def _count_not_evicted(run: RunSubjects, drained: set[int]) -> int:
     """Count the initial pods that are still on the *drained* nodes at the end of *run*."""
     remains = (run.timeline.at("pod_exists", 0.0) > 0) & run.state.pod_active
     return int((remains & np.isin(run.state.pod_node, list(drained))).sum())
+
+
+def sort_outages(
+    run: RunSubjects, subjects: Sequence[OutageSubject], classifier: ImpactClassifier, *, is_upgrade: bool
+) -> list[OutageSubject]:
+    """Order by importance and hosts, then by dependents. An upgrade puts the longest outages first instead."""
+    ordered = run.sort_by_dependents(subjects, run.find_root_causes(subjects))
+    if is_upgrade:
+        ordered.sort(key=lambda subject: -run.downtime_s[subject])
+    ordered.sort(key=lambda subject: -run.count_hosts(subject, classifier))
+    importance = Importance(classifier, Applications(classifier))
+    return sorted(ordered, key=lambda subject: importance.of(ObjectRef(*run.vertex(subject))).importance_class)
