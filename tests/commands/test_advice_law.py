@@ -72,7 +72,7 @@ def on_zonal_volume(name):
 
 PLANTS = {
     "CPU": Plant("CPU|Insufficient cpu", both(in_own_pool), (*AFTER_FAILURE, "check", "whatif --remove-node a")),
-    "pod limit": Plant("pod limit", [*nodes(pods="2"), *both(lambda name: app(name, "abc"))]),
+    "pod limit": Plant("pods per node|limit of pods", [*nodes(pods="2"), *both(lambda name: app(name, "abc"))]),
     "spread": Plant("topology spread", [*nodes(), *both(spread_out)], (*AFTER_FAILURE, "check")),
     "anti-affinity": Plant("anti-affinity", [*nodes(), *both(kept_apart)]),
     "zonal volume": Plant("zone.*volume", [*nodes(), *both(on_zonal_volume)]),

@@ -315,7 +315,7 @@ def test_a_further_node_is_a_change_with_an_effect(cluster):
     c = cluster()
     review = c.diff(c.add_nodes("cpu=1,memory=8Gi"))
     assert (review.findings.empty, review.answer.has_effect) == (True, True)
-    assert re.findall(r"(\d+) → (\d+)", " ".join(render(review.answer).foot.checked)) == [("25", "35"), ("15", "25")]
+    assert re.findall(r"(\d+) to (\d+)", " ".join(render(review.answer).foot.checked)) == [("25", "35"), ("15", "25")]
 
 
 @pytest.mark.slow

@@ -78,7 +78,7 @@ def diff(
     ] = None,
     runs: Annotated[
         int | None,
-        typer.Option(help="Simulate both scenarios with N seeds and report paired differences instead of findings."),
+        typer.Option(help="Compare both scenarios over N seeds, instead of reporting findings."),
     ] = None,
     seed: Annotated[int | None, typer.Option(min=0, help="First seed of --runs. Default: the seed of OLD.")] = None,
     *,

@@ -39,7 +39,7 @@ def unchecked_workload_findings(change: ReviewedChange, known: Sequence[Finding]
             before="no pod runs",
             after="no pod runs",
             message=f"not checked: {status}",
-            why=why,
+            why="" if key in reported else why,  # the error on its pods gives the cause
             summary=f"{qualified_name(key)} is not checked: {status}",
             cause=cause,
             workloads=(key,),
