@@ -220,7 +220,7 @@ def test_a_product_of_which_a_part_never_works_is_not_called_available(tmp_path)
     answer = render(result)
     assert answer.verdict is Verdict.OUTAGE
     assert "default/db" in answer.headline
-    assert grid_rows(answer.table)[0]["Availability"] == "0%"
+    assert grid_rows(answer.table)[0]["Available"] == "0%"
 
 
 def test_a_second_rate_of_one_target_is_said_to_have_no_effect(tmp_path):

@@ -62,6 +62,6 @@ def test_a_wait_after_the_repair_changes_neither_the_rate_of_a_node_nor_its_impo
 
 def test_pairs_whose_room_was_not_tried_are_said(tmp_path: Path, monkeypatch: pytest.MonkeyPatch):
     monkeypatch.setattr(crowding, "MAX_PLACEMENTS", 0)
-    (doubt,) = cluster(tmp_path, "room for one of two").foot.not_checked
+    (doubt,) = cluster(tmp_path, "room for one of two").caveats
     assert doubt.code is CaveatCode.UNTESTED_CAPACITY
     assert f"~{3 * (2 / 102) ** 2 * 8760:.2g}h" in doubt.text
