@@ -16,7 +16,7 @@ from tests.support import builders as k8s
 
 NAMES = ("cart", "mail")
 NEW_NODES = re.compile(r"Add (a|\d+) nodes? like (\w+)")
-HARM = re.compile(r"1[1-9]\d%|\d pods? (Pending|missing|not replaced)|until (repair|uncordon)|blocks the drain")
+HARM = re.compile(r"1[1-9]\d%|\d pods? (stay )?(Pending|missing|not replaced)|until (repair|uncordon)|blocks the drain")
 AFTER_FAILURE = ("lose a", "survive", "drain a", "headroom")
 
 
@@ -72,7 +72,9 @@ def on_zonal_volume(name):
 
 PLANTS = {
     "CPU": Plant("CPU|Insufficient cpu", both(in_own_pool), (*AFTER_FAILURE, "check", "whatif --remove-node a")),
-    "pod limit": Plant("pods per node|limit of pods", [*nodes(pods="2"), *both(lambda name: app(name, "abc"))]),
+    "pod limit": Plant(
+        "pods per node|limit of pods|too many pods", [*nodes(pods="2"), *both(lambda name: app(name, "abc"))]
+    ),
     "spread": Plant("topology spread", [*nodes(), *both(spread_out)], (*AFTER_FAILURE, "check")),
     "anti-affinity": Plant("anti-affinity", [*nodes(), *both(kept_apart)]),
     "zonal volume": Plant("zone.*volume", [*nodes(), *both(on_zonal_volume)]),
@@ -99,6 +101,10 @@ def follow(advice, objects):
             added = copy.deepcopy(original)
             added["metadata"]["name"] = added["metadata"]["labels"][k8s.HOSTNAME] = f"new{len(objects)}"
             objects.append(added)
+    for names, limit in re.findall(r"maxPods on (.+?) to (\d+)", advice):
+        for node in (item for item in objects if item["kind"] == "Node"):
+            if node["metadata"]["name"] in re.split(", | and ", names):
+                node["status"]["allocatable"]["pods"] = limit
     for name in (name for name in NAMES if name in advice):
         for item in (item for item in objects if item["metadata"]["name"].startswith(name)):
             pod_spec = item["spec"].get("template", item)["spec"]
@@ -118,7 +124,9 @@ def test_the_cause_is_named_and_the_fix_ends_the_harm(name, command, tmp_path):
     advice = read_advice(screen)
     assert HARM.search(screen), screen
     assert re.search(plant.cause, " ".join(screen.split())), screen
-    assert bool(NEW_NODES.search(advice)) == (name not in ("spread", "PDB")), screen  # a setting comes first
+    assert bool(NEW_NODES.search(advice)) == (name not in ("spread", "PDB", "pod limit")), (
+        screen
+    )  # a setting comes first
     after = ask(command, follow(advice, plant.objects), tmp_path)
     if "volume stays attached" in after:
         assert "tainted out-of-service" in advice, screen + after

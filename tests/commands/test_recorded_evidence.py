@@ -138,8 +138,11 @@ def test_diff_offers_max_unavailable_for_a_stalled_rollout_and_accepts_it(tmp_pa
         return k8s.write_list(tmp_path / f"{name}.json", [*NODES, web])
 
     old, containers = write("old", containers=[k8s.container(image="web:1")]), [k8s.container(image="web:2")]
-    (stall,) = find(gxsim.diff(old, write("new", containers=containers)).all_findings, "not-ready")
-    assert stall.fix.alternative == "set maxUnavailable: 1"
+    (fix,) = gxsim.diff(old, write("new", containers=containers)).fixes.rows()
+    assert (fix["label"], fix["options"]) == (
+        "Fix",
+        "--set shop/deploy/web:spec.strategy.rollingUpdate.maxUnavailable=1",
+    )
     fixed = write("fixed", containers=containers, strategy={"rollingUpdate": {"maxUnavailable": 1}})
     assert gxsim.diff(old, fixed).verdict is Verdict.OK
 

@@ -11,7 +11,14 @@ from gxsim.analysis.base.fix_table import Fix, Label, MeasuredFinding
 from gxsim.analysis.edits.edits import list_changes
 from gxsim.analysis.placement.admission_denials import describe_quota_limits
 from gxsim.analysis.placement.required_quotas import RequiredQuotas
-from gxsim.analysis.remediation.fixes import NOT_SIMULATED, Objection, Shorthand, list_new_nodes, to_change
+from gxsim.analysis.remediation.fixes import (
+    NOT_SIMULATED,
+    Objection,
+    Shorthand,
+    find_copied_node,
+    list_new_nodes,
+    to_change,
+)
 from gxsim.analysis.remediation.proposal import count_nodes
 from gxsim.kube.apiserver.pod_requests import Quantities
 from gxsim.util.sentences import Aside, NodeName, Sentence, as_sentence, join_sentences, list_parts
@@ -62,17 +69,24 @@ def describe_tried(attempt: Attempt, earlier: Sequence[Attempt]) -> Fix:
     if finding.describe_shared_gain and len(attempt.measured) > 1:
         gain = finding.describe_shared_gain({ended: values[0] for ended, values in attempt.measured.items()})
     sentences: list[str] = []
+    is_shared = any(_collect_new_nodes(attempt) & _collect_new_nodes(other) for other in earlier)
     if attempt.nodes:
-        is_shared = any(Counter(attempt.nodes) & Counter(other.nodes) for other in earlier)
         ending = " first, unless an earlier fix has added them" if is_shared else " first"
         sentences.append("Add " + _describe_nodes(attempt.nodes) + ending)
     if attempt.quotas:
         sentences.append(f"{'Then' if attempt.nodes else 'First'} raise {describe_quota_limits(attempt.quotas)}")
     sentences += [_with_remark(candidate.text, gain), *candidate.conditions]
+    if is_shared and not attempt.nodes:
+        sentences.append("The nodes that an earlier fix adds count towards these")
     if attempt.not_helped:
         sentences.append(f"It does not help {listed(attempt.not_helped, MAX_NAMES)}")
     measured = tuple(item for items in attempt.measured.values() for item in items)
     return _build_fix(Label.FIX, sentences, candidate, attempt.measured, attempt.changes, measured)
+
+
+def _collect_new_nodes(attempt: Attempt) -> set[str]:
+    """Return the nodes that *attempt* copies."""
+    return set(filter(None, map(find_copied_node, attempt.changes)))
 
 
 def describe_untried(candidate: Candidate, findings: Sequence[Finding], why: str = "") -> Fix:

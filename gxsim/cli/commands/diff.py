@@ -74,7 +74,7 @@ def diff(
     junit: Junit = None,
     code_quality: CodeQuality = None,
     markdown: Annotated[
-        Path | None, typer.Option(metavar="FILE", help="Also append a pull request comment to this file.")
+        Path | None, typer.Option(metavar="FILE", help="Append a pull request comment to this file.")
     ] = None,
     runs: Annotated[
         int | None,

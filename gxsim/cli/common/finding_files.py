@@ -14,9 +14,7 @@ if TYPE_CHECKING:
 
 Sarif = Annotated[Path | None, typer.Option(metavar="FILE", help="Write the findings as SARIF, for code scanning.")]
 Junit = Annotated[Path | None, typer.Option(metavar="FILE", help="Write the findings as JUnit XML.")]
-CodeQuality = Annotated[
-    Path | None, typer.Option(metavar="FILE", help="Write the findings as a GitLab code quality report.")
-]
+CodeQuality = Annotated[Path | None, typer.Option(metavar="FILE", help="Write a GitLab code quality report.")]
 
 
 AllowUnrendered = Annotated[
