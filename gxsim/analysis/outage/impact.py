@@ -150,7 +150,7 @@ class Impact:
         return replace(
             self,
             reason=_without_startup_wait(self.reason),
-            dependency=None,
+            dependency=self.dependency if is_route(self) else None,  # a route has no pods, but needs its proxy
             origin=None,
             own_outage=None,
             outage=self.own_outage,

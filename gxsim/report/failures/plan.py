@@ -6,7 +6,7 @@ from gxsim.analysis.advice.describe import TOLERATION_CAVEAT
 from gxsim.analysis.base.fix_table import Fix, select_fixes
 from gxsim.analysis.placement.cost import summarise_cost
 from gxsim.analysis.remediation.changes import format_changes
-from gxsim.analysis.remediation.fixes import IMAGE_CONDITION, ZONE_CONDITION
+from gxsim.analysis.remediation.fixes import IMAGE_CONDITION, ZONE_CONDITION, ObjectionCode
 from gxsim.analysis.remediation.owner_plans import OwnerPlan, split_minor_steps
 from gxsim.analysis.remediation.plan import Decision, Plan, WorkloadFixes
 from gxsim.analysis.remediation.remedy import Remedy
@@ -186,7 +186,10 @@ def describe_decisions(plan: Plan, fixes: Sequence[Fix]) -> list[str]:
     names: dict[str, list[str]] = {}
     for decision in sorted(plan.decisions, key=is_zonal):
         texts = [f"{fix.label}: {fix.text}" for fix in select_fixes(fixes, decision.subjects)]
-        for text in texts or [as_sentence(decision.grounds.cause)]:
+        texts = texts or [as_sentence(decision.grounds.cause)]
+        if any(objection.code is ObjectionCode.UNCONFIRMED for objection in decision.grounds.objections):
+            texts[-1] += f" To get a patch, {decision.grounds.remedy}."
+        for text in texts:
             remark = " This matters only if a zone fails." if is_zonal(decision) else ""
             names.setdefault(text + remark, []).append(_short_name(plan, decision.name))
     lines = [f"No patch for {listed(list(dict.fromkeys(group)), 3)}. {text}" for text, group in names.items()]
