@@ -258,7 +258,9 @@ def test_tools_and_staging_are_only_counted():
     text = screen(survive(company(tools=many_tools(12)), advise=False))
     assert_fits_screen(text)
     assert re.findall(r"^\d\. (\S+):", text, re.MULTILINE) == ["shop/orders", "marketing/blog"]
-    assert re.search(r"including 1\d in platform tools \(monitoring.* in shop-staging", unwrapped(text))
+    assert re.search(
+        r"including 1\d in platform tools \(monitoring.* outside production \(shop-staging\)", unwrapped(text)
+    )
     assert "gxsim lose ip-2" in foot_of(text)["Next"]
 
 
