@@ -29,7 +29,7 @@ SHOP = str(DOCS / "example" / "shop.yaml")
 BUDGET = DOCS / "example-budget"
 PAGES = {
     "page.png": ["lose", "worker-2", "-f", SHOP, "--for", "1h"],
-    "survive-page.png": ["survive", "-f", SHOP, "--max-downtime", "2m"],
+    "survive-page.png": ["survive", "-f", SHOP],
     "budget-page.png": [
         *("forecast", "-f", f"{BUDGET}/datacenter.yaml", "--start=2027-01-01", "--horizon=1y"),
         *("--growth=2%..3%..5%/month", "--growth=monitoring=0", f"--apply={BUDGET}/tenant.yaml@2027-09"),
