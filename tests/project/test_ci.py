@@ -262,6 +262,7 @@ def test_ten_annotations_have_one_line_each() -> None:
         "file": "a,b",
         "line": None,
         "message": "5%\nmore",
+        "fix_label": "Fix",
         "fix": "f",
     }
     found = github.annotations({name: [value] * 11 for name, value in row.items()})

@@ -118,8 +118,8 @@ def test_the_limit_for_images_is_that_of_the_kubelet(tmp_path: Path) -> None:
 
 
 def test_the_limit_for_images_is_no_day_to_resize(tmp_path: Path) -> None:
-    (fix,) = render(forecast_of_images(tmp_path, 0.4)).fixes
-    assert "before it is full" in fix.text
+    (text,) = forecast_of_images(tmp_path, 0.4).fixes.columns["text"]
+    assert "before it is full" in str(text)
 
 
 @pytest.mark.slow
