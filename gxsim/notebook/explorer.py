@@ -18,7 +18,7 @@ from gxsim.loader.node_pools.node_sets import PREFIXES, NodeSetKind, describe_no
 from gxsim.model.k8s.names import split_key
 from gxsim.model.k8s.node import zone_of
 from gxsim.model.k8s.node_names import shorten_node_names
-from gxsim.notebook.explorer_variants import MAX_CACHED, ClusterT, Question, Settings, Variants
+from gxsim.notebook.explorer_variants import MAX_CACHED, ClusterT, ExplorerQuestion, Settings, Variants
 from gxsim.notebook.explorer_views import VIEWS, Screen, find_missing_inputs
 from gxsim.notebook.python_advice import advising_in_python
 from gxsim.report.html import cell_html, code, collapsed, paragraph
@@ -164,7 +164,9 @@ class Explorer(Generic[ClusterT]):
         settings = self._settings
         if not settings.failed_nodes:
             return self.cluster
-        return cast(ClusterT, self._variants.ask(Question("lose", settings.changes, settings.failed_nodes)).after)
+        return cast(
+            ClusterT, self._variants.ask(ExplorerQuestion("lose", settings.changes, settings.failed_nodes)).after
+        )
 
     @property
     def answer(self) -> Reply | None:

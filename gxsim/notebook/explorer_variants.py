@@ -42,7 +42,7 @@ class Settings(NamedTuple):
         return tuple(changes)
 
 
-class Question(NamedTuple):
+class ExplorerQuestion(NamedTuple):
     """A ``command`` about the cluster after ``changes``, with its ``growth``. ``paths`` stands for its load sweep."""
 
     command: str
@@ -68,13 +68,13 @@ class Variants(Generic[ClusterT]):
         """Return the names of the nodes that fail, with those of the chosen pools and zones."""
         return tuple(name_nodes(self.get_cluster(settings.changes).case, settings.failed_nodes))
 
-    def format_python(self, question: Question) -> str:
+    def format_python(self, question: ExplorerQuestion) -> str:
         arguments = "load_sweep=True" if question.command == "paths" else ", ".join(map(repr, question.targets))
         if question.growth:
             arguments = f"growth={question.growth!r}"
         return f"{self._source_of(self.get_cluster(question.changes)).python}.{question.command}({arguments})"
 
-    def format_command(self, question: Question) -> str:
+    def format_command(self, question: ExplorerQuestion) -> str:
         """Return the command line that asks *question*, or an empty string if none can."""
         arguments = ("--sweep",) if question.command == "paths" else question.targets
         if question.growth:
@@ -91,7 +91,7 @@ class Variants(Generic[ClusterT]):
     def _build_meter(self, changes: Changes, growth: str) -> FullnessMeter:
         return FullnessMeter(self.get_cluster(changes).place().answer, growth)
 
-    def _ask(self, question: Question) -> Reply[Any]:
+    def _ask(self, question: ExplorerQuestion) -> Reply[Any]:
         cluster = self.get_cluster(question.changes)
         match question.command:
             case "lose":

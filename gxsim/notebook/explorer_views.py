@@ -13,7 +13,7 @@ from gxsim.analysis.utilisation.meter import has_load, has_requests
 from gxsim.commands.capacity.headroom.fullness import Fullness
 from gxsim.commands.capacity.headroom.report.fullness import describe_fullest, describe_fullest_pool, fullness_html
 from gxsim.commands.failures.lose.result import LossAnswer
-from gxsim.notebook.explorer_variants import Question, Settings, Variants
+from gxsim.notebook.explorer_variants import ExplorerQuestion, Settings, Variants
 from gxsim.notebook.pictures import chart_image, cluster_image, failure_image
 from gxsim.report.capacity.load import describe_coverage, describe_unseen_limits, load_headline
 from gxsim.report.capacity.names import join_names, join_nodes
@@ -52,7 +52,7 @@ class Screen(NamedTuple):
     """A view's ``headline`` as text, the ``questions`` that reproduce it, and the HTML above and below their code."""
 
     headline: str
-    questions: Sequence[Question]
+    questions: Sequence[ExplorerQuestion]
     above: str
     below: str = ""
 
@@ -78,7 +78,7 @@ def show_pods(variants: Variants[Any], settings: Settings) -> Screen:
     if settings.load != 1:
         fullness, limits = _measure_limits(variants, settings._replace(workload_growth=""))
         if _is_overloaded(fullness):
-            questions.append(Question("headroom", settings.changes))
+            questions.append(ExplorerQuestion("headroom", settings.changes))
             reports = [*_list_problems(report, settings, settings), limits]
     picture = cluster_image(result) if isinstance(result, Placed) else failure_image(result)
     outages = findings_html(report, MAX_ROWS)
@@ -94,13 +94,13 @@ def show_limits(variants: Variants[Any], settings: Settings) -> Screen:
     problems = _list_problems(outcome, simulated, settings)
     if growth:  # Only headroom takes this growth, so it judges whether the new pods fit.
         problems = [replace(problem, headline=f"Before growth: {problem.headline}") for problem in problems]
-        grown = variants.ask(Question("headroom", simulated.changes, growth=growth))._report
+        grown = variants.ask(ExplorerQuestion("headroom", simulated.changes, growth=growth))._report
         problems += _list_problems(grown, simulated, settings)
     reports = [*problems, report]
     if not (growth or settings.failed_nodes):
         # Bars can look calm where a node failure would not fit. One answer at 1x keeps the load slider quick.
         today_settings = settings._replace(load=1.0)
-        overall = variants.ask(Question("headroom", today_settings.changes))._report
+        overall = variants.ask(ExplorerQuestion("headroom", today_settings.changes))._report
         if settings.load == 1:
             reports.insert(len(problems), overall)
         else:
@@ -109,7 +109,7 @@ def show_limits(variants: Variants[Any], settings: Settings) -> Screen:
     above = _headlines_html(reports) + fullness_html(fullness, has_outage=has_outage)
     pending = _pending_grid(variants, simulated)
     below = collapsed(pending.title, table_html(pending, MAX_ROWS)) if pending.rows and not growth else ""
-    questions = [Question("headroom", settings.changes, growth=growth)]
+    questions = [ExplorerQuestion("headroom", settings.changes, growth=growth)]
     if settings.failed_nodes:
         questions.insert(0, _build_question("lose", settings))
     return Screen(reports[0].verdict_line, questions, above, below + _foot_html(report))
@@ -143,7 +143,7 @@ def show_latency(variants: Variants[Any], settings: Settings) -> Screen:
     from gxsim.commands.traffic.paths.report.load_plot import describe_curves, draw_curves, read_curve  # start-up time
 
     simulated, failed = _select_simulated(variants, settings), settings.failed_nodes
-    questions = [Question("paths", simulated.changes)]
+    questions = [ExplorerQuestion("paths", simulated.changes)]
     healthy = variants.ask(questions[0])
     reports = (
         _list_problems(variants.ask(_build_question("", simulated))._report, simulated, settings) if failed else []
@@ -161,7 +161,7 @@ def show_latency(variants: Variants[Any], settings: Settings) -> Screen:
             notes.append(f"There is no curve {label}, because requests {verb} at any load until repair.")
         else:
             questions.append(
-                Question("paths", (*simulated.changes, ("remove", *variants.list_failed_nodes(simulated))))
+                ExplorerQuestion("paths", (*simulated.changes, ("remove", *variants.list_failed_nodes(simulated))))
             )
             reduced = variants.ask(questions[-1])
             if second := read_curve(reduced.answer.sweep_load(), reduced.answer.tables["saturation"], label):
@@ -185,7 +185,7 @@ def show_latency(variants: Variants[Any], settings: Settings) -> Screen:
 
 def _show_one_load(variants: Variants[Any], settings: Settings, problems: Sequence[Answer]) -> Screen:
     """Show the latency at the chosen load with all nodes up, for input that gives no curve."""
-    question = Question("paths", settings.changes)
+    question = ExplorerQuestion("paths", settings.changes)
     report = variants.ask(question)._report
     reports = [*problems, report]
     if settings.failed_nodes:
@@ -199,7 +199,7 @@ def show_storage(variants: Variants[Any], settings: Settings) -> Screen:
     """Show the disks and volumes over time. Their growth follows neither the load nor a failure."""
     from gxsim.commands.report.result_charts import draw_result  # start-up time
 
-    question = Question("forecast", settings._replace(load=1.0).changes)
+    question = ExplorerQuestion("forecast", settings._replace(load=1.0).changes)
     reply = variants.ask(question)
     report = reply._report
     above = verdict_html(report) + paragraph(["The forecast is for today's growth of data, with all nodes up."])
@@ -214,7 +214,7 @@ def show_plan(variants: Variants[Any], settings: Settings) -> Screen:
     """Show what to change or buy if workloads grow at the monthly rate."""
     from gxsim.commands.capacity.forecast.report.plan_plot import draw_plan  # start-up time
 
-    question = Question("forecast", settings._replace(load=1.0).changes, growth=settings.monthly_growth)
+    question = ExplorerQuestion("forecast", settings._replace(load=1.0).changes, growth=settings.monthly_growth)
     reply = variants.ask(question)
     report = reply._report
     picture = chart_image(partial(draw_plan, reply.answer.plan), f"Demand against capacity. {report.headline}")
@@ -236,9 +236,9 @@ VIEWS: dict[str, Callable[[Variants[Any], Settings], Screen]] = {
 }
 
 
-def _build_question(command: str, settings: Settings) -> Question:
+def _build_question(command: str, settings: Settings) -> ExplorerQuestion:
     """Return *command* as a question, or ``lose`` if nodes fail."""
-    return Question("lose" if settings.failed_nodes else command, settings.changes, settings.failed_nodes)
+    return ExplorerQuestion("lose" if settings.failed_nodes else command, settings.changes, settings.failed_nodes)
 
 
 def _select_simulated(variants: Variants[Any], settings: Settings) -> Settings:
@@ -280,7 +280,7 @@ def _pending_grid(variants: Variants[Any], settings: Settings) -> Grid:
     result, start = reply.answer, reply._report.beginning or reply.answer.beginning
     pods = [(pod["workload"], brief_text(pod["diagnosis"])) for pod in start.pending.typed_rows()]
     if len(start.refused):
-        events = variants.ask(Question("place", settings.changes)).answer.state.events
+        events = variants.ask(ExplorerQuestion("place", settings.changes)).answer.state.events
         denials = {event.name: brief_text(explain_denial(event.denial)) for event in events if event.denial}
         for rejected in start.refused.rows():
             workload = rejected["workload"]

@@ -21,7 +21,7 @@ from gxsim.report.common.risk_list import risks_grid
 from gxsim.report.common.spelling import without_screen_options
 from gxsim.report.text.grid import Cell, Grid, Heading, drop_constant_columns, with_inline_notes
 from gxsim.report.text.printable import printable
-from gxsim.util.sentences import NodeName, Part, Sentence, list_parts
+from gxsim.util.sentences import NamedNode, Part, Sentence, list_parts
 
 MAX_ROWS = 30  # in a notebook, where the DataFrame has all
 MAX_UNBROKEN_LENGTH, MAX_CELL_LENGTH = 32, 2000  # characters in a cell of a page
@@ -224,7 +224,7 @@ def use_spelling(spell: Callable[[Part], Part]) -> Iterator[None]:
 def _text(text: str) -> str:
     """Escape *text*. Its commands and options become code."""
     parts = map(_SPELLING.get(), list_parts(text))
-    return "".join(_escape(str(part)) if isinstance(part, str | NodeName) else code(str(part)) for part in parts)
+    return "".join(_escape(str(part)) if isinstance(part, str | NamedNode) else code(str(part)) for part in parts)
 
 
 def _escape(text: str) -> str:

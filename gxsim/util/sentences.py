@@ -51,7 +51,7 @@ class Command:
 
 
 @dataclass(frozen=True, slots=True)
-class NodeName:
+class NamedNode:
     """The name of a node in running text, which a screen may shorten."""
 
     name: str
@@ -80,7 +80,7 @@ class Aside(str):
     __slots__ = ()
 
 
-Part = str | Option | Command | NodeName | Code
+Part = str | Option | Command | NamedNode | Code
 
 
 class Sentence(str):

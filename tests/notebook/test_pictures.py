@@ -26,7 +26,7 @@ from gxsim.errors import ScenarioError
 from gxsim.notebook.pictures import cluster_image, failure_image
 from gxsim.report.capacity.devices import DeviceTotals
 from gxsim.report.capacity.node_blocks import draw_nodes
-from gxsim.report.capacity.node_contents import LOST, Block, Contents, NodeContents
+from gxsim.report.capacity.node_contents import LOST, ContentBlock, Contents, NodeContents
 from gxsim.report.charts.canvas import SIZES_INCHES, draw_chart, wrap_title
 from gxsim.report.charts.figure_svg import render_svg
 from gxsim.report.charts.time_axis import spans
@@ -73,7 +73,7 @@ def image_texts(html: str) -> list[str]:
 
 
 def eks(count: int) -> Contents:
-    blocks = [Block(f"team-{i}", (300, GI)) for i in range(8)]
+    blocks = [ContentBlock(f"team-{i}", (300, GI)) for i in range(8)]
     names = (f"ip-10-100-{100 + i // 100}-{100 + i % 100}.eu-central-1.compute.internal" for i in range(count))
     return Contents([NodeContents(name, (3920, 15 * GI), blocks) for name in names], [])
 
@@ -90,20 +90,20 @@ def test_nodes_are_named_up_to_forty_and_a_curve_beyond(count, size):
 
 
 def test_blocks_are_drawn_in_cores():
-    nodes = [NodeContents(f"n{cpu}", (4 * cpu, GI), [Block("shop", (cpu, 0))]) for cpu in (1000, 2000)]
+    nodes = [NodeContents(f"n{cpu}", (4 * cpu, GI), [ContentBlock("shop", (cpu, 0))]) for cpu in (1000, 2000)]
     bars = plotted_bars(nodes_figure(Contents(nodes, [])).axes[0])
     assert bars == {"shop": [(0, 0, 1), (1, 0, 2)], "free": [(0, 1, 4), (1, 2, 8)]}
 
 
 def test_a_curve_names_failed_nodes_and_pending_pods():
     nodes = [*eks(99).nodes, NodeContents("gone", (1000, GI), [], LOST)]
-    figure = nodes_figure(Contents(nodes, [Block("shop", (500, GI))]))
+    figure = nodes_figure(Contents(nodes, [ContentBlock("shop", (500, GI))]))
     assert "Pending: 1 pod with 500m CPU and 1Gi of memory, in shop. Down: gone." in " ".join(figure_texts(figure))
     assert plotted_lines(figure)["CPU requests"].get_ydata() == pytest.approx([100 * 2400 / 3920] * 99)
 
 
 def test_pods_without_requests_are_counted():
-    contents = Contents([NodeContents("n", (1000, GI), [Block("shop", (0, 0))] * 2)], [])
+    contents = Contents([NodeContents("n", (1000, GI), [ContentBlock("shop", (0, 0))] * 2)], [])
     assert "2 pods without requests" in " ".join(figure_texts(nodes_figure(contents)))
 
 
@@ -357,7 +357,7 @@ def test_gpus_are_summed_over_the_usable_nodes(count):
 @pytest.mark.slow
 def test_a_namespace_keeps_its_colour_when_an_earlier_name_is_added():
     def colours(*namespaces):
-        node = NodeContents("n", (4000, GI), [Block(namespace, (1000, 0)) for namespace in namespaces])
+        node = NodeContents("n", (4000, GI), [ContentBlock(namespace, (1000, 0)) for namespace in namespaces])
         collections = nodes_figure(Contents([node], [])).axes[0].collections
         return {bars.get_label(): tuple(bars.get_facecolor()[0]) for bars in collections}
 

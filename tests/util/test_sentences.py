@@ -7,7 +7,7 @@ import pytest
 from gxsim.report.common.answer import Detail
 from gxsim.util.sentences import (
     Aside,
-    NodeName,
+    NamedNode,
     Option,
     Sentence,
     as_sentence,
@@ -32,10 +32,10 @@ def test_parts_survive_joining_and_pickling():
 
 def test_a_template_keeps_its_parts_and_those_of_its_fields():
     template = Sentence("It runs {place} at {load:.1f}x; use ", RUNS, " {{N}}.")
-    sentence = format_sentence(template, {"place": Sentence("on ", NodeName("a.b")), "load": 2})
+    sentence = format_sentence(template, {"place": Sentence("on ", NamedNode("a.b")), "load": 2})
     assert sentence == "It runs on a.b at 2.0x; use --runs 24 {N}."
-    assert [part for part in without_full_stop(sentence).parts if not isinstance(part, str)] == [NodeName("a.b"), RUNS]
-    assert without_full_stop(Sentence("See ", NodeName("a."))) == "See a."
+    assert [part for part in without_full_stop(sentence).parts if not isinstance(part, str)] == [NamedNode("a.b"), RUNS]
+    assert without_full_stop(Sentence("See ", NamedNode("a."))) == "See a."
 
 
 def test_a_detail_stays_one_when_its_parts_change():

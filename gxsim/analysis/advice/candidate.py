@@ -112,7 +112,7 @@ class Candidate:
 
 
 @dataclass(frozen=True, slots=True, eq=False)
-class Finding:
+class TrialFinding:
     """What one block of a screen reports, and the *candidates* that may end it, cheapest first.
 
     Attributes
@@ -133,7 +133,7 @@ class Finding:
     measures: tuple[Measure, ...]
     candidates: Sequence[Candidate]
     describe_gain: Callable[[float, float], str] | None = None
-    describe_shared_gain: Callable[[Mapping["Finding", MeasuredFinding]], str] | None = None
+    describe_shared_gain: Callable[[Mapping["TrialFinding", MeasuredFinding]], str] | None = None
 
 
 def choose_label(proposal: Proposal) -> Label:

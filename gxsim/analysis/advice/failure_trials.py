@@ -10,9 +10,9 @@ from functools import cached_property, partial
 from math import inf
 from typing import NamedTuple
 
-from gxsim.analysis.advice.candidate import Candidate, Finding
+from gxsim.analysis.advice.candidate import Candidate, TrialFinding
 from gxsim.analysis.advice.fix_sentences import describe_downtime
-from gxsim.analysis.advice.question import ChangedCluster, Question, Reply
+from gxsim.analysis.advice.question import ChangedCluster, Question, TrialReply
 from gxsim.analysis.base.fix_table import Effort, Measure
 from gxsim.analysis.base.result import tables_by_name
 from gxsim.analysis.base.verdict import Verdict
@@ -50,7 +50,7 @@ class EventOutcome(NamedTuple):
 
 
 @dataclass(frozen=True, slots=True)
-class Event:
+class AskedEvent:
     """The failure, drain or Scenario that the user has asked about.
 
     Attributes
@@ -102,7 +102,7 @@ class FailureTrials:
         assessment: Assessment,
         start: SimulationStart,
         sweep: FailureSweep | None = None,
-        event: Event | None = None,
+        event: AskedEvent | None = None,
     ):
         self.assessment, self.start, self.event = assessment, start, event
         self.sweep = sweep or FailureSweep(start, tolerance=assessment.judge.suite.error_tolerance)
@@ -113,21 +113,21 @@ class FailureTrials:
     @cached_property
     def question(self) -> Question:
         """The question of a command that has no other findings."""
-        reply = Reply(tables_by_name(root_causes_table(self.assessment.root_causes)), measured=self._values)
+        reply = TrialReply(tables_by_name(root_causes_table(self.assessment.root_causes)), measured=self._values)
         reply = _as_reply(self.event.outcome) if self.event else reply
         return Question(self.start.case, reply, self._ask, start=self.start, sweep=self.sweep, can_advise=True)
 
     def build_finding(
         self, subjects: Sequence[str], troubles: Sequence[RootCause | Impact], candidates: Sequence[Candidate]
-    ) -> Finding:
+    ) -> TrialFinding:
         """Return the finding of a block with these *troubles*. It has no measure if no run can bring back the first."""
         # Once a primary and its read replica are one workload, the row of their root cause would mix up both.
         merges_workloads = any(item.effort is Effort.MIGRATION and len(item.workloads) > 1 for item in candidates)
         measures = [self._watch(trouble, by_service=merges_workloads and len(troubles) == 1) for trouble in troubles]
         if not measures[0]:
-            return Finding(tuple(subjects), (), candidates)
+            return TrialFinding(tuple(subjects), (), candidates)
         describe_gain = partial(self._describe_gain, measures[0])
-        return Finding(tuple(subjects), tuple(dict.fromkeys(filter(None, measures))), candidates, describe_gain)
+        return TrialFinding(tuple(subjects), tuple(dict.fromkeys(filter(None, measures))), candidates, describe_gain)
 
     def track(self, measure: Measure, value: float, read: Callable[[FailureSweep], float]) -> Measure:
         """Let the trials of a sweep *read* a *measure* that belongs to no root cause, and has this *value* now."""
@@ -183,9 +183,9 @@ class FailureTrials:
         failures = (find_worst_failure(self.start.state, replace(trouble, failed=(name,))) for name in names)
         return [failure for failure in failures if failure.nodes]
 
-    def _ask(self, changed: ChangedCluster) -> Reply:
+    def _ask(self, changed: ChangedCluster) -> TrialReply:
         if self.event is None:
-            return Reply({}, measured=self.measure(changed))
+            return TrialReply({}, measured=self.measure(changed))
         outcome = self.event.repeat(changed.start)
         reply, measured = _as_reply(outcome), dict[Measure, float | None]()
         for measure, watch in self._list_watches(changed):
@@ -272,9 +272,9 @@ class FailureTrials:
         return "none"
 
 
-def _as_reply(outcome: EventOutcome) -> Reply:
+def _as_reply(outcome: EventOutcome) -> TrialReply:
     tables = tables_by_name(root_causes_table(outcome.judged.root_causes), impacts_table(outcome.impacts))
-    return Reply(tables, outcome.verdict, outcome.impacts)
+    return TrialReply(tables, outcome.verdict, outcome.impacts)
 
 
 def _describe_end(impact: Impact) -> str:

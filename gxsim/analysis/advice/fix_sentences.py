@@ -5,7 +5,7 @@ from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, field
 from math import inf
 
-from gxsim.analysis.advice.candidate import Candidate, Finding
+from gxsim.analysis.advice.candidate import Candidate, TrialFinding
 from gxsim.analysis.base.change import Change
 from gxsim.analysis.base.fix_table import Fix, Label, MeasuredFinding
 from gxsim.analysis.edits.edits import list_changes
@@ -21,7 +21,7 @@ from gxsim.analysis.remediation.fixes import (
 )
 from gxsim.analysis.remediation.proposal import count_nodes
 from gxsim.kube.apiserver.pod_requests import Quantities
-from gxsim.util.sentences import Aside, NodeName, Sentence, as_sentence, join_sentences, list_parts
+from gxsim.util.sentences import Aside, NamedNode, Sentence, as_sentence, join_sentences, list_parts
 from gxsim.util.units import approximate_duration, listed
 
 MAX_NAMES = 3
@@ -35,10 +35,10 @@ class Attempt:
     """
 
     candidate: Candidate
-    findings: list[Finding]
+    findings: list[TrialFinding]
     nodes: list[str] = field(default_factory=list)
     quotas: dict[str, Quantities] = field(default_factory=dict)
-    measured: dict[Finding, list[MeasuredFinding]] = field(default_factory=dict)
+    measured: dict[TrialFinding, list[MeasuredFinding]] = field(default_factory=dict)
     not_helped: list[str] = field(default_factory=list)
 
     @property
@@ -89,7 +89,7 @@ def _collect_new_nodes(attempt: Attempt) -> set[str]:
     return set(filter(None, map(find_copied_node, attempt.changes)))
 
 
-def describe_untried(candidate: Candidate, findings: Sequence[Finding], why: str = "") -> Fix:
+def describe_untried(candidate: Candidate, findings: Sequence[TrialFinding], why: str = "") -> Fix:
     """Return *candidate* without a gain. *why* is the clause that says what kept it from being tried."""
     remark = ""
     if candidate.obstacle:
@@ -100,7 +100,7 @@ def describe_untried(candidate: Candidate, findings: Sequence[Finding], why: str
     return _build_fix(candidate.label, sentences, candidate, findings, candidate.changes)
 
 
-def describe_rejected(candidate: Candidate, finding: Finding, objection: Objection) -> Fix:
+def describe_rejected(candidate: Candidate, finding: TrialFinding, objection: Objection) -> Fix:
     """Say that *candidate* was tried for *finding*, and why it failed."""
     text = Sentence(f'gxsim tried this without success ({objection}): "', _as_sentence(candidate.text), '"')
     return Fix(Label.NO_FIX, text, finding.subjects, changes=candidate.changes)
@@ -118,7 +118,7 @@ def _build_fix(
     label: Label,
     sentences: Iterable[str],
     candidate: Candidate,
-    findings: Iterable[Finding],
+    findings: Iterable[TrialFinding],
     changes: tuple[Change, ...],
     measured: tuple[MeasuredFinding, ...] = (),
 ) -> Fix:
@@ -138,7 +138,7 @@ def _build_fix(
 
 
 def _describe_nodes(likes: Sequence[str]) -> Sentence:
-    *others, last = (Sentence(f"{count_nodes(count)} like ", NodeName(like)) for like, count in Counter(likes).items())
+    *others, last = (Sentence(f"{count_nodes(count)} like ", NamedNode(like)) for like, count in Counter(likes).items())
     return join_sentences([join_sentences(others, ", "), last], " and ")
 
 
@@ -151,5 +151,5 @@ def _as_sentence(clause: str) -> Sentence:
     if isinstance(clause, Aside):
         return Sentence(Aside(as_sentence(clause)))
     first, *rest = parts = list_parts(clause)
-    is_open = isinstance(parts[-1], NodeName) or (isinstance(parts[-1], str) and not parts[-1].endswith("."))
+    is_open = isinstance(parts[-1], NamedNode) or (isinstance(parts[-1], str) and not parts[-1].endswith("."))
     return Sentence(first[:1].upper() + first[1:] if isinstance(first, str) else first, *rest, "." if is_open else "")

@@ -55,7 +55,7 @@ MIN_TRIALS = 2  # the first candidates rarely all pass
 WORK_PER_EDITED_POD = 4  # fitted at 400 pods: a remedy edits documents, so the cluster is built again
 
 
-class Candidate(NamedTuple):
+class PlannerCandidate(NamedTuple):
     """*fixes* that are meant to end *problem*. One that *has_substitute* gives way to that rather than get a node."""
 
     fixes: Shorthands
@@ -71,10 +71,10 @@ class _Task:
     """
 
     problems: list[Problem]
-    queue: Iterator[Candidate] = field(default_factory=lambda: iter(()))
-    current: Candidate | None = None
+    queue: Iterator[PlannerCandidate] = field(default_factory=lambda: iter(()))
+    current: PlannerCandidate | None = None
     nodes: Shorthands = ()
-    fallback: tuple[Candidate, Shorthands] | None = None
+    fallback: tuple[PlannerCandidate, Shorthands] | None = None
     to_beat_s: dict[Advice, float] = field(default_factory=dict)
     rejected: dict[Shorthands, Objection] = field(default_factory=dict)
     is_settled: bool = False
@@ -222,11 +222,11 @@ class Planner:
     def _sweep(self) -> AllFailures | None:
         return self.scope if isinstance(self.scope, AllFailures) else self.guard
 
-    def _start(self, task: _Task, candidates: Iterable[Candidate]) -> None:
+    def _start(self, task: _Task, candidates: Iterable[PlannerCandidate]) -> None:
         """Queue the *candidates* that *task* has not tried for the same kind of failure."""
         seen = set[tuple[Shorthands, str, bool]]()
 
-        def is_new(candidate: Candidate) -> bool:
+        def is_new(candidate: PlannerCandidate) -> bool:
             key = candidate.fixes, candidate.problem.advice.failure.kind, candidate.has_substitute
             was_seen = key in seen or (candidate.fixes in rejected)
             seen.add(key)
@@ -237,7 +237,7 @@ class Planner:
         task.queue = filter(is_new, candidates)
         task.advance()
 
-    def _patch_candidates(self, task: _Task) -> Iterator[Candidate]:
+    def _patch_candidates(self, task: _Task) -> Iterator[PlannerCandidate]:
         """Yield the candidates of *task* that consist of patches and nodes.
 
         Under a target, redundancy on the present nodes comes first, then faster eviction, and only then a new node.
@@ -247,19 +247,19 @@ class Planner:
             routine = list(filter(self.describer.has_patches, problem.routine_fixes()))
             if substitutes := problem.faster_eviction():
                 first = [] if task.target in self.unscalable else routine[:1]
-                yield from (Candidate(fixes, problem, has_substitute=True) for fixes in first)
-                yield from (Candidate(fixes, problem) for fixes in substitutes)
+                yield from (PlannerCandidate(fixes, problem, has_substitute=True) for fixes in first)
+                yield from (PlannerCandidate(fixes, problem) for fixes in substitutes)
             is_sweep = isinstance(self.scope, AllFailures)
             for fixes in routine if is_sweep else takewhile(self.describer.has_patches, problem.all_fixes()):
-                yield Candidate(fixes, problem)
+                yield PlannerCandidate(fixes, problem)
 
-    def _other_candidates(self, task: _Task) -> Iterator[Candidate]:
+    def _other_candidates(self, task: _Task) -> Iterator[PlannerCandidate]:
         """Yield the remaining candidates of *task*, which a person has to decide on."""
         for problem in task.problems:
             proposals = problem.all_fixes()
             if not isinstance(self.scope, AllFailures):
                 proposals = dropwhile(self.describer.has_patches, proposals)
-            yield from (Candidate(fixes, problem) for fixes in proposals)
+            yield from (PlannerCandidate(fixes, problem) for fixes in proposals)
 
     # The search
 
@@ -621,7 +621,7 @@ def _check_confinement(trial: Trial, problem: Problem) -> Objection | None:
     return None
 
 
-def _check_moved_risk(trial: Trial, candidate: Candidate) -> Objection | None:
+def _check_moved_risk(trial: Trial, candidate: PlannerCandidate) -> Objection | None:
     """Reject a *candidate* that avoids its outage only because the pods now depend on another node or zone.
 
     A standby is a workload of its own, and moving a sole volume is a last resort that says so.

@@ -4,7 +4,7 @@ from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from functools import cached_property
 
-from gxsim.analysis.advice.candidate import Finding, read_measure
+from gxsim.analysis.advice.candidate import TrialFinding, read_measure
 from gxsim.analysis.base.change import WITH, Change
 from gxsim.analysis.base.fix_table import Measure
 from gxsim.analysis.base.verdict import Verdict
@@ -23,7 +23,7 @@ from gxsim.util.memory_files import mounted
 
 
 @dataclass(frozen=True)
-class Reply:
+class TrialReply:
     """What a trial compares of a result.
 
     *tables* need hold only those that the findings measure. The *verdict* and the *impacts* must not get worse. A value
@@ -52,7 +52,7 @@ class ChangedCluster:
     question: "Question" = field(repr=False)
     revision: Revision
     changes: tuple[Change, ...]
-    findings: Sequence[Finding]
+    findings: Sequence[TrialFinding]
 
     @property
     def case(self) -> Case:
@@ -93,8 +93,8 @@ class Question:
     """
 
     case: Case
-    reply: Reply
-    ask: Callable[[ChangedCluster], Reply]
+    reply: TrialReply
+    ask: Callable[[ChangedCluster], TrialReply]
     start: SimulationStart | None = field(default=None, kw_only=True)
     sweep: FailureSweep | None = field(default=None, kw_only=True)
     apply: Callable[[Sequence[Change]], Revision] | None = field(default=None, kw_only=True)

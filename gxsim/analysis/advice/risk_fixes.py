@@ -9,7 +9,7 @@ from dataclasses import dataclass, field, replace
 from functools import cached_property
 
 from gxsim.analysis.advice.adviser import Adviser, Trouble, propose_for_races
-from gxsim.analysis.advice.candidate import Candidate, Finding
+from gxsim.analysis.advice.candidate import Candidate, TrialFinding
 from gxsim.analysis.advice.failure_trials import FailureTrials
 from gxsim.analysis.advice.fix_sentences import describe_untried
 from gxsim.analysis.advice.stopgap import find_recovery, find_stopgap
@@ -85,7 +85,7 @@ class RiskFixes:
         """Return True if the fix of a leading risk includes *proposal*."""
         return any(self.propose(group[0]).covers(proposal) for group in self.leading)
 
-    def list_pool_findings(self, refusals: Table | None) -> list[Finding]:
+    def list_pool_findings(self, refusals: Table | None) -> list[TrialFinding]:
         """Return the advice on pools that add no node, for the blocks of the workloads that wait for one."""
         if any(self.propose(risk).has_step(Remedy.POOL_SIZE) for risk in self.risks):
             return []
@@ -93,14 +93,14 @@ class RiskFixes:
         for fix in advise_on_pool_refusals(refusals):
             waiting = (group for group in self.leading if any(risk.keys.intersection(fix.subjects) for risk in group))
             subjects = tuple(risk.key for risk in next(waiting, ())) or (NODE_POOLS,)
-            findings.append(Finding(subjects, (), [Candidate(fix.text, label=fix.label)]))
+            findings.append(TrialFinding(subjects, (), [Candidate(fix.text, label=fix.label)]))
         return findings
 
-    def list_race_findings(self, races: Table) -> list[Finding]:
+    def list_race_findings(self, races: Table) -> list[TrialFinding]:
         """Return the advice for the Services that go down only in other scheduling orders."""
         return build_other_findings(OTHER_ORDERS, propose_for_races(races), self.adviser)
 
-    def find(self, others: Sequence[Finding] = ()) -> list[Fix]:
+    def find(self, others: Sequence[TrialFinding] = ()) -> list[Fix]:
         """Try the fixes, and return their rows in the order of the risks. Those of the findings *others* follow."""
         budget = (self.budget or choose_budget(self.trials.question)) if self.trials else TrialBudget(0, 0)
         groups = self.groups if budget.is_unlimited else self.leading
@@ -117,11 +117,11 @@ class RiskFixes:
         positions = {key: position for position, key in enumerate(keys)}
         return sorted(fixes, key=lambda fix: min(positions[key] for key in fix.subjects if key in positions))
 
-    def _build_finding(self, group: Sequence[RiskRecord]) -> Finding:
+    def _build_finding(self, group: Sequence[RiskRecord]) -> TrialFinding:
         subjects = _list_subjects(group)
         candidates = self.adviser.list_candidates([self._get_trouble(risk) for risk in group])
         if self.trials is None:
-            return Finding(subjects, (), candidates)
+            return TrialFinding(subjects, (), candidates)
         return self.trials.build_finding(subjects, list(map(_get_harm, group)), candidates)
 
     def _get_trouble(self, risk: RiskRecord) -> Trouble:
@@ -173,14 +173,14 @@ class RiskFixes:
         return not are_apart and self.propose(lead).is_like(self.propose(other))
 
 
-def build_other_findings(subject: str, proposals: Iterable[Proposal | None], adviser: Adviser) -> list[Finding]:
+def build_other_findings(subject: str, proposals: Iterable[Proposal | None], adviser: Adviser) -> list[TrialFinding]:
     """Return a finding for each of *proposals*, which belong to no risk and are not tried."""
-    return [Finding((subject,), (), adviser.list_candidates([proposal])) for proposal in proposals if proposal]
+    return [TrialFinding((subject,), (), adviser.list_candidates([proposal])) for proposal in proposals if proposal]
 
 
-def build_manual_finding(subject: str, text: str, label: Label = Label.TO_DO) -> Finding:
+def build_manual_finding(subject: str, text: str, label: Label = Label.TO_DO) -> TrialFinding:
     """Return a finding whose only advice is the sentence *text*, which has no full stop."""
-    return Finding((subject,), (), [Candidate(text, label=label)])
+    return TrialFinding((subject,), (), [Candidate(text, label=label)])
 
 
 def _list_subjects(group: Sequence[RiskRecord]) -> tuple[str, ...]:

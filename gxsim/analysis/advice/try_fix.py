@@ -13,7 +13,7 @@ from math import inf
 from operator import or_
 from typing import NamedTuple
 
-from gxsim.analysis.advice.candidate import Candidate, Finding, is_gain
+from gxsim.analysis.advice.candidate import Candidate, TrialFinding, is_gain
 from gxsim.analysis.advice.fix_sentences import (
     Attempt,
     describe_rejected,
@@ -21,7 +21,7 @@ from gxsim.analysis.advice.fix_sentences import (
     describe_untried,
     name_field,
 )
-from gxsim.analysis.advice.question import ChangedCluster, Question, Reply
+from gxsim.analysis.advice.question import ChangedCluster, Question, TrialReply
 from gxsim.analysis.advice.trial_checks import ClusterBefore, ClusterChecks, Setback
 from gxsim.analysis.base.change import Change
 from gxsim.analysis.base.fix_table import Fix, MeasuredFinding
@@ -63,7 +63,7 @@ class TrialBudget:
         return self.rollouts == inf
 
 
-def try_fix(question: Question, findings: Sequence[Finding], budget: TrialBudget | None = None) -> list[Fix]:
+def try_fix(question: Question, findings: Sequence[TrialFinding], budget: TrialBudget | None = None) -> list[Fix]:
     """Try the candidates of *findings*, and return their rows for the table ``fixes``, in the same order.
 
     A finding gets a ``Fix`` from the first candidate that passes. Otherwise it gets ``No fix`` for one that has failed,
@@ -98,15 +98,15 @@ class _Rollout(NamedTuple):
 
 
 class _Search:
-    def __init__(self, question: Question, findings: Sequence[Finding], budget: TrialBudget):
+    def __init__(self, question: Question, findings: Sequence[TrialFinding], budget: TrialBudget):
         self._question, self._findings, self._budget = question, findings, budget
         self._before = ClusterBefore(question)
         self._queues = {finding: list(finding.candidates[:MAX_CANDIDATES]) for finding in findings}
         self._accepted: list[Attempt] = []
         self._passed_together: list[Sequence[Attempt]] = []
-        self._rejected: dict[Finding, tuple[Candidate, Objection]] = {}
-        self._untried: dict[Finding, str] = {}  # what keeps the first in its queue from a trial
-        self._unshared: set[Finding] = set()  # the fix of another finding has not ended these
+        self._rejected: dict[TrialFinding, tuple[Candidate, Objection]] = {}
+        self._untried: dict[TrialFinding, str] = {}  # what keeps the first in its queue from a trial
+        self._unshared: set[TrialFinding] = set()  # the fix of another finding has not ended these
 
     def run(self) -> list[Fix]:
         while attempts := self._choose_attempts():
@@ -120,7 +120,7 @@ class _Search:
 
     # Choosing what to try
 
-    def _list_open(self) -> list[Finding]:
+    def _list_open(self) -> list[TrialFinding]:
         ended = {finding for attempt in self._accepted for finding in attempt.measured} | self._untried.keys()
         return [
             finding
@@ -145,7 +145,7 @@ class _Search:
                 attempts.append(Attempt(candidate, [finding]))
         return attempts
 
-    def _reject(self, finding: Finding, objection: Objection) -> None:
+    def _reject(self, finding: TrialFinding, objection: Objection) -> None:
         if objection.code is ObjectionCode.OVER_BUDGET:
             self._untried[finding] = explain_budget(can_advise=self._question.can_advise)
         elif objection.code in NOT_SIMULATED_BECAUSE:
@@ -235,7 +235,7 @@ class _Search:
         except ScenarioError as error:
             return _explain_error(error)
 
-    def _judge(self, group: Sequence[Attempt], reply: Reply, checks: ClusterChecks | None) -> Setback | None:
+    def _judge(self, group: Sequence[Attempt], reply: TrialReply, checks: ClusterChecks | None) -> Setback | None:
         """Settle each attempt of *group* by its measures in *reply*, unless they do harm together."""
         objections = {attempt: self._measure(attempt, reply) for attempt in group}
         helpful = [attempt for attempt in group if objections[attempt] is None]
@@ -250,7 +250,7 @@ class _Search:
         self._passed_together.append(helpful)
         return None
 
-    def _measure(self, attempt: Attempt, reply: Reply) -> Objection | None:
+    def _measure(self, attempt: Attempt, reply: TrialReply) -> Objection | None:
         """Record the gains of *attempt*, or return why its first finding has none."""
         attempt.measured, attempt.not_helped = {}, []
         for finding in attempt.findings:
@@ -265,7 +265,7 @@ class _Search:
                 return Objection(ObjectionCode.UNDECIDED if is_undecided else ObjectionCode.NO_GAIN)
         return None
 
-    def _find_harm(self, reply: Reply, checks: ClusterChecks | None) -> Setback | None:
+    def _find_harm(self, reply: TrialReply, checks: ClusterChecks | None) -> Setback | None:
         before = self._question.reply
         if reply.harm:
             return Setback(reply.harm)
@@ -301,7 +301,7 @@ class _Search:
 
     def _list_fixes(self) -> Iterator[Fix]:
         attempts = {finding: attempt for attempt in reversed(self._accepted) for finding in attempt.measured}
-        left: dict[tuple[Candidate, str], list[Finding]] = {}
+        left: dict[tuple[Candidate, str], list[TrialFinding]] = {}
         for finding, queue in self._queues.items():
             if queue and finding not in attempts:
                 left.setdefault((queue[0], self._untried.get(finding, "")), []).append(finding)
@@ -372,6 +372,6 @@ def _has_gain(value: MeasuredFinding) -> bool:
     return value.before is not None and value.after is not None and is_gain(value.measure, value.before, value.after)
 
 
-def _list_permanent(reply: Reply) -> set[str]:
+def _list_permanent(reply: TrialReply) -> set[str]:
     rows = reply.tables[ROOT_CAUSES.name].rows() if ROOT_CAUSES.name in reply.tables else ()
     return {row["object"] for row in rows if row["permanent"]}

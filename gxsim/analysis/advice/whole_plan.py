@@ -14,7 +14,7 @@ from typing import NamedTuple
 from gxsim.analysis.advice.candidate import Candidate
 from gxsim.analysis.advice.fix_sentences import Attempt, name_field
 from gxsim.analysis.advice.plan_nodes import find_nodes_for_failures
-from gxsim.analysis.advice.question import ChangedCluster, Question, Reply
+from gxsim.analysis.advice.question import ChangedCluster, Question, TrialReply
 from gxsim.analysis.advice.trial import Trial
 from gxsim.analysis.advice.trial_checks import ClusterBefore, ClusterChecks, Setback
 from gxsim.analysis.advice.try_fix import join_changes
@@ -128,7 +128,7 @@ def simulate_steps(steps: Sequence[Step], before: Outcomes) -> Outcomes:
 
 def _ask_nothing(before: Outcomes) -> Question:
     """Return a question that only applies changes to the cluster of *before*, together with the user's."""
-    return Question(before.start.case, Reply({}), lambda _: Reply({}), start=before.start)
+    return Question(before.start.case, TrialReply({}), lambda _: TrialReply({}), start=before.start)
 
 
 class _HarmfulStep(NamedTuple):

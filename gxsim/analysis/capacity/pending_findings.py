@@ -5,7 +5,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace
 from typing import Any
 
-from gxsim.analysis.advice.candidate import Candidate, Finding
+from gxsim.analysis.advice.candidate import Candidate, TrialFinding
 from gxsim.analysis.advice.try_fix import TrialBudget
 from gxsim.analysis.base.fix_table import Fix, Label, Measure
 from gxsim.analysis.buying.shortage import PendingPods
@@ -32,7 +32,7 @@ from gxsim.loader.nodes.prices import format_money
 from gxsim.model.base.table import Table
 from gxsim.model.k8s.node import Node, zone_of
 from gxsim.model.k8s.node_names import shorten_node_names
-from gxsim.util.sentences import NodeName, Sentence, join_sentences
+from gxsim.util.sentences import NamedNode, Sentence, join_sentences
 from gxsim.util.units import counted, listed
 
 Row = Mapping[str, Any]
@@ -42,7 +42,7 @@ MAX_QUICK_PODS = 200  # Up to here, a trial can afford whole answers and timed f
 
 def list_pending_findings(
     proposal: Proposal, pending: Table, state: ClusterState, *, is_for_now: bool, may_grow: bool = False
-) -> list[Finding]:
+) -> list[TrialFinding]:
     """Return the findings for the failures in the table *pending*. If *is_for_now*, they cover today's pods too.
 
     New nodes are tried apart from the decisions of *proposal*, on the failures that need no decision. If the cluster
@@ -61,7 +61,7 @@ def list_pending_findings(
     decision = Candidate.from_proposal(join_steps(decisions, proposal.remains), state.cluster)
     return [
         _build_finding(join_steps(nodes, ""), rows, helped, state),
-        Finding((Concern.NODE_FAILURE,), (), [decision]),
+        TrialFinding((Concern.NODE_FAILURE,), (), [decision]),
     ]
 
 
@@ -70,7 +70,7 @@ def join_steps(steps: Sequence[Proposal], remains: str) -> Proposal:
     return replace(steps[0], then=tuple(steps[1:]), remains=remains, fallbacks=())
 
 
-def _build_finding(proposal: Proposal, rows: Sequence[Row], helped: Sequence[Row], state: ClusterState) -> Finding:
+def _build_finding(proposal: Proposal, rows: Sequence[Row], helped: Sequence[Row], state: ClusterState) -> TrialFinding:
     """Return the finding for those *rows* of ``pending_pods`` that *proposal* should end, which are the *helped*."""
     selections: list[tuple[tuple[str, str], ...]] = [
         (("workload", row["workload"]), ("situation", NOW)) for row in helped if not row["failure"]
@@ -88,7 +88,7 @@ def _build_finding(proposal: Proposal, rows: Sequence[Row], helped: Sequence[Row
     if len(helped) < len(rows):
         pods += f" of {listed(list(dict.fromkeys(row['workload'] for row in helped)), 2)}"
     gain = f"{pods} fit after a node failure" if helped[0]["failure"] else f"{pods} fit"
-    return Finding(
+    return TrialFinding(
         tuple(subjects),
         tuple(Measure(PENDING_PODS.name, "pods", selection) for selection in selections),
         [_build_candidate(candidate, state) for candidate in proposal.candidates],
@@ -96,7 +96,7 @@ def _build_finding(proposal: Proposal, rows: Sequence[Row], helped: Sequence[Row
     )
 
 
-def measure_pending_again(state: ClusterState, profile: SchedulerProfile, findings: Sequence[Finding]) -> Table:
+def measure_pending_again(state: ClusterState, profile: SchedulerProfile, findings: Sequence[TrialFinding]) -> Table:
     """Build those rows of ``pending_pods`` for a changed *state* that *findings* measure."""
     state = reschedule_stranded_pods(state, profile)
     situations = [PendingPods(state, profile, list_pending_pods(state))]
@@ -107,7 +107,7 @@ def measure_pending_again(state: ClusterState, profile: SchedulerProfile, findin
     return tabulate_pending(map(PendingCounts.of, situations))
 
 
-def adds_only_nodes(findings: Sequence[Finding]) -> bool:
+def adds_only_nodes(findings: Sequence[TrialFinding]) -> bool:
     """Return True if the candidates of *findings* only add empty nodes, which harm no pod and no other fix."""
     changes = (change for finding in findings for candidate in finding.candidates for change in candidate.changes)
     return all(map(find_copied_node, changes))
@@ -146,7 +146,7 @@ def describe_copies(nodes: Sequence[Node], state: ClusterState) -> Sentence:
     for name, count in Counter(node.name for node in nodes).items():
         machine_type, zone = machine_type_of(by_name[name].labels), zone_of(by_name[name])
         traits = (f" ({machine_type})" if machine_type else "") + (f" in zone {zone}" if zone else "")
-        kinds.append(Sentence(f"{counted(count, 'node')} like ", NodeName(short_names.get(name, name)), traits))
+        kinds.append(Sentence(f"{counted(count, 'node')} like ", NamedNode(short_names.get(name, name)), traits))
     text = join_sentences([join_sentences(kinds[:-1], ", "), kinds[-1]], " and ")
     cost = summarise_cost(nodes)
     if cost["cost_per_month"] is None:

@@ -7,7 +7,7 @@ from typing import TypeVar
 
 from gxsim.analysis.advice.advice_tables import AdviceTables, with_fixes
 from gxsim.analysis.advice.adviser import Adviser
-from gxsim.analysis.advice.failure_trials import Event, EventOutcome, FailureTrials
+from gxsim.analysis.advice.failure_trials import AskedEvent, EventOutcome, FailureTrials
 from gxsim.analysis.advice.lazy_fixes import LazyFixes
 from gxsim.analysis.advice.risk_fixes import RiskFixes
 from gxsim.analysis.advice.try_fix import TrialBudget, choose_budget
@@ -95,7 +95,9 @@ def _find_fixes(
     if isinstance(plan, DrainPlan):
         nodes = Unavailability(tuple(start.state.node_index[name] for name in plan.nodes.columns["node"]))
         for_pending = plan.pending_fix
-    event = Event(outcome, lambda changed: _summarise(drain_again(changed)), nodes, partial(_move_drain, drain_again))
+    event = AskedEvent(
+        outcome, lambda changed: _summarise(drain_again(changed)), nodes, partial(_move_drain, drain_again)
+    )
     trials = FailureTrials(outcome.judged, start, event=event)
     risks, for_upgrade = DrainRecords(plan, outcome.judged).open, propose_for_upgrade(plan)
     proposals = {}

@@ -9,7 +9,7 @@ from gxsim.analysis.placement.cost import summarise_cost
 from gxsim.errors import Argument, ScenarioError
 from gxsim.kube.state import ClusterState
 from gxsim.loader.scenario.plan_files import PlanFile, find_plan_file, read_plan
-from gxsim.model.base.applied_change import AppliedPlan, ClusterTotals
+from gxsim.model.base.applied_change import AppliedPlan, ClusterFigures
 from gxsim.model.spec.plan import MIGRATION
 
 FieldPath = tuple[str | int, ...]
@@ -66,10 +66,10 @@ def record_plan(file: PlanFile, before: ClusterState | None, after: ClusterState
     )
 
 
-def count_totals(state: ClusterState) -> ClusterTotals:
+def count_totals(state: ClusterState) -> ClusterFigures:
     """Count the nodes and pods of *state*, and what its nodes cost."""
     cost = summarise_cost([node for node, exists in zip(state.nodes, state.node_exists, strict=True) if exists])
-    return ClusterTotals(
+    return ClusterFigures(
         nodes=cost["nodes"],
         pods=int(state.pod_active.sum()),
         pending_pods=len(state.pending_pods()),

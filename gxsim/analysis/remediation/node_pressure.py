@@ -27,7 +27,7 @@ from gxsim.model.k8s.conditions import BY_TAINT, NODE, BadCondition
 from gxsim.model.k8s.fit_error import Constraint, FitError
 from gxsim.model.k8s.pod import PodTemplate
 from gxsim.model.spec.model import Model
-from gxsim.util.sentences import NodeName, Sentence
+from gxsim.util.sentences import NamedNode, Sentence
 from gxsim.util.units import listed
 
 MAX_SUSPECTS = 2
@@ -39,7 +39,7 @@ def propose_for_condition(state: ClusterState, node: int, condition: BadConditio
     """Return what ends *condition* on the *node* in this row. It reads the same for all victims, so they share it."""
     name = state.nodes[node].name
     before, _, after = condition.fix.partition("{name}")
-    details = {"text": Sentence(before, NodeName(name), after), "node": name, "condition": condition.type}
+    details = {"text": Sentence(before, NamedNode(name), after), "node": name, "condition": condition.type}
     suspects = _list_disk_suspects(state, node) if condition.type == DISK_PRESSURE.condition else []
     hint = ""
     if suspects:

@@ -21,7 +21,7 @@ from gxsim.analysis.targets.suite import Target
 from gxsim.kube.controllers.admission.sidecar_injection import inject_sidecars
 from gxsim.loader.case import Case
 from gxsim.loader.scenario.targets import ObjectTarget
-from gxsim.model.base.applied_change import ClusterTotals
+from gxsim.model.base.applied_change import ClusterFigures
 from gxsim.model.base.table import TypedCell
 from gxsim.model.k8s.names import name_in
 from gxsim.model.k8s.node import Node
@@ -214,7 +214,7 @@ class Standing(NamedTuple):
     lucky_applications: tuple[str, ...] = ()  # those that meet their target only by luck
     users: tuple[str, ...] = ()  # those of the applications that stand for users
     down_until_repair: tuple[str, ...] = ()  # the applications proper that a node failure takes down permanently
-    totals: ClusterTotals | None = None
+    totals: ClusterFigures | None = None
 
     def without_users(self) -> "Standing":
         """Return the standing of the applications proper."""

@@ -22,7 +22,7 @@ from gxsim.analysis.remediation.remedy import Remedy
 from gxsim.model.base.object_ref import ObjectRef
 from gxsim.model.base.table import TypedCell
 from gxsim.model.k8s.cluster import Cluster
-from gxsim.util.sentences import Command, NodeName, Part, Sentence, join_sentences, list_parts
+from gxsim.util.sentences import Command, NamedNode, Part, Sentence, join_sentences, list_parts
 
 if TYPE_CHECKING:
     from gxsim.analysis.placement.required_quotas import RequiredQuotas
@@ -163,7 +163,7 @@ class Proposal(TypedCell):
         if self.is_decision and "{name}" in action:  # it is the same for all workloads, apart from their names
             values["action"] = action.replace("{name}", self.name)
         if node and not isinstance(node, Sentence):
-            values["node"] = NodeName(node)
+            values["node"] = NamedNode(node)
         parts: list[Part] = []
         for text, key, _, _ in Formatter().parse(template):
             parts += [text, values[key]] if key else [text]
@@ -280,8 +280,8 @@ def _join_new_nodes(steps: Sequence[Proposal]) -> list[Proposal]:
 def _join_group(first: Proposal, *others: Proposal) -> Proposal:
     if not others:
         return first
-    kinds = [Sentence(NodeName(first.details["node"]))]
-    kinds += (Sentence(f"{count_nodes(step.times)} like ", NodeName(step.like)) for step in others)
+    kinds = [Sentence(NamedNode(first.details["node"]))]
+    kinds += (Sentence(f"{count_nodes(step.times)} like ", NamedNode(step.like)) for step in others)
     total = first.times + sum(step.times for step in others)
     hint = f"That is {total} nodes in all" if total > 2 else ""
     details = {**first.details, "node": join_sentences(kinds[:-1], ", ") + " and " + kinds[-1]}

@@ -55,7 +55,7 @@ from gxsim.model.k8s.pod import PodTemplate
 from gxsim.model.spec.model import Model
 from gxsim.simulation.raft.control_plane_roles import control_plane_roles
 from gxsim.simulation.reasons.pools import format_limit
-from gxsim.util.sentences import NodeName, Sentence, kubectl_command
+from gxsim.util.sentences import NamedNode, Sentence, kubectl_command
 from gxsim.util.units import listed
 
 ROLE_PREFIX = "node-role.kubernetes.io/"
@@ -336,7 +336,7 @@ def _point_to_tainted_node(cause: Unschedulable, state: ClusterState, model: Mod
     for row in sorted(allowed_nodes(cause.template, state.nodes) - excluded):
         if keys := list_untolerated_keys(cause.template, state.nodes[row]):
             return Sentence(
-                "If it may use ", NodeName(state.nodes[row].name), f", tolerate the taint {listed(keys)} instead"
+                "If it may use ", NamedNode(state.nodes[row].name), f", tolerate the taint {listed(keys)} instead"
             )
     return ""
 

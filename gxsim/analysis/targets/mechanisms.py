@@ -46,7 +46,7 @@ from gxsim.simulation.dependencies.workloads import pod_workload_vertices
 from gxsim.simulation.raft.control_plane_roles import control_plane_roles
 from gxsim.simulation.raft.members import live_voter_nodes
 from gxsim.simulation.reasons import Reason, ReasonCode
-from gxsim.util.sentences import NodeName, Sentence
+from gxsim.util.sentences import NamedNode, Sentence
 
 PLACEMENT_CODES = (ReasonCode.ONLY_POD_AFFECTED, ReasonCode.BOTH_PODS_AFFECTED, ReasonCode.ALL_PODS_AFFECTED)
 # These only restate that the object is down.
@@ -153,7 +153,7 @@ class MechanismFinder:
         """Return the site of the node or zone *name*. Assumed nodes are not named, since no real node has the name."""
         domains = (zone_of(node) if is_zonal else node.name for node in self._state.nodes)
         nodes = frozenset(row for row, domain in enumerate(domains) if domain == name)
-        site = FailureSite(nodes, f"in zone {name}" if is_zonal else Sentence("on ", NodeName(name)), is_zonal)
+        site = FailureSite(nodes, f"in zone {name}" if is_zonal else Sentence("on ", NamedNode(name)), is_zonal)
         return site._replace(place=site.general_place) if has_assumed_nodes(self._state.cluster) else site
 
     def _find_site(self, impact: Impact) -> FailureSite:
@@ -336,7 +336,7 @@ class MechanismFinder:
             if cached_s := max_cached_s(model, cluster, users):
                 yield Reason(ReasonCode.DNS_ANSWER_CACHED, details={"cached_s": cached_s})
         elif any(node != users.edge for edge in model.edges for node in edge.nodes):
-            yield Reason(ReasonCode.DNS_NAMES_FAILED_NODE, details={"place": Sentence("on ", NodeName(users.edge))})
+            yield Reason(ReasonCode.DNS_NAMES_FAILED_NODE, details={"place": Sentence("on ", NamedNode(users.edge))})
         else:
             yield Reason(ReasonCode.NO_OTHER_ENTRY, users.edge)
 

@@ -43,7 +43,7 @@ RETRY_SHARE = 0.25  # assumed: a failed trial is repeated once this share of its
 PODS_PER_TRIAL = 100  # A larger trial counts as several towards the bounds on work.
 
 
-class Command(NamedTuple):
+class DisruptionCommand(NamedTuple):
     """The rows of the ``nodes`` that Karpenter deletes in one step, and the ``replacement`` that it launches first.
 
     It expects their pods on the ``nominated`` nodes.
@@ -123,7 +123,7 @@ class Consolidator:
         for pod in pods_to_move(state, candidates):
             self._pods[state.pod_node.item(pod)].append(pod)
 
-    def find_command(self, last: InFlight, max_trials: float, *, tries_all: bool) -> Command | None:
+    def find_command(self, last: InFlight, max_trials: float, *, tries_all: bool) -> DisruptionCommand | None:
         """Return the first command that works: delete empty nodes, else consolidate several, else a single one.
 
         Karpenter looks again while the *last* command still uses up the budget. The nodes that it nominated are no
@@ -137,7 +137,7 @@ class Consolidator:
                 return command
         return self._try_each(self._single_order, NOTHING_IN_FLIGHT, max_trials) if tries_all else None
 
-    def _try_each(self, nodes: Iterable[int], busy: InFlight, max_trials: float) -> Command | None:
+    def _try_each(self, nodes: Iterable[int], busy: InFlight, max_trials: float) -> DisruptionCommand | None:
         for node in nodes:
             if self.trial_count >= max_trials:
                 break
@@ -145,10 +145,10 @@ class Consolidator:
                 return command
         return None
 
-    def delete_empty(self, busy: InFlight = NOTHING_IN_FLIGHT) -> Command | None:
+    def delete_empty(self, busy: InFlight = NOTHING_IN_FLIGHT) -> DisruptionCommand | None:
         """Return the command that deletes as many empty nodes as the budgets allow, if any."""
         empty = self._take_within_budgets([node for node, pods in self._pods.items() if not pods], EMPTY, busy)
-        return Command(tuple(empty)) if empty else None
+        return DisruptionCommand(tuple(empty)) if empty else None
 
     @property
     def _single_order(self) -> list[int]:
@@ -158,12 +158,12 @@ class Consolidator:
             by_pool.setdefault(self._candidates[node].name, []).append(node)
         return [node for turn in zip_longest(*by_pool.values()) for node in turn if node is not None]
 
-    def try_single(self, node: int) -> Command | None:
+    def try_single(self, node: int) -> DisruptionCommand | None:
         """Return the command that deletes or replaces *node* alone, or else note its blockers."""
         if not self.is_eligible(node) or node in self.blockers:
             return None
         outcome = self._simulate([node])
-        if isinstance(outcome, Command):
+        if isinstance(outcome, DisruptionCommand):
             return outcome
         self.blockers[node] = (Blocker(outcome),)
         self._note_failure([node])
@@ -244,7 +244,7 @@ class Consolidator:
         shapes = self._prices.find_cheaper_shapes([self._state.nodes[node] for node in nodes])
         return self._precheck.may_fit(nodes, shapes)
 
-    def _merge(self, busy: InFlight) -> Command | None:
+    def _merge(self, busy: InFlight) -> DisruptionCommand | None:
         """Find by bisection how many of the cheapest candidates to disrupt can go together, if at least two."""
         nodes = self._take_within_budgets(self._by_cost, UNDERUTILIZED, busy)[:MAX_MERGED_NODES]
         low, high, best = 2, len(nodes), None
@@ -256,14 +256,14 @@ class Consolidator:
                 high = middle - 1
         return best
 
-    def _try_several(self, nodes: list[int]) -> Command | None:
+    def _try_several(self, nodes: list[int]) -> DisruptionCommand | None:
         outcome = self._simulate(nodes)
-        if isinstance(outcome, Command) and not self._relaunches_a_node(outcome):
+        if isinstance(outcome, DisruptionCommand) and not self._relaunches_a_node(outcome):
             return outcome
         self._note_failure(nodes)
         return None
 
-    def _relaunches_a_node(self, command: Command) -> bool:
+    def _relaunches_a_node(self, command: DisruptionCommand) -> bool:
         """Return True if an old node would do as the replacement, at no higher price (filterOutSameInstanceType)."""
         if (new := command.replacement) is None:
             return False
@@ -272,7 +272,7 @@ class Consolidator:
         same = [node for node in old if instance_type(node) in options and is_spot(node) == is_spot(new.node)]
         return any((self._prices.find_price(node) or 0.0) <= (new.offering.price_per_hour or 0.0) for node in same)
 
-    def _simulate(self, nodes: Sequence[int]) -> Command | KeepCause:
+    def _simulate(self, nodes: Sequence[int]) -> DisruptionCommand | KeepCause:
         """Let the solver place the pods of *nodes*. Return the command if they need at most one cheaper node."""
         state = self._state
         pools = [pool for pool in state.cluster.node_pools if pool.scaler is Scaler.KARPENTER]
@@ -284,10 +284,10 @@ class Consolidator:
         if plan.refusals or len(plan.nodes) > 1:
             return KeepCause.NO_FIT
         if not plan.nodes:
-            return Command(tuple(nodes), None, plan.hosts)
+            return DisruptionCommand(tuple(nodes), None, plan.hosts)
         new = plan.nodes[0]
         cause = self._compare_prices([state.nodes[node] for node in nodes], new.pool, new.offering)
-        return cause or Command(tuple(nodes), new, plan.hosts)
+        return cause or DisruptionCommand(tuple(nodes), new, plan.hosts)
 
     def _compare_prices(self, old: Sequence[Node], pool: NodePool, new: Offering) -> KeepCause | None:
         """Return why the offering *new* of *pool* does not replace the *old* nodes, or None if it is cheaper.

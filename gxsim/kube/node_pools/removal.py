@@ -17,7 +17,7 @@ from gxsim.kube.controllers.volume.ephemeral_claims import create_trial_pod
 from gxsim.kube.node_pools import group_scale_down
 from gxsim.kube.node_pools.candidates import PriceList, RemovalPrecheck, Shape, find_usable_nodes, instance_type
 from gxsim.kube.node_pools.capacity import pool_members
-from gxsim.kube.node_pools.consolidation import NOTHING_IN_FLIGHT, Command, Consolidator, InFlight
+from gxsim.kube.node_pools.consolidation import NOTHING_IN_FLIGHT, Consolidator, DisruptionCommand, InFlight
 from gxsim.kube.node_pools.disruption import (
     FAILED_TRIAL,
     Blocker,
@@ -232,7 +232,9 @@ class NodeRemover:
             record.work += EVICTION_WORK * len(pods_to_move(state, command.nodes))
             self._begin(state, command, now)
 
-    def _find_command(self, state: ClusterState, candidates: dict[int, NodePool], now: float) -> Command | None:
+    def _find_command(
+        self, state: ClusterState, candidates: dict[int, NodePool], now: float
+    ) -> DisruptionCommand | None:
         """Let Karpenter look at *candidates*. While its work is used up, it only deletes empty nodes."""
         activity, record, setup = self._activity, self._karpenter, self._setup
         times_s = (state.cluster.taken_unix_s, math.inf) if setup.is_settling else (self._start_unix_s + now, now)
@@ -277,11 +279,11 @@ class NodeRemover:
             drains += bool(pods_to_move(state, [decision.node]))
             if drains > flags.max_drain_parallelism or len(activity.removing) >= flags.max_scale_down_parallelism:
                 break
-            self._begin(state, Command((decision.node,)), now)
+            self._begin(state, DisruptionCommand((decision.node,)), now)
 
     # ---- one removal
 
-    def _begin(self, state: ClusterState, command: Command, now: float) -> None:
+    def _begin(self, state: ClusterState, command: DisruptionCommand, now: float) -> None:
         """Cordon the nodes of *command*, and launch their replacement or else drain them."""
         awaits = ""
         if new := command.replacement:

@@ -39,7 +39,7 @@ class RuleContext:
         return [fault for fault in faults if any(word in fault.action for word in words)]
 
 
-class Concern(NamedTuple):
+class VersionConcern(NamedTuple):
     """The fields of a Note about a rule. An empty ``subject`` refers to the rule's own values."""
 
     subject: str = ""
@@ -48,7 +48,7 @@ class Concern(NamedTuple):
     first: bool = False
 
 
-ConcernFinder = Callable[[RuleContext], list[Concern]]
+ConcernFinder = Callable[[RuleContext], list[VersionConcern]]
 
 
 def answers_about(about: str) -> ConcernFinder:
@@ -56,48 +56,48 @@ def answers_about(about: str) -> ConcernFinder:
 
     The rule's note is then shown only in output on the topic *about*.
     """
-    return lambda context: [Concern(about=about)]
+    return lambda context: [VersionConcern(about=about)]
 
 
-def newer_versions(context: RuleContext) -> list[Concern]:
+def newer_versions(context: RuleContext) -> list[VersionConcern]:
     """Return a Concern that leads every answer, because any rule may have changed."""
-    return [Concern(f"what changed after Kubernetes 1.{NEWEST_KNOWN_MINOR}", first=True)]
+    return [VersionConcern(f"what changed after Kubernetes 1.{NEWEST_KNOWN_MINOR}", first=True)]
 
 
-def shortages(context: RuleContext) -> list[Concern]:
+def shortages(context: RuleContext) -> list[VersionConcern]:
     """Return a Concern for all output if a fault consumes memory or disk, else for output on node pressure only."""
-    return [Concern(about="" if context.faults(*SHORTAGES) else ABOUT_PRESSURE)]
+    return [VersionConcern(about="" if context.faults(*SHORTAGES) else ABOUT_PRESSURE)]
 
 
-def kubelet_restarts(context: RuleContext) -> list[Concern]:
+def kubelet_restarts(context: RuleContext) -> list[VersionConcern]:
     """Return one Concern if a fault affects a kubelet, otherwise []."""
-    return [Concern()] if context.faults("kubelet") else []
+    return [VersionConcern()] if context.faults("kubelet") else []
 
 
-def reboots(context: RuleContext) -> list[Concern]:
+def reboots(context: RuleContext) -> list[VersionConcern]:
     """Return one Concern if a fault reboots a node, otherwise []."""
-    return [Concern()] if context.faults(*REBOOTS) else []
+    return [VersionConcern()] if context.faults(*REBOOTS) else []
 
 
-def local_schedules(context: RuleContext) -> list[Concern]:
+def local_schedules(context: RuleContext) -> list[VersionConcern]:
     """Return one Concern if an active CronJob without a time zone runs only at certain hours or on certain days."""
     for cron in (workload.cron for workload in context.cluster.workloads):
         if cron is None or cron.time_zone or cron.suspend or cron.schedule.startswith((EVERY, "@hourly")):
             continue
         if cron.schedule.split()[1:] != ["*"] * 4:
-            return [Concern(about="" if context.scenario else ABOUT_RUN_TIMES)]
+            return [VersionConcern(about="" if context.scenario else ABOUT_RUN_TIMES)]
     return []
 
 
-def storage_capacities(context: RuleContext) -> list[Concern]:
+def storage_capacities(context: RuleContext) -> list[VersionConcern]:
     """Return one Concern if the cluster has CSIStorageCapacity objects, otherwise []."""
-    return [Concern()] if context.cluster.csi_storage_capacities else []
+    return [VersionConcern()] if context.cluster.csi_storage_capacities else []
 
 
-def parallel_rollouts(context: RuleContext) -> list[Concern]:
+def parallel_rollouts(context: RuleContext) -> list[VersionConcern]:
     """Return a Concern per StatefulSet with ``podManagementPolicy: Parallel`` that a manifest or fault may roll out."""
     return [
-        Concern(f"StatefulSet {workload.key}", workload.source)
+        VersionConcern(f"StatefulSet {workload.key}", workload.source)
         for workload in context.cluster.workloads
         if workload.kind == "StatefulSet"
         and workload.pod_management_policy == "Parallel"
@@ -105,7 +105,7 @@ def parallel_rollouts(context: RuleContext) -> list[Concern]:
     ]
 
 
-def wide_outages(context: RuleContext) -> list[Concern]:
+def wide_outages(context: RuleContext) -> list[VersionConcern]:
     """Return one Concern if a fault partitions the network or may stop the control plane, a zone or a region."""
     control_plane_nodes = {node.name for node in context.cluster.nodes if has_control_plane_label(node.labels)}
     named = {node.name for node in context.cluster.nodes}
@@ -113,14 +113,16 @@ def wide_outages(context: RuleContext) -> list[Concern]:
     # Labels, pools and patterns may select any node.
     may_stop = (nodes if nodes and nodes <= named else named for nodes in targets)
     stops_control_plane = any(control_plane_nodes & nodes for nodes in may_stop)
-    return [Concern("NodeControllerLeaseCircuitBreaker")] if stops_control_plane or context.faults(*OUTAGES) else []
+    return (
+        [VersionConcern("NodeControllerLeaseCircuitBreaker")] if stops_control_plane or context.faults(*OUTAGES) else []
+    )
 
 
-def resizing_pods(context: RuleContext) -> list[Concern]:
+def resizing_pods(context: RuleContext) -> list[VersionConcern]:
     """Return a Concern for each pod of the snapshot with an unfinished in-place resize."""
     pods = (document for document in context.documents if document.kind == "Pod")
     undecoded = (pod for pod in pods if not isinstance(pod, PodDocument))  # no decoded pod is being resized
-    return [Concern(describe_document(pod), pod.source) for pod in undecoded if _is_resizing(pod.value)]
+    return [VersionConcern(describe_document(pod), pod.source) for pod in undecoded if _is_resizing(pod.value)]
 
 
 def _is_resizing(obj: Any) -> bool:
@@ -130,7 +132,7 @@ def _is_resizing(obj: Any) -> bool:
     return isinstance(conditions, list) and any(isinstance(c, dict) and c.get("type") in RESIZING for c in conditions)
 
 
-def features_of_newer_nodes(context: RuleContext) -> list[Concern]:
+def features_of_newer_nodes(context: RuleContext) -> list[VersionConcern]:
     """Return a Concern for each workload with ``restartPolicyRules`` if node versions differ.
 
     Older nodes may lack the feature.
@@ -138,7 +140,7 @@ def features_of_newer_nodes(context: RuleContext) -> list[Concern]:
     if len({release.minor for _, release in node_releases(context.cluster.nodes)}) < 2:
         return []
     return [
-        Concern(f"{workload.kind} {workload.key}", workload.source)
+        VersionConcern(f"{workload.kind} {workload.key}", workload.source)
         for workload in context.cluster.workloads
         if workload.owner is None
         and any(c.get("restartPolicyRules") for c in workload.template.manifest.get("spec", {}).get("containers") or ())

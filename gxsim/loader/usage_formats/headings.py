@@ -54,7 +54,7 @@ _LABEL = re.compile(r'(\w+)="([^"]*)"')
 _OBJECT_NAME = re.compile(r"[a-z0-9][a-z0-9.-]*")
 
 
-class Measure(NamedTuple):
+class UsageMeasure(NamedTuple):
     """The ``resource`` and the ``unit`` of some values, as far as they are stated. A counter has CPU seconds."""
 
     resource: int | None = None
@@ -85,38 +85,40 @@ def names_resource(text: str) -> bool:
     return not _RESOURCES.keys().isdisjoint(split_words(text))
 
 
-def parse_measure(heading: str) -> Measure | None:
+def parse_measure(heading: str) -> UsageMeasure | None:
     """Return the measure that *heading* states, or None if it has a word that does not belong to usage."""
     words = split_words(heading)
     resources = {_RESOURCES[word] for word in words if word in _RESOURCES}
     if not resources:
         resources = {CPU if word in UNITS[CPU] else MEMORY for word in words if word not in _NEUTRAL}
     if len(resources) != 1:
-        return None if resources else Measure()
+        return None if resources else UsageMeasure()
     (resource,) = resources
     units = [word for word in words if word in UNITS[resource] or (resource == MEMORY and word in LOOSE_UNITS)]
     rest = set(words).difference(units, _RESOURCES, _NEUTRAL, _NEEDS_UNIT if units else ())
     if resource == CPU and rest == {"seconds"}:
-        return Measure(CPU, "cores", is_counter=True)
+        return UsageMeasure(CPU, "cores", is_counter=True)
     # In "milli cores" and "MEMORY(bytes) Mi", the base unit says the least.
     units.sort(key=lambda unit: unit in ("core", "cores", "bytes"))
-    return None if rest else Measure(resource, units[0] if units else "", is_preferred=bool(_PREFERRED & set(words)))
+    return (
+        None if rest else UsageMeasure(resource, units[0] if units else "", is_preferred=bool(_PREFERRED & set(words)))
+    )
 
 
-def parse_title(title: str) -> Measure | None:
+def parse_title(title: str) -> UsageMeasure | None:
     """Return the measure in a file's name, which may have any other words, or None if it is about something else."""
     words = split_words(re.sub(r"(?i)w.?o cache|without cache", "", title))
     if any(map(_NOT_USAGE.fullmatch, words)):
         return None
     resources = {_RESOURCES[word] for word in words if word in _RESOURCES}
     if len(resources) != 1:
-        return Measure()
+        return UsageMeasure()
     (resource,) = resources
     unit = next((word for word in words if len(word) > 2 and word in UNITS[resource]), "")
-    return Measure() if _NEEDS_UNIT & set(words) and not unit else Measure(resource, unit)
+    return UsageMeasure() if _NEEDS_UNIT & set(words) and not unit else UsageMeasure(resource, unit)
 
 
-def parse_legend(legend: str) -> tuple[dict[str, str], Measure] | None:
+def parse_legend(legend: str) -> tuple[dict[str, str], UsageMeasure] | None:
     """Return the labels and the measure of one series, or None if it is not the usage of a named object.
 
     Examples are ``shop/web-0``, ``web-0 CPU (m)``, ``web-0_mem`` and ``{namespace="shop", pod="web-0"}``.

@@ -25,7 +25,7 @@ from gxsim.loader.usage_formats.headings import (
     TIME,
     UNITS,
     VALUE,
-    Measure,
+    UsageMeasure,
     find_role,
     names_resource,
     parse_legend,
@@ -100,7 +100,7 @@ class _Column(NamedTuple):
 
     heading: str
     labels: Mapping[str, str]
-    measure: Measure
+    measure: UsageMeasure
     parts: list[NDArray]
 
 
@@ -158,7 +158,7 @@ class _Reader:
                 if len(choices) > 1:
                     self._assumed.append(f"of {len(choices)} similar columns, {header[index]!r} is read")
         if not columns and VALUE in roles:
-            return {roles.index(VALUE): _Column(header[roles.index(VALUE)], {}, Measure(), [])}
+            return {roles.index(VALUE): _Column(header[roles.index(VALUE)], {}, UsageMeasure(), [])}
         if len(columns) < 2 and (others := [repr(header[index]) for index, m in measures.items() if m is None]):
             problem = f"{listed(others, 2)}: not usage in cores or bytes"
             if not columns:
@@ -195,7 +195,7 @@ class _Reader:
 
     def finish(self) -> UsageFile:
         """Return the series of all parts."""
-        by_measure, label_sets = defaultdict[Measure, list[_Samples]](list), []
+        by_measure, label_sets = defaultdict[UsageMeasure, list[_Samples]](list), []
         for labels, measure, samples in self._split_series():
             label_sets.append(labels)
             by_measure[self._complete(measure, samples)].append(samples)
@@ -214,7 +214,7 @@ class _Reader:
             clusters=find_clusters(label_sets),
         )
 
-    def _split_series(self) -> Iterator[tuple[Mapping[str, str], Measure, _Samples]]:
+    def _split_series(self) -> Iterator[tuple[Mapping[str, str], UsageMeasure, _Samples]]:
         """Yield each combination of a column and the labels of rows. Without times, each further row is later."""
         codes = self._labels.by_row()
         if not len(codes):
@@ -247,7 +247,7 @@ class _Reader:
         is_offset_ms = heading.rstrip(")]").endswith("ms") and times_s.max() < 1e9
         return times_s / 1000 if is_offset_ms else times_s
 
-    def _complete(self, measure: Measure, samples: _Samples) -> Measure:
+    def _complete(self, measure: UsageMeasure, samples: _Samples) -> UsageMeasure:
         """Return *measure* with the resource that the cells or the file's name state, unless it has no values."""
         if measure.resource is not None or not (samples.cells["value"] >= 0).any():
             return measure
@@ -255,14 +255,14 @@ class _Reader:
         if self._title and self._title.resource is not None and resources <= {self._title.resource}:
             return self._title
         if self._title and len(resources) == 1 and self._title.resource is None:
-            return Measure(resources.pop())
+            return UsageMeasure(resources.pop())
         if not np.nanmax(samples.cells["value"]):
             return measure
         problem = f"column {samples.heading!r} does not say whether it is CPU or memory usage"
         remedy = "name the file cpu_cores.csv, cpu_milli.csv, memory_bytes.csv or memory_mib.csv"
         raise self._table.error(self._table.header_line, f"{problem}; {remedy}")
 
-    def _convert(self, measure: Measure, all_samples: Sequence[_Samples]) -> Iterator[UsageSeries]:
+    def _convert(self, measure: UsageMeasure, all_samples: Sequence[_Samples]) -> Iterator[UsageSeries]:
         """Yield *all_samples* in millicores or bytes."""
         resource = CPU if measure.resource == CPU else MEMORY
         scale = UNITS[resource][self._choose_unit(measure, all_samples)]
@@ -276,7 +276,7 @@ class _Reader:
                     raise self._table.error(self._table.header_line, problem)
             yield UsageSeries(subject, resource, times_s, values)
 
-    def _choose_unit(self, measure: Measure, all_samples: Sequence[_Samples]) -> str:
+    def _choose_unit(self, measure: UsageMeasure, all_samples: Sequence[_Samples]) -> str:
         """Return the unit of the cells that have none. Raises ScenarioError if it is ambiguous or implausible."""
         heading, base = all_samples[0].heading, "cores" if measure.resource == CPU else "bytes"
         if measure.unit in LOOSE_UNITS:
@@ -304,7 +304,7 @@ class _Reader:
         return base
 
 
-def _rank(measure: Measure) -> tuple[bool, bool, bool]:
+def _rank(measure: UsageMeasure) -> tuple[bool, bool, bool]:
     """Order the measures of one resource, best first."""
     return measure.is_counter, not measure.is_preferred, not measure.unit
 
@@ -350,7 +350,7 @@ def _parse_cell(text: str, resource: int | None) -> tuple[float, int]:
     )
 
 
-def _describe_series(column: _Column, in_row: Mapping[str, str]) -> tuple[dict[str, str], Measure | None]:
+def _describe_series(column: _Column, in_row: Mapping[str, str]) -> tuple[dict[str, str], UsageMeasure | None]:
     """Combine what *column* and the labels *in_row* say. The measure is None if the values are not usage."""
     labels = {**in_row, **column.labels}
     if column.measure.resource is not None:

@@ -14,7 +14,7 @@ class ChangeOutcome(StrEnum):
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class ClusterTotals:
+class ClusterFigures:
     """The size of a cluster. The monthly cost of its nodes is None if one of them has no price."""
 
     nodes: int
@@ -32,8 +32,8 @@ class AppliedPlan:
     steps: int
     migrations: int
     assumes: tuple[str, ...]
-    before: ClusterTotals | None
-    after: ClusterTotals | None
+    before: ClusterFigures | None
+    after: ClusterFigures | None
 
 
 @dataclass(frozen=True, slots=True)

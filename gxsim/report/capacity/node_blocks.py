@@ -11,7 +11,7 @@ import numpy as np
 
 from gxsim.model.k8s.node_names import shorten_node_names
 from gxsim.report.capacity.devices import sum_devices
-from gxsim.report.capacity.node_contents import UNUSABLE, Block, Contents, NodeContents
+from gxsim.report.capacity.node_contents import UNUSABLE, ContentBlock, Contents, NodeContents
 from gxsim.report.charts.bar_rows import Bar, BarRow, Key, count_lines, draw_rows
 from gxsim.report.charts.canvas import Canvas, get_colour
 from gxsim.report.text.formatting import listed
@@ -132,7 +132,7 @@ def _draw_by_pool(
         ax.annotate(text, (0, y), (3, 0), ("axes fraction", "data"), "offset points", va="center", weight="bold")
 
 
-def _colour_namespaces(blocks: Sequence[Block]) -> dict[str, Key]:
+def _colour_namespaces(blocks: Sequence[ContentBlock]) -> dict[str, Key]:
     """Colour the namespaces with the largest requests.
 
     A namespace's name decides its colour, so it is the same in every figure unless an earlier name has taken it.

@@ -16,7 +16,7 @@ ABSENT = (NOT_YET, REMOVED)
 UNUSABLE = (LOST, NOT_READY, *ABSENT)
 
 
-class Block(NamedTuple):
+class ContentBlock(NamedTuple):
     """A pod with its CPU and memory requests. It ``has_arrived`` if a failure or a change moved it to its node."""
 
     namespace: str
@@ -32,7 +32,7 @@ class NodeContents(NamedTuple):
 
     name: str
     offered: tuple[int, int] | None
-    blocks: list[Block]
+    blocks: list[ContentBlock]
     condition: str = ""
     gpus: DeviceTotals | None = None
     pool: str = ""
@@ -46,7 +46,7 @@ class Contents(NamedTuple):
     """A cluster at one moment. It has a ``heading`` if it is drawn beside another."""
 
     nodes: list[NodeContents]
-    pending: list[Block]
+    pending: list[ContentBlock]
     heading: str = ""
 
 
@@ -63,11 +63,11 @@ def collect_contents(
     requests = [(cpu, memory) for cpu, memory in state.template_requests[:, [CPU, MEMORY]].tolist()]
     has_node = state.pod_exists & (state.pod_phase <= PHASE_RUNNING) & (state.pod_node != PENDING)
     pods = np.flatnonzero(has_node | state.pod_active)
-    blocks: dict[int, list[Block]] = {node: [] for node in (PENDING, *range(len(state.nodes)))}
+    blocks: dict[int, list[ContentBlock]] = {node: [] for node in (PENDING, *range(len(state.nodes)))}
     templates = state.templates
     for pod, node, template in np.column_stack([pods, state.pod_node[pods], state.pod_template[pods]]).tolist():
         has_arrived = bool(arrived) and node != PENDING and state.pod_key(pod) in arrived
-        blocks[node].append(Block(templates[template].namespace, requests[template], has_arrived))
+        blocks[node].append(ContentBlock(templates[template].namespace, requests[template], has_arrived))
     gpus = count_gpus_by_node(state)
     pools, nodes = name_pools(state.nodes, state.cluster), []
     for row, (cpu, memory) in enumerate(state.allocatable[:, [CPU, MEMORY]].tolist()):

@@ -25,7 +25,7 @@ from gxsim.report.common.block import Block
 from gxsim.report.common.scheduler_reasons import filter_error
 from gxsim.report.text.formatting import counted, listed, plural
 from gxsim.simulation.reasons import brief_text
-from gxsim.util.sentences import NodeName, Sentence, join_sentences
+from gxsim.util.sentences import NamedNode, Sentence, join_sentences
 from gxsim.util.units import human_bytes, human_cpu
 
 MAX_NAMES_LENGTH = 44
@@ -33,7 +33,7 @@ VOLUME_PLACES = {Constraint.VOLUME_NODE_AFFINITY, Constraint.VOLUME_ZONE}
 MAX_CAPS = 3
 
 
-class Problem(NamedTuple):
+class CapacityProblem(NamedTuple):
     """A block before it gets the fixes with one of its *keys*. *lead* is its sentence for the headline, if any."""
 
     keys: tuple[str, ...]
@@ -44,7 +44,7 @@ class Problem(NamedTuple):
     breaks: str = ""
 
 
-def build_blocks(problems: Iterable[Problem], fixes: Sequence[Fix]) -> list[Block]:
+def build_blocks(problems: Iterable[CapacityProblem], fixes: Sequence[Fix]) -> list[Block]:
     """Give each of *problems* its rows of *fixes*."""
     return [
         Block(
@@ -74,7 +74,7 @@ def title_pending(pending: PendingPods) -> str:
 
 
 def name_failure(pending: PendingPods) -> Sentence:
-    return Sentence(NodeName(pending.lost) if len(pending.nodes) == 1 and not pending.zone else pending.lost)
+    return Sentence(NamedNode(pending.lost) if len(pending.nodes) == 1 and not pending.zone else pending.lost)
 
 
 def explain_pending(pending: PendingPods) -> str:
@@ -114,11 +114,11 @@ def _format_request(resource: str, amount: int) -> str:
     return f"{amount} {resource}"
 
 
-def list_growth_problems(added: AddedDemand | None, caps: Sequence[ReplicaCap]) -> Iterator[Problem]:
+def list_growth_problems(added: AddedDemand | None, caps: Sequence[ReplicaCap]) -> Iterator[CapacityProblem]:
     """Yield the quotas and the HPAs that would not let the new pods run."""
     if added and added.quotas:
         quotas = join_names([*added.quotas], 50)
-        yield Problem(
+        yield CapacityProblem(
             (Concern.EXCEEDED_QUOTA,),
             Verdict.AT_RISK,
             f"ResourceQuota {quotas}: too low for this growth",
@@ -127,7 +127,7 @@ def list_growth_problems(added: AddedDemand | None, caps: Sequence[ReplicaCap]) 
         )
     if caps:
         needs = [f"{cap.workload} needs {cap.wanted} replicas, but stops at {cap.hpa.max_replicas}." for cap in caps]
-        yield Problem(
+        yield CapacityProblem(
             (Concern.REPLICA_CAP,),
             Verdict.AT_RISK,
             f"{join_names([str(cap.workload) for cap in caps], MAX_NAMES_LENGTH)}: the HPA allows too few replicas",
@@ -136,10 +136,10 @@ def list_growth_problems(added: AddedDemand | None, caps: Sequence[ReplicaCap]) 
         )
 
 
-def list_reserve_problems(check: ReserveCheck) -> Iterator[Problem]:
+def list_reserve_problems(check: ReserveCheck) -> Iterator[CapacityProblem]:
     """Yield one problem for the reserves that are missed or cannot be judged."""
     if sentences := list(describe_reserve_problems(check)):
         outcome = "is missed" if check.missed else "cannot be judged"
         reserves = [level.reserve for level in check.missed or check.unknown] or list(check.unmatched)
         title = f"Reserve {reserves[0].text}: {outcome}"
-        yield Problem((Concern.RESERVE,), check.verdict, title, join_sentences(sentences), sentences[0])
+        yield CapacityProblem((Concern.RESERVE,), check.verdict, title, join_sentences(sentences), sentences[0])

@@ -4,7 +4,7 @@ import shlex
 from collections.abc import Sequence
 
 from gxsim.loader.nodes.prices import format_money
-from gxsim.model.base.applied_change import AppliedChange, AppliedPlan, ChangeOutcome, ClusterTotals
+from gxsim.model.base.applied_change import AppliedChange, AppliedPlan, ChangeOutcome, ClusterFigures
 from gxsim.report.common.answer import Detail, Essential
 from gxsim.util.sentences import Code, Option, Sentence
 from gxsim.util.units import counted, listed, plural
@@ -61,7 +61,7 @@ def _describe_plan(plan: AppliedPlan) -> str:
     return f"{text}. Before it: {_describe_totals(plan.before)}. After it: {_describe_totals(plan.after)}."
 
 
-def _describe_totals(totals: ClusterTotals) -> str:
+def _describe_totals(totals: ClusterFigures) -> str:
     nodes, pods = counted(totals.nodes, "node"), counted(totals.pods, "pod")
     if totals.cost_per_month is not None:
         nodes += f" for {format_money(totals.cost_per_month, totals.currency)} a month"

@@ -1,6 +1,6 @@
 """Show nodes without their DNS domain, such as ``ip-10-0-13-73``. Every command accepts these names.
 
-Only a ``NodeName`` is shortened. Commands and options keep full names, which kubectl and manifests need.
+Only a ``NamedNode`` is shortened. Commands and options keep full names, which kubectl and manifests need.
 """
 
 from collections.abc import Callable, Mapping, Sequence
@@ -15,7 +15,7 @@ from gxsim.report.common.block import Block
 from gxsim.report.common.risk import Risk
 from gxsim.report.common.spelling import map_foot
 from gxsim.report.text.grid import Grid
-from gxsim.util.sentences import NodeName, Part, Sentence, map_parts
+from gxsim.util.sentences import NamedNode, Part, Sentence, map_parts
 
 Shorten = Callable[[str], str]
 
@@ -61,7 +61,7 @@ def apply_short_names(text: str, short_names: Mapping[str, str]) -> str:
     """Replace each node in *text* by its entry in *short_names*."""
 
     def shorten(part: Part) -> Part:
-        return NodeName(short_names.get(part.name, part.name)) if isinstance(part, NodeName) else part
+        return NamedNode(short_names.get(part.name, part.name)) if isinstance(part, NamedNode) else part
 
     return map_parts(text, shorten) if isinstance(text, Sentence) else text
 

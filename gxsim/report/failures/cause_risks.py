@@ -24,7 +24,7 @@ from gxsim.report.failures.risks import describe_record, describe_victims
 from gxsim.report.failures.unknown_starts import describe_unknown_start
 from gxsim.report.text.formatting import UNTIL_REPAIR, approximate_duration, duration
 from gxsim.simulation.dependencies.graph import ENTRY
-from gxsim.util.sentences import NodeName, Sentence, as_sentence, gxsim_command, join_sentences
+from gxsim.util.sentences import NamedNode, Sentence, as_sentence, gxsim_command, join_sentences
 
 NODE_FAILS = "if a node fails"
 # For a failure that was screened on the dependency graph, and not simulated.
@@ -92,13 +92,13 @@ class CauseRisks:
         if cause.failure is Disruption.ZONE:
             return f"if zone {cause.failed[0]} fails" if is_named else "if one zone fails", "if one zone fails"
         if is_disk:
-            trigger = Sentence("if the disk of ", NodeName(cause.failed[0]), " fails") if is_named else ""
+            trigger = Sentence("if the disk of ", NamedNode(cause.failed[0]), " fails") if is_named else ""
             return trigger or "if its disk fails", "if one disk fails"
         if cause.object.kind == ENTRY and len(cause.failed) == 1:
             return "if their node fails", "if their node fails"
         if cause.failed and self._list_nodes(cause.object) == {cause.failed[0]}:
             return "if its node fails", "if their node fails"
-        trigger = Sentence("if ", NodeName(cause.failed[0]), " fails") if is_named else ""
+        trigger = Sentence("if ", NamedNode(cause.failed[0]), " fails") if is_named else ""
         return trigger or "if one node fails", "if one node fails"
 
     def _list_nodes(self, ref: ObjectRef) -> set[str]:

@@ -19,7 +19,7 @@ from gxsim.report.failures.mechanisms import describe_mechanism, mechanism_key
 from gxsim.report.failures.user_harms import describe_request_share
 from gxsim.report.text.formatting import listed
 from gxsim.simulation.dependencies.graph import ENTRY, Vertex
-from gxsim.util.sentences import NodeName, Sentence, capitalise
+from gxsim.util.sentences import NamedNode, Sentence, capitalise
 
 APPLICATION_TITLES = {
     DNS_APPLICATION: "cluster DNS",
@@ -105,7 +105,7 @@ def name_subject(judge: Judge, ref: ObjectRef) -> str:
     if ref.kind == HOST:
         return ref.name
     if ref.kind == "Node":
-        return Sentence(NodeName(ref.name))
+        return Sentence(NamedNode(ref.name))
     if application in APPLICATION_TITLES:
         return APPLICATION_TITLES[application]
     if application.kind in KIND_TITLES:

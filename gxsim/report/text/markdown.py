@@ -6,7 +6,7 @@ from itertools import groupby
 
 from gxsim.report.text.grid import Grid, with_inline_notes
 from gxsim.report.text.printable import printable
-from gxsim.util.sentences import NodeName, list_parts
+from gxsim.util.sentences import NamedNode, list_parts
 
 SIGNS = {"bad": "❌ ", "warn": "⚠️ "}
 
@@ -39,7 +39,7 @@ def table_markdown(grid: Grid) -> str:
 def escape_markdown(text: str) -> str:
     """Escape *text* so that Markdown shows it literally, on one line. Its commands and options become code."""
     spelled = []
-    for is_prose, parts in groupby(list_parts(text), key=lambda part: isinstance(part, str | NodeName)):
+    for is_prose, parts in groupby(list_parts(text), key=lambda part: isinstance(part, str | NamedNode)):
         line = printable(LINE_BREAK.sub(" ", "".join(map(str, parts))))
         spelled.append(MARKUP.sub(r"\\\g<0>", line) if is_prose else _code_span(line))
     return "".join(spelled)

@@ -6,7 +6,7 @@ from gxsim.report.text.grid import Tone
 from gxsim.report.text.printable import printable_line
 from gxsim.report.text.terminal_table import Line, StyledText
 from gxsim.report.text.wrapping import display_width, wrap_text
-from gxsim.util.sentences import Code, Command, NodeName, Option, Part, list_parts
+from gxsim.util.sentences import Code, Command, NamedNode, Option, Part, list_parts
 
 SHELL_WORD = re.compile(r"""(?:'[^']*'|"[^"]*"|\S)+""")
 
@@ -30,7 +30,7 @@ def wrap_sentence(text: str, width: int) -> list[str]:
     plain, kept = "", []
     for part in list_parts(text):
         spelled = printable_line(str(part))
-        if not isinstance(part, str | NodeName):
+        if not isinstance(part, str | NamedNode):
             kept.append((len(plain), len(plain) + len(spelled)))
         plain += spelled
     lines = wrap_text(plain, width, kept)

@@ -3,8 +3,8 @@
 from math import inf
 
 import gxsim
-from gxsim.analysis.advice.candidate import Candidate, Finding, is_gain
-from gxsim.analysis.advice.question import Question, Reply
+from gxsim.analysis.advice.candidate import Candidate, TrialFinding, is_gain
+from gxsim.analysis.advice.question import Question, TrialReply
 from gxsim.analysis.advice.try_fix import TrialBudget, try_fix
 from gxsim.analysis.base.change import Change, format_options
 from gxsim.analysis.base.fix_table import Label, Measure
@@ -27,7 +27,7 @@ def replica(name, **options):
 
 
 def outage(name, *candidates):
-    return Finding((name,), (Measure("root_causes", "downtime_s", (("object", f"shop/{name}"),)),), candidates)
+    return TrialFinding((name,), (Measure("root_causes", "downtime_s", (("object", f"shop/{name}"),)),), candidates)
 
 
 def try_for_loss(case, *findings, budget=None, asked=None):
@@ -35,7 +35,7 @@ def try_for_loss(case, *findings, budget=None, asked=None):
 
     def reply(changed_case):
         result = gxsim.lose(changed_case, "a", advise=False)
-        return Reply(result.tables, result.verdict, result.impacts)
+        return TrialReply(result.tables, result.verdict, result.impacts)
 
     def ask(changed):
         if asked is not None:

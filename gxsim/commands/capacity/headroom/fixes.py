@@ -4,8 +4,8 @@ from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from typing import Any
 
-from gxsim.analysis.advice.candidate import Candidate, Finding
-from gxsim.analysis.advice.question import ChangedCluster, Question, Reply
+from gxsim.analysis.advice.candidate import Candidate, TrialFinding
+from gxsim.analysis.advice.question import ChangedCluster, Question, TrialReply
 from gxsim.analysis.advice.try_fix import try_fix
 from gxsim.analysis.base.change import Change
 from gxsim.analysis.base.fix_table import Fix, Label, Measure
@@ -41,7 +41,7 @@ from gxsim.loader.nodes.prices import format_money
 from gxsim.model.base.notes import UNKNOWN
 from gxsim.model.k8s.names import is_in_namespace
 from gxsim.simulation.reasons import brief_text
-from gxsim.util.sentences import Command, NodeName, Option, Sentence, gxsim_command
+from gxsim.util.sentences import Command, NamedNode, Option, Sentence, gxsim_command
 from gxsim.util.units import counted, listed
 
 MAX_NAMES = 3
@@ -91,12 +91,12 @@ def _try_fixes(result: Headroom, question: HeadroomQuestion) -> list[Fix]:
     return try_fix(trial, [*of_pods, *others], budget)
 
 
-def _read_reply(result: Headroom) -> Reply:
+def _read_reply(result: Headroom) -> TrialReply:
     load = [result.load.table] if result.load else []
-    return Reply(tables_by_name(FITS.table(result.main_rows), result.pending_pods, *load), result.verdict)
+    return TrialReply(tables_by_name(FITS.table(result.main_rows), result.pending_pods, *load), result.verdict)
 
 
-def _ask_again(result: Headroom, question: HeadroomQuestion, changed: ChangedCluster) -> Reply:
+def _ask_again(result: Headroom, question: HeadroomQuestion, changed: ChangedCluster) -> TrialReply:
     """Answer for the *changed* cluster. If it is not small, compute only what its findings measure, where possible."""
     measures = [measure for finding in changed.findings for measure in finding.measures]
     of_load = [measure for measure in measures if measure.table == LOAD.name]
@@ -111,10 +111,10 @@ def _ask_again(result: Headroom, question: HeadroomQuestion, changed: ChangedClu
 
         load = find_load_limits(placed, None, LoadScope(result.namespace), with_zones=False, is_brief=True)
         tables += [load.table] if load else []
-    return Reply(tables_by_name(*tables))
+    return TrialReply(tables_by_name(*tables))
 
 
-def _list_findings(result: Headroom, question: HeadroomQuestion) -> Iterator[Finding]:
+def _list_findings(result: Headroom, question: HeadroomQuestion) -> Iterator[TrialFinding]:
     """Yield what a change of the cluster may end besides Pending pods, worst first."""
     state, fits = question.placed.state, result.main_fits
     if proposal := fits.control_plane_fix:
@@ -131,13 +131,13 @@ def _list_findings(result: Headroom, question: HeadroomQuestion) -> Iterator[Fin
         yield build_load_finding(result.load, result.first_limit, question.placed)
 
 
-def _build_count_finding(subject: str, situation: str, candidates: Sequence[Candidate]) -> Finding:
+def _build_count_finding(subject: str, situation: str, candidates: Sequence[Candidate]) -> TrialFinding:
     def describe_gain(_: float, after: float) -> str:
         failure = " with one node down" if situation == N_MINUS_1 else ""
         return f"then there is capacity for {after:.0f}{failure}"
 
     measure = Measure(FITS.name, "fits", (("situation", situation), ("counting", "requests")))
-    return Finding((subject,), (measure,), candidates, describe_gain)
+    return TrialFinding((subject,), (measure,), candidates, describe_gain)
 
 
 def _propose_nodes(result: Headroom, question: HeadroomQuestion) -> Iterator[Candidate]:
@@ -216,7 +216,7 @@ def _advise_on_counts(result: Headroom) -> Iterator[Fix]:
 def _advise_on_usage(result: Headroom) -> Iterator[Fix]:
     """Yield advice on nodes that lack memory, and with ``--usage`` on missing metrics and unsuitable requests."""
     for full in result.full_nodes[:1]:
-        text = Sentence("Move pods off ", NodeName(full.node), ", or give it more memory.")
+        text = Sentence("Move pods off ", NamedNode(full.node), ", or give it more memory.")
         if full.overrun:  # A higher request alone may leave the pod without a node.
             text += f" Then raise the memory request of {full.overrun.workload} to its usage."
         yield _to_do(HeadroomConcern.FULL_NODE, text)

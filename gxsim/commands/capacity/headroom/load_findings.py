@@ -4,7 +4,7 @@ from bisect import bisect_right
 from collections.abc import Sequence
 from dataclasses import replace
 
-from gxsim.analysis.advice.candidate import Candidate, Finding
+from gxsim.analysis.advice.candidate import Candidate, TrialFinding
 from gxsim.analysis.base.fix_table import Measure
 from gxsim.analysis.binpacking.kinds import FailureTolerance
 from gxsim.analysis.capacity.load.load_placement import LoadPlacer
@@ -32,7 +32,7 @@ TOLERANCES = {NOW: FailureTolerance(), N_MINUS_1: FailureTolerance(nodes=1), ZON
 FAILURES = {N_MINUS_1: "node", ZONE_DOWN: "zone"}
 
 
-def build_load_finding(load: LoadLimits, first: FirstLimit, placed: Placed) -> Finding:
+def build_load_finding(load: LoadLimits, first: FirstLimit, placed: Placed) -> TrialFinding:
     """Return the finding for the *first* limit of *load*, which is that of the cluster *placed*."""
     situation, limit = first
     factor = FACTORS[bisect_right(FACTORS, limit.factor, hi=HIGHEST)]
@@ -52,7 +52,7 @@ def build_load_finding(load: LoadLimits, first: FirstLimit, placed: Placed) -> F
         return f"then {format_multiple(round(100 / percent, 2))} {load.reference} fits{failure}"
 
     measure = Measure(LOAD.name, "load_percent", (("situation", situation),))
-    return Finding((HeadroomConcern.LOAD_LIMIT,), (measure,), candidates, describe_gain)
+    return TrialFinding((HeadroomConcern.LOAD_LIMIT,), (measure,), candidates, describe_gain)
 
 
 def _find_raises(load: LoadLimits, first: FirstLimit, placed: Placed, factor: float) -> list[Relief]:

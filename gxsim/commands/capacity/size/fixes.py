@@ -3,8 +3,8 @@
 from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass
 
-from gxsim.analysis.advice.candidate import Candidate, Finding
-from gxsim.analysis.advice.question import ChangedCluster, Question, Reply
+from gxsim.analysis.advice.candidate import Candidate, TrialFinding
+from gxsim.analysis.advice.question import ChangedCluster, Question, TrialReply
 from gxsim.analysis.advice.try_fix import TrialBudget, try_fix
 from gxsim.analysis.base.change import Change
 from gxsim.analysis.base.fix_table import Fix, Label, Measure, MeasuredFinding
@@ -33,7 +33,7 @@ from gxsim.commands.capacity.size.concerns import SizeConcern
 from gxsim.commands.capacity.size.preconditions import advise_on_obstacles, advise_on_prices, list_first_steps
 from gxsim.commands.capacity.size.resilience_table import describe_mix, format_monthly_cost
 from gxsim.loader.case import Case
-from gxsim.util.sentences import NodeName, Option, Sentence, gxsim_command, join_sentences
+from gxsim.util.sentences import NamedNode, Option, Sentence, gxsim_command, join_sentences
 from gxsim.util.units import counted, listed
 
 MAX_NAMED_NODES, MAX_NAMED_RAISES = 6, 3
@@ -109,18 +109,18 @@ def _try_setting(result: Sizing, question: SizeQuestion) -> Iterator[Fix]:
     """Yield the setting that lifts the limit behind the new nodes, unless it fails to spare any."""
     if result.limit is None or result.limit.setting is None or result.changed is None:
         return
-    finding = Finding(
+    finding = TrialFinding(
         (SizeConcern.ADDITION,),
         (ADDED_NODES,),
         [Candidate.from_proposal(result.limit.setting, result.changed.cluster)],
         lambda _, after: "then fewer new nodes are needed" if after else "then no new node is needed",
     )
 
-    def ask(changed: ChangedCluster) -> Reply:
+    def ask(changed: ChangedCluster) -> TrialReply:
         again = question.ask(changed.changes)
-        return Reply(tables_by_name(again.mixes), again.verdict)
+        return TrialReply(tables_by_name(again.mixes), again.verdict)
 
-    trial = Question(result.changed, Reply(tables_by_name(result.mixes), result.verdict), ask)
+    trial = Question(result.changed, TrialReply(tables_by_name(result.mixes), result.verdict), ask)
     yield from (fix for fix in try_fix(trial, [finding], _afford_search(result)) if fix.label is not Label.NO_FIX)
 
 
@@ -142,17 +142,17 @@ def _advise_on_node_failure(result: Sizing, question: SizeQuestion) -> Iterator[
         )
         return
 
-    def ask(changed: ChangedCluster) -> Reply:
+    def ask(changed: ChangedCluster) -> TrialReply:
         again = question.change(changed.changes) if result.is_changed else changed.case
         placed = place_case(scale_to_recorded_peak(again))
-        return Reply(tables_by_name(measure_pending_again(placed.state, again.profile, changed.findings)))
+        return TrialReply(tables_by_name(measure_pending_again(placed.state, again.profile, changed.findings)))
 
     steps = [step for step in proposal.steps if step.remedy is not Remedy.CONTROL_PLANE_NODE]
     if result.control_plane_workloads and 0 < len(steps) < len(proposal.steps):  # These have their own advice.
         proposal = join_steps(steps, proposal.remains)
     findings = list_pending_findings(proposal, result.pending_pods, state, is_for_now=False)
     moves_pods = not adds_only_nodes(findings)
-    trial = Question(case, Reply(tables_by_name(result.pending_pods)), ask, checks_cluster=moves_pods)
+    trial = Question(case, TrialReply(tables_by_name(result.pending_pods)), ask, checks_cluster=moves_pods)
     yield from try_fix(trial, findings, choose_budget(state))
 
 
@@ -186,20 +186,20 @@ def _advise_on_load(result: Sizing, load: LoadChanges, question: SizeQuestion) -
     has_options = result.present and not (result.replaced_pool or result.raised_quotas or result.replica_caps)
     changes = (*_list_new_nodes(added), *list_changes(load.changes)) if has_options else ()
     measure = Measure(LOAD_CHANGES.name)
-    finding = Finding(
+    finding = TrialFinding(
         (SizeConcern.LOAD,), (measure,), [Candidate(text, changes)], lambda *_: "then they carry this load"
     )
 
-    def ask(changed: ChangedCluster) -> Reply:
+    def ask(changed: ChangedCluster) -> TrialReply:
         again = question.ask(changed.changes)
         if not again.is_enough or (again.load_changes and again.load_changes.raises):
-            return Reply({}, measured={measure: None})
+            return TrialReply({}, measured={measure: None})
         left = len(again.load_changes.table) if again.load_changes else 0
-        return Reply({}, again.verdict, measured={measure: left})
+        return TrialReply({}, again.verdict, measured={measure: left})
 
     assert result.case is not None
     first = Revision.first(result.case)  # ``ask`` applies the changes itself, as the command does.
-    reply = Reply(tables_by_name(load.table), result.verdict)
+    reply = TrialReply(tables_by_name(load.table), result.verdict)
     trial = Question(result.case, reply, ask, apply=lambda _: first, checks_cluster=False)
     return try_fix(trial, [finding], _afford_search(result))
 
@@ -210,7 +210,7 @@ def _advise_on_removal(result: Sizing) -> Fix:
     names = [entry["shape"] for entry in removed]
     nodes = Sentence(f"the {len(names)} nodes in ", Option("--table", MIXES.name))
     if len(names) <= MAX_NAMED_NODES:
-        nodes = join_sentences([join_sentences(map(NodeName, names[:-1]), ", "), NodeName(names[-1])], " and ")
+        nodes = join_sentences([join_sentences(map(NamedNode, names[:-1]), ", "), NamedNode(names[-1])], " and ")
     text = "Drain and remove " + nodes + (", one at a time" if names[1:] else "")
     changes, subjects = tuple(Change("remove_node", name) for name in names), (SizeConcern.REMOVAL,)
     is_verified = verification and result.has_saving and not (verification.added or verification.checks[-1].error)

@@ -5,10 +5,10 @@ from dataclasses import replace
 from functools import cached_property
 
 from gxsim.analysis.advice.adviser import Adviser
-from gxsim.analysis.advice.candidate import Finding as TrialFinding
+from gxsim.analysis.advice.candidate import TrialFinding
 from gxsim.analysis.advice.failure_trials import FailureTrials
 from gxsim.analysis.advice.fix_sentences import describe_untried
-from gxsim.analysis.advice.question import ChangedCluster, Question, Reply
+from gxsim.analysis.advice.question import ChangedCluster, Question, TrialReply
 from gxsim.analysis.advice.risk_fixes import RiskFixes
 from gxsim.analysis.advice.try_fix import explain_budget, try_fix
 from gxsim.analysis.base.fix_table import Fix, Label, Measure
@@ -17,7 +17,7 @@ from gxsim.analysis.remediation.chooser import list_reason_codes
 from gxsim.analysis.remediation.proposal import Proposal
 from gxsim.analysis.targets.root_causes import ROOT_CAUSES, root_causes_table
 from gxsim.analysis.targets.tiers import MAX_BLOCKS, choose_leading
-from gxsim.commands.changes.check.problems import Problem, Problems, assess_failures
+from gxsim.commands.changes.check.problems import CheckProblem, Problems, assess_failures
 from gxsim.commands.changes.check.rule_run import RuleRun
 from gxsim.commands.changes.review.finding_stakes import find_subject
 from gxsim.commands.changes.review.findings import ACCEPTED, ERROR, FINDINGS, Finding, worst_verdict
@@ -34,7 +34,7 @@ from gxsim.model.base.table import Table
 
 MAX_RECHECKED_PODS = 60  # in a larger cluster, a trial repeats only the rules and the failures that its fix is for
 
-Group = Sequence[Problem]  # these share a fix
+Group = Sequence[CheckProblem]  # these share a fix
 
 
 def fix_check(run: RuleRun, problems: Problems) -> list[Fix]:
@@ -73,8 +73,8 @@ class _CheckFixes:
 
     def _group_findings(self) -> list[Group]:
         """Group the other problems that have the same harm, the same reason and the same kind of fix."""
-        groups: list[list[Problem]] = []
-        by_likeness: dict[Hashable, list[list[Problem]]] = {}
+        groups: list[list[CheckProblem]] = []
+        by_likeness: dict[Hashable, list[list[CheckProblem]]] = {}
         for problem in self._problems.ranked:
             if problem.record:
                 continue
@@ -113,13 +113,13 @@ class _CheckFixes:
     def _build_question(self) -> Question:
         findings = self._problems.findings
         tables = tabulate_measures(findings) | tables_by_name(root_causes_table(self._problems.failures.root_causes))
-        question = Question(self._run.case, Reply(tables, worst_verdict(findings)), self._ask)
+        question = Question(self._run.case, TrialReply(tables, worst_verdict(findings)), self._ask)
         if not self._run.inspection.has_all_nodes:
             return question
         sweep = self._run.inspection.sweep
         return replace(question, start=sweep.start, sweep=sweep)
 
-    def _ask(self, changed: ChangedCluster) -> Reply:
+    def _ask(self, changed: ChangedCluster) -> TrialReply:
         run, measures = self._run, [measure for finding in changed.findings for measure in finding.measures]
         if self._rechecks_all:
             again = RuleRun(changed.case, run.suite, run.namespace)
@@ -132,7 +132,7 @@ class _CheckFixes:
         names = {(selection["rule"], selection["object"]) for selection in selections}
         measured = self._failure_trials.measure(changed) if any(map(_is_of_cause, measures)) else {}
         if not names:
-            return Reply({}, measured=measured)
+            return TrialReply({}, measured=measured)
         # A finding that no rule has reported comes from the suite, or from what all of them have found.
         rules = {rule for name in names for rule in run.sources.get(name, run.rules)}
         again = RuleRun(changed.case, run.suite, run.namespace, changed.start.state)
@@ -140,9 +140,11 @@ class _CheckFixes:
 
     def _reply(
         self, findings: Sequence[Finding], tables: Mapping[str, Table], measured: Mapping[Measure, float | None]
-    ) -> Reply:
+    ) -> TrialReply:
         harm = find_new_harm(self._problems.findings, findings)
-        return Reply(tabulate_measures(findings) | dict(tables), worst_verdict(findings), measured=measured, harm=harm)
+        return TrialReply(
+            tabulate_measures(findings) | dict(tables), worst_verdict(findings), measured=measured, harm=harm
+        )
 
 
 def _is_of_cause(measure: Measure) -> bool:

@@ -30,7 +30,7 @@ from gxsim.model.base.object_ref import ObjectRef
 from gxsim.model.spec.suite import Disruption
 
 
-class Problem(NamedTuple):
+class CheckProblem(NamedTuple):
     """An error or a warning, or the share of that *finding* which the root cause in *record* accounts for.
 
     The *followers* are the other findings that come from the same cause.
@@ -61,9 +61,9 @@ class Problems:
         return assess_failures(self._judge, self._damages, self.findings, self._namespace)
 
     @cached_property
-    def ranked(self) -> list[Problem]:
+    def ranked(self) -> list[CheckProblem]:
         """The problems, most important first."""
-        problems: list[Problem] = []
+        problems: list[CheckProblem] = []
         positions: dict[tuple[ObjectRef, Harm], int] = {}
         for group in _group_by_root_cause(self.findings):
             lead, causes = group[0], self._find_causes(group[0])
@@ -78,27 +78,27 @@ class Problems:
         shown = (problem for problem in problems if not self._is_screened_client(problem))
         return sorted(shown, key=lambda problem: problem.stake.rank)
 
-    def _trace(self, cause: RootCause, finding: Finding, followers: Sequence[Finding]) -> Problem:
+    def _trace(self, cause: RootCause, finding: Finding, followers: Sequence[Finding]) -> CheckProblem:
         """Return the share of *finding* that *cause* accounts for. An error keeps its rank."""
         record = record_cause(self.failures, cause)
         stake = record.stake
         if finding.severity == ERROR:
             weight = weigh_finding(finding)
             stake = replace(stake, urgency=weight.urgency, status=weight.status)
-        return Problem(finding, stake, replace(record, stake=stake), tuple(followers))
+        return CheckProblem(finding, stake, replace(record, stake=stake), tuple(followers))
 
-    def _join(self, problem: Problem, cause: RootCause, group: Sequence[Finding]) -> Problem:
+    def _join(self, problem: CheckProblem, cause: RootCause, group: Sequence[Finding]) -> CheckProblem:
         """Add *group* to the *problem* of *cause*. The finding on its own object leads, for its file and line."""
         judge = self.failures.judge
         if problem.finding.severity != ERROR and cause.object == find_workload(judge, find_subject(judge, group[0])):
             return self._trace(cause, group[0], [*group[1:], problem.finding, *problem.followers])
         return problem._replace(followers=(*problem.followers, *group))
 
-    def _list_zone_problems(self, finding: Finding) -> list[Problem]:
+    def _list_zone_problems(self, finding: Finding) -> list[CheckProblem]:
         causes = list_zone_causes(self.failures, [finding.object]) if is_zone_outage(finding) else ()
         return [self._trace(cause, finding, ()) for cause in causes]
 
-    def _is_screened_client(self, problem: Problem) -> bool:
+    def _is_screened_client(self, problem: CheckProblem) -> bool:
         cause = problem.record.origin if problem.record and problem.finding.severity != ERROR else None
         return cause is not None and is_screened_client(self.failures, cause)
 
@@ -167,7 +167,7 @@ def _group_by_root_cause(findings: Sequence[Finding]) -> list[list[Finding]]:
     return list(groups.values())
 
 
-def _list_peers(group: Sequence[Finding]) -> list[Problem]:
+def _list_peers(group: Sequence[Finding]) -> list[CheckProblem]:
     """Return a problem for each object with the rule of the first in *group*. The other rules report its symptoms."""
     peers: dict[str, Finding] = {}
     for finding in group:
@@ -178,4 +178,4 @@ def _list_peers(group: Sequence[Finding]) -> list[Problem]:
         if finding.rule != group[0].rule:
             related = (name for name, peer in peers.items() if not set(peer.workloads).isdisjoint(finding.workloads))
             followers[next(related, group[0].object)].append(finding)
-    return [Problem(peer, weigh_finding(peer), None, tuple(followers[name])) for name, peer in peers.items()]
+    return [CheckProblem(peer, weigh_finding(peer), None, tuple(followers[name])) for name, peer in peers.items()]

@@ -5,10 +5,9 @@ from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import replace
 from math import inf
 
-from gxsim.analysis.advice.candidate import Candidate
-from gxsim.analysis.advice.candidate import Finding as TrialFinding
+from gxsim.analysis.advice.candidate import Candidate, TrialFinding
 from gxsim.analysis.advice.fix_sentences import describe_untried
-from gxsim.analysis.advice.question import ChangedCluster, Question, Reply
+from gxsim.analysis.advice.question import ChangedCluster, Question, TrialReply
 from gxsim.analysis.advice.try_fix import TrialBudget, try_fix
 from gxsim.analysis.base.change import WITH, Change
 from gxsim.analysis.base.fix_table import Fix, Label, MeasuredFinding
@@ -83,8 +82,8 @@ class ChangeFixes:
         self,
         findings: Sequence[TrialFinding],
         apply: Callable[[Sequence[Change]], Revision],
-        ask: Callable[[ChangedCluster], Reply],
-        reply: Reply,
+        ask: Callable[[ChangedCluster], TrialReply],
+        reply: TrialReply,
         rollout_work: int = 0,
     ) -> list[Fix]:
         """Try the candidates of *findings*, and return all fixes of the review.
@@ -141,13 +140,13 @@ def fix_diff(review: DiffResult, repeat: Callable[[Sequence[Change]], DiffResult
     classifier = review.acceptance.judge.classifier
     unchanged = Revision.first(classifier.case, known_state=classifier.state)  # *repeat* applies the changes itself
 
-    def ask(changed: ChangedCluster) -> Reply:
+    def ask(changed: ChangedCluster) -> TrialReply:
         again = repeat(changed.changes)
         harm = find_new_harm(review.all_findings, again.all_findings)
-        return Reply(tabulate_measures(again.all_findings), again.verdict, harm=harm)
+        return TrialReply(tabulate_measures(again.all_findings), again.verdict, harm=harm)
 
     fixes = ChangeFixes(review, prefers_old_values=True)
-    reply = Reply(tabulate_measures(review.all_findings), review.verdict)
+    reply = TrialReply(tabulate_measures(review.all_findings), review.verdict)
     return fixes.find(list(map(fixes.prepare, fixes.findings)), lambda _: unchanged, ask, reply)
 
 

@@ -3,8 +3,7 @@
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import replace
 
-from gxsim.analysis.advice.candidate import Candidate
-from gxsim.analysis.advice.candidate import Finding as TrialFinding
+from gxsim.analysis.advice.candidate import Candidate, TrialFinding
 from gxsim.analysis.advice.fix_sentences import describe_downtime, describe_untried
 from gxsim.analysis.base.fix_locations import FixLocation
 from gxsim.analysis.base.fix_table import Fix, Label, Measure, MeasuredFinding, tabulate_fixes

@@ -7,9 +7,8 @@ from functools import partial
 from itertools import chain
 
 from gxsim.analysis.advice.adviser import Adviser, propose_for_races
-from gxsim.analysis.advice.candidate import Candidate
-from gxsim.analysis.advice.candidate import Finding as TrialFinding
-from gxsim.analysis.advice.question import ChangedCluster, Reply
+from gxsim.analysis.advice.candidate import Candidate, TrialFinding
+from gxsim.analysis.advice.question import ChangedCluster, TrialReply
 from gxsim.analysis.base.change import Change
 from gxsim.analysis.base.fix_table import Fix, Label, Measure
 from gxsim.analysis.base.result import tables_by_name
@@ -104,14 +103,14 @@ def _repeat_changes(result: WhatIf) -> Callable[[Sequence[Change]], Revision]:
     return apply
 
 
-def _ask(result: WhatIf, compare: Compare, changed: ChangedCluster) -> Reply:
+def _ask(result: WhatIf, compare: Compare, changed: ChangedCluster) -> TrialReply:
     again = compare(result.revisions[0], changed.revision, result.suite)
     return replace(_reply(again), harm=find_new_harm(result.review.all_findings, again.review.all_findings))
 
 
-def _reply(result: WhatIf) -> Reply:
+def _reply(result: WhatIf) -> TrialReply:
     others = tables_by_name(result.difference.drain_obstacles, result.root_causes)
-    return Reply(tabulate_measures(result.review.all_findings) | others, result.verdict)
+    return TrialReply(tabulate_measures(result.review.all_findings) | others, result.verdict)
 
 
 def _advise_on_pools(result: WhatIf) -> Iterator[Fix]:

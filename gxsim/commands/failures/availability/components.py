@@ -23,7 +23,7 @@ from gxsim.model.spec.fault import Fault, FaultSelector
 from gxsim.model.spec.model import Model
 from gxsim.model.spec.storage import Backup
 from gxsim.simulation.engine.control_plane_recovery import resolve_partitions
-from gxsim.util.sentences import NodeName, Sentence
+from gxsim.util.sentences import NamedNode, Sentence
 
 
 class NodeLocalData(NamedTuple):
@@ -139,11 +139,11 @@ def _describe_nodes_and_disks(state: ClusterState, pods: Sequence[int]) -> Itera
     """
     names = _running_node_names(state, range(len(state.nodes)))
     for name in names:
-        yield NODE, name, Sentence("node ", NodeName(name)), _node_stop_fault([name])
+        yield NODE, name, Sentence("node ", NamedNode(name)), _node_stop_fault([name])
     with_data = {data.node for data in find_node_local_data(state, pods)}.union(*disk_nodes_by_pvc(state).values())
     for name in _running_node_names(state, sorted(with_data)):
         erased = replace(_node_stop_fault([name]), action="node-reinstall", parameters={"rejoinsEtcd": True})
-        yield DISK, name, Sentence("disk of ", NodeName(name)), erased
+        yield DISK, name, Sentence("disk of ", NamedNode(name)), erased
 
 
 def _describe_zones(state: ClusterState, model: Model) -> Iterator[PartDescription]:

@@ -2,7 +2,7 @@
 
 from collections.abc import Iterator, Sequence
 
-from gxsim.analysis.advice.candidate import Candidate, Finding
+from gxsim.analysis.advice.candidate import Candidate, TrialFinding
 from gxsim.analysis.advice.fix_sentences import describe_untried
 from gxsim.analysis.base.fix_table import Fix, Label
 from gxsim.analysis.outage.impact_classes import ImpactClassifier
@@ -41,7 +41,7 @@ def advise_on_part(structure: ClusterFaultTree, part: int, tied: Sequence[str]) 
     fixes: dict[str, Fix] = {}
     for proposal in _propose_each(structure, part):
         candidate = Candidate.from_proposal(proposal, cluster)
-        finding = Finding((title, proposal.name), (), [candidate])
+        finding = TrialFinding((title, proposal.name), (), [candidate])
         fixes.setdefault(proposal.name, describe_untried(candidate, [finding], ""))
         if len(fixes) == MAX_PROPOSALS:
             break

@@ -3,8 +3,8 @@
 from collections.abc import Callable, Iterator
 
 from gxsim.analysis.advice.adviser import Adviser
-from gxsim.analysis.advice.candidate import Finding
-from gxsim.analysis.advice.failure_trials import Event, EventOutcome, FailureTrials
+from gxsim.analysis.advice.candidate import TrialFinding
+from gxsim.analysis.advice.failure_trials import AskedEvent, EventOutcome, FailureTrials
 from gxsim.analysis.advice.risk_fixes import PENDING_PODS, RiskFixes, build_manual_finding, build_other_findings
 from gxsim.analysis.advice.try_fix import TrialBudget
 from gxsim.analysis.base.fix_table import Fix
@@ -91,7 +91,7 @@ def find_loss_fixes(
     assert result.judged is not None
     risks, failure, trials = find_loss_risks(result).open, result.unavailability, None
     if all(target.nodes for target in result.targets):
-        event = Event(_summarise(result), lambda changed: _summarise(lose_again(changed)), failure)
+        event = AskedEvent(_summarise(result), lambda changed: _summarise(lose_again(changed)), failure)
         sweep = FailureSweep(start, duration_s=result.duration_s, tolerance=result.judged.judge.suite.error_tolerance)
         trials = FailureTrials(result.judged, start, sweep, event)
     for_pending = result.propose_for_pending(is_thorough=bool(budget and budget.is_unlimited))
@@ -112,7 +112,7 @@ def _summarise(result: LossAnswer) -> EventOutcome:
     return EventOutcome(result.judged, result.impacts, result.verdict)
 
 
-def _list_other_findings(result: LossAnswer, fixes: RiskFixes) -> Iterator[Finding]:
+def _list_other_findings(result: LossAnswer, fixes: RiskFixes) -> Iterator[TrialFinding]:
     yield from fixes.list_pool_findings(result.pool_refusals)
     if result.unrestored_volumes:
         yield build_manual_finding(LONGHORN_DISKS, ADD_DISK)

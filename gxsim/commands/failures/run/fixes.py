@@ -5,7 +5,7 @@ from dataclasses import replace
 from functools import partial
 
 from gxsim.analysis.advice.adviser import Adviser
-from gxsim.analysis.advice.failure_trials import Event, EventOutcome, FailureTrials
+from gxsim.analysis.advice.failure_trials import AskedEvent, EventOutcome, FailureTrials
 from gxsim.analysis.advice.risk_fixes import RiskFixes
 from gxsim.analysis.advice.try_fix import TrialBudget, choose_budget
 from gxsim.analysis.base.fix_table import Fix
@@ -82,7 +82,7 @@ def find_run_fixes(result: Result, budget: TrialBudget | None, *, harmless: Coll
     if result.start:
         only_stops_nodes = all(event.effect is FaultEffect.STOPS_NODES for event in result.timeline.fault_events)
         outcome = EventOutcome(judged, result.impacts, result.verdict)
-        event = Event(
+        event = AskedEvent(
             outcome,
             partial(_run_cluster, result.namespace),
             nodes if only_stops_nodes else None,

@@ -4,7 +4,7 @@ from collections.abc import Iterator
 from functools import partial
 
 from gxsim.analysis.advice.adviser import Adviser
-from gxsim.analysis.advice.candidate import Finding
+from gxsim.analysis.advice.candidate import TrialFinding
 from gxsim.analysis.advice.failure_trials import MAX_REPEATED_FAILURES, FailureTrials
 from gxsim.analysis.advice.risk_fixes import PENDING_PODS, RiskFixes, build_manual_finding, build_other_findings
 from gxsim.analysis.advice.try_fix import TrialBudget
@@ -46,7 +46,7 @@ def find_survival_fixes(result: Survival, sweep: FailureSweep, budget: TrialBudg
     return fixes.find(list(_list_other_findings(result, fixes, trials)))
 
 
-def _list_other_findings(result: Survival, fixes: RiskFixes, trials: FailureTrials) -> Iterator[Finding]:
+def _list_other_findings(result: Survival, fixes: RiskFixes, trials: FailureTrials) -> Iterator[TrialFinding]:
     adviser = fixes.adviser
     if result.has_one_node and not result.runs_nothing:
         yield build_manual_finding(ONLY_NODE, ADD_SECOND_NODE)
@@ -55,13 +55,13 @@ def _list_other_findings(result: Survival, fixes: RiskFixes, trials: FailureTria
         proposal = result.propose_for_pending()
         if proposal and not fixes.has_block_for(proposal):
             measures = _track_missing_pods(result, trials)
-            yield Finding((PENDING_PODS,), measures, adviser.list_candidates([proposal]), _describe_missing_pods)
+            yield TrialFinding((PENDING_PODS,), measures, adviser.list_candidates([proposal]), _describe_missing_pods)
     if result.verdict is not Verdict.OK:
         proposal = propose_for_spot(result.single_points(SPOT_POOLS), result.judge)
         yield from build_other_findings(SPOT_NODES, [proposal], adviser)
     if not result.verdict.is_error and result.assessment.lucky:
         proposal = propose_for_luck(result.assessment.lucky, trials.start.state, trials.start.case.model)
-        yield Finding((LUCK,), _track_luck(result, trials), adviser.list_candidates([proposal]), _describe_luck)
+        yield TrialFinding((LUCK,), _track_luck(result, trials), adviser.list_candidates([proposal]), _describe_luck)
 
 
 def _track_missing_pods(result: Survival, trials: FailureTrials) -> tuple[Measure, ...]:

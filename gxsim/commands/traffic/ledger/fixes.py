@@ -13,7 +13,7 @@ from gxsim.analysis.scenario.traffic_problems import Row
 from gxsim.fabric.caliper_fit import CaliperFit
 from gxsim.model.spec.ledger import Ledger
 from gxsim.simulation.dependencies.graph import CHANNEL, DISK, NODE
-from gxsim.util.sentences import NodeName, Sentence, gxsim_command
+from gxsim.util.sentences import NamedNode, Sentence, gxsim_command
 
 RECONNECT = "Restore the connection that is cut or denied."
 CALIBRATION = "calibration"  # the subject of the fixes for a Caliper report
@@ -93,7 +93,7 @@ def _fix_outage(impact: Impact, ledger: Ledger) -> str:
     if part in ledger.peers:
         return f"Give {ledger.peers[part]} an endorsing peer that does not fail together with {part}."
     if part == ledger.chaincode and root and root.kind == NODE:
-        return Sentence(f"Run a replica of {part} on a node other than ", NodeName(root.name), ".")
+        return Sentence(f"Run a replica of {part} on a node other than ", NamedNode(root.name), ".")
     return "" if impact.root_object == impact.object else f"Restore {part}; the channel cannot commit without it."
 
 

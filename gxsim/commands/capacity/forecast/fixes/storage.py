@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING
 
 import numpy as np
 
-from gxsim.analysis.advice.candidate import Candidate, Finding
+from gxsim.analysis.advice.candidate import Candidate, TrialFinding
 from gxsim.analysis.base.change import Change
 from gxsim.analysis.base.fix_table import (
     Fix,
@@ -108,14 +108,16 @@ class StorageAdviser:
         due = [purchases[key] for key in full if key in purchases]
         return due or [purchase for key, purchase in purchases.items() if key in at_risk][:1]
 
-    def _plan_resize(self, purchases: Sequence[Purchase], field: SizeField | None) -> Finding:
+    def _plan_resize(self, purchases: Sequence[Purchase], field: SizeField | None) -> TrialFinding:
         """Return the resize to try. Several *purchases* share the *field* of their size."""
         largest = replace(purchases[0], needed_bytes=max(purchase.needed_bytes for purchase in purchases))
         text, changes = self._describe_resize(largest, field)
         subjects = tuple(disk_key(purchase.row) for purchase in purchases)
-        return Finding(subjects, (_measure_disk(largest.row),), [Candidate(text, tuple(changes))], self._describe_gain)
+        return TrialFinding(
+            subjects, (_measure_disk(largest.row),), [Candidate(text, tuple(changes))], self._describe_gain
+        )
 
-    def _shorten_retention(self, retention: ShorterRetention, resize: Finding) -> Iterator[Fix]:
+    def _shorten_retention(self, retention: ShorterRetention, resize: TrialFinding) -> Iterator[Fix]:
         """Yield a *retention* that lasts the horizon, as its search has shown, and the *resize* as an alternative."""
         [measure], [alternative] = resize.measures, resize.candidates
         before, after = _read_chances(self._levels)[measure], retention.full_probability
@@ -157,17 +159,17 @@ class StorageAdviser:
         [step] = plan_storage([purchase], self._cluster)
         return f"Resize the {name} to {needed}", step.changes
 
-    def _try(self, resizes: Sequence[Finding]) -> list[Fix]:
+    def _try(self, resizes: Sequence[TrialFinding]) -> list[Fix]:
         if not resizes:
             return []
         # Start-up time: these import the simulator.
-        from gxsim.analysis.advice.question import ChangedCluster, Question, Reply
+        from gxsim.analysis.advice.question import ChangedCluster, Question, TrialReply
         from gxsim.analysis.advice.try_fix import try_fix
 
-        def ask(changed: ChangedCluster) -> Reply:
-            return Reply({}, measured=self._forecast_again(changed))
+        def ask(changed: ChangedCluster) -> TrialReply:
+            return TrialReply({}, measured=self._forecast_again(changed))
 
-        today = Reply({}, measured=_read_chances(self._levels))
+        today = TrialReply({}, measured=_read_chances(self._levels))
         return try_fix(Question(self._case, today, ask, checks_cluster=False), resizes)
 
     def _forecast_again(self, changed: "ChangedCluster") -> dict[Measure, float | None]:
@@ -193,7 +195,7 @@ def _read_chances(levels: Forecast) -> dict[Measure, float]:
     return {_measure_disk(disk): float(levels.reached[FULL, index]) for index, disk in enumerate(levels.rows)}
 
 
-def _delay_resize(retention: ShorterRetention, resize: Finding) -> Fix:
+def _delay_resize(retention: ShorterRetention, resize: TrialFinding) -> Fix:
     """Offer a *retention* that does not last the horizon."""
     action, drawback = _describe_retention(retention)
     text = f"If the resize must wait: {action}. {drawback}"

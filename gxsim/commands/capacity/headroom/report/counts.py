@@ -15,7 +15,7 @@ from gxsim.model.k8s.metrics import MIN_P95_SAMPLES
 from gxsim.report.capacity.load import format_coverage
 from gxsim.report.common.answer import Essential
 from gxsim.report.text.formatting import counted, plural
-from gxsim.util.sentences import NodeName, Option, Sentence
+from gxsim.util.sentences import NamedNode, Option, Sentence
 
 FULL_SHARE = 0.9  # of a resource that is requested; chosen
 MAX_LIMIT = Option("--max-limit")
@@ -55,7 +55,7 @@ def describe_counts(result: Headroom) -> str:
     if fits.pending:
         return f"{now}, but a node failure leaves {counted(fits.pending, 'pod')} Pending."
     if fits.fatal_failure:
-        return Sentence(f"{now}, but none if ", NodeName(fits.fatal_failure["worst_loss"]), " fails.")
+        return Sentence(f"{now}, but none if ", NamedNode(fits.fatal_failure["worst_loss"]), " fails.")
     if fits.n_minus_1 is None:
         return f"{now}, but the cluster has only one node."
     return f"{now}, or {fits.n_minus_1} with one node down."

@@ -19,7 +19,7 @@ from gxsim.report.capacity.load import describe_outages, name_limit_kind, path_o
 from gxsim.report.capacity.names import join_names, join_nodes
 from gxsim.report.capacity.problems import (
     MAX_NAMES_LENGTH,
-    Problem,
+    CapacityProblem,
     explain_pending,
     list_growth_problems,
     list_reserve_problems,
@@ -28,10 +28,10 @@ from gxsim.report.capacity.problems import (
 )
 from gxsim.report.common.scheduler_reasons import short_limits
 from gxsim.report.text.formatting import counted, listed, plural
-from gxsim.util.sentences import NodeName, Sentence
+from gxsim.util.sentences import NamedNode, Sentence
 
 
-def list_problems(result: Headroom, fixes: list[Fix]) -> list[Problem]:
+def list_problems(result: Headroom, fixes: list[Fix]) -> list[CapacityProblem]:
     """List the problems of *result*, worst first. One that is no harm is listed only if *fixes* has advice for it."""
     problems = [
         *list_growth_problems(result.added, result.added.caps if result.added else ()),
@@ -47,7 +47,7 @@ def list_problems(result: Headroom, fixes: list[Fix]) -> list[Problem]:
     return problems[:1] + sorted(problems[1:], key=lambda problem: HeadroomConcern.LOAD_LIMIT not in problem.keys)
 
 
-def _list_pending(result: Headroom) -> Iterator[Problem]:
+def _list_pending(result: Headroom) -> Iterator[CapacityProblem]:
     """Yield the pods that are Pending now, and those that a node failure leaves Pending."""
     harm = Verdict.WARNING if result.may_grow else Verdict.AT_RISK
     if waiting := result.waiting:
@@ -57,7 +57,7 @@ def _list_pending(result: Headroom) -> Iterator[Problem]:
             why += " An autoscaler may still add one."
         if result.stranded:
             why += f" A node failure can leave {counted(len(result.stranded.pods), 'more pod')} Pending."
-        yield Problem(keys, harm, title_pending(waiting), why, lead)
+        yield CapacityProblem(keys, harm, title_pending(waiting), why, lead)
     elif stranded := result.stranded:
         why, failures = explain_pending(stranded), set(filter(None, result.pending_pods.columns["failure"]))
         named = {name_workload(stranded.state, pod) for pod in stranded.pods}
@@ -72,33 +72,33 @@ def _list_pending(result: Headroom) -> Iterator[Problem]:
         lead = f"A node failure can leave {counted(len(stranded.pods), 'pod')} Pending"
         lead += " unless an autoscaler adds a node." if may_get_node else "."
         is_in_counts = not (result.is_about_load or result.may_grow)
-        yield Problem((Concern.NODE_FAILURE,), harm, title_pending(stranded), why, "" if is_in_counts else lead)
+        yield CapacityProblem((Concern.NODE_FAILURE,), harm, title_pending(stranded), why, "" if is_in_counts else lead)
     if stuck := result.stuck:
         pods = f"{counted(len(stuck.pods), 'pod')} of {name_pending(stuck)} {plural(len(stuck.pods), 'is', 'are')}"
         why = f"{explain_pending(stuck)} One more node like today's would not help."
-        yield Problem((Concern.STUCK_PODS,), Verdict.WARNING, title_pending(stuck), why, f"{pods} Pending now.")
+        yield CapacityProblem((Concern.STUCK_PODS,), Verdict.WARNING, title_pending(stuck), why, f"{pods} Pending now.")
 
 
-def _list_count_problems(result: Headroom) -> Iterator[Problem]:
+def _list_count_problems(result: Headroom) -> Iterator[CapacityProblem]:
     """Yield what keeps further pods from starting: now, after a failure or at peak."""
     fits, is_about_load = result.main_fits, result.is_about_load
     if failure := fits.fatal_failure:
         cause = "the control plane" if failure["losses_of_control_plane"] else "an admission webhook"
-        node = NodeName(failure["worst_loss"])
+        node = NamedNode(failure["worst_loss"])
         title: str = Sentence("Node ", node, ": no new pod can start if it fails")
         lead = Sentence("No new pod can start if ", node, " fails.") if is_about_load or result.may_grow else ""
-        yield Problem((HeadroomConcern.FATAL_FAILURE,), Verdict.AT_RISK, title, f"It takes down {cause}.", lead)
+        yield CapacityProblem((HeadroomConcern.FATAL_FAILURE,), Verdict.AT_RISK, title, f"It takes down {cause}.", lead)
     if fits.now.is_quota and not fits.now.count:
         why = f"It has too little left of {fits.now.quota_resources}."
         title, lead = f"ResourceQuota {fits.now.quota}: admits no more", "A quota admits no more pods."
-        yield Problem((HeadroomConcern.QUOTA,), Verdict.AT_RISK, title, why, lead if is_about_load else "")
+        yield CapacityProblem((HeadroomConcern.QUOTA,), Verdict.AT_RISK, title, why, lead if is_about_load else "")
     yield _describe_capacity(result)
     for measure in result.exhausted_measures:
         resource = {USAGE: "actual usage", VOLUMES: "disk space"}[measure]
         by_measure = result.fits_by(measure)
         limit = limit_text(by_measure.now) if by_measure else ""
         why = f"The scheduler counts only requests, so it would place more. The nodes lack {limit or 'capacity'}."
-        yield Problem(
+        yield CapacityProblem(
             (measure,), Verdict.WARNING, f"The nodes: full by {resource}", why, f"By {resource}, no more fit."
         )
     if hpas := result.capped_hpas:
@@ -111,10 +111,10 @@ def _list_count_problems(result: Headroom) -> Iterator[Problem]:
             why += f" HPAs then preempt pods of {join_names(preempted, MAX_NAMES_LENGTH)}, which stay Pending."
         title = f"{plural(len(hpas), 'HPA', 'HPAs')} {join_names(hpas, MAX_NAMES_LENGTH)}: cannot reach maxReplicas"
         lead = f"{counted(len(hpas), 'HPA')} cannot reach maxReplicas on today's nodes."
-        yield Problem((HeadroomConcern.CAPPED_HPAS,), Verdict.WARNING, title, why, lead)
+        yield CapacityProblem((HeadroomConcern.CAPPED_HPAS,), Verdict.WARNING, title, why, lead)
 
 
-def _describe_capacity(result: Headroom) -> Problem:
+def _describe_capacity(result: Headroom) -> CapacityProblem:
     """Describe a lack of capacity for more copies. Without one, the block only holds the node that ``--buy`` chose."""
     fits = result.by_requests
     harm, lead = Verdict.AT_RISK, ""
@@ -133,7 +133,7 @@ def _describe_capacity(result: Headroom) -> Problem:
     if select := [shape for shape in _list_offered(result) if shape["blocked"]]:
         why += f" {select[-1]['blocked']} does not fit a node like {select[-1]['like']}"
         why += f" ({short_limits(select[-1]['blocked_by'])})."
-    return Problem((HeadroomConcern.CAPACITY,), harm, title, why.strip(), lead if result.is_about_load else "")
+    return CapacityProblem((HeadroomConcern.CAPACITY,), harm, title, why.strip(), lead if result.is_about_load else "")
 
 
 def _list_offered(result: Headroom) -> list[dict[str, Any]]:
@@ -141,40 +141,42 @@ def _list_offered(result: Headroom) -> list[dict[str, Any]]:
     return [] if result.shapes.is_deferred else [row for row in result.shapes.typed_rows() if row["like"] != SMALLEST]
 
 
-def _list_usage_problems(result: Headroom) -> Iterator[Problem]:
+def _list_usage_problems(result: Headroom) -> Iterator[CapacityProblem]:
     if nodes := result.full_nodes:
-        node, share = NodeName(nodes[0].node), f"uses {nodes[0].share:.0%} of its memory"
+        node, share = NamedNode(nodes[0].node), f"uses {nodes[0].share:.0%} of its memory"
         cause = describe_overrun(nodes[0].overrun)
         why = f"{cause if nodes[0].overrun else cause.capitalize()}. The kubelet evicts pods if memory runs out."
         if others := [full.node for full in nodes[1:]]:
             why += f" {join_nodes(others, 40)} {plural(len(others), 'is', 'are')} nearly full too."
         title, lead = Sentence("Node ", node, f": {share}"), Sentence("Node ", node, f" {share}.")
-        yield Problem((HeadroomConcern.FULL_NODE,), Verdict.WARNING, title, why, lead)
+        yield CapacityProblem((HeadroomConcern.FULL_NODE,), Verdict.WARNING, title, why, lead)
     if result.p95 is not None and result.fits_by(USAGE) is None:
         why = "The input holds no measured usage of pods."
-        yield Problem((HeadroomConcern.NO_USAGE,), Verdict.UNKNOWN, "Usage: unknown", why)
+        yield CapacityProblem((HeadroomConcern.NO_USAGE,), Verdict.UNKNOWN, "Usage: unknown", why)
     why = "The scheduler counts requests, not usage. Low requests crowd the nodes, and high ones keep them idle."
-    yield Problem((HeadroomConcern.REQUESTS,), Verdict.OK, "Resource requests: far from what the pods use", why)
+    yield CapacityProblem((HeadroomConcern.REQUESTS,), Verdict.OK, "Resource requests: far from what the pods use", why)
 
 
-def _list_load_problems(result: Headroom, load: LoadLimits) -> Iterator[Problem]:
+def _list_load_problems(result: Headroom, load: LoadLimits) -> Iterator[CapacityProblem]:
     most = Verdict.DEGRADED if result.is_about_load else Verdict.WARNING
     if paths := load.down_paths:
         title = f"{plural(len(paths), 'Path', 'Paths')} {listed(paths, 3)}: down now"
         lead = f"{f'{len(paths)} paths are' if paths[1:] else f'Path {paths[0]} is'} down now."
         why = "Requests fail with all nodes up, so the figures miss part of the load."
-        yield Problem((HeadroomConcern.DOWN_PATHS,), most, title, why, lead)
+        yield CapacityProblem((HeadroomConcern.DOWN_PATHS,), most, title, why, lead)
     if objective := result.missed_objective:
         sentence = next(describe_objective(load))
         title = f"Objective {objective.objective.text}: {objective.today.status}"
-        yield Problem((HeadroomConcern.OBJECTIVE,), min(objective.today.verdict, most), title, sentence, sentence)
+        yield CapacityProblem(
+            (HeadroomConcern.OBJECTIVE,), min(objective.today.verdict, most), title, sentence, sentence
+        )
     if block := path_outage_block(load, ()):
         harm = Verdict.AT_RISK if load.list_stops(N_MINUS_1) else Verdict.WARNING
-        yield Problem((Concern.PATH_OUTAGE,), min(harm, most), block.title, block.why, describe_outages(load))
+        yield CapacityProblem((Concern.PATH_OUTAGE,), min(harm, most), block.title, block.why, describe_outages(load))
     if first := result.first_limit:
         why = explain_limit(load, first, result.throttled)
         title = _title_limit(load, first, name_container(first, result.throttled))
-        yield Problem((HeadroomConcern.LOAD_LIMIT,), _judge_limit(load, first), title, why)
+        yield CapacityProblem((HeadroomConcern.LOAD_LIMIT,), _judge_limit(load, first), title, why)
 
 
 def _judge_limit(load: LoadLimits, first: FirstLimit) -> Verdict:
@@ -196,5 +198,5 @@ def _title_limit(load: LoadLimits, first: FirstLimit, container: str) -> str:
     kind = "node" if first.situation == N_MINUS_1 else "zone"
     if limit.failure is None:
         return f"{subject}: {outcome} if a {kind} fails"
-    failed = NodeName(limit.failure.name) if kind == "node" else f"zone {limit.failure.name}"
+    failed = NamedNode(limit.failure.name) if kind == "node" else f"zone {limit.failure.name}"
     return Sentence(f"{subject}: {outcome} if ", failed, " fails")

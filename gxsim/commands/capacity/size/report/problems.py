@@ -24,7 +24,7 @@ from gxsim.report.capacity.load import describe_overload, describe_shortfall, na
 from gxsim.report.capacity.names import join_names
 from gxsim.report.capacity.problems import (
     MAX_NAMES_LENGTH,
-    Problem,
+    CapacityProblem,
     explain_pending,
     list_growth_problems,
     list_reserve_problems,
@@ -36,7 +36,7 @@ from gxsim.report.text.formatting import counted, listed, plural
 from gxsim.util.sentences import join_sentences
 
 
-def list_obstacles(result: Sizing) -> list[Problem]:
+def list_obstacles(result: Sizing) -> list[CapacityProblem]:
     """List the problems that the plan does not solve. The first belongs in the headline."""
     return [
         *_list_admission_problems(result),
@@ -51,19 +51,21 @@ def _name(workloads: Sequence[str]) -> str:
     return join_names(workloads, MAX_NAMES_LENGTH)
 
 
-def _list_admission_problems(result: Sizing) -> Iterator[Problem]:
+def _list_admission_problems(result: Sizing) -> Iterator[CapacityProblem]:
     """Yield the pods that cannot start on any node."""
     if workloads := result.unattached:
         lead = f"{counted(len(workloads), 'pod')} of {_name(workloads)} cannot attach a ReadWriteOnce volume."
         why = "Its ReadWriteOnce volume is attached to another node."
-        yield Problem((SizeConcern.UNATTACHED,), Verdict.DEGRADED, f"{_name(workloads)}: cannot start", why, lead)
+        yield CapacityProblem(
+            (SizeConcern.UNATTACHED,), Verdict.DEGRADED, f"{_name(workloads)}: cannot start", why, lead
+        )
     if rejected := list(result.beginning.refused.typed_rows()):
         names, pods = [str(entry["workload"]) for entry in rejected], sum(entry["missing"] for entry in rejected)
         title = f"{_name(names)}: {counted(pods, 'pod')} {plural(pods, 'is', 'are')} rejected"
         cause = describe_rejection(rejected[0]["why"]).rstrip(".")
         why = f"Admission rejects {plural(len(names), 'it', names[0])}: {cause}."
         lead = f"Admission rejects {counted(pods, 'pod')} of {_name(names)}."
-        yield Problem(tuple(names), Verdict.DEGRADED, title, why, lead)
+        yield CapacityProblem(tuple(names), Verdict.DEGRADED, title, why, lead)
     if pending := [name for name, is_pending in result.control_plane_workloads.items() if is_pending]:
         lead = f"Pods of {_name(pending)} stay Pending without another control-plane node."
         yield _describe_control_plane(f"{_name(pending)}: pods stay Pending", Verdict.DEGRADED, lead)
@@ -71,19 +73,21 @@ def _list_admission_problems(result: Sizing) -> Iterator[Problem]:
         yield _describe_not_replaced(result, Verdict.DEGRADED)
 
 
-def _describe_control_plane(title: str, harm: Verdict, lead: str = "") -> Problem:
+def _describe_control_plane(title: str, harm: Verdict, lead: str = "") -> CapacityProblem:
     why = "They need another control-plane node, and the plan covers only workers."
-    return Problem((SizeConcern.CONTROL_PLANE,), harm, title, why, lead)
+    return CapacityProblem((SizeConcern.CONTROL_PLANE,), harm, title, why, lead)
 
 
-def _describe_not_replaced(result: Sizing, harm: Verdict) -> Problem:
+def _describe_not_replaced(result: Sizing, harm: Verdict) -> CapacityProblem:
     names, (first, cause) = _name(list(result.not_replaced)), next(iter(result.not_replaced.items()))
     why = f"Admission would reject a new pod of {first}: {cause.rstrip('.')}."
     lead = f"Pods of {names} cannot be recreated after a failure."
-    return Problem((SizeConcern.NOT_REPLACED,), harm, f"{names}: cannot be recreated after a failure", why, lead)
+    return CapacityProblem(
+        (SizeConcern.NOT_REPLACED,), harm, f"{names}: cannot be recreated after a failure", why, lead
+    )
 
 
-def _list_plan_problems(result: Sizing) -> Iterator[Problem]:
+def _list_plan_problems(result: Sizing) -> Iterator[CapacityProblem]:
     """Yield the harm that remains with the recommended nodes."""
     if result.order_check and result.depends_on_order and not result.is_enough:
         yield _describe_order(result)._replace(lead=describe_unsafe_plan(result.order_check))
@@ -94,19 +98,19 @@ def _list_plan_problems(result: Sizing) -> Iterator[Problem]:
         outcome = "overloaded at this load" if result.lacks_n_minus_1 else "overloaded even with this plan"
         title = f"{_name([str(entry.workload) for entry in overload.workloads])}: {outcome}"
         why = f"The load is limited by {name_bottleneck(overload.workloads[0].bottleneck)}."
-        yield Problem(
+        yield CapacityProblem(
             (SizeConcern.OVERLOAD,), Verdict.AT_RISK, title, join_sentences([why, *describe_shortfall(overload)]), lead
         )
     elif result.load_changes and (decisions := result.load_changes.decisions):
         title = f"{_name([str(relief.cause.subject) for relief in decisions])}: more replicas or nodes do not help"
         why = f"This load is limited by {name_bottleneck(decisions[0].cause.limited_by)}."
-        yield Problem((SizeConcern.OVERLOAD,), Verdict.WARNING, title, why)
+        yield CapacityProblem((SizeConcern.OVERLOAD,), Verdict.WARNING, title, why)
     if (verification := result.verification) is None:
         return
     keys = (SizeConcern.VERIFICATION,)
     if overloads := [] if result.overload or result.is_enough else list_new_overloads(verification):
         why = join_sentences(["The pods use more CPU than they request.", *describe_other_harm(verification)])
-        yield Problem(
+        yield CapacityProblem(
             keys,
             Verdict.AT_RISK,
             "The plan: too little CPU for the usage",
@@ -115,32 +119,38 @@ def _list_plan_problems(result: Sizing) -> Iterator[Problem]:
         )
     elif sentences := list(describe_problems(verification)):
         outcome = "is not known to be safe" if verification.verdict is Verdict.UNKNOWN else "is not safe"
-        yield Problem(keys, verification.verdict, f"The plan: {outcome}", join_sentences(sentences), sentences[0])
+        yield CapacityProblem(
+            keys, verification.verdict, f"The plan: {outcome}", join_sentences(sentences), sentences[0]
+        )
 
 
-def _describe_order(result: Sizing) -> Problem:
+def _describe_order(result: Sizing) -> CapacityProblem:
     assert result.order_check is not None
     title = f"{_name(result.order_check.workloads)}: can stay Pending after a failure"
-    return Problem((SizeConcern.ORDER,), Verdict.AT_RISK, title, join_sentences(explain_orders(result.order_check)))
+    return CapacityProblem(
+        (SizeConcern.ORDER,), Verdict.AT_RISK, title, join_sentences(explain_orders(result.order_check))
+    )
 
 
-def _list_missing_input(result: Sizing) -> Iterator[Problem]:
+def _list_missing_input(result: Sizing) -> Iterator[CapacityProblem]:
     if len(result.currencies) > 1 and result.state is not None:
         why = f"The prices are in {listed([*filter(None, result.currencies)])}, so the plan only has the fewest nodes."
         lead = "The cheapest plan is unknown, because prices are in several currencies."
-        yield Problem((SizeConcern.CURRENCIES,), Verdict.UNKNOWN, "The shapes: prices cannot be compared", why, lead)
+        yield CapacityProblem(
+            (SizeConcern.CURRENCIES,), Verdict.UNKNOWN, "The shapes: prices cannot be compared", why, lead
+        )
     if result.lacks_usage:
         why = "The input holds no measured usage of pods."
-        yield Problem((SizeConcern.USAGE,), Verdict.UNKNOWN, "Requests: cannot be right-sized", why, NO_USAGE)
+        yield CapacityProblem((SizeConcern.USAGE,), Verdict.UNKNOWN, "Requests: cannot be right-sized", why, NO_USAGE)
 
 
-def list_steps(result: Sizing, fixes: Sequence[Fix]) -> Iterator[Problem]:
+def list_steps(result: Sizing, fixes: Sequence[Fix]) -> Iterator[CapacityProblem]:
     """Yield the steps of the plan, in the order in which to take them."""
     if result.requests:
         title = f"{_name(list(result.requests.columns['workload']))}: requests differ from usage"
         why = "The table below has new requests that match the usage."
         why += " The plan for nodes holds only with them." if result.plans_nodes else ""
-        yield Problem((SizeConcern.REQUESTS,), Verdict.OK, title, why)
+        yield CapacityProblem((SizeConcern.REQUESTS,), Verdict.OK, title, why)
     if not result.plans_nodes:
         return
     if result.state is None:
@@ -150,38 +160,42 @@ def list_steps(result: Sizing, fixes: Sequence[Fix]) -> Iterator[Problem]:
         if select_fixes(fixes, [SizeConcern.LATER_REMOVAL]) and (withheld := WithheldNodes.of(result.idle)):
             title = f"{withheld.pools[0].upper()}{withheld.pools[1:]}: about {withheld.nodes} too many"
             why = "The other nodes can hold all pods, but no node should go while a failure leaves pods Pending."
-            yield Problem((SizeConcern.LATER_REMOVAL,), Verdict.OK, title, why)
+            yield CapacityProblem((SizeConcern.LATER_REMOVAL,), Verdict.OK, title, why)
     elif result.load_changes and (raises := result.load_changes.raises):
         title = f"{_name([str(relief.cause.subject) for relief in raises])}: too little capacity for this load"
         limits = listed(list(dict.fromkeys(name_bottleneck(relief.cause.limited_by) for relief in raises)))
         why = f"Without a change, the load is limited by {limits}."
-        yield Problem((SizeConcern.LOAD, SizeConcern.ADDITION), Verdict.AT_RISK, title, why)
+        yield CapacityProblem((SizeConcern.LOAD, SizeConcern.ADDITION), Verdict.AT_RISK, title, why)
     elif select_fixes(fixes, [SizeConcern.ADDITION]):
         yield _describe_addition(result)
     if result.local_volumes:
         volumes = counted(len(result.local_volumes), "local volume")
         lead = f"The data of {volumes} stays on the old nodes."
         why = "A local PV cannot move with its pod."
-        yield Problem((SizeConcern.LOCAL_VOLUMES,), Verdict.WARNING, f"{volumes}: on nodes that go", why, lead)
+        yield CapacityProblem((SizeConcern.LOCAL_VOLUMES,), Verdict.WARNING, f"{volumes}: on nodes that go", why, lead)
     if removed := result.rows_of(REMOVED):
         why = f"{plural(len(removed), 'Its', 'Their')} pods fit on the other nodes"
         why += f", which still have capacity for {describe_failures(result)}."
         kept = describe_kept_nodes(result.scale_down) if result.scale_down else ()
         title = f"The cluster: {count_nodes(removed)} more than it needs"
-        yield Problem((SizeConcern.REMOVAL,), Verdict.OK, title, join_sentences([why, *kept]))
+        yield CapacityProblem((SizeConcern.REMOVAL,), Verdict.OK, title, join_sentences([why, *kept]))
 
 
-def _describe_no_fit(result: Sizing) -> Problem:
+def _describe_no_fit(result: Sizing) -> CapacityProblem:
     keys = (SizeConcern.NO_FIT,)
     if result.pool_limits:
         pools = listed(list(dict.fromkeys(result.pool_limits.columns["pool"])), 2)
-        return Problem(keys, Verdict.BLOCKED, f"Pool {pools}: may not grow enough", "No node is added beyond a limit.")
+        return CapacityProblem(
+            keys, Verdict.BLOCKED, f"Pool {pools}: may not grow enough", "No node is added beyond a limit."
+        )
     if result.shortage is None or not result.shortage.reason:
-        return Problem(keys, Verdict.BLOCKED, "The cluster: no set of these nodes is enough", describe_no_fit(result))
-    return Problem(keys, Verdict.BLOCKED, title_pending(result.shortage), explain_pending(result.shortage))
+        return CapacityProblem(
+            keys, Verdict.BLOCKED, "The cluster: no set of these nodes is enough", describe_no_fit(result)
+        )
+    return CapacityProblem(keys, Verdict.BLOCKED, title_pending(result.shortage), explain_pending(result.shortage))
 
 
-def _describe_node_failure(result: Sizing) -> Problem:
+def _describe_node_failure(result: Sizing) -> CapacityProblem:
     shortage = result.shortage
     assert shortage is not None
     why = [explain_pending(shortage)]
@@ -190,10 +204,10 @@ def _describe_node_failure(result: Sizing) -> Problem:
     why += describe_shortfall(result.overload) if result.is_overloaded_for_lack_of_nodes else ()
     if shortage.pinned:
         why.append(f"That node also has {counted(shortage.pinned, 'pod')} that cannot move, not even to a new node.")
-    return Problem((Concern.NODE_FAILURE,), Verdict.AT_RISK, title_pending(shortage), join_sentences(why))
+    return CapacityProblem((Concern.NODE_FAILURE,), Verdict.AT_RISK, title_pending(shortage), join_sentences(why))
 
 
-def _describe_addition(result: Sizing) -> Problem:
+def _describe_addition(result: Sizing) -> CapacityProblem:
     added = result.rows_of(SCHEDULED)
     if result.replaced_pool:
         title = f"Pool {result.replaced_pool}: needs {count_nodes(added, 'new node')} {describe_goal(result)}"
@@ -205,7 +219,7 @@ def _describe_addition(result: Sizing) -> Problem:
     if result.order_check and not result.depends_on_order:
         why += explain_orders(result.order_check)
     why += [describe_preemption_saving(result.preemption_saving)] if result.preemption_saving else []
-    return Problem(
+    return CapacityProblem(
         (SizeConcern.ADDITION,), Verdict.AT_RISK if result.needs_nodes else Verdict.OK, title, join_sentences(why)
     )
 
@@ -230,13 +244,13 @@ def explain_limit(result: Sizing) -> str:
     return f"Fewer nodes are ruled out by {limit_label(limit)}{workload}."
 
 
-def list_leftovers(result: Sizing, fixes: Sequence[Fix]) -> Iterator[Problem]:
+def list_leftovers(result: Sizing, fixes: Sequence[Fix]) -> Iterator[CapacityProblem]:
     """Yield the lesser problems that the plan leaves. Each with a lead adds it to the headline."""
     if result.unplaceable:
         names = _name(result.unplaceable)
         why = "No node on offer would take them, so the plan is for the other pods."
         lead = f"Pods of {names} stay Pending, and more such nodes would not help."
-        yield Problem((Concern.STUCK_PODS,), Verdict.WARNING, f"{names}: pods stay Pending", why, lead)
+        yield CapacityProblem((Concern.STUCK_PODS,), Verdict.WARNING, f"{names}: pods stay Pending", why, lead)
     if result.has_unusable_spare and not result.is_loss_asked:
         yield _describe_not_replaced(result, Verdict.WARNING)
     if result.depends_on_order and result.is_enough and not result.lacks_n_minus_1:
@@ -245,7 +259,7 @@ def list_leftovers(result: Sizing, fixes: Sequence[Fix]) -> Iterator[Problem]:
         title = f"{_name(list(result.control_plane_workloads))}: pods stay Pending after a failure"
         yield _describe_control_plane(title, Verdict.WARNING)
     for why in overuse_sentences(result.overuse):
-        yield Problem((SizeConcern.OVERUSE,), Verdict.WARNING, "The plan: pods use more than they request", why)
+        yield CapacityProblem((SizeConcern.OVERUSE,), Verdict.WARNING, "The plan: pods use more than they request", why)
     if not result.lacks_usage and select_fixes(fixes, [SizeConcern.USAGE]):
         why = "The usage is too short to show the peaks, so these requests stay as they are."
-        yield Problem((SizeConcern.USAGE,), Verdict.WARNING, "Requests: may be too high", why)
+        yield CapacityProblem((SizeConcern.USAGE,), Verdict.WARNING, "Requests: may be too high", why)

@@ -16,7 +16,7 @@ from gxsim.model.k8s.volume_drivers import ZONE
 from gxsim.report.capacity.names import join_names, shared_namespace, title_with_namespace
 from gxsim.report.common.scheduler_reasons import short_refusal
 from gxsim.report.text.grid import Cell, Grid, Heading, headings, row
-from gxsim.util.sentences import NodeName, Sentence
+from gxsim.util.sentences import NamedNode, Sentence
 from gxsim.util.units import human_bytes, human_cpu
 
 UNREPLICATED_KINDS = ("Pod", "DaemonSet", "Job", "CronJob")
@@ -38,7 +38,7 @@ def nodes_grid(result: Sizing) -> Grid:
 
 
 def _name_shape(entry: Mapping[str, Any]) -> str:
-    return Sentence(NodeName(entry["shape"])) if entry["plan"] == REMOVED else str(entry["shape"])
+    return Sentence(NamedNode(entry["shape"])) if entry["plan"] == REMOVED else str(entry["shape"])
 
 
 def _amount_headings() -> tuple[Heading, ...]:

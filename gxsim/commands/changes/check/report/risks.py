@@ -6,7 +6,7 @@ from typing import NamedTuple
 
 from gxsim.analysis.base.fix_table import Fix
 from gxsim.commands.changes.check.check import CheckResult
-from gxsim.commands.changes.check.problems import Problem
+from gxsim.commands.changes.check.problems import CheckProblem
 from gxsim.commands.changes.check.rules.access_rules import ESCALATION
 from gxsim.commands.changes.review.findings import Finding
 from gxsim.commands.changes.review.report.finding_risks import finding_risk
@@ -43,7 +43,7 @@ def list_risks(checked: CheckResult, fixes: Sequence[Fix]) -> list[FindingRisk]:
     return sorted(risks, key=lambda item: item.risk.stake.rank)
 
 
-def _locate(checked: CheckResult, problem: Problem, risk: Risk) -> str:
+def _locate(checked: CheckResult, problem: CheckProblem, risk: Risk) -> str:
     """Give the file and line of the finding, if it is about the subject of *risk*. Nobody edits a snapshot."""
     finding = problem.finding
     if checked.beginning.running or (problem.record and finding.object not in risk.keys):

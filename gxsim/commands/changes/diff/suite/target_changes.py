@@ -53,7 +53,7 @@ from gxsim.model.spec.suite import DATA_LOSS, WRITES_LOST, Accepted, Disruption
 MAX_EXPLAINED_FAILURES = 4  # Finding the causes, from which fixes follow, takes one more run of each.
 
 
-class Subject(NamedTuple):
+class TargetSubject(NamedTuple):
     """The unit of comparison: the downtime of an *object*, or its data, in one kind of *failure*."""
 
     object: ObjectRef
@@ -61,7 +61,7 @@ class Subject(NamedTuple):
     is_data: bool
 
     @classmethod
-    def of(cls, judgement: Judgement) -> "Subject":
+    def of(cls, judgement: Judgement) -> "TargetSubject":
         bounds_writes = judgement.target is not None and judgement.target.measure == WRITES_LOST
         return cls(judgement.impact.object, judgement.failure, judgement.loses_data or bounds_writes)
 
@@ -93,9 +93,9 @@ class AssessedSide:
         return assess(self.sweep.start.case, without_bench_exceptions(self.suite), self._options, self.sweep).survival
 
     @cached_property
-    def observations(self) -> dict[Subject, list[Observation]]:
+    def observations(self) -> dict[TargetSubject, list[Observation]]:
         """The judgements that decide the verdict, by subject, worst first."""
-        observations = defaultdict[Subject, list[Observation]](list)
+        observations = defaultdict[TargetSubject, list[Observation]](list)
         if self.survival is None:
             return {}
         assessment = self.survival.assessment
@@ -104,7 +104,7 @@ class AssessedSide:
         for failure in assessment.failures:
             for judgement in filter(assessment.counts, failure.judgements):
                 observation = observe_judgement(assessment.judge, judgement, failure, names_node=names_node)
-                observations[Subject.of(judgement)].append(observation)
+                observations[TargetSubject.of(judgement)].append(observation)
         return {subject: sorted(group, key=_rank, reverse=True) for subject, group in observations.items()}
 
     @property
@@ -159,7 +159,7 @@ class TargetComparison:
         """Warn of each workload that newly meets a target only by luck. One that missed it before has improved."""
         warned = set[ObjectRef]()
         for luck in self._new.lucky:
-            missed = self._old.observations.get(Subject.of(luck.judgement), ())
+            missed = self._old.observations.get(TargetSubject.of(luck.judgement), ())
             was_lucky = any(luck.key == other.key for other in self._old.lucky)
             if not (was_lucky or luck.workload in warned or any(_judgement(before).fails for before in missed)):
                 warned.add(luck.workload)
@@ -182,7 +182,7 @@ class TargetComparison:
         return self._new.survival.judge.exceptions.used if self._new.survival else set()
 
     @cached_property
-    def _regressions(self) -> dict[Subject, Observation]:
+    def _regressions(self) -> dict[TargetSubject, Observation]:
         """The worst miss of each subject that the old side does not equal."""
         regressions = {}
         for subject, observations in self._new.observations.items():
@@ -192,7 +192,7 @@ class TargetComparison:
                     break
         return regressions
 
-    def _was_as_bad(self, subject: Subject, now: Observation) -> bool:
+    def _was_as_bad(self, subject: TargetSubject, now: Observation) -> bool:
         """Return True if *subject* missed its target before the change as certainly, and about as long, as *now*."""
         judgement, old = _judgement(now), self._old.survival
         if is_race(judgement.impact) and old and old.verdict.is_error:
@@ -205,7 +205,7 @@ class TargetComparison:
 
     def _was_down(self, ref: ObjectRef) -> bool:
         """Return True if *ref* was down for good before the change even without a failure, and that was no choice."""
-        for before in self._old.observations.get(Subject(ref, Disruption.NODE, False), ()):
+        for before in self._old.observations.get(TargetSubject(ref, Disruption.NODE, False), ()):
             judgement = _judgement(before)
             if judgement.impact.is_preexisting and judgement.downtime_s == math.inf and not judgement.is_settled:
                 return self._old.fails
@@ -223,7 +223,7 @@ class TargetComparison:
                 continue  # the finding on its backend or proxy says it all
             yield replace(self._describe_regression(subject, now), judgements=tuple(self._list_misses(subject)))
 
-    def _list_misses(self, subject: Subject) -> Iterator[Judgement]:
+    def _list_misses(self, subject: TargetSubject) -> Iterator[Judgement]:
         """Yield the new misses of *subject* in every failure, and those of the hosts that its finding stands for."""
         for other in (subject, *self._regressed_hosts.get(subject, ())):
             for observation in self._new.observations[other]:
@@ -231,16 +231,16 @@ class TargetComparison:
                     yield _judgement(observation)
 
     @cached_property
-    def _regressed_hosts(self) -> dict[Subject, list[Subject]]:
+    def _regressed_hosts(self) -> dict[TargetSubject, list[TargetSubject]]:
         """The hosts among the ``_regressions``, by their backend or proxy."""
-        hosts = defaultdict[Subject, list[Subject]](list)
+        hosts = defaultdict[TargetSubject, list[TargetSubject]](list)
         for subject, now in self._regressions.items():
             impact = _judgement(now).impact
             if is_route(impact) and impact.dependency:
                 hosts[subject._replace(object=impact.dependency)].append(subject)
         return hosts
 
-    def _describe_regression(self, subject: Subject, now: Observation) -> Finding:
+    def _describe_regression(self, subject: TargetSubject, now: Observation) -> Finding:
         judgement, name = _judgement(now), str(subject.object)
         target, was = judgement.target, self._describe_before(subject)
         if target and (target.measure == WRITES_LOST or not subject.is_data):
@@ -254,7 +254,7 @@ class TargetComparison:
             finding = replace(_error(name, EXPECTATION, now.text, message, Verdict.UNKNOWN), workloads=now.workloads)
         return with_old_value(finding, was)
 
-    def _describe_before(self, subject: Subject) -> str:
+    def _describe_before(self, subject: TargetSubject) -> str:
         """Describe the worst outcome of *subject* before the change; empty if the object is new."""
         if not (observations := self._old.observations.get(subject)):
             old = self._old.survival

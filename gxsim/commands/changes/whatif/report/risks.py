@@ -42,7 +42,7 @@ from gxsim.report.failures.risks import build_risk, describe_victims, name_subje
 from gxsim.report.text.formatting import UNTIL_REPAIR, approximate_duration, listed
 from gxsim.simulation.dependencies.graph import GROUP
 from gxsim.simulation.reasons import Reason, ReasonCode
-from gxsim.util.sentences import NodeName, Sentence
+from gxsim.util.sentences import NamedNode, Sentence
 
 REPLICAS_RULE = "replicas"
 MAX_LATER_NAMES = 3
@@ -267,7 +267,7 @@ def _after_failure(risk: Risk, downtime: Downtime | None) -> Risk:
         risk = replace(risk, harm=f"down {UNTIL_REPAIR}")
     else:
         risk = replace(risk, harm="down", downtimes_s=(downtime.after_s,))
-    trigger = Sentence("if ", NodeName(downtime.failure), " fails")
+    trigger = Sentence("if ", NamedNode(downtime.failure), " fails")
     return replace(risk, trigger=trigger, failure="if a node or zone fails later", remark=before)
 
 

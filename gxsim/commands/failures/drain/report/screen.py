@@ -58,7 +58,7 @@ from gxsim.report.text.formatting import counted, duration, listed, time_range
 from gxsim.simulation.dependencies.graph import GROUP
 from gxsim.simulation.reasons import Cause
 from gxsim.simulation.upgrade import NO_API, NOT_BACK
-from gxsim.util.sentences import Command, NodeName, Option, Sentence
+from gxsim.util.sentences import Command, NamedNode, Option, Sentence
 
 RUN_FIELDS = ("duration_s", "fastest_duration_s", "slowest_duration_s", "seed", "runs", "done_runs")
 MAX_HARM_LENGTH = 60  # what the subject leaves of one line
@@ -372,7 +372,7 @@ def _upgrade_course(plan: UpgradePlan) -> Iterator[str]:
             reason = f"{first['provider']} gives up on a drain after {duration(first['timeout_s'])}"
         yield Sentence(
             "The drain stops at ",
-            NodeName(first["node"]),
+            NamedNode(first["node"]),
             f" (node {nodes.index(first) + 1} of {len(nodes)}): {reason}.",
         )
     if forced := [node for node in nodes if node["forced"]]:

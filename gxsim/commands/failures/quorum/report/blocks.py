@@ -12,7 +12,7 @@ from gxsim.report.common.block import Block
 from gxsim.report.failures.effects import describe_effect
 from gxsim.report.failures.quorum_risks import name_domains
 from gxsim.report.text.formatting import counted, listed, plural
-from gxsim.util.sentences import NodeName, Sentence, as_sentence
+from gxsim.util.sentences import NamedNode, Sentence, as_sentence
 
 Group = Mapping[str, Any]
 
@@ -59,6 +59,6 @@ def _describe_weakness(result: QuorumAnswer, group: Group) -> tuple[str, str]:
     domain = next((domain for domain in result.tables[QUORUM_DOMAINS.name].rows() if domain["group"] == name), None)
     if domain is None or not group["tolerates_members"]:
         return outcome, as_sentence(f"it has {counted(members, 'member')}, and none to spare")
-    place = NodeName(domain["domain"]) if domain["domain_kind"] == "node" else domain["domain"]
+    place = NamedNode(domain["domain"]) if domain["domain_kind"] == "node" else domain["domain"]
     share = f"{members - domain['up']} of its {members} members depend on {domain['domain_kind']} "
     return outcome, Sentence(share, place, f", and it needs {domain['needed']} to be up.")

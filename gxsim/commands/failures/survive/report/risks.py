@@ -10,7 +10,7 @@ from gxsim.commands.failures.survive.result import Survival
 from gxsim.model.base.object_ref import ObjectRef
 from gxsim.report.common.risk import Risk, rank_risks
 from gxsim.report.failures.cause_risks import CauseRisks
-from gxsim.util.sentences import NodeName, Sentence, as_sentence
+from gxsim.util.sentences import NamedNode, Sentence, as_sentence
 
 
 def list_risks(result: Survival) -> list[Risk]:
@@ -47,7 +47,7 @@ def _describe_only_node(result: Survival) -> Risk:
         stake=Stake(FOUNDATION, Urgency.OUTAGE, is_down=True),
         name="every workload",
         harm="down",
-        trigger=Sentence("if ", NodeName(node.name), " fails"),
+        trigger=Sentence("if ", NamedNode(node.name), " fails"),
         why="The cluster has only this node, so no pod has another one to move to.",
         key=ONLY_NODE,
     )

@@ -86,7 +86,7 @@ from gxsim.report.text.grid import Grid, Heading, row
 from gxsim.report.text.short_names import list_whole_names
 from gxsim.simulation.dependencies.graph import SERVICE
 from gxsim.util.sentences import (
-    NodeName,
+    NamedNode,
     Sentence,
     as_sentence,
     gxsim_command,
@@ -410,7 +410,7 @@ def _describe_orders(result: Survival, risks: Sequence[Risk]) -> Iterator[str]:
     if risks and result.at_risk:
         node, services = next(iter(result.at_risk.items()))
         yield Sentence(
-            "In other scheduling orders, losing ", NodeName(node), f" can take down {join_names(services, 56)}."
+            "In other scheduling orders, losing ", NamedNode(node), f" can take down {join_names(services, 56)}."
         )
 
 
@@ -507,7 +507,7 @@ def _unsafe_pairs(result: Survival) -> Iterator[str]:
         is_complete = result.count(TWO_NODES, EvaluationMethod.SIMULATED, EvaluationMethod.SCREENED) == possible
         share = f"{'' if is_complete else 'At least '}{len(pairs)} of {counted(possible, 'node pair')}"
         outages = "additional outages" if result.single_points() else "outages"
-        worst = ("; the worst is " if pairs[1:] else ": ") + join_sentences(map(NodeName, pairs[0].nodes), " + ")
+        worst = ("; the worst is " if pairs[1:] else ": ") + join_sentences(map(NamedNode, pairs[0].nodes), " + ")
         yield f"{share} {plural(len(pairs), 'causes', 'cause')} {outages}" + worst + "."
 
 

@@ -55,7 +55,7 @@ class Drawing(NamedTuple):
     images: list[str]
 
 
-class Section(NamedTuple):
+class RunPageSection(NamedTuple):
     """A collapsed table, with the chart that illustrates it and the file that has all its rows."""
 
     grid: Grid
@@ -142,20 +142,20 @@ def _scaled_context(result: Result, details: Sequence[Grid], scale: float) -> di
     }
 
 
-def _group_sections(sections: Sequence[Section]) -> dict[str, list[Section]]:
+def _group_sections(sections: Sequence[RunPageSection]) -> dict[str, list[RunPageSection]]:
     """Sort *sections* into ``GROUPS`` and drop the empty ones. The group with the map of the pods always stays."""
-    groups: dict[str, list[Section]] = {title: [] for title in GROUPS}
+    groups: dict[str, list[RunPageSection]] = {title: [] for title in GROUPS}
     for section in sections:
         titles = (title for title, prefixes in GROUPS.items() if section.grid.name.startswith(prefixes))
         groups[next(titles, IMPACT)].append(section)
     return {title: members for title, members in groups.items() if members or title == PODS_AND_NODES}
 
 
-def _sections(result: Result, details: Sequence[Grid], drawings: Mapping[str, Drawing]) -> list[Section]:
+def _sections(result: Result, details: Sequence[Grid], drawings: Mapping[str, Drawing]) -> list[RunPageSection]:
     """Attach each chart to the first table that has its name."""
     unused = dict(drawings)
     return [
-        Section(
+        RunPageSection(
             grid,
             unused.pop(grid.name, None),
             f"tables/{grid.name}.csv" if grid.name in result.tables else "result.json",
