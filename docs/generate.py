@@ -35,7 +35,7 @@ from gxsim.model.spec.expectation import MEASURES
 from gxsim.model.spec.model import Model
 from gxsim.model.spec.placement import Placement
 from gxsim.model.spec.placement_metrics import METRICS
-from gxsim.model.spec.plan import PlanSpec
+from gxsim.model.spec.plan import Plan
 from gxsim.model.spec.scenario import Scenario
 from gxsim.model.spec.study import Study
 from gxsim.model.spec.suite import ALL_FIGURES, EXPECTATION_METRICS, FAILURES, POOL_METRICS, BenchSuite
@@ -330,7 +330,7 @@ UNITS = {
 def document_reference() -> str:
     """Return the page on the fields of Scenario, Model, Placement and Study."""
     parts, seen = [DOCUMENTS_INTRO], set()
-    for kind in (Scenario, Model, Placement, OperatorProfile, Study, BenchSuite, PlanSpec):
+    for kind in (Scenario, Model, Placement, OperatorProfile, Study, BenchSuite, Plan):
         parts.append(f"## {kind.__name__}\n\n{prose(kind)}\n")
         waiting = [kind]
         while waiting:

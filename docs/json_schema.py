@@ -21,7 +21,7 @@ from gxsim.model.k8s.operator_profile import OperatorProfile
 from gxsim.model.spec.expectation import COMPARISONS, MEASURES, CitedExpectation, Expectation
 from gxsim.model.spec.fault import Fault
 from gxsim.model.spec.plan import KIND as PLAN
-from gxsim.model.spec.plan import PlanSpec
+from gxsim.model.spec.plan import Plan
 from gxsim.model.spec.study import KIND as STUDY
 from gxsim.model.spec.study import Study
 from gxsim.model.spec.suite import BENCH_SUITE, FORMER_NAMES, SUITE, TOLERATED, BenchCase, BenchSuite
@@ -37,7 +37,7 @@ SPECS: Mapping[str, type] = {
     SUITE: BenchSuite,
     BENCH_SUITE: BenchSuite,
     STUDY: Study,
-    PLAN: PlanSpec,
+    PLAN: Plan,
     OPERATOR_PROFILE: OperatorProfile,
 }
 TYPES = {str: "string", int: "integer", float: "number", bool: "boolean"}
@@ -56,7 +56,7 @@ def schema_text(kind: str) -> str:
     metadata = {
         "type": ["object", "null"],
         "properties": {"name": name},
-        "additionalProperties": SPECS[kind] in (BenchSuite, PlanSpec),
+        "additionalProperties": SPECS[kind] in (BenchSuite, Plan),
     }
     schema = {
         "$schema": DRAFT,

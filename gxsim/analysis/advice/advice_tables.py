@@ -26,7 +26,7 @@ from gxsim.analysis.remediation.candidates import STOPPING_EFFECTS
 from gxsim.analysis.remediation.control_plane import ControlPlaneLayout
 from gxsim.analysis.remediation.fixes import Objection, ObjectionCode, Shorthand
 from gxsim.analysis.remediation.outcomes import Outcomes
-from gxsim.analysis.remediation.plan import Advice, Plan
+from gxsim.analysis.remediation.plan import Advice, PatchPlan
 from gxsim.analysis.remediation.recovery_actions import (
     RECOVERY_ACTIONS,
     SUBJECT_COLUMNS,
@@ -183,7 +183,7 @@ class AdviceTables(Mapping[str, Table]):
         return WorkBudget(inf if self.advise else self.budget.remaining)
 
     @cached_property
-    def plan(self) -> Plan | None:
+    def plan(self) -> PatchPlan | None:
         """The plan against the outages that the faults cause; None if there are none, or no advice is wanted."""
         if self.advise is False or not (self.is_upgrade or self.health.timeline.fault_events):
             return None
@@ -220,7 +220,7 @@ class AdviceTables(Mapping[str, Table]):
         judgements = Judge(self.suite, classifier).judge(impacts, kind, is_asked=self.is_asked)
         return Goals(judgement for judgement in judgements if self.is_asked or judgement.target)
 
-    def _plan(self, base: Trial, scope: OneRun) -> Plan:
+    def _plan(self, base: Trial, scope: OneRun) -> PatchPlan:
         guard = AllFailures(Outcomes(base.start, self.suite)) if self.advise else None
         budget = self._new_budget()
         planner = Planner(
@@ -318,7 +318,7 @@ def with_fixes(advice: Mapping[str, Table], fixes: LazyFixes) -> Mapping[str, Ta
     return replace(advice, fixes=fixes) if isinstance(advice, AdviceTables) else advice
 
 
-def advised_plan(advice: Mapping[str, Table]) -> Plan | None:
+def advised_plan(advice: Mapping[str, Table]) -> PatchPlan | None:
     """Return the plan behind the ``advice`` attribute of a result, if it has one."""
     return advice.plan if isinstance(advice, AdviceTables) else None
 

@@ -13,7 +13,7 @@ from gxsim.analysis.gaps.assumed_cluster import has_assumed_nodes, lacks_nodes
 from gxsim.analysis.remediation.changes import format_changes
 from gxsim.analysis.remediation.fixes import list_fix_changes
 from gxsim.analysis.remediation.outcomes import NODE, ZONE, Outcomes
-from gxsim.analysis.remediation.plan import Plan, PlannedSetting, Standing
+from gxsim.analysis.remediation.plan import PatchPlan, PlannedSetting, Standing
 from gxsim.analysis.remediation.remedy import Remedy
 from gxsim.analysis.remediation.second_replica import STATELESS_CONDITION
 from gxsim.analysis.runs.runner import SimulationStart
@@ -34,7 +34,7 @@ def summarise_outcomes(outcomes: Outcomes, namespace: str = "") -> Standing:
     return summarise_standing(outcomes.assess(namespace), [*outcomes.damages(NODE), *outcomes.damages(ZONE)])
 
 
-def prepare_outcomes(case: Case, patches: Plan | None = None) -> Outcomes | None:
+def prepare_outcomes(case: Case, patches: PatchPlan | None = None) -> Outcomes | None:
     """Return the failures of *case* that a plan must not make worse, or None if the input has no nodes to fail.
 
     The search for the *patches* may have simulated them already.
@@ -53,7 +53,7 @@ def plan_failures(
     most: int | None = None,
     unscalable: Collection[ObjectTarget] = (),
     settings: Sequence[PlannedSetting] = (),
-) -> Plan:
+) -> PatchPlan:
     """Plan for the failures of *scope*. The options are those of ``Planner``."""
     start = scope.before.start
     base, budget = Trial(start.case, (), start), WorkBudget(SWEEP_WORK)
@@ -68,14 +68,14 @@ def plan_failures(
     ).plan()
 
 
-def join_plan(fixes: Sequence[Fix], before: Outcomes | None, patches: Plan | None = None) -> WholePlan:
+def join_plan(fixes: Sequence[Fix], before: Outcomes | None, patches: PatchPlan | None = None) -> WholePlan:
     """Return the plan of the tried *fixes* and the *patches*, checked against any failures *before*."""
     migrations = (fix for fix in fixes if fix.label is Label.FIX and fix.effort is Effort.MIGRATION)
     migrated = {key for fix in migrations for key in list_measured_objects(fix)}
     return build_whole_plan([*list_steps(fixes), *_list_patch_steps(patches, migrated)], before)
 
 
-def with_standings(whole: WholePlan, patches: Plan | None, settings: Sequence[PlannedSetting] = ()) -> WholePlan:
+def with_standings(whole: WholePlan, patches: PatchPlan | None, settings: Sequence[PlannedSetting] = ()) -> WholePlan:
     """Compare the *whole* plan with today and with its *patches*. The *settings* are patches too."""
     if whole.outcomes is None:
         return whole
@@ -87,7 +87,7 @@ def with_standings(whole: WholePlan, patches: Plan | None, settings: Sequence[Pl
     return replace(whole, standings=Standings(*map(summarise_outcomes, (before, patched, whole.outcomes))))
 
 
-def _list_patch_steps(plan: Plan | None, migrated: Collection[str] = ()) -> Iterator[Step]:
+def _list_patch_steps(plan: PatchPlan | None, migrated: Collection[str] = ()) -> Iterator[Step]:
     """Yield the steps that the patches of *plan* make, except for the *migrated* workloads. Nodes come first."""
     if plan is None:
         return

@@ -35,7 +35,7 @@ from gxsim.analysis.remediation.plan import (
     Advice,
     Decision,
     FixCell,
-    Plan,
+    PatchPlan,
     RemainingErrors,
     Verification,
     WorkloadFixes,
@@ -162,7 +162,7 @@ class FixDescriber:
         trial: Trial,
         verify: Callable[[Case], Verification],
         get_importance: Callable[[], Importance],
-    ) -> Plan:
+    ) -> PatchPlan:
         """Return the plan that *trial* consists of, without its decisions."""
         for problem in problems:
             advice = problem.advice
@@ -176,7 +176,7 @@ class FixDescriber:
             outages = tuple(helped.get(target, ()))
             steps.append(self._build_step(target, applied.get(target, []), tuple(own_fixes), outages))
         known = self.base.start.state.node_index
-        return Plan(
+        return PatchPlan(
             case=self.base.start.case,
             advice=tuple(problem.advice for problem in problems),
             steps=tuple(steps),
@@ -200,7 +200,7 @@ class FixDescriber:
         annotated = tuple(replace(patch, notes=notes) for patch in patches)
         return WorkloadFixes(target, fixes, annotated, outages, self._list_changes(target, fixes))
 
-    def list_decisions(self, problems: Sequence[Problem], plan: Plan) -> tuple[Decision, ...]:
+    def list_decisions(self, problems: Sequence[Problem], plan: PatchPlan) -> tuple[Decision, ...]:
         """Group by workload the root causes that *plan* leaves and that users notice, each with its grounds."""
         helped = {advice for step in plan.steps for advice in step.outages}
         with_setting = {

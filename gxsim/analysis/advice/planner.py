@@ -41,7 +41,7 @@ from gxsim.analysis.remediation.fixes import (
     list_new_nodes,
     without_serials,
 )
-from gxsim.analysis.remediation.plan import Advice, MeasuredTrial, Plan, PlannedSetting, Verification
+from gxsim.analysis.remediation.plan import Advice, MeasuredTrial, PatchPlan, PlannedSetting, Verification
 from gxsim.analysis.remediation.remedy import Remedy
 from gxsim.analysis.runs.work_budget import WORK_PER_SWEPT_FIX, WorkBudget, estimate_work
 from gxsim.errors import ScenarioError
@@ -175,12 +175,12 @@ class Planner:
         self._settings = tuple(settings)
         self._progress, self._trial_count = ProgressStep(SIMULATE), 0
 
-    def plan(self) -> Plan:
+    def plan(self) -> PatchPlan:
         """Search for the plan, then measure what is left to decide. Call it once."""
         with step(SIMULATE, "fixes") as self._progress:
             return self._search()
 
-    def _search(self) -> Plan:
+    def _search(self) -> PatchPlan:
         problems = self.scope.list_problems()
         apply_evidence(problems)
         tasks = _group_into_tasks(problems)[: self.most]

@@ -9,7 +9,7 @@ from gxsim.analysis.advice.whole_plan import WholePlan, build_whole_plan, list_s
 from gxsim.analysis.base.fix_table import Fix
 from gxsim.analysis.edits.at_source import SourceChange, write_at_source
 from gxsim.analysis.inputs.edit import Patch
-from gxsim.analysis.remediation.plan import Plan, PlannedSetting
+from gxsim.analysis.remediation.plan import PatchPlan, PlannedSetting
 from gxsim.loader.case import Case
 
 
@@ -33,13 +33,18 @@ class WrittenFixes:
     fixes: Sequence[Fix]
     patches: Sequence[Patch]
     change: SourceChange
-    plan: Plan | None
+    plan: PatchPlan | None
     settings: Sequence[PlannedSetting] = ()
     whole: WholePlan = WholePlan()
 
 
 def collect_fixes(
-    case: Case, patches: Sequence[Patch], plan: Plan | None, fixes: Sequence[Fix], *, checks_all_failures: bool = True
+    case: Case,
+    patches: Sequence[Patch],
+    plan: PatchPlan | None,
+    fixes: Sequence[Fix],
+    *,
+    checks_all_failures: bool = True,
 ) -> WrittenFixes:
     """Edit the source of *case* as the *patches* of *plan* do, and join the tried *fixes* and those into a whole plan.
 

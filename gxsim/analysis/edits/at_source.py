@@ -12,7 +12,7 @@ from typing import Any, NamedTuple
 from gxsim.analysis.edits.revisions import Revision
 from gxsim.analysis.inputs.edit import Edit, Patch
 from gxsim.analysis.overlay.rebuild import build_edited_cluster
-from gxsim.analysis.remediation.plan import Plan, Verification
+from gxsim.analysis.remediation.plan import PatchPlan, Verification
 from gxsim.errors import ScenarioError
 from gxsim.loader.case import Case
 from gxsim.loader.files.documents import Document
@@ -169,7 +169,7 @@ class _Part(NamedTuple):
         return after is not None and all(contains(field_at(after, *path), field_at(wanted, *path)) for path in paths)
 
 
-def write_at_source(case: Case, patches: Sequence[Patch], plan: Plan | None = None) -> SourceChange:
+def write_at_source(case: Case, patches: Sequence[Patch], plan: PatchPlan | None = None) -> SourceChange:
     """Return *patches* as edits of the source of *case*. If they are those of *plan*, simulate what the edits render.
 
     A chart may change more than was asked, such as an affinity. If that does harm, nothing is written.

@@ -6,7 +6,7 @@ from math import inf
 
 from gxsim.analysis.base.fix_locations import FixLocation, find_fix_location
 from gxsim.analysis.remediation.fixes import replicated_workloads
-from gxsim.analysis.remediation.plan import Advice, Decision, Plan, WorkloadFixes
+from gxsim.analysis.remediation.plan import Advice, Decision, PatchPlan, WorkloadFixes
 from gxsim.analysis.runs.failures import FailureKind
 from gxsim.analysis.targets.importance import FOUNDATION, ORDINARY, Rating
 from gxsim.analysis.targets.judge import Status
@@ -26,7 +26,7 @@ class OwnerPlan:
 
     location: FixLocation | None
     namespaces: tuple[str, ...]
-    plan: Plan
+    plan: PatchPlan
     first: WorkloadFixes | Decision
     rating: Rating
 
@@ -35,14 +35,14 @@ class OwnerPlan:
         return isinstance(self.first, Decision)
 
 
-def sort_plan(plan: Plan) -> Plan:
+def sort_plan(plan: PatchPlan) -> PatchPlan:
     """Return *plan* with its steps, and its decisions, in the order of their importance."""
     items = _PlanItems(plan)
     steps, decisions = sorted(plan.steps, key=items.rank), sorted(plan.decisions, key=items.rank)
     return replace(plan, steps=tuple(steps), decisions=tuple(decisions))
 
 
-def split_by_owner(plan: Plan) -> list[OwnerPlan]:
+def split_by_owner(plan: PatchPlan) -> list[OwnerPlan]:
     """Return the part of *plan* for each place where a change is made or decided, most important first."""
     items = _PlanItems(plan)
     groups: dict[FixLocation | str, list[WorkloadFixes | Decision]] = {}
@@ -59,7 +59,7 @@ def split_by_owner(plan: Plan) -> list[OwnerPlan]:
     return parts
 
 
-def split_minor_steps(plan: Plan) -> tuple[list[WorkloadFixes], list[WorkloadFixes]]:
+def split_minor_steps(plan: PatchPlan) -> tuple[list[WorkloadFixes], list[WorkloadFixes]]:
     """Return the steps of *plan* that matter, and those for tools and for what is not production."""
     items = _PlanItems(plan)
     steps = sorted(plan.steps, key=items.rank)
@@ -67,7 +67,7 @@ def split_minor_steps(plan: Plan) -> tuple[list[WorkloadFixes], list[WorkloadFix
     return [step for step in steps if step not in minor], minor
 
 
-def _select(plan: Plan, items: Sequence[WorkloadFixes | Decision]) -> Plan:
+def _select(plan: PatchPlan, items: Sequence[WorkloadFixes | Decision]) -> PatchPlan:
     steps = tuple(item for item in items if isinstance(item, WorkloadFixes))
     return replace(
         plan,
@@ -84,7 +84,7 @@ def _select(plan: Plan, items: Sequence[WorkloadFixes | Decision]) -> Plan:
 class _PlanItems:
     """Finds the object and the importance of each step and decision of *plan*."""
 
-    def __init__(self, plan: Plan):
+    def __init__(self, plan: PatchPlan):
         self._importance = plan.get_importance() if plan.get_importance else None
         self._workloads = {target.key: target for target in replicated_workloads(plan.case.cluster)}
 

@@ -251,7 +251,7 @@ class Verification(NamedTuple):
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Plan:
+class PatchPlan:
     """Safe fixes for *case*, most critical first, that were rolled out and simulated together.
 
     Attributes

@@ -14,7 +14,7 @@ if TYPE_CHECKING:
     from gxsim.analysis.base.result import CommandResult
     from gxsim.analysis.edits.at_source import SourceChange
     from gxsim.analysis.inputs.edit import Patch
-    from gxsim.analysis.remediation.plan import Plan
+    from gxsim.analysis.remediation.plan import PatchPlan
     from gxsim.loader.case import Case
     from gxsim.report.common.risk import Risk
 
@@ -67,7 +67,7 @@ def write_patches(
     patches: "Sequence[Patch]",
     folder: Path,
     case: "Case",
-    plan: "Plan | None" = None,
+    plan: "PatchPlan | None" = None,
     *,
     beside: Sequence[Path] = (),
     risks: "Sequence[Risk]" = (),

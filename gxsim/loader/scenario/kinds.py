@@ -25,7 +25,7 @@ from gxsim.model.spec.dependencies import LocatedNeed
 from gxsim.model.spec.model import Model
 from gxsim.model.spec.placement import Placement
 from gxsim.model.spec.plan import KIND as PLAN
-from gxsim.model.spec.plan import PlanSpec
+from gxsim.model.spec.plan import Plan
 from gxsim.model.spec.scenario import Scenario
 from gxsim.model.spec.suite import BENCH_SUITE, SUITE, BenchSuite
 from gxsim.util.units import parse_time_of_day_s
@@ -76,7 +76,7 @@ BEFORE = f"{CLUSTER}/before/"  # name prefix of the state on the day before an i
 BEFORE_FOLDER = "gx/overlays/history/day-before"
 KINDS = {"Scenario": Scenario, "Model": Model, "Placement": Placement}
 HEADER_FIELDS = ("apiVersion", "kind", "metadata", "spec")
-_SPECS = {**KINDS, SUITE: BenchSuite, BENCH_SUITE: BenchSuite, PLAN: PlanSpec}
+_SPECS = {**KINDS, SUITE: BenchSuite, BENCH_SUITE: BenchSuite, PLAN: Plan}
 
 
 @cache

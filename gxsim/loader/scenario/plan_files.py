@@ -10,7 +10,7 @@ from gxsim.loader.files.fields import read_fields
 from gxsim.loader.files.files import decode_text
 from gxsim.loader.files.reader import PLAN, SUGGESTED_PATCH, read_documents
 from gxsim.loader.scenario.kinds import collect_header_errors
-from gxsim.model.spec.plan import KIND, PlanSpec
+from gxsim.model.spec.plan import KIND, Plan
 from gxsim.util.memory_files import find_memory_file
 
 MAX_HEAD_BYTES = 2**20  # of a file, in which its header is looked for
@@ -21,7 +21,7 @@ PLAN_KIND = re.compile(rf"""\bkind["']?\s*:\s*["']?{KIND}\b""", re.IGNORECASE)
 class PlanFile(NamedTuple):
     """A *plan*, and the *document* that locates its errors."""
 
-    plan: PlanSpec
+    plan: Plan
     document: Document
 
 
@@ -46,7 +46,7 @@ def read_plan(file: Path) -> PlanFile:
     [document] = documents
     errors = collect_header_errors(document, KIND)
     with errors:
-        plan = read_fields(PlanSpec, document, ("spec",))
+        plan = read_fields(Plan, document, ("spec",))
     errors.raise_if_any()
     return PlanFile(plan, document)
 

@@ -35,7 +35,7 @@ class PlanChange:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class PlanSpecStep:
+class PlannedFix:
     """One fix."""
 
     text: str = spec("", doc="What to do, in words. It has no effect on the simulation")
@@ -49,9 +49,9 @@ class PlanSpecStep:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class PlanSpec:
+class Plan:
     """Fixes that `--out` writes to `plan.yaml`, and that `--apply` simulates on any command."""
 
-    steps: tuple[PlanSpecStep, ...] = spec(
+    steps: tuple[PlannedFix, ...] = spec(
         doc="The fixes, most important first. Their changes apply together, in the same order as on the command line"
     )

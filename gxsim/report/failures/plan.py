@@ -8,7 +8,7 @@ from gxsim.analysis.placement.cost import summarise_cost
 from gxsim.analysis.remediation.changes import format_changes
 from gxsim.analysis.remediation.fixes import IMAGE_CONDITION, ZONE_CONDITION, ObjectionCode
 from gxsim.analysis.remediation.owner_plans import OwnerPlan, split_minor_steps
-from gxsim.analysis.remediation.plan import Decision, Plan, WorkloadFixes
+from gxsim.analysis.remediation.plan import Decision, PatchPlan, WorkloadFixes
 from gxsim.analysis.remediation.remedy import Remedy
 from gxsim.analysis.remediation.second_replica import CONFIRM_FLAG, CONFIRM_HINT, STATELESS_CONDITION
 from gxsim.analysis.runs.failures import FailureKind
@@ -27,17 +27,17 @@ from gxsim.util.units import human_bytes, human_cpu
 MAX_NAMES_WIDTH = 60
 
 
-def list_models(plan: Plan) -> list[str]:
+def list_models(plan: PatchPlan) -> list[str]:
     """Name the existing node that each new node of *plan* is like."""
     return [fix.target.name for fix in plan.fixes if fix.kind == Remedy.ADD_NODE]
 
 
-def name_models(plan: Plan) -> list[str]:
+def name_models(plan: PatchPlan) -> list[str]:
     """List the short names of the nodes that the new nodes of *plan* are like, each once."""
     return shorten_nodes(plan, dict.fromkeys(list_models(plan)))
 
 
-def shorten_nodes(plan: Plan, names: Iterable[str]) -> list[str]:
+def shorten_nodes(plan: PatchPlan, names: Iterable[str]) -> list[str]:
     """Return the short *names* of nodes in the cluster of *plan*."""
     short_names = shorten_node_names(node.name for node in plan.case.cluster.nodes)
     return [short_names.get(name, name) for name in names]
@@ -53,7 +53,7 @@ def select_risks(risks: Iterable[Risk], keys: Collection[str]) -> list[Risk]:
     return [risk for risk in split_risks(risks) if not (risk.keys.isdisjoint(keys) or risk.stake.loses_data)]
 
 
-def describe_patches(plan: Plan) -> str:
+def describe_patches(plan: PatchPlan) -> str:
     """Name what the patches of *plan* change."""
     keys = [*(key for setting in plan.settings for key in setting.victims), *(step.target.key for step in plan.steps)]
     if not keys:
@@ -62,7 +62,7 @@ def describe_patches(plan: Plan) -> str:
     return f"The patches hold what is safe to apply: the changes for {list_whole_names(names, MAX_NAMES_WIDTH)}."
 
 
-def describe_priorities(plan: Plan) -> Iterator[str]:
+def describe_priorities(plan: PatchPlan) -> Iterator[str]:
     """Yield what matters most in *plan*: its settings, or else the patches that are not for tools or for tests."""
     major, minor = split_minor_steps(plan)
     count, others = (sum(len(step.patches) for step in steps) for steps in (major, minor))
@@ -103,7 +103,7 @@ def describe_owner(owner: OwnerPlan) -> str:
     return " ".join(sentences)
 
 
-def describe_requests(plan: Plan) -> str:
+def describe_requests(plan: PatchPlan) -> str:
     """Say how much CPU and memory the new pods of *plan* request."""
     added = plan.added_requests
     if plan.settings:  # only the operator knows what its pods request
@@ -124,7 +124,7 @@ def describe_requests(plan: Plan) -> str:
     return f"The patches add {pods}, which {plural(added.pods, 'requests', 'request')} {' and '.join(amounts)}."
 
 
-def compare_standings(plan: Plan) -> Iterator[str]:
+def compare_standings(plan: PatchPlan) -> Iterator[str]:
     """Yield sentences on the applications before and after *plan*, and without targets on the nodes and zones too."""
     if not (plan.before and plan.after):
         return
@@ -155,7 +155,7 @@ def _compare_with_today(count: int, count_today: int) -> str:
     return "as before" if count == count_today else f"instead of {count_today}"
 
 
-def plan_caveats(plan: Plan) -> Iterator[str]:
+def plan_caveats(plan: PatchPlan) -> Iterator[str]:
     """Yield the conditions of the patches, each once."""
     by_caveat: dict[str, list[str]] = {}
     for step in plan.steps:
@@ -174,14 +174,14 @@ def plan_caveats(plan: Plan) -> Iterator[str]:
             yield f"{_short_name(plan, step.target.key)} gets no second replica: {step.rejected_replica}."
 
 
-def describe_coverage(plan: Plan) -> Iterator[str]:
+def describe_coverage(plan: PatchPlan) -> Iterator[str]:
     """Yield a sentence on the node failures for which *plan* was not simulated, if there are any."""
     if plan.after and plan.after.simulated_nodes < plan.after.nodes:
         simulated = f"{plan.after.simulated_nodes} of {plan.after.nodes} node failures"
         yield f"The plan was simulated for {simulated}, and checked on the dependency graph for the rest."
 
 
-def describe_decisions(plan: Plan, fixes: Sequence[Fix]) -> list[str]:
+def describe_decisions(plan: PatchPlan, fixes: Sequence[Fix]) -> list[str]:
     """Give those *fixes* that are for the decisions of *plan*, each once. A decision without any gets its cause."""
     names: dict[str, list[str]] = {}
     for decision in sorted(plan.decisions, key=is_zonal):
@@ -196,7 +196,7 @@ def describe_decisions(plan: Plan, fixes: Sequence[Fix]) -> list[str]:
     return [*lines, *describe_optional_replicas(plan)]
 
 
-def describe_optional_replicas(plan: Plan) -> Iterator[str]:
+def describe_optional_replicas(plan: PatchPlan) -> Iterator[str]:
     """Yield sentences on the second replicas that get a patch only on the user's word."""
     if keys := [target.key for target in plan.optional_replicas]:
         names, subject = listed([_short_name(plan, key) for key in keys], 3), "they" if keys[1:] else "it"
@@ -213,7 +213,7 @@ def is_zonal(decision: Decision) -> bool:
     return {advice.failure.kind for advice in decision.outages} == {FailureKind.ZONE}
 
 
-def describe_nodes(plan: Plan) -> str:
+def describe_nodes(plan: PatchPlan) -> str:
     """Say what the new nodes cost, and which node pools have to allow them."""
     cost, count = summarise_cost(plan.new_nodes), len(plan.new_nodes)
     nodes = plural(count, "The new node", f"The {count} new nodes")
@@ -227,5 +227,5 @@ def describe_nodes(plan: Plan) -> str:
     return f"{text}."
 
 
-def _short_name(plan: Plan, key: str) -> str:
+def _short_name(plan: PatchPlan, key: str) -> str:
     return plan.advice[0].change.short_name(key) if plan.advice else key

@@ -8,7 +8,7 @@ from gxsim.analysis.advice.written_fixes import WrittenFixes
 from gxsim.analysis.base.fix_table import Fix
 from gxsim.analysis.edits.at_source import SourceChange, WorkloadEdit
 from gxsim.analysis.remediation.owner_plans import OwnerPlan, split_by_owner
-from gxsim.analysis.remediation.plan import Plan, WorkloadFixes
+from gxsim.analysis.remediation.plan import PatchPlan, WorkloadFixes
 from gxsim.loader.files.reader import PATCHES, PLAN
 from gxsim.report.common.patch_files import SUMMARY, SUMMARY_HEADER, patch_files, source_files
 from gxsim.report.common.plan_file import describe_left_out, describe_plan_step, plan_file, tabulate_standings
@@ -89,7 +89,7 @@ def _write_whole_plan(plan: WholePlan) -> Iterator[str]:
     yield from map(escape_markdown, describe_left_out(plan))
 
 
-def _introduce(change: SourceChange, plan: Plan | None, whole: Plan | None) -> Iterator[str]:
+def _introduce(change: SourceChange, plan: PatchPlan | None, whole: PatchPlan | None) -> Iterator[str]:
     """Yield the first paragraphs. *whole* is *plan* with the steps that its standings do not count."""
     if plan and plan.before and plan.after and (plan.fixes or plan.settings):
         method = "gxsim rendered this change and simulated it." if change.written else "gxsim simulated these changes."

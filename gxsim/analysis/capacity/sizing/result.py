@@ -59,7 +59,7 @@ if TYPE_CHECKING:  # These import the simulator, which a growth forecast does no
     from gxsim.analysis.capacity.sizing.orders import OrderCheck
     from gxsim.analysis.capacity.sizing.verification import SavingVerification, SavingViolation
     from gxsim.analysis.placement.scattered_capacity import ClearingMoves
-    from gxsim.analysis.remediation.plan import Plan
+    from gxsim.analysis.remediation.plan import PatchPlan
     from gxsim.analysis.remediation.proposal import Proposal
 
 Rows = Sequence[Mapping[str, Any]]
@@ -257,7 +257,7 @@ class Sizing(CommandResult):
     request_decisions: Table | None = None
     usage: UsageCoverage | None = None
     with_old_requests: "Sizing | None" = field(default=None, repr=False)
-    plan: "Plan | None" = field(default=None, repr=False, compare=False)
+    plan: "PatchPlan | None" = field(default=None, repr=False, compare=False)
     withheld: "tuple[SavingViolation, ...]" = field(default=(), repr=False)
     verification: "SavingVerification | None" = field(default=None, repr=False)
     load_factors: tuple[float, float] | None = None

@@ -25,7 +25,7 @@ from gxsim.analysis.placement.reserves import ReserveCheck
 from gxsim.analysis.remediation.chooser import Choice
 from gxsim.analysis.remediation.gains import GAINS
 from gxsim.analysis.remediation.outcomes import Outcomes
-from gxsim.analysis.remediation.plan import Plan
+from gxsim.analysis.remediation.plan import PatchPlan
 from gxsim.analysis.runs.reschedule import reschedule_stranded_pods
 from gxsim.analysis.runs.work_budget import SWEEP_WORK, WorkBudget
 from gxsim.analysis.targets.assessment import Assessment
@@ -115,7 +115,7 @@ class Improvements(CommandResult):
     background: frozenset[str] = frozenset()
     settled: frozenset[str] = frozenset()
     patches: tuple[Patch, ...] = ()
-    plan: Plan | None = field(default=None, repr=False, compare=False)
+    plan: PatchPlan | None = field(default=None, repr=False, compare=False)
     worst_remedy: Choice | None = field(default=None, repr=False)
     unpatched_causes: tuple[RootCause, ...] = field(default=(), repr=False, compare=False)
     needs_nodes: bool = False

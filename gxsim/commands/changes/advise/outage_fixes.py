@@ -19,7 +19,7 @@ from gxsim.analysis.outage.simulated_failure import PERMANENT_FAILURE_HORIZON_S
 from gxsim.analysis.remediation.chooser import Choice, choose_for_entry, classify_proposal
 from gxsim.analysis.remediation.fixes import ObjectionCode, Shorthands, list_fix_changes
 from gxsim.analysis.remediation.outcomes import Outcomes
-from gxsim.analysis.remediation.plan import Advice, Plan
+from gxsim.analysis.remediation.plan import Advice, PatchPlan
 from gxsim.analysis.remediation.proposal import Proposal
 from gxsim.analysis.remediation.remedy import Remedy
 from gxsim.analysis.targets.assessment import Assessment
@@ -41,7 +41,7 @@ from gxsim.loader.nodes.cloned_nodes import with_cloned_nodes
 from gxsim.simulation.dependencies.graph import ENTRY
 
 
-def list_background_pauses(plan: Plan) -> frozenset[str]:
+def list_background_pauses(plan: PatchPlan) -> frozenset[str]:
     """Return the names of the background software that failures only pause, and that misses no target."""
     felt = {
         advice.subject for advice in plan.advice if advice.goal or advice.impact_class is not ImpactClass.BACKGROUND
@@ -49,14 +49,14 @@ def list_background_pauses(plan: Plan) -> frozenset[str]:
     return frozenset(_display_name(advice.subject) for advice in plan.advice if advice.subject not in felt)
 
 
-def list_settled_outages(plan: Plan) -> frozenset[str]:
+def list_settled_outages(plan: PatchPlan) -> frozenset[str]:
     """Return the names, other than of background software, whose outages all meet their targets or are accepted."""
     names = frozenset(_display_name(advice.subject) for advice in plan.advice)
     unsettled = {_display_name(advice.subject) for advice in plan.advice if not advice.is_left_alone}
     return names - unsettled - list_background_pauses(plan)
 
 
-def list_outage_trials(plan: Plan, scope: AllFailures) -> Iterator[Trial]:
+def list_outage_trials(plan: PatchPlan, scope: AllFailures) -> Iterator[Trial]:
     """Yield a recommendation for each set of fixes in *plan*, and the reason for each outage that remains."""
     baseline = scope.before.baseline
     down = [*filter(baseline.is_desired, baseline.downtime_s), *([API] if baseline.api_downtime_s else [])]
@@ -82,7 +82,7 @@ def list_outage_trials(plan: Plan, scope: AllFailures) -> Iterator[Trial]:
     yield from (_explain(advice) for advice in unfixed if advice not in helped)
 
 
-def list_gaining_patches(plan: Plan) -> Iterator[Patch]:
+def list_gaining_patches(plan: PatchPlan) -> Iterator[Patch]:
     """Yield the patches of *plan* for the changes that ``list_outage_trials`` recommends."""
     for step in plan.steps:
         if any(map(_has_gain, step.outages)):
@@ -109,7 +109,7 @@ class UnpatchedFixes(NamedTuple):
     worst_remedy: Choice | None
 
 
-def fix_unpatched_causes(plan: Plan, assessment: Assessment, before: Outcomes) -> UnpatchedFixes:
+def fix_unpatched_causes(plan: PatchPlan, assessment: Assessment, before: Outcomes) -> UnpatchedFixes:
     """Try the fixes of ``survive`` for the worst root cause and for the workloads that *plan* leaves to a decision."""
     patched = (advice for advice in plan.advice if advice.fixes and not advice.change.grounds and _has_gain(advice))
     helped = {advice.target.key for advice in patched if advice.target}

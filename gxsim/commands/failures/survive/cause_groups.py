@@ -8,7 +8,7 @@ from typing import Any, NamedTuple
 from gxsim.analysis.remediation.chooser import Choice, RemedyChooser, list_reason_codes
 from gxsim.analysis.remediation.decisions import Grounds
 from gxsim.analysis.remediation.fixes import Objection, ObjectionCode
-from gxsim.analysis.remediation.plan import Decision, Plan
+from gxsim.analysis.remediation.plan import Decision, PatchPlan
 from gxsim.analysis.remediation.remedy import Remedy
 from gxsim.analysis.targets.assessment import Assessment
 from gxsim.analysis.targets.judge import Status
@@ -112,7 +112,7 @@ def group_causes(assessment: Assessment) -> list[CauseGroup]:
     return [CauseGroup(*zip(*members, strict=True)) for members in groups.values()]
 
 
-def with_design_decisions(plan: Plan, groups: Iterable[CauseGroup]) -> Plan:
+def with_design_decisions(plan: PatchPlan, groups: Iterable[CauseGroup]) -> PatchPlan:
     """Return *plan* with the decisions on backups and entry points among *groups* before its own."""
     decisions = []
     for group in groups:

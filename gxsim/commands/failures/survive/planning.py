@@ -13,7 +13,7 @@ from gxsim.analysis.advice.trial import Trial
 from gxsim.analysis.base.fix_table import list_fixes
 from gxsim.analysis.outage.damage import Damage
 from gxsim.analysis.remediation.outcomes import Outcomes
-from gxsim.analysis.remediation.plan import Plan, PlannedSetting, WorkloadFixes
+from gxsim.analysis.remediation.plan import PatchPlan, PlannedSetting, WorkloadFixes
 from gxsim.analysis.remediation.proposal import Proposal
 from gxsim.analysis.remediation.propose import propose_leaving_spot, propose_on_demand_node
 from gxsim.analysis.runs.runner import SimulationStart
@@ -46,20 +46,20 @@ class LazyPlan:
         return Outcomes(self.start, self.suite, horizon_s=self.horizon_s, measure=measure)
 
     @cached_property
-    def plan(self) -> Plan:
+    def plan(self) -> PatchPlan:
         return self.search()
 
     @cached_property
     def _settings(self) -> tuple[PlannedSetting, ...]:
         return select_settings(list_fixes(self.fixes.table), self.outcomes)
 
-    def search(self, unscalable: Collection[ObjectTarget] = ()) -> Plan:
+    def search(self, unscalable: Collection[ObjectTarget] = ()) -> PatchPlan:
         """Compute the plan. The *unscalable* workloads get faster eviction instead, if that meets their target."""
         scope = AllFailures(self.outcomes, self.namespace)
         plan = plan_failures(scope, simulates_decisions=False, unscalable=unscalable, settings=self._settings)
         return self._add_drains(plan) if self.suite.asks_about(Disruption.DRAIN) else plan
 
-    def _add_drains(self, plan: Plan) -> Plan:
+    def _add_drains(self, plan: PatchPlan) -> PatchPlan:
         """Drain all nodes with *plan* in place, and add the fixes for the targets that this misses."""
         from gxsim.analysis.drain.upgrade import upgrade  # start-up time
 

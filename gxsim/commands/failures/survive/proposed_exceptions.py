@@ -5,7 +5,7 @@ from dataclasses import replace
 from functools import partial
 
 from gxsim.analysis.base.verdict import Verdict
-from gxsim.analysis.remediation.plan import Plan
+from gxsim.analysis.remediation.plan import PatchPlan
 from gxsim.analysis.targets import quorum_warnings
 from gxsim.analysis.targets.judge import Judgement, Status, can_be_accepted
 from gxsim.analysis.targets.proposals import (
@@ -27,7 +27,7 @@ MAX_ROUNDS = 3  # each can only add the failures that the last one left unsimula
 JITTER_S = 10.0  # the default period of a probe, by which a replacement pod may become Ready later
 
 
-def propose_for_plan(reruns: Sequence[Rerun], suite: Suite, plan: Plan) -> tuple[tuple[Accepted, ...], Verdict]:
+def propose_for_plan(reruns: Sequence[Rerun], suite: Suite, plan: PatchPlan) -> tuple[tuple[Accepted, ...], Verdict]:
     """Return the exceptions that accept all that is open in *reruns*, and the verdict of the first with them.
 
     The reruns differ only in their seed. The decisions of *plan* give the reasons. ``survive`` searches further once
@@ -53,7 +53,7 @@ def _with_failures_of(result: Survival, trial: Survival) -> Survival:
     return with_assessment(replace(runs, beginning=trial.beginning))
 
 
-def _propose(results: Sequence[Survival], plan: Plan) -> tuple[Accepted, ...]:
+def _propose(results: Sequence[Survival], plan: PatchPlan) -> tuple[Accepted, ...]:
     """Return the exceptions for *results*. Those for zones come last, since few gates need them."""
     failures = list[JudgedFailure]()
     for result in results:

@@ -16,7 +16,7 @@ from gxsim.analysis.remediation.changes import format_changes
 from gxsim.analysis.remediation.decisions import Grounds
 from gxsim.analysis.remediation.fixes import Objection, ObjectionCode, Shorthand, list_fix_changes
 from gxsim.analysis.remediation.outcomes import count_affordable_nodes
-from gxsim.analysis.remediation.plan import Decision, MeasuredTrial, Plan, WorkloadFixes
+from gxsim.analysis.remediation.plan import Decision, MeasuredTrial, PatchPlan, WorkloadFixes
 from gxsim.analysis.remediation.remedy import Remedy
 from gxsim.analysis.targets.assessment import Assessment
 from gxsim.analysis.targets.suite import Suite
@@ -52,9 +52,9 @@ class WrittenPlan:
         What accepts the rest, and the verdict of ``survive`` once all of this is adopted.
     """
 
-    full: Plan
+    full: PatchPlan
     change: SourceChange
-    plan: Plan
+    plan: PatchPlan
     whole: WholePlan
     assessment: Assessment
     by_hand: tuple[ObjectTarget, ...]
@@ -147,7 +147,7 @@ def _repeat_options(result: Survival, horizon_s: float | str, most: int, jobs: i
 
 
 def _compare_whole_plan(
-    result: Survival, patches: Plan, patched: Survival, options: AssessOptions
+    result: Survival, patches: PatchPlan, patched: Survival, options: AssessOptions
 ) -> tuple[WholePlan, Assessment]:
     """Return the whole plan, and what ``survive`` says with it. *patched* is what it says with the *patches* alone."""
     assert result.planning is not None
@@ -161,7 +161,7 @@ def _compare_whole_plan(
     return replace(whole, standings=Standings(*standings)), planned.assessment
 
 
-def _find_measured_trial(plan: Plan, change: SourceChange) -> MeasuredTrial | None:
+def _find_measured_trial(plan: PatchPlan, change: SourceChange) -> MeasuredTrial | None:
     """Return the trial that began with the cluster that *change* leaves, if there was one."""
     if not change.written:
         return plan.measured
@@ -184,14 +184,14 @@ def _prepare_rerun(
     return lambda extended: assess(fixed, extended, options, sweep).survival
 
 
-def _pair(plan: Plan, change: SourceChange) -> Iterator[tuple[WorkloadFixes, WorkloadEdit]]:
+def _pair(plan: PatchPlan, change: SourceChange) -> Iterator[tuple[WorkloadFixes, WorkloadEdit]]:
     edits = {edit.workload: edit for edit in change.edits}
     for step in plan.steps:
         if edit := edits.get(ObjectRef(step.target.kind, step.target.namespace, step.target.name)):
             yield step, edit
 
 
-def _find_unscalable(plan: Plan, change: SourceChange) -> set[ObjectTarget]:
+def _find_unscalable(plan: PatchPlan, change: SourceChange) -> set[ObjectTarget]:
     """Return the workloads with a target whose source does not take enough of their redundancy."""
     unfixed = {advice.target for advice in change.verification.unfixed} if change.verification else set()
     unscalable = set()
@@ -203,7 +203,7 @@ def _find_unscalable(plan: Plan, change: SourceChange) -> set[ObjectTarget]:
     return unscalable
 
 
-def _as_written(plan: Plan, change: SourceChange) -> Plan:
+def _as_written(plan: PatchPlan, change: SourceChange) -> PatchPlan:
     """Return *plan* with only the changes that the source takes. A step that it rejects becomes a decision."""
     steps, decisions = [], list(plan.decisions)
     for step, edit in _pair(plan, change):

@@ -11,7 +11,6 @@ from gxsim.analysis.base.verdict import Verdict
 from gxsim.analysis.capacity.sizing.result import REMOVED
 from gxsim.analysis.drain import node_removal
 from gxsim.cli import app
-from gxsim.commands.changes.whatif import whatif as whatif_module
 from gxsim.commands.report.render import render
 from gxsim.model.base.notes import NoteCode
 from tests.support import builders
@@ -176,7 +175,7 @@ def test_size_and_whatif_respect_measured_memory(write, tmp_path, used, count):
 @pytest.mark.slow
 def test_findings_and_drain_plans_are_computed_only_when_read(write, monkeypatch):
     files = write(*NODES, *served("web", "ab"))
-    monkeypatch.delattr(whatif_module, "review_revisions")
+    monkeypatch.delattr("gxsim.commands.changes.whatif.result.review_revisions")
     assert not gxsim.whatif(files, remove_node="a").difference.fails
     monkeypatch.delattr(node_removal, "drain")
     assert len(gxsim.cluster(files).remove("a").case.cluster.nodes) == 2

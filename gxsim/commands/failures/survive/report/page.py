@@ -12,7 +12,7 @@ from gxsim.analysis.base.fix_table import Fix, list_fixes, select_fixes
 from gxsim.analysis.outage.effects import Effect
 from gxsim.analysis.outage.outages import API
 from gxsim.analysis.remediation.owner_plans import OwnerPlan, sort_plan, split_by_owner
-from gxsim.analysis.remediation.plan import Plan, WorkloadFixes
+from gxsim.analysis.remediation.plan import PatchPlan, WorkloadFixes
 from gxsim.analysis.remediation.second_replica import CONFIRM_HINT
 from gxsim.analysis.targets.applications import Application
 from gxsim.analysis.targets.assessment import Assessment
@@ -267,7 +267,7 @@ def _describe_effect(standings: Standings) -> str:
     return f"With the whole plan, a node failure {outcome.format(counted(counts[0], 'application'))}, {comparison}."
 
 
-def _describe_node_step(plan: Plan) -> str:
+def _describe_node_step(plan: PatchPlan) -> str:
     models = listed(name_models(plan), 3)
     nodes = counted(len(plan.new_nodes), "node")
     return f"Add {nodes} like {models}, so that the pods fit after a failure. {describe_nodes(plan)}"

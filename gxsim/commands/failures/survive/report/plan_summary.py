@@ -6,7 +6,7 @@ from pathlib import Path
 
 from gxsim.analysis.advice.whole_plan import WholePlan
 from gxsim.analysis.remediation.owner_plans import sort_plan
-from gxsim.analysis.remediation.plan import Plan
+from gxsim.analysis.remediation.plan import PatchPlan
 from gxsim.analysis.remediation.second_replica import CONFIRM_FLAG
 from gxsim.report.common.answer import Answer, Detail, Essential
 from gxsim.report.common.block import Foot, NextStep
@@ -29,7 +29,7 @@ from gxsim.util.sentences import Option, gxsim_command
 
 
 def with_plan_summary(
-    answer: Answer, patches: Plan, whole: WholePlan, options: Sequence[str] = (), folder: Path | None = None
+    answer: Answer, patches: PatchPlan, whole: WholePlan, options: Sequence[str] = (), folder: Path | None = None
 ) -> Answer:
     """Return *answer* about the present cluster, with what its *patches* and the *whole* plan achieve.
 
@@ -78,7 +78,7 @@ def describe_steps(whole: WholePlan) -> str:
     return f"{text}. No node or zone failure is then worse overall."
 
 
-def _describe_patches(patches: Plan) -> Iterator[str]:
+def _describe_patches(patches: PatchPlan) -> Iterator[str]:
     yield Essential(describe_patches(patches))
     if patches.new_nodes:
         nodes = f"{counted(len(patches.new_nodes), 'node')} like {listed(name_models(patches), 3)}"
@@ -96,7 +96,7 @@ def _whole_plan_grid(whole: WholePlan) -> Grid:
     return Grid(name="plan", title="The whole plan", columns=columns, rows=rows)
 
 
-def _patch_grid(plan: Plan) -> Grid:
+def _patch_grid(plan: PatchPlan) -> Grid:
     rows = tuple(
         row(
             step.target.key,
@@ -110,7 +110,7 @@ def _patch_grid(plan: Plan) -> Grid:
     return Grid(name="plan", title="Patches, most critical first", columns=columns, rows=rows)
 
 
-def _decision_grid(plan: Plan) -> Grid:
+def _decision_grid(plan: PatchPlan) -> Grid:
     rows = tuple(
         row(
             decision.name, decision.outages[0].failure.label if decision.outages else "its node", decision.grounds.cause
