@@ -187,7 +187,7 @@ def test_the_pdb_that_stays_must_allow_an_eviction(other, is_enough):
     pdbs = [k8s.pdb("shop/a", {"app": "web"}, minAvailable=3), k8s.pdb("shop/b", {"app": "web"}, **other)]
     cluster = [*MIXED, *app(3), *pdbs]
     [remedy] = set(gxsim.drain(cluster, "base", advise=False, with_range=False).obstacles.columns["remedy"])
-    for text in (remedy, find_fix(gxsim.check(cluster), "drain")):
+    for text in map(str, (remedy, find_fix(gxsim.check(cluster), "drain"))):
         assert f"only PDB {'b' if is_enough else 'a'}" in text
         assert ("replicas 3 → 4" in text) != is_enough
 
