@@ -42,7 +42,7 @@ TIMED_HARMS = (Harm.OUTAGE, Harm.OVERLOAD)
 
 
 class EventOutcome(NamedTuple):
-    """What one event does: its *impacts*, how they are *judged*, and the *verdict* of the command."""
+    """The outcome of one event: its *impacts*, how they are *judged*, and the *verdict* of the command."""
 
     judged: Assessment
     impacts: Sequence[Impact]

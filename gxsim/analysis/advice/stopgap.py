@@ -1,4 +1,4 @@
-"""What to do during an outage: ``find_stopgap`` for one that no setting prevents, ``find_recovery`` for one under way.
+"""Find actions for an outage: ``find_stopgap`` if no setting prevents it, ``find_recovery`` if it is under way.
 
 Both are simulated, and offered only if they help. They change no manifest, so they are a ``To do``.
 """

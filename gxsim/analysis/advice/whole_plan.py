@@ -56,7 +56,7 @@ class LeftOutStep(NamedTuple):
 
 
 class Standings(NamedTuple):
-    """How a cluster copes with single failures *now*, *with_patches* alone, and *with_plan* as a whole."""
+    """The results of single failures *now*, *with_patches* alone, and *with_plan* as a whole."""
 
     now: Standing
     with_patches: Standing

@@ -85,7 +85,7 @@ class Placed(CommandResult):
 
     @property
     def fixes(self) -> Table:
-        """What to do about the pods of ``namespace`` that have no node or no volume."""
+        """The advice on the pods of ``namespace`` that have no node or no volume."""
         from gxsim.analysis.placement.placement_fixes import advise_on_placement  # start-up time
 
         return defer_fixes(partial(advise_on_placement, self, self.namespace))

@@ -178,7 +178,7 @@ class Optimised(CommandResult):
 
     @property
     def fixes(self) -> Table:
-        """How to carry out the moves, if there are any to make."""
+        """The instructions for the moves, if there are any."""
         if self.withholds_moves or not len(self.planned_moves):
             return tabulate_fixes(())
         emptied = [node["node"] for node in self.node_loads.rows() if node["is_emptied"] and self.goal == NODES]

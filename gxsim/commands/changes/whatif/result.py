@@ -111,7 +111,7 @@ class WhatIf(CommandResult):
 
     @property
     def fixes(self) -> Table:
-        """What to do about the findings. The fixes are tried when this table or ``findings`` is first read."""
+        """The advice on the findings. The fixes are tried when this table or ``findings`` is first read."""
         return self.review.fixes
 
     @cached_property
