@@ -166,7 +166,7 @@ def details_html(answer: Answer, max_rows: int | None = None) -> str:
 
 def fix_html(fix: Fix) -> str:
     """Return the label and the text of *fix*."""
-    return f"<b>{fix.label}:</b> {_text(fix.text)}"
+    return f"<b>{fix.label}:</b> {_text(fix.text_with_note)}"
 
 
 def collapsed(title: str, content: str) -> str:

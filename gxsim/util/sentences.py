@@ -75,7 +75,7 @@ class Code:
 
 
 class Aside(str):
-    """A whole sentence within a longer text, which a full screen leaves to ``-v``."""
+    """A whole sentence within a longer text, which a full screen leaves to ``-v``. A fix has it as its ``note``."""
 
     __slots__ = ()
 

@@ -14,7 +14,7 @@ from gxsim.analysis.remediation.proposal import Proposal
 from gxsim.analysis.remediation.remedy import Remedy
 from gxsim.model.base.table import Table
 from gxsim.model.k8s.cluster import Cluster
-from gxsim.util.sentences import Command, join_sentences
+from gxsim.util.sentences import Aside, Command, join_sentences
 
 UNDECIDED = frozenset({"unknown", "undecided"})  # in a row whose measure is empty
 HIGHER_IS_BETTER = frozenset({"headroom"})  # the names of tables
@@ -41,8 +41,8 @@ class Candidate:
         The action, as imperative sentences without the last full stop, because the gain follows in brackets.
     changes
         The options that make it. Without any, it is not tried, and gets its *label*.
-    conditions
-        The sentences that follow the gain, without their full stops.
+    conditions, notes
+        The sentences that follow the gain, and those of ``Fix.note``, without their full stops.
     effort, assumes, places, commands, safeguard, is_destructive
         As in ``Fix``.
     workloads
@@ -60,6 +60,7 @@ class Candidate:
     text: str
     changes: tuple[Change, ...] = ()
     conditions: tuple[str, ...] = field(default=(), kw_only=True)
+    notes: tuple[str, ...] = field(default=(), kw_only=True)
     effort: Effort = field(default=Effort.SETTING, kw_only=True)
     assumes: tuple[str, ...] = field(default=(), kw_only=True)
     places: tuple[FixLocation, ...] = field(default=(), kw_only=True)
@@ -83,17 +84,18 @@ class Candidate:
         conditions = list(dict.fromkeys(condition for step in steps for condition in step.conditions))
         assumes = [f"{step.name} is stateless" for step in steps if step.remedy is Remedy.REPLICA_IF_STATELESS]
         assumes += (f"for {step.name}, {text}" if step.name else text for step in steps for text in step.conditions)
-        conditions.append(proposal.remains)
         if known:
             workloads.update(workload.key for workload in known.workloads)
             opening = "This is a migration:" if known.entry.is_migration else "This setting has a downside:"
             conditions += [f"{opening} {known.entry.downside}"] if known.entry.downside else []
             conditions += known.remarks
             assumes += (f"for {known.target}, {condition}" for condition in known.conditions)
+        conditions.append(proposal.remains)
         return cls(
             join_sentences((step.action for step in proposal.joined_steps), ". "),
             proposal.list_options(cluster),
-            conditions=tuple(filter(None, conditions)),
+            conditions=tuple(text for text in conditions if text and not isinstance(text, Aside)),
+            notes=tuple(text for text in conditions if isinstance(text, Aside)),
             effort=Effort.MIGRATION if known and known.entry.is_migration else Effort.SETTING,
             assumes=tuple(dict.fromkeys(assumes)),
             places=tuple(places),

@@ -21,7 +21,7 @@ from gxsim.analysis.remediation.fixes import (
 )
 from gxsim.analysis.remediation.proposal import count_nodes
 from gxsim.kube.apiserver.pod_requests import Quantities
-from gxsim.util.sentences import Aside, NamedNode, Sentence, as_sentence, join_sentences, list_parts
+from gxsim.util.sentences import NamedNode, Sentence, join_sentences, list_parts
 from gxsim.util.units import approximate_duration, listed
 
 MAX_NAMES = 3
@@ -126,6 +126,7 @@ def _build_fix(
         label,
         join_sentences(map(_as_sentence, sentences)),
         tuple(dict.fromkeys(subject for finding in findings for subject in finding.subjects)),
+        note=join_sentences(map(_as_sentence, candidate.notes)),
         changes=changes,
         findings=measured,
         effort=candidate.effort,
@@ -148,8 +149,6 @@ def _with_remark(text: str, remark: str) -> Sentence:
 
 def _as_sentence(clause: str) -> Sentence:
     """Capitalise *clause*, and end it with a full stop unless it ends in a command to copy."""
-    if isinstance(clause, Aside):
-        return Sentence(Aside(as_sentence(clause)))
     first, *rest = parts = list_parts(clause)
     is_open = isinstance(parts[-1], NamedNode) or (isinstance(parts[-1], str) and not parts[-1].endswith("."))
     return Sentence(first[:1].upper() + first[1:] if isinstance(first, str) else first, *rest, "." if is_open else "")

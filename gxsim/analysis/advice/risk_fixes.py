@@ -15,6 +15,7 @@ from gxsim.analysis.advice.fix_sentences import describe_untried
 from gxsim.analysis.advice.stopgap import find_recovery, find_stopgap
 from gxsim.analysis.advice.try_fix import TrialBudget, choose_budget, explain_budget, try_fix
 from gxsim.analysis.base.fix_table import Effort, Fix, Label, select_fixes
+from gxsim.analysis.base.short_node_names import shorten_nodes_in_fixes
 from gxsim.analysis.outage.effects import FailedConnections, Overloaded
 from gxsim.analysis.outage.impact import Impact
 from gxsim.analysis.outage.user_harms import DOWNTIME_CLASSES_S
@@ -115,7 +116,8 @@ class RiskFixes:
         fixes = [*self._list_recoveries(), *fixes, *(self._find_stopgap(fixes) if can_simulate else ())]
         keys = dict.fromkeys(finding.subjects[0] for finding in (*findings.values(), *others))
         positions = {key: position for position, key in enumerate(keys)}
-        return sorted(fixes, key=lambda fix: min(positions[key] for key in fix.subjects if key in positions))
+        fixes.sort(key=lambda fix: min(positions[key] for key in fix.subjects if key in positions))
+        return shorten_nodes_in_fixes(fixes, self.assessment.judge.classifier.state)
 
     def _build_finding(self, group: Sequence[RiskRecord]) -> TrialFinding:
         subjects = _list_subjects(group)

@@ -9,7 +9,7 @@ from typing import Any, NamedTuple
 from gxsim.analysis.base.change import Change, format_options
 from gxsim.analysis.base.fix_locations import FixLocation
 from gxsim.model.base.table import Column, Table, TableSchema, TypedCell
-from gxsim.util.sentences import Command
+from gxsim.util.sentences import Command, Sentence, join_sentences
 
 FIXES = TableSchema(
     "fixes",
@@ -18,6 +18,7 @@ FIXES = TableSchema(
         Column("fix", int, "Number of the fix"),
         Column("label", str, "Fix (tried, and it helps), To do (not simulated), Needs (missing input) or No fix"),
         Column("text", str, "What the screen prints after the label"),
+        Column("note", str, "Further remarks, such as the version that was checked; a full screen leaves them to -v"),
         Column("options", str, "The change options that make the fix, quoted for the shell"),
         Column("measure", str, "TABLE.COLUMN of this result for its largest value, or TABLE for the number of rows"),
         Column("where", str, "COLUMN=VALUE pairs that select the rows of the finding, quoted for the shell"),
@@ -92,6 +93,8 @@ class Fix(TypedCell):
         What the screen prints. The text is whole sentences, with the gain and the conditions under which it is safe.
     subjects
         The keys of the findings that it is for, by which a report puts it into their blocks.
+    note
+        Sentences that a full screen leaves out. One whose omission could do harm belongs in the text.
     changes, findings
         The options that make it, and what they do. The label ``Fix`` requires both.
     effort, assumes
@@ -105,6 +108,7 @@ class Fix(TypedCell):
     label: Label
     text: str
     subjects: tuple[str, ...] = ()
+    note: str = field(default="", kw_only=True)
     changes: tuple[Change, ...] = field(default=(), kw_only=True)
     findings: tuple[MeasuredFinding, ...] = field(default=(), kw_only=True)
     effort: Effort = field(default=Effort.SETTING, kw_only=True)
@@ -122,12 +126,17 @@ class Fix(TypedCell):
     def __str__(self) -> str:
         return self.text
 
+    @property
+    def text_with_note(self) -> Sentence:
+        return join_sentences([self.text, self.note])
+
 
 def tabulate_fixes(fixes: Iterable[Fix]) -> Table:
     """Build the table ``fixes``. They are numbered in their order."""
     rows = []
     for number, fix in enumerate(dict.fromkeys(fixes), 1):
-        shared = {"fix": number, "label": str(fix.label), "text": fix, "options": format_options(fix.changes)}
+        shared = {"fix": number, "label": str(fix.label), "text": fix, "note": fix.note}
+        shared["options"] = format_options(fix.changes)
         for measure, before, after in fix.findings or [MeasuredFinding(Measure(""), None)]:
             where = shlex.join(f"{column}={value}" for column, value in measure.where)
             rows.append(shared | {"measure": measure.name, "where": where, "before": before, "after": after})

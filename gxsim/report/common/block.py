@@ -50,7 +50,7 @@ class Block:
         """Return the labelled lines below the title. Only if *verbose* do they have all commands and options."""
         entries = [Entry("Owner", ", ".join(self.owners)), Entry("Why", self.why), Entry("Breaks", self.breaks)]
         for position, fix in enumerate(self.fixes):
-            entries.append(Entry(str(fix.label), fix.text))
+            entries += [Entry(str(fix.label), fix.text), Entry("Note", fix.note)]
             place = "; ".join(dict.fromkeys(map(describe_location, fix.places))) or ("" if position else self.place)
             entries.append(Entry("Where", place))
             if verbose or _has_brief_commands(fix):
@@ -62,14 +62,14 @@ class Block:
         return [entry for entry in entries if entry.text]
 
     def abridge(self) -> "Block":
-        """Return this block for a full screen: without asides, and without the actions that follow a tried fix."""
+        """Return this block for a full screen: without asides, notes and the actions that follow a tried fix."""
         labels = [fix.label for fix in self.fixes]
         count = labels.index(Label.FIX) + 1 if Label.FIX in labels else len(labels)
         fixes = [*self.fixes[:count], *(fix for fix in self.fixes[count:] if fix.label is Label.NEEDS)]
         return replace(
             self,
             why=without_asides(self.why),
-            fixes=[replace(fix, text=without_asides(fix.text)) for fix in fixes],
+            fixes=[replace(fix, note="") for fix in fixes],
         )
 
 

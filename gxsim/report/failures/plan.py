@@ -185,7 +185,7 @@ def describe_decisions(plan: PatchPlan, fixes: Sequence[Fix]) -> list[str]:
     """Give those *fixes* that are for the decisions of *plan*, each once. A decision without any gets its cause."""
     names: dict[str, list[str]] = {}
     for decision in sorted(plan.decisions, key=is_zonal):
-        texts = [f"{fix.label}: {fix.text}" for fix in select_fixes(fixes, decision.subjects)]
+        texts = [f"{fix.label}: {fix.text_with_note}" for fix in select_fixes(fixes, decision.subjects)]
         texts = texts or [as_sentence(decision.grounds.cause)]
         if any(objection.code is ObjectionCode.UNCONFIRMED for objection in decision.grounds.objections):
             texts[-1] += f" To get a patch, {decision.grounds.remedy}."

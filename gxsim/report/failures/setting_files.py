@@ -47,7 +47,7 @@ def summarise_setting(setting: PlannedSetting) -> str:
 
 
 def _describe(setting: PlannedSetting) -> str:
-    return f"{setting.fix.text} It helps {listed(setting.victims, len(setting.victims))}."
+    return f"{setting.fix.text_with_note} It helps {listed(setting.victims, len(setting.victims))}."
 
 
 def _name_file(setting: PlannedSetting) -> str:

@@ -3,11 +3,13 @@
 import pytest
 
 import gxsim
+from gxsim.analysis.advice.candidate import read_measure
 from gxsim.analysis.base.fix_table import Label, list_fixes
 from gxsim.analysis.base.verdict import Verdict
 from gxsim.analysis.edits.revisions import apply_changes
 from gxsim.commands.report.render import render
 from tests.support import builders as b
+from tests.support.answers import screen, unwrapped
 
 pytestmark = pytest.mark.slow
 
@@ -74,3 +76,25 @@ def test_an_hpa_at_its_maximum_keeps_its_minimum():
     assert [change.value.partition(":")[2] for change in fix.changes] == ["spec.maxReplicas=11"]
     again = ask_again(gxsim.headroom, "gx/busy-shop", fix)
     assert again.load.limits["now"].factor > result.load.limits["now"].factor
+
+
+@pytest.mark.parametrize("survive", [(), "node"])
+def test_the_nodes_that_size_adds_take_its_measure_to_what_it_claims(survive):
+    objects = [*nodes("8", "4"), *b.running(b.deployment("shop/web", 2, cpu="3"), ["n0", "n1"])]
+    result = gxsim.size(objects, scale="shop/web=6", survive=survive)
+    [fix] = with_label(result, Label.FIX)
+    again = gxsim.size(apply_changes(gxsim.load(objects), fix.changes), scale="shop/web=6", survive=survive)
+    [(measure, before, after)] = fix.findings
+    assert (read_measure(measure, result.tables), read_measure(measure, again.tables)) == (before, after)
+    assert before > after
+    assert again.verdict <= result.verdict
+
+
+@pytest.mark.parametrize("ask", [gxsim.headroom, gxsim.size, gxsim.survive, gxsim.check])
+def test_the_table_names_a_node_as_the_screen_does(ask):
+    hosts = b.snapshot(*(b.node(f"n{number}.example.net", cpu=cpu) for number, cpu in enumerate("842")))
+    result = ask([*hosts, *b.running(b.deployment("shop/big", cpu="6"), ["n0.example.net"]), b.service("shop/big")])
+    fix = with_label(result, Label.FIX)[0]
+    assert "like n0" in fix.text
+    assert "example.net" not in fix.text
+    assert fix.text in unwrapped(screen(result))

@@ -149,12 +149,22 @@ def test_a_command_that_is_longer_than_a_line_is_folded_for_the_shell():
 
 @pytest.mark.parametrize(("aside_lines", "is_abridged"), [(1, False), (12, True)])
 def test_a_full_screen_drops_asides_before_it_drops_blocks(aside_lines, is_abridged):
-    text = join_sentences(["Add a node.", *map(Aside, lines_of(aside_lines))])
-    report = answer(blocks=[block(number, text) for number in range(4)])
+    why = join_sentences(["It is full.", *map(Aside, lines_of(aside_lines))])
+    report = answer(blocks=[replace(block(number), why=why) for number in range(4)])
     output = screen(report)
     assert "4. Pool p3" in output
     assert (output.count("Line0") < 4) == is_abridged
     assert screen(report, verbose=True).count("Line0") == 4
+
+
+@pytest.mark.parametrize(("note_lines", "is_abridged"), [(1, False), (12, True)])
+def test_a_full_screen_drops_the_note_of_a_fix_and_keeps_its_text(note_lines, is_abridged):
+    fix = Fix(Label.TO_DO, "Add a node. It must have a GPU.", note=" ".join(lines_of(note_lines)))
+    report = answer(blocks=[replace(block(number), fixes=[fix]) for number in range(4)])
+    output = screen(report)
+    assert output.count(f"To do:  {fix.text}\n") == 4
+    assert (output.count("Note:") < 4) == is_abridged
+    assert screen(report, verbose=True).count("Note:") == 4
 
 
 @pytest.mark.parametrize("names", [["nodes"], []])

@@ -10,6 +10,7 @@ from gxsim.analysis.advice.try_fix import try_fix
 from gxsim.analysis.base.change import Change
 from gxsim.analysis.base.fix_table import Fix, Label, Measure
 from gxsim.analysis.base.result import tables_by_name
+from gxsim.analysis.base.short_node_names import shorten_nodes_in_fixes
 from gxsim.analysis.capacity.capacity_fixes import (
     Concern,
     advise_on_caps,
@@ -64,7 +65,7 @@ class HeadroomQuestion:
 
 def find_fixes(result: Headroom, question: HeadroomQuestion) -> list[Fix]:
     """Return all rows of the table ``fixes`` for the *result* of *question*."""
-    return [
+    fixes = [
         *advise_on_exceeded_quotas(result.added),
         *advise_on_caps(result.added.caps if result.added else ()),
         *advise_on_moves(result.pending_fix.moves if result.pending_fix else None, Concern.PENDING_NOW),
@@ -74,6 +75,7 @@ def find_fixes(result: Headroom, question: HeadroomQuestion) -> list[Fix]:
         *_advise_on_usage(result),
         *_advise_on_load(result),
     ]
+    return shorten_nodes_in_fixes(fixes, result.state)
 
 
 def _try_fixes(result: Headroom, question: HeadroomQuestion) -> list[Fix]:

@@ -9,6 +9,7 @@ from gxsim.analysis.advice.try_fix import TrialBudget, try_fix
 from gxsim.analysis.base.change import Change
 from gxsim.analysis.base.fix_table import Fix, Label, Measure, MeasuredFinding
 from gxsim.analysis.base.result import tables_by_name
+from gxsim.analysis.base.short_node_names import shorten_nodes_in_fixes
 from gxsim.analysis.capacity.capacity_fixes import Concern
 from gxsim.analysis.capacity.changes import scale_to_recorded_peak
 from gxsim.analysis.capacity.load_relief import SETTINGS
@@ -60,7 +61,8 @@ def find_fixes(result: Sizing, question: SizeQuestion) -> list[Fix]:
         fixes += _advise_on_addition(result, question)
     if result.rows_of(REMOVED):
         fixes.append(_advise_on_removal(result))
-    return [*fixes, *advise_on_prices(result)]
+    fixes += advise_on_prices(result)
+    return fixes if result.state is None else shorten_nodes_in_fixes(fixes, result.state)
 
 
 def _rests_on_other_changes(result: Sizing) -> bool:

@@ -9,6 +9,7 @@ from operator import itemgetter
 from typing import Any
 
 from gxsim.analysis.base.fix_table import list_fixes, select_fixes
+from gxsim.analysis.base.short_node_names import apply_short_names
 from gxsim.commands.failures.availability.availability import BOUNDS, EXACT, MIN_SAVING_MINUTES, Availability
 from gxsim.commands.failures.availability.caveats import describe_unknown_restores
 from gxsim.commands.failures.availability.fixes import CONTROL_PLANE, DOWN_NOW
@@ -30,7 +31,6 @@ from gxsim.model.k8s.node_names import shorten_node_names
 from gxsim.report.common.answer import Answer, Essential
 from gxsim.report.common.block import Block, Foot, NextStep
 from gxsim.report.common.document import tables_document
-from gxsim.report.common.short_node_names import apply_short_names
 from gxsim.report.text.formatting import approximate_duration, approximate_range, listed, percent, plural
 from gxsim.report.text.grid import Cell, Grid, Heading, Tone, headings, row
 from gxsim.report.text.short_names import list_whole_names

@@ -7,6 +7,7 @@ from functools import partial
 from typing import Any
 
 from gxsim.analysis.base.fix_table import list_fixes
+from gxsim.analysis.base.short_node_names import find_short_names
 from gxsim.analysis.base.verdict import Verdict
 from gxsim.analysis.drain.blockers import NO_API_SERVER, NODE_DOWN, PREEMPTED
 from gxsim.analysis.drain.drain_plan import DrainPlan
@@ -33,7 +34,7 @@ from gxsim.report.common.answer import Answer, Detail, Essential
 from gxsim.report.common.block import Foot, NextStep
 from gxsim.report.common.document import tables_document
 from gxsim.report.common.risk import Risk
-from gxsim.report.common.short_node_names import find_short_names, with_short_node_names
+from gxsim.report.common.short_node_names import with_short_node_names
 from gxsim.report.failures.applications import with_assessment
 from gxsim.report.failures.arrange_risks import attach_fixes
 from gxsim.report.failures.event_blocks import build_event_blocks

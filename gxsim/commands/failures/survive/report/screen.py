@@ -7,6 +7,7 @@ from typing import Any
 
 from gxsim.analysis.base.assumed_load import Assumption
 from gxsim.analysis.base.fix_table import Fix, Label, list_fixes
+from gxsim.analysis.base.short_node_names import find_short_names
 from gxsim.analysis.base.verdict import Verdict
 from gxsim.analysis.outage.damage import (
     AREAS,
@@ -51,7 +52,7 @@ from gxsim.report.common.block import Block, Foot, NextStep
 from gxsim.report.common.caveats import has_assumed_nodes
 from gxsim.report.common.document import tables_document
 from gxsim.report.common.risk import Risk
-from gxsim.report.common.short_node_names import find_short_names, name_node, with_short_node_names
+from gxsim.report.common.short_node_names import name_node, with_short_node_names
 from gxsim.report.common.unknown import groups_note
 from gxsim.report.failures.applications import (
     list_shown,
