@@ -18,14 +18,15 @@ from gxsim.analysis.advice.question import ChangedCluster, Question, TrialReply
 from gxsim.analysis.advice.trial import Trial
 from gxsim.analysis.advice.trial_checks import ClusterBefore, ClusterChecks, Setback
 from gxsim.analysis.advice.try_fix import join_changes
-from gxsim.analysis.base.change import Change, without_date
+from gxsim.analysis.base.change import WITH, Change, without_date
 from gxsim.analysis.base.fix_table import Effort, Fix, Label, list_measured_objects
 from gxsim.analysis.placement.admission_denials import describe_quota_limits
 from gxsim.analysis.remediation.causes import Unavailability
-from gxsim.analysis.remediation.fixes import Objection, ObjectionCode, find_copied_node, list_new_nodes
+from gxsim.analysis.remediation.fixes import OPTIONS, Objection, ObjectionCode, find_copied_node, list_new_nodes
 from gxsim.analysis.remediation.outcomes import Outcomes, list_harm
 from gxsim.analysis.remediation.plan import Standing
 from gxsim.analysis.remediation.proposal import count_nodes
+from gxsim.analysis.remediation.remedy import Remedy
 from gxsim.errors import ScenarioError
 from gxsim.util.progress import SIMULATE, step
 from gxsim.util.units import listed
@@ -89,7 +90,7 @@ def list_steps(fixes: Iterable[Fix]) -> list[Step]:
     """Return a step for each of *fixes* that was tried, and helps. Only ``forecast`` reads dates, so it has none."""
     return [
         Step(
-            str(fix.text),
+            str(fix.text_with_note),
             tuple(map(without_date, fix.changes)),
             fix.effort,
             fix.assumes,
@@ -105,6 +106,7 @@ def build_whole_plan(steps: Sequence[Step], before: Outcomes | None) -> WholePla
 
     Without *before*, all steps are kept. Pass None only if there are no nodes, or the command has checked them as one.
     """
+    steps = _with_one_spread(steps)
     if before is None or not steps:
         return WholePlan(tuple(_without_repeats(steps)))
     check, kept, left_out = partial(_check_steps, _Checker(before)), list(steps), list[LeftOutStep]()
@@ -217,6 +219,23 @@ def _describe_supplies(supplies: Attempt) -> str:
     if supplies.quotas:
         actions.append(f"raise {describe_quota_limits(supplies.quotas)}")
     return f"So that all steps fit together, first {listed(actions, len(actions))}."
+
+
+def _with_one_spread(steps: Sequence[Step]) -> list[Step]:
+    """Spread a workload only over zones if one of *steps* does that, because it also parts the pods by node."""
+    by_zone = {}
+    for change in (change for item in steps for change in item.changes):
+        kind, _, workload = change.value.partition("=")
+        if (change.option, kind) == (WITH, OPTIONS[Remedy.ZONE_SPREAD]):
+            by_zone[Change(WITH, f"{OPTIONS[Remedy.SPREAD]}={workload}")] = change, workload
+    joined = []
+    for item in steps:
+        if workloads := [by_zone[change][1] for change in item.changes if change in by_zone]:
+            text = f"{item.text} In this plan, spread {listed(workloads)} over zones instead of nodes."
+            changes = tuple(by_zone[change][0] if change in by_zone else change for change in item.changes)
+            item = replace(item, text=text, changes=changes)
+        joined.append(item)
+    return joined
 
 
 def _without_repeats(steps: Iterable[Step]) -> Iterator[Step]:

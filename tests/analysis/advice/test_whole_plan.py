@@ -9,8 +9,9 @@ from typer.testing import CliRunner
 
 import gxsim
 from gxsim.analysis.advice.cluster_plan import prepare_outcomes
-from gxsim.analysis.advice.whole_plan import Step, build_whole_plan
+from gxsim.analysis.advice.whole_plan import Step, build_whole_plan, list_steps
 from gxsim.analysis.base.change import WITH, Change
+from gxsim.analysis.base.fix_table import Label, list_fixes
 from gxsim.analysis.edits.revisions import apply_changes
 from gxsim.analysis.remediation.fixes import ObjectionCode
 from gxsim.analysis.remediation.outcomes import NODE
@@ -107,3 +108,19 @@ def test_a_workload_that_a_step_starts_may_then_go_down_with_its_node():
     steps = (Step("Shrink it.", (Change("set", "shop/deploy/web:spec.template.spec.containers[0].resources={}"),)),)
     before = prepare_outcomes(gxsim.load([*NODES, k8s.deployment("shop/web", 1, cpu="999")]))
     assert build_whole_plan(steps, before).steps == steps
+
+
+def test_a_workload_that_one_step_spreads_over_zones_gets_no_second_spread():
+    by_zone = Step("Patch web.", (Change(WITH, "replica=shop/web"), Change(WITH, "zone-spread=shop/web")))
+    web, cart = build_whole_plan([second_replica("shop/web"), second_replica("shop/cart"), by_zone], None).steps
+    assert web.changes == by_zone.changes
+    assert "over zones" in web.text
+    assert cart == second_replica("shop/cart")
+
+
+def test_the_version_that_was_checked_is_a_note_of_the_fix_and_part_of_the_plan():
+    [fix] = (fix for fix in list_fixes(gxsim.lose(load(*DATABASE), "a").fixes) if fix.label is Label.FIX)
+    assert "Checked with" in fix.note
+    assert "Checked with" not in fix.text
+    assert "writes must stop" in fix.text
+    assert list_steps([fix])[0].text == f"{fix.text} {fix.note}"
