@@ -49,7 +49,8 @@ def build_load_finding(load: LoadLimits, first: FirstLimit, placed: Placed) -> T
 
     def describe_gain(_: float, percent: float) -> str:
         failure = f" with a {FAILURES[situation]} down" if situation in FAILURES else ""
-        return f"then {format_multiple(round(100 / percent, 2))} {load.reference} fits{failure}"
+        gain = f"then {format_multiple(round(100 / percent, 2))} {load.reference} fits{failure}"
+        return f"{gain}, which is still too little; ask again for the next raise" if percent > 100 else gain
 
     measure = Measure(LOAD.name, "load_percent", (("situation", situation),))
     return TrialFinding((HeadroomConcern.LOAD_LIMIT,), (measure,), candidates, describe_gain)
