@@ -111,6 +111,8 @@ def name_subject(judge: Judge, ref: ObjectRef) -> str:
     if application.kind in KIND_TITLES:
         return KIND_TITLES[application.kind].format(application.name)
     ref = find_workload(judge, ref)
+    if deployment := judge.applications.deployment_keys.get(str(ref)):
+        return deployment
     name = judge.applications.name_without_node(Vertex(ref.kind, ref.namespace, ref.name))
     name = GENERATED_SUFFIX.sub("", name)
     return f"{ref.namespace}/{name}" if ref.namespace else name

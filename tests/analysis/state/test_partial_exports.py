@@ -2,6 +2,7 @@
 
 import copy
 import random
+from functools import partial
 
 import pytest
 
@@ -120,3 +121,12 @@ def test_a_partial_export_has_no_outage_before_any_failure(tmp_path, seed):
     assert not whatif.difference.fails
     assert set(whatif.difference.moves.columns["workload"]) == {"shop/cart"}
     assert (len(survive.failing_before), availability.failing) == (0, ())
+
+
+@pytest.mark.parametrize("ask", [gxsim.check, partial(gxsim.drain, nodes="a")])
+def test_an_export_of_only_pods_names_their_deployment(ask):
+    objects = b.snapshot(b.node("a"), b.node("b", cpu="8"), b.pdb("shop/cart", minAvailable=2))
+    objects += (item for item in b.running(b.deployment("shop/cart", 2), ["a", "b"]) if item["kind"] == "Pod")
+    text = screen(ask(objects))
+    assert "shop/cart: " in text
+    assert "cart-5d9c" not in text

@@ -21,6 +21,7 @@ from gxsim.commands.changes.review.findings import ERROR, WARNING, Finding, Key,
 from gxsim.kube.controllers.disruption.eviction import can_ignore_pdb
 from gxsim.kube.controllers.disruption.pdb import compute_pdb_status, pdbs_for_pod, uses_controller_scale
 from gxsim.kube.state import NO_OWNER, PENDING
+from gxsim.loader.scenario.targets import map_replica_sets
 from gxsim.loader.source_locations import ObjectField
 from gxsim.model.k8s.cluster import SCALABLE_KINDS
 from gxsim.simulation.reasons import ReasonCode
@@ -32,20 +33,21 @@ DRAINS_BLOCKED = "drains are blocked"
 
 def drain_findings(inspection: Inspection) -> Iterator[Finding]:
     """Report the workloads and bare pods whose PDBs block their eviction."""
-    side = inspection.side
+    side, deployments = inspection.side, map_replica_sets(inspection.side.state)
     for key, coverage, pods in _evictable_workloads(side) if inspection.cluster.disruption_budgets else ():
         coverage = coverage if coverage.allowed or coverage.is_ambiguous else strictest_pdb(side, coverage)
         if coverage.pdbs and (blocker := _find_blocker(inspection, key, coverage, pods)):
             severity, text, why = blocker
             nodes = set(side.state.pod_node[pods].tolist()) - {PENDING}
+            name = qualified_name(key)
             finding = Finding(
-                object=qualified_name(key),
+                object=name,
                 rule=RULE,
                 severity=severity,
                 before="",
                 after=coverage.limit_text,
                 message=f"{text} ({why})",
-                summary=f"a PDB blocks the eviction of {qualified_name(key)}",
+                summary=f"a PDB blocks the eviction of {deployments.get(name, name)}",
                 problem="PDB blocks every drain" if severity == ERROR else "PDB blocks drains at times",
                 fix=find_pdb_fix(side, key, coverage),
                 cause=coverage.keys[0],

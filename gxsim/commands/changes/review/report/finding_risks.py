@@ -72,7 +72,9 @@ def _name_subject(judge: Judge, finding: Finding, subject: ObjectRef) -> str:
         return "the cluster"
     if subject.kind in KIND_NOUNS:
         return f"{KIND_NOUNS[subject.kind]} {finding.object}"
-    return name_subject(judge, subject) if judge.applications.workloads(subject) else finding.object
+    if judge.applications.workloads(subject):
+        return name_subject(judge, subject)
+    return judge.applications.deployment_keys.get(finding.object, finding.object)
 
 
 def _find_mechanism(mechanisms: MechanismFinder, finding: Finding, subject: ObjectRef) -> Mechanism | None:
