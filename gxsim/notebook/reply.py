@@ -7,7 +7,6 @@ from dataclasses import fields, replace
 from functools import cached_property
 from typing import TYPE_CHECKING, Any, Generic, TypeVar, cast
 
-from gxsim.analysis.base.fix_table import FIXES
 from gxsim.analysis.base.result import CommandResult as Result
 from gxsim.commands.report.render import render
 from gxsim.errors import ScenarioError
@@ -130,8 +129,6 @@ class Reply(TableAttributes, Generic[ResultT]):
 
     def table(self, name: str) -> pandas.DataFrame:
         """Return the table *name*. Raises ScenarioError with the nearest name."""
-        if name == FIXES.name and name in self.answer.tables:
-            return self._report.complete_fixes(self.answer.tables[name]).frame()
         return self.answer.table(self._table_names.get(name, name))
 
     def plot(self, size: Size = "notebook", *, ax: Axes | None = None) -> Figure:

@@ -11,9 +11,11 @@ from typing import NamedTuple
 import pytest
 
 import gxsim
+from gxsim.analysis.base.fix_table import MISSING_INPUT, list_fixes
 from gxsim.analysis.base.result import CommandResult
 from gxsim.analysis.base.verdict import Verdict
 from gxsim.analysis.inputs import input_summary
+from gxsim.analysis.inputs.gap_texts import TEXTS
 from gxsim.analysis.outage.effects import Effect
 from gxsim.analysis.outage.impact import Impact
 from gxsim.analysis.scenario.replay import replay
@@ -23,7 +25,6 @@ from gxsim.commands.report.render import REPORTERS, render
 from gxsim.model.base.notes import UNKNOWN, Gap, GapReason, Note
 from gxsim.model.base.object_ref import ObjectRef
 from gxsim.model.spec.suite import GAP_RULES, Disruption
-from gxsim.report.common.gaps import TEXTS
 from tests.support import builders as b
 from tests.support import replays
 from tests.support.cases.derived_effects import channel
@@ -198,6 +199,19 @@ def test_the_headline_counts_what_is_missing(answer, command, monkeypatch):
     assert shown.verdict is result.verdict >= Verdict.UNKNOWN
     if command != "bench" and result.verdict is Verdict.UNKNOWN:  # bench has one input for each case
         assert "Not counted: 1 Deployment and 1 Node." in shown.headline
+
+
+@pytest.mark.parametrize("command", slow_except(["lose", "place"], [name for name in ASK if name != "graph"]))
+def test_the_result_owns_what_its_screen_needs(command, monkeypatch, tmp_path):
+    monkeypatch.chdir(tmp_path)
+    write_inputs(web())
+    inject_gaps(monkeypatch, GapReason.UNREAD_FILE)
+    result = ASK[command](tmp_path)
+    rows = list_fixes(result.tables["fixes"])
+    assert sum(MISSING_INPUT in fix.subjects for fix in rows) == 1
+    shown = [fix for block in render(result).blocks for fix in block.fixes]
+    assert set(shown) <= set(rows)
+    assert len(set(shown)) == len(shown)
 
 
 def test_a_run_of_a_sweep_touches_what_run_does(answer, monkeypatch):

@@ -4,7 +4,8 @@ Start with ``try_fix``, the one trial behind every table ``fixes``. It takes a `
 ``candidate`` list, looks for harm with ``trial_checks``, and words the result with ``fix_sentences``.
 
 For failures and drains, ``adviser`` proposes the candidates, ``risk_fixes`` groups the risks that share one, and
-``failure_trials`` asks the question again. ``stopgap`` says what to do during an outage.
+``failure_trials`` asks the question again. ``stopgap`` says what to do during an outage, and ``needs``
+what input would settle an undecided one.
 
 ``whole_plan`` joins the tried fixes for ``plan.yaml``. The ``planner`` searches jointly for the patches of ``advise``
 and ``--out``: ``problems`` keeps the safe candidates, ``goals`` says what needs a fix, a ``trial`` applies the options,

@@ -40,6 +40,7 @@ FIXES = TableSchema(
         "gxsim whatif",
     ),
 )
+MISSING_INPUT = "missing input"  # the subject of the rows that are for no finding
 
 
 class Label(StrEnum):
@@ -131,6 +132,11 @@ class Fix(TypedCell):
         return join_sentences([self.text, self.note])
 
 
+def build_need(text: str) -> Fix:
+    """Return a row that asks for missing input."""
+    return Fix(Label.NEEDS, text, (MISSING_INPUT,))
+
+
 def tabulate_fixes(fixes: Iterable[Fix]) -> Table:
     """Build the table ``fixes``. They are numbered in their order."""
     rows = []
@@ -151,6 +157,11 @@ def defer_fixes(find: Callable[[], Iterable[Fix]]) -> Table:
 def list_fixes(table: Table) -> list[Fix]:
     """Return the fixes in *table*, each once."""
     return list({row["fix"]: row["text"] for row in table.typed_rows()}.values())
+
+
+def list_finding_fixes(table: Table) -> list[Fix]:
+    """Return the fixes in *table* that are for a finding, and not for a gap in the input."""
+    return [fix for fix in list_fixes(table) if MISSING_INPUT not in fix.subjects]
 
 
 def list_measured_objects(fix: Fix) -> list[str]:

@@ -2,7 +2,6 @@
 
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
-from functools import partial
 from typing import TYPE_CHECKING
 
 import numpy as np
@@ -12,6 +11,7 @@ from gxsim.analysis.base.result import CommandResult, tables_by_name
 from gxsim.analysis.base.verdict import Verdict, derive_verdict
 from gxsim.analysis.gaps.gaps import workload_refs
 from gxsim.analysis.inputs.case import Input, Scheduler, resolve_case
+from gxsim.analysis.inputs.gap_needs import list_gap_needs
 from gxsim.analysis.inputs.input_summary import (
     InputSummary,
     find_overcommitted_nodes,
@@ -88,7 +88,9 @@ class Placed(CommandResult):
         """The advice on the pods of ``namespace`` that have no node or no volume."""
         from gxsim.analysis.placement.placement_fixes import advise_on_placement  # start-up time
 
-        return defer_fixes(partial(advise_on_placement, self, self.namespace))
+        return defer_fixes(
+            lambda: [*advise_on_placement(self, self.namespace), *list_gap_needs(self.summary_in(self.namespace))]
+        )
 
     @property
     def waiting(self) -> int:

@@ -15,6 +15,7 @@ from gxsim.analysis.base.fix_table import tabulate_fixes
 from gxsim.analysis.base.result import CommandResult, tables_by_name
 from gxsim.analysis.base.verdict import Verdict, derive_verdict
 from gxsim.analysis.inputs.case import Input, load
+from gxsim.analysis.inputs.gap_needs import list_gap_needs
 from gxsim.analysis.inputs.input_summary import InputSummary, summarise_input
 from gxsim.analysis.inputs.replay_case import prepare_replay
 from gxsim.analysis.outage.effects import Count, Effect, Overloaded
@@ -106,13 +107,14 @@ def replay(case: Input, *, seed: int | None = None, namespace: str = "") -> Repl
     observed += detect_out_of_memory(ObservedRun(run.start, health, 0.0))
     impacts = find_impacts([*observed, *_find_capacity_impacts(results)], ImpactClassifier(case, state), namespace)
     pools = tables_by_name(*pool_tables(state))
-    fixes = tabulate_fixes(advise_on_replay(impacts, pools.get(POOL_REFUSALS.name)))
+    summary = with_process_gap(summary.touching(Action.MEASURE), impacts)
+    fixes = tabulate_fixes([*advise_on_replay(impacts, pools.get(POOL_REFUSALS.name)), *list_gap_needs(summary)])
     return Replay(
         case=case,
         tables=results.tables | tables_by_name(impacts_table(impacts), *pools.values(), fixes),
         impacts=impacts,
         verdicts=verdicts,
-        beginning=with_process_gap(summary.touching(Action.MEASURE), impacts),
+        beginning=summary,
         unfollowed_hpas=results.unfollowed_hpas,
         undecided_pools=results.undecided_pools,
         missed_faults=results.missed_faults,

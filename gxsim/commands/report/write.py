@@ -92,7 +92,7 @@ def _write_run(result: Result, folder: str | Path, *, page: bool, loss: LossAnsw
         result = replace(result, tables=ChainMap(impacts, result.tables))  # type: ignore[arg-type]  # only read
     answer = render_answer(result, with_fixes=False)
     content = answer.json_document()
-    tables = table_files(result.tables, answer)
+    tables = table_files(result.tables)
     if loss is not None:  # the same answer as in the terminal and on the page
         answer = render_answer(loss, with_fixes=False)
         content |= {"verdict": str(answer.verdict), "headline": answer.headline}

@@ -7,6 +7,7 @@ from pathlib import PurePath
 
 from gxsim.analysis.base.verdict import Verdict
 from gxsim.analysis.gaps.external_controllers import OPERATOR_REASON
+from gxsim.analysis.inputs.gap_needs import export_hint
 from gxsim.analysis.inputs.input_summary import InputSummary
 from gxsim.analysis.state.service_status import ServiceStatus
 from gxsim.model.base.notes import (
@@ -24,14 +25,14 @@ from gxsim.model.base.notes import (
     Note,
     NoteCode,
 )
-from gxsim.model.k8s.export_command import EXPORTED_KINDS, LIST_PDBS, NEEDED_WITH
+from gxsim.model.k8s.export_command import EXPORTED_KINDS
 from gxsim.model.k8s.status_reports import Trouble
 from gxsim.report.common.answer import Answer, Detail, Essential, with_prefix
 from gxsim.report.common.block import Foot
 from gxsim.report.text.formatting import listed
 from gxsim.report.text.grid import Cell, Grid, Heading, row
 from gxsim.report.text.name_lists import current_name_lists
-from gxsim.util.sentences import Code, Option, Sentence, as_sentence, gxsim_command, join_sentences, without_full_stop
+from gxsim.util.sentences import Option, Sentence, as_sentence, join_sentences, without_full_stop
 from gxsim.util.units import counted, plural
 
 NOTES_GRID = "notes"  # JSON has them beside the tables
@@ -168,29 +169,6 @@ def missing_kinds_caveat(
 
 def _absent_kinds(beginning: InputSummary) -> set[str]:
     return {kind for note in beginning.notes if note.code is not NoteCode.PARTIAL_KIND for kind in note.missing}
-
-
-def export_hint(beginning: InputSummary, kinds: Collection[str]) -> str:
-    """Say how to add the missing *kinds* to the input, and who has the permissions to do so."""
-    needed = list(kinds)
-    for kind in needed:  # grows while it is read: a kind is of no use without those that it refers to
-        needed += [other for other in NEEDED_WITH.get(kind, ()) if other in beginning.incomplete - {*needed}]
-    # Namespaces carry the UID by which files of another cluster are rejected.
-    by_name = {"Namespace", *needed} - {"PodDisruptionBudget"}
-    resources = ",".join(kind.short for kind in EXPORTED_KINDS if kind.name in by_name)
-    names = ("more.json", *(f"more-{number}.json" for number in range(2, len(beginning.files) + 2)))
-    file = next(name for name in names if name not in beginning.files)
-    command = f"kubectl get {resources} -A -o json > {file}"
-    if needed == ["PodDisruptionBudget"]:  # the commonest case, in which two commands would not fit the screen
-        command = f"{LIST_PDBS} > {file}"
-    elif "PodDisruptionBudget" in needed:
-        command += f" && {LIST_PDBS} >> {file}"
-    steps = Sentence(Code(command, is_shell=True), ", then add ", Option("-f", file), ".")
-    if denial := next((why for kind, why in beginning.not_listed.items() if kind in kinds), ""):
-        return f"The snapshot says that {denial}. With permission, run " + steps
-    if beginning.is_limited:
-        return "The snapshot covers one namespace. With cluster-wide access, run " + steps
-    return Sentence("Use ", gxsim_command("snapshot"), ", or run ", steps)
 
 
 def note_caveats(notes: Sequence[Note]) -> list[str]:

@@ -4,12 +4,13 @@ from collections.abc import Collection, Iterable
 from dataclasses import asdict
 from typing import Any
 
+from gxsim.analysis.inputs.gap_needs import export_hint
 from gxsim.analysis.inputs.input_summary import InputSummary
 from gxsim.analysis.state.service_status import ServiceStatus
 from gxsim.model.base.applied_change import AppliedChange
 from gxsim.model.base.notes import Note
 from gxsim.report.common.answer import Answer
-from gxsim.report.common.caveats import export_hint, missing_kinds, missing_kinds_caveat
+from gxsim.report.common.caveats import missing_kinds, missing_kinds_caveat
 from gxsim.report.common.document import to_json_types
 from gxsim.report.common.gaps import gap_document
 

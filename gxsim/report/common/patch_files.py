@@ -9,6 +9,7 @@ from pathlib import Path
 
 from gxsim.analysis.edits.at_source import SourceChange
 from gxsim.analysis.inputs.edit import Patch
+from gxsim.analysis.targets.exception_entries import exception_fields
 from gxsim.loader.files.reader import PATCHES, PLAN, SUGGESTED_PATCH
 from gxsim.loader.render.checkout import find_checkout
 from gxsim.loader.write_back.editor import BareChart
@@ -16,7 +17,6 @@ from gxsim.loader.write_back.yaml_text import dump_yaml
 from gxsim.model.k8s.hpa import KEDA_BOUNDS
 from gxsim.model.spec.suite import SUITE, Accepted
 from gxsim.report.common.document import API_VERSION
-from gxsim.report.common.exception_entries import exception_fields
 from gxsim.report.common.source_diff import FileDiff, diff_file
 from gxsim.report.text.printable import printable_line
 

@@ -7,6 +7,7 @@ from functools import partial
 from pathlib import PurePath
 from typing import NamedTuple
 
+from gxsim.analysis.advice.needs import list_dependency_needs
 from gxsim.analysis.base.verdict import Verdict
 from gxsim.analysis.outage.effects import Effect
 from gxsim.analysis.outage.impact import Impact, is_route
@@ -22,7 +23,7 @@ from gxsim.model.base.object_ref import ObjectRef
 from gxsim.model.spec.suite import UNAVAILABLE, Disruption, is_target
 from gxsim.report.common.answer import Answer, Essential
 from gxsim.report.common.block import Block, Foot
-from gxsim.report.common.gaps import build_need, with_needs
+from gxsim.report.common.gaps import with_input_blocks
 from gxsim.report.common.risk import Risk, split_risks
 from gxsim.report.failures.connection_errors import describe_share
 from gxsim.report.failures.data_recovery import describe_workload_loss
@@ -396,7 +397,7 @@ def with_suite_notes(answer: Answer, assessment: Assessment) -> Answer:
         not_checked=[*describe_backoffs(assessment), *_list_unjudged(assessment)],
     )
     blocks = [*build_start_blocks(assessment, answer.risks), *_build_dependency_blocks(assessment)]
-    return with_needs(replace(answer, foot=answer.foot + foot), blocks)
+    return with_input_blocks(replace(answer, foot=answer.foot + foot), blocks)
 
 
 def _name_suite(path: str) -> str:
@@ -418,21 +419,12 @@ def _describe_suites(assessment: Assessment) -> Iterator[str]:
 
 def _build_dependency_blocks(assessment: Assessment) -> Iterator[Block]:
     """Yield the blocks on targets that are undecided only because a dependency is unknown."""
-    undecided = [item.impact for item in assessment.judgements if item.fails and not item.unknown_start]
-    doubts = [impact for impact in undecided if impact.effect is Effect.AT_RISK]
-    if not doubts or assessment.applications_with(Status.VIOLATED):
-        return
-    unseen = [str(impact.dependency) for impact in doubts if is_route(impact) and impact.is_preexisting]
-    if unseen:
-        names = listed([*dict.fromkeys(unseen)], 2)
-        why = "A route sends requests there, so its target is undecided."
-        yield build_need(f"{names}: not in the input", why, f"Add {names} to the input, or correct the route.")
-    if clients := [impact.name for impact in doubts if not (is_route(impact) and impact.is_preexisting)]:
-        title = f"{listed([*dict.fromkeys(clients)], 2)}: may miss a recovery target"
-        why = "gxsim only infers a dependency on what goes down."
-        yield build_need(
-            title, why, "Declare or reject each possible dependency under needs in a Model, or add an exception."
-        )
+    for names, need, is_for_routes in list_dependency_needs(assessment):
+        if is_for_routes:
+            problem, why = "not in the input", "A route sends requests there, so its target is undecided."
+        else:
+            problem, why = "may miss a recovery target", "gxsim only infers a dependency on what goes down."
+        yield Block(title=f"{listed(names, 2)}: {problem}", why=why, fixes=[need])
 
 
 def _list_unjudged(assessment: Assessment) -> Iterator[str]:

@@ -3,7 +3,7 @@
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import replace
 
-from gxsim.analysis.advice.adviser import propose_for_impact
+from gxsim.analysis.advice.needs import group_store_needs, list_open_failovers
 from gxsim.analysis.base.verdict import Verdict
 from gxsim.analysis.outage.effects import FailoverDoubt, OpenQuestion, Pauses
 from gxsim.analysis.outage.impact import Impact
@@ -13,8 +13,8 @@ from gxsim.model.catalogue.store_rules import Form
 from gxsim.model.catalogue.store_settings import OPERATOR_SYNC_STANDBYS, PARITY
 from gxsim.model.spec.suite import Disruption
 from gxsim.report.common.answer import Answer
-from gxsim.report.common.block import Foot
-from gxsim.report.common.gaps import build_need, with_needs
+from gxsim.report.common.block import Block, Foot
+from gxsim.report.common.gaps import with_input_blocks
 from gxsim.report.text.formatting import counted, listed
 from gxsim.simulation.dependencies.quorum_stores import find_requirement, member_count
 from gxsim.simulation.reasons import Reason, ReasonCode
@@ -49,27 +49,25 @@ def name_undecided_stores(impacts: Iterable[Impact]) -> str:
 def with_store_notes(answer: Answer, impacts: Iterable[Impact], assessment: Assessment | None) -> Answer:
     """Add to *answer* what the failovers among *impacts* rest on, and how to settle those that are undecided."""
     impacts = list(impacts)
-    undecided = [impact for impact in impacts if impact.verdict is Verdict.UNKNOWN]
-    if assessment:
-        undecided = [judgement.impact for judgement in assessment.judgements if judgement.verdict is Verdict.UNKNOWN]
     blocks = []
     with_risk = {key for risk in answer.risks for key in risk.keys}  # their blocks give the cause and a fix
     # A migration or a new setting is needless if the store fails over already, which only the annotation can say.
     with_change = {key for risk in answer.risks if any(fix.changes for fix in risk.fixes) for key in risk.keys}
     headline = answer.headline
     is_undecided = answer.verdict is Verdict.UNKNOWN
-    open_stores = [(pauses, pauses.question) for pauses in _by_store(undecided) if pauses.question]
+    payloads = [impact.payload_as(Pauses) for impact in list_open_failovers(impacts, assessment)]
+    open_stores = [(pauses, pauses.question) for pauses in payloads if pauses.question]
+    needs = group_store_needs(impacts, assessment)
     if open_stores and is_undecided and not (assessment and assessment.has_targets):
         headline = _describe_problem(*open_stores[0])
     for pauses, question in open_stores:
         has_block = str(pauses.store) in with_risk
         if not has_block or str(pauses.store) in with_change:
-            impact = next(impact for impact in undecided if impact.payload is pauses)
-            title, need = f"{pauses.store}: may not fail over", str(propose_for_impact(impact))
-            blocks.append(build_need(title, _describe_problem(pauses, question), need))
+            title, why = f"{pauses.store}: may not fail over", _describe_problem(pauses, question)
+            blocks.append(Block(title=title, why=why, fixes=[needs[pauses.store]]))
     requirements = list(_describe_requirements(assessment)) if assessment else []
     foot = Foot(checked=requirements[:MAX_NAMED]) + answer.foot + Foot(assumed=[*_list_caveats(impacts, assessment)])
-    return with_needs(replace(answer, headline=headline, foot=foot), blocks)
+    return with_input_blocks(replace(answer, headline=headline, foot=foot), blocks)
 
 
 def _describe_requirements(assessment: Assessment) -> Iterator[str]:

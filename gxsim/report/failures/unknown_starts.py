@@ -2,13 +2,13 @@
 
 from collections.abc import Iterator, Sequence
 
+from gxsim.analysis.advice.needs import group_start_needs
 from gxsim.analysis.base.fix_table import Label
 from gxsim.analysis.targets.assessment import Assessment
 from gxsim.analysis.targets.judge import Judgement, Status
 from gxsim.analysis.targets.unknown_starts import UnknownStart
 from gxsim.report.common.answer import Essential
 from gxsim.report.common.block import Block
-from gxsim.report.common.gaps import build_need
 from gxsim.report.common.risk import Risk
 from gxsim.report.text.formatting import duration, listed, plural
 from gxsim.report.text.grid import Grid, Heading, row
@@ -35,15 +35,11 @@ def describe_backoffs(assessment: Assessment) -> Iterator[str]:
 
 def build_start_blocks(assessment: Assessment, risks: Sequence[Risk]) -> Iterator[Block]:
     """Yield a block on the first target that an unknown start time leaves undecided, unless *risks* begin with it."""
-    if assessment.applications_with(Status.VIOLATED):
-        return
-    for judgement in assessment.unknown_starts.values():
-        if judgement.fails and (start := judgement.unknown_start):
-            leading = [risk for risk in risks[:1] if str(start.workload) in risk.keys]
-            if not any(fix.label is Label.NEEDS for risk in leading for fix in risk.fixes):
-                why = f"Its target depends on that time, which is unknown: {start.cause}."
-                yield build_need(f"{start.workload}: takes an unknown time to start", why, f"{start.fix}.")
-            return
+    for start, need in group_start_needs(assessment).items():
+        leading = [risk for risk in risks[:1] if str(start.workload) in risk.keys]
+        if not any(fix.label is Label.NEEDS for risk in leading for fix in risk.fixes):
+            why = f"Its target depends on that time, which is unknown: {start.cause}."
+            yield Block(title=f"{start.workload}: takes an unknown time to start", why=why, fixes=[need])
 
 
 def _may_miss_by_backoff(judgement: Judgement) -> bool:

@@ -1,26 +1,22 @@
 """Word the applications that a recovery target covers but that were not simulated, and the step that settles each."""
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Collection
 from dataclasses import replace
 
+from gxsim.analysis.advice.needs import group_unseen_needs, list_backend_needs, list_undecided, without_unseen
 from gxsim.analysis.base.verdict import Verdict
 from gxsim.analysis.gaps.unseen_workloads import UnseenWorkload
 from gxsim.analysis.targets.applications import without_users
 from gxsim.analysis.targets.assessment import Assessment
-from gxsim.analysis.targets.exceptions import SUGGESTED_VALIDITY
 from gxsim.analysis.targets.judge import Status
-from gxsim.analysis.targets.proposals import OpenFinding, propose_exceptions
-from gxsim.analysis.targets.unseen import NO_ENDPOINT
-from gxsim.loader.render.unrendered import UnrenderedCause
 from gxsim.model.base.notes import GapReason
+from gxsim.model.base.object_ref import ObjectRef
 from gxsim.report.common.answer import Answer, Essential
 from gxsim.report.common.block import Block, Foot
-from gxsim.report.common.exception_entries import format_entry
-from gxsim.report.common.gaps import build_gap_blocks, build_need, describe_uncounted, with_needs
+from gxsim.report.common.gaps import build_gap_blocks, describe_uncounted, with_input_blocks
 from gxsim.report.common.risk_list import RiskList
 from gxsim.report.text.formatting import counted, listed, plural
 from gxsim.report.text.grid import Grid, Heading, row
-from gxsim.util.sentences import Option, Sentence
 
 CAUSES = {
     GapReason.PODS_NOT_IN_INPUT: "its pods are not in the input",
@@ -46,11 +42,6 @@ def explain_unseen(workload: UnseenWorkload) -> str:
     return EXPLANATIONS[workload.reason].format(name=workload.ref.with_kind)
 
 
-def list_undecided(assessment: Assessment) -> list[UnseenWorkload]:
-    """List the unseen workloads that no exception accepts."""
-    return [outcome.workload for outcome in assessment.unseen if outcome.status is Status.UNDECIDED]
-
-
 def with_unseen(answer: Answer, assessment: Assessment) -> Answer:
     """Return *answer* with the undecided applications as its headline, unless it has found something worse."""
     workloads = list_undecided(assessment)
@@ -61,11 +52,10 @@ def with_unseen(answer: Answer, assessment: Assessment) -> Answer:
     consequence = plural(count, "was not simulated, so its target is", "were not simulated, so their targets are")
     sentence = f"{share} {consequence} undecided."
     with_block = {risk.subject for risk in RiskList.of(answer.risks).blocks}
-    blocks = _build_blocks(assessment, [workload for workload in workloads if workload.ref not in with_block])
+    blocks = _build_blocks(assessment, with_block)
     if answer.verdict is not Verdict.UNKNOWN:
-        return with_needs(replace(answer, foot=Foot(not_checked=[sentence]) + answer.foot), blocks)
-    shown = {workload.ref for workload in workloads}
-    others = [gap for gap in answer.beginning.gaps if not (gap.objects and shown.issuperset(gap.objects))]
+        return with_input_blocks(replace(answer, foot=Foot(not_checked=[sentence]) + answer.foot), blocks)
+    others = without_unseen(answer.beginning.gaps, assessment)
     blocks += build_gap_blocks(others, answer.beginning)
     answer = replace(
         answer,
@@ -73,24 +63,19 @@ def with_unseen(answer: Answer, assessment: Assessment) -> Answer:
         foot=Foot(not_checked=[Essential(describe_uncounted(others))]) + answer.foot,
         explains_gaps=True,
     )
-    return with_needs(answer, blocks)
+    return with_input_blocks(answer, blocks)
 
 
-def _build_blocks(assessment: Assessment, workloads: Sequence[UnseenWorkload]) -> list[Block]:
+def _build_blocks(assessment: Assessment, with_block: Collection[ObjectRef]) -> list[Block]:
+    """Build a block for each group of unseen workloads, unless all of them are *with_block* already."""
     blocks = []
-    for group in _group_by_step(workloads):
-        names = listed([str(workload.ref) for workload in group], MAX_NAMED)
-        title = f"{names}: not simulated, so {plural(len(group), 'its target is', 'their targets are')} undecided"
-        why = " ".join(map(explain_unseen, group[:MAX_NAMED]))
-        blocks.append(build_need(title, why, *_list_fixes(assessment, group)))
+    for workloads, needs in group_unseen_needs(assessment):
+        if group := [workload for workload in workloads if workload.ref not in with_block]:
+            names = listed([str(workload.ref) for workload in group], MAX_NAMED)
+            targets = plural(len(group), "its target is", "their targets are")
+            why = " ".join(map(explain_unseen, group[:MAX_NAMED]))
+            blocks.append(Block(title=f"{names}: not simulated, so {targets} undecided", why=why, fixes=needs))
     return blocks
-
-
-def _group_by_step(workloads: Sequence[UnseenWorkload]) -> list[list[UnseenWorkload]]:
-    groups: dict[tuple[GapReason, str], list[UnseenWorkload]] = {}
-    for workload in workloads:
-        groups.setdefault((workload.reason, workload.fix), []).append(workload)
-    return list(groups.values())
 
 
 def with_undecided(sentence: str, count: int) -> str:
@@ -113,11 +98,9 @@ def with_absent_backends(answer: Answer, assessment: Assessment) -> Answer:
     if answer.verdict is not Verdict.WARNING:
         sentence = f"{names} {plural(len(hosts), 'is', 'are')} not in the input, and so assumed to stay up."
         return replace(answer, foot=answer.foot + Foot(assumed=[sentence]))
-    service = assessment.absent_backends[0].service
-    subject, accepted = ("that backend", service) if len(hosts) == 1 else ("those backends", "each Service")
-    need = Sentence(f"Add {subject} with ", Option("-f"), f", or accept {accepted} in a Suite (rule {NO_ENDPOINT}).")
-    why = f"Workloads call {subject}, which gxsim assumes to stay up."
-    return with_needs(answer, [build_need(f"{names}: not in the input", why, need)])
+    why = f"Workloads call {plural(len(hosts), 'that backend', 'those backends')}, which gxsim assumes to stay up."
+    block = Block(title=f"{names}: not in the input", why=why, fixes=list_backend_needs(assessment))
+    return with_input_blocks(answer, [block])
 
 
 def absent_backends_grid(assessment: Assessment) -> Grid:
@@ -139,29 +122,3 @@ def unseen_grid(assessment: Assessment) -> Grid:
         rows.append(row(workload.ref.with_kind, workload.source, cause, workload.reason.value, str(outcome.status)))
     columns = tuple(Heading(title, keep_if_constant=True) for title in ("Object", "Source", "Cause", "Rule", "Status"))
     return Grid(name="unseen", title="Not simulated", columns=columns, rows=tuple(rows))
-
-
-def _list_fixes(assessment: Assessment, workloads: Sequence[UnseenWorkload]) -> Iterator[str]:
-    """Yield one step for each group of *workloads* that the same step settles."""
-    for group in _group_by_step(workloads):
-        reason, fix = group[0].reason, group[0].fix
-        names = listed([workload.ref.with_kind for workload in group], MAX_NAMED)
-        if reason is GapReason.SKIPPED_WORKLOAD:
-            yield from (f"Correct {item.ref.with_kind} at {item.source}: {item.problem}." for item in group)
-        elif reason is GapReason.PODS_NOT_IN_INPUT:
-            yield f"Add a snapshot that has the pods of {names}, or {_describe_exception(assessment, group)}"
-        elif fix == UnrenderedCause.NOT_CACHED.fix:
-            yield f"To render {names}, {fix}."
-        else:
-            yield f"To render {names}, {fix}. Otherwise, {_describe_exception(assessment, group)}"
-
-
-def _describe_exception(assessment: Assessment, workloads: Sequence[UnseenWorkload]) -> str:
-    """Word the exception that accepts the first of *workloads*, as an entry to paste into a Suite."""
-    first = workloads[0]
-    gap, last_day = OpenFinding(str(first.ref), first.reason.value, "Reviewed"), assessment.judge.suite.day
-    (exception,) = propose_exceptions(assessment.judge, (), [gap], last_day=str(last_day + SUGGESTED_VALIDITY))
-    entry = format_entry(exception)
-    if len(workloads) == 1:
-        return f"accept it under exceptions in a Suite: {entry}"
-    return f"accept each under exceptions in a Suite, as in {entry}"

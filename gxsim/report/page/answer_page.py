@@ -28,4 +28,4 @@ def answer_texts(
     page = render_page(
         template, name=name, question=question, pictures=pictures or {}, **page_context(answer), **context
     )
-    return {PAGE: page, DOCUMENT: document.format_json(answer.json_document()) + "\n"} | table_files(tables, answer)
+    return {PAGE: page, DOCUMENT: document.format_json(answer.json_document()) + "\n"} | table_files(tables)

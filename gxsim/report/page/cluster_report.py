@@ -130,7 +130,7 @@ def fold_dependants(rows: Sequence[ApplicationRow], causes: Sequence[RootCause])
 
 def report_files(page: str, answer: Answer, tables: Mapping[str, Table]) -> dict[str, str]:
     """Return the contents of report.html, result.json and tables/*.csv by file name."""
-    return {PAGE: page, DOCUMENT: document.format_json(answer_document(answer)) + "\n"} | table_files(tables, answer)
+    return {PAGE: page, DOCUMENT: document.format_json(answer_document(answer)) + "\n"} | table_files(tables)
 
 
 def share_rows(tables: int) -> int:

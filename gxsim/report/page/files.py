@@ -8,23 +8,19 @@ from pathlib import Path
 
 import msgspec
 
-from gxsim.analysis.base.fix_table import FIXES
 from gxsim.errors import ScenarioError
 from gxsim.loader.case import Case
 from gxsim.loader.files.reader import PATCHES, PLAN
 from gxsim.model.base.table import Table
 from gxsim.report.common import document
-from gxsim.report.common.answer import Answer
 from gxsim.report.common.patch_files import VALUES, find_generated_patches
 from gxsim.util.atomic_write import check_not_input, write_files
 
 PAGE, DOCUMENT, TABLES = "report.html", "result.json", "tables"
 
 
-def table_files(tables: Mapping[str, Table], answer: Answer) -> dict[str, str]:
-    """Return the CSV text of each of the *tables* behind *answer*, by file name."""
-    if FIXES.name in tables:
-        tables = {**tables, FIXES.name: answer.complete_fixes(tables[FIXES.name])}
+def table_files(tables: Mapping[str, Table]) -> dict[str, str]:
+    """Return the CSV text of each of *tables*, by file name."""
     return {f"{TABLES}/{name}.csv": document.csv_text(table.columns) for name, table in tables.items()}
 
 

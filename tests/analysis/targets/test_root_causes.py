@@ -6,13 +6,13 @@ import pytest
 
 import gxsim
 from gxsim.analysis.base.verdict import Verdict
+from gxsim.analysis.targets.exception_entries import exception_fields
 from gxsim.analysis.targets.judge import Status
 from gxsim.analysis.targets.proposals import propose_exceptions
 from gxsim.analysis.targets.root_causes import Consequence, Harm
 from gxsim.commands.failures.survive.written_plan import write_plan
 from gxsim.commands.report.render import render
 from gxsim.model.spec.suite import Accepted
-from gxsim.report.common.exception_entries import exception_fields
 from gxsim.report.failures.applications import name_component
 from gxsim.simulation.reasons import ReasonCode
 from tests.support import builders as b

@@ -6,7 +6,7 @@ from dataclasses import replace
 import pytest
 
 import gxsim
-from gxsim.analysis.base.fix_table import Label
+from gxsim.analysis.base.fix_table import Label, list_fixes
 from gxsim.analysis.base.verdict import Verdict
 from gxsim.commands.report.render import render
 from gxsim.model.base.notes import FILE, Gap, GapReason
@@ -74,7 +74,8 @@ def test_what_a_gap_needs_is_a_row_of_fixes_in_every_output(pdbs, needs):
     answer = render(reply.answer)
     shown = [fix.text for block in answer.blocks for fix in block.fixes if fix.label is Label.NEEDS]
     in_json = answer.json_document()["tables"]["fixes"]["columns"]["text"]
-    in_csv = csv.DictReader(table_files(reply.answer.tables, answer)["tables/fixes.csv"].splitlines())
+    in_csv = csv.DictReader(table_files(reply.answer.tables)["tables/fixes.csv"].splitlines())
     assert len(shown) == needs
     assert reply.fixes.query("label == 'Needs'").text.tolist() == shown
+    assert [fix.text for fix in list_fixes(reply.answer.fixes)] == in_json
     assert reply.fixes.text.tolist() == in_json == [row["text"] for row in in_csv]

@@ -10,6 +10,7 @@ from gxsim.analysis.base.result import CommandResult
 from gxsim.analysis.base.verdict import Verdict, derive_verdict
 from gxsim.analysis.gaps.gaps import workload_refs
 from gxsim.analysis.inputs.case import Input, resolve_case
+from gxsim.analysis.inputs.gap_needs import list_gap_needs
 from gxsim.analysis.inputs.input_summary import InputSummary
 from gxsim.analysis.inputs.missing_kinds import add_missing_kind_notes
 from gxsim.analysis.placement.local_images import notes_on_images
@@ -149,19 +150,22 @@ def explain(
         fix = unblocker.propose(Unschedulable.of_pod(state, row, decision.fit_error), state.pending_pods())
     repair = propose_for_unready(placed.state, placed.case, pod) if reported else None
     fix, repair = (proposal and proposal.rename(map_replica_sets(state)) for proposal in (fix, repair))
+    beginning = beginning.with_pools(state.cluster, new_nodes, refusals)
     return Explained(
         pod=key,
         runs_on=state.node_name(node_before),
         chosen=state.nodes[decision.node].name if decision.node != PENDING else "",
         message=str(pending_reason(decision) or ""),
         nodes=_build_explain_table(state, framework, row, only_node),
-        beginning=beginning.with_pools(state.cluster, new_nodes, refusals),
+        beginning=beginning,
         new_nodes=new_nodes,
         pool_refusals=refusals,
         fix=fix,
         unready_reason=unready.get(pod, ""),
         unready_cause=explain_unready(placed.state, reported) if reported else None,
-        fixes=tabulate_fixes(advise_on_pod(refusals, None if new_nodes else fix, repair)),
+        fixes=tabulate_fixes(
+            [*advise_on_pod(refusals, None if new_nodes else fix, repair), *list_gap_needs(beginning)]
+        ),
     )
 
 

@@ -11,6 +11,7 @@ from gxsim.analysis.base.fix_table import tabulate_fixes
 from gxsim.analysis.base.result import CommandResult
 from gxsim.analysis.base.verdict import Verdict, derive_verdict
 from gxsim.analysis.gaps.gaps import touches_of_run, workload_refs
+from gxsim.analysis.inputs.gap_needs import list_gap_needs
 from gxsim.analysis.inputs.input_summary import InputSummary, summarise_input
 from gxsim.analysis.outage.outage_reasons import summarise_unready_pods
 from gxsim.analysis.runs.runner import RunSpec, SimulationStart, simulate_failures
@@ -143,7 +144,7 @@ def explain_failure(case: Case, name: str, at: str | float = "") -> ExplainedFai
         causes=CAUSES.table(_build_cause_rows(health, chain, at_s, pods)),
         intervals=health_table(health, [vertex]),
         pods=UNRECOVERED.table(pods),
-        fixes=tabulate_fixes(advise_on_unavailable(UNRECOVERED.table(pods))),
+        fixes=tabulate_fixes([*advise_on_unavailable(UNRECOVERED.table(pods)), *list_gap_needs(beginning)]),
         beginning=beginning,
         unknown=tuple(other.key for other in needed if health.graph.known.get(other) == UNKNOWN),
     )

@@ -4,7 +4,7 @@ from collections import defaultdict
 from collections.abc import Iterator, Mapping, Sequence
 from typing import Any
 
-from gxsim.analysis.base.fix_table import list_fixes, select_fixes
+from gxsim.analysis.base.fix_table import list_finding_fixes, list_fixes, select_fixes
 from gxsim.commands.capacity.explain.explain import EXPLAIN, NOT_READY, Explained
 from gxsim.commands.capacity.explain.explain_failure import CAUSES, ExplainedFailure
 from gxsim.commands.capacity.explain.fixes import NO_NODE, NOT_SERVING
@@ -214,7 +214,7 @@ def _root_cause(result: ExplainedFailure) -> Iterator[str]:
 
 def _build_outage_blocks(result: ExplainedFailure) -> Iterator[Block]:
     """Yield a block for each fix, on the unavailable pods that need it."""
-    for fix in list_fixes(result.fixes):
+    for fix in list_finding_fixes(result.fixes):
         pod = next(pod for pod in result.pods.rows() if pod["workload"] in fix.subjects and pod["remedy"])
         title = f"{join_names(fix.subjects, 44)}: pods are unavailable ({format_cause(pod['cause'])})"
         yield Block(title=title, why=f"{pod['pod'] or pod['workload']}: {pod['why'].rstrip('.')}.", fixes=[fix])

@@ -17,6 +17,7 @@ from gxsim.analysis.capacity.feasibility import add_targeted_failures, parse_sur
 from gxsim.analysis.capacity.reserves import Reserves
 from gxsim.analysis.capacity.sizing.problem import NO_ZONE, SizingProblem
 from gxsim.analysis.inputs.case import without_autoscaling
+from gxsim.analysis.inputs.gap_needs import list_gap_needs
 from gxsim.analysis.inputs.input_summary import InputSummary
 from gxsim.analysis.placement.place import place_case
 from gxsim.analysis.placement.required_quotas import find_required_quotas
@@ -140,7 +141,7 @@ class DemandForecast(CommandResult):
         if self.shapes and self.plan is None:
             command = gxsim_command("size", *(Option("--shape", shape) for shape in self.shapes))
             fixes.append(Fix(Label.TO_DO, Sentence("Run ", command, " to see why."), (Subject.NODE_SHAPE,)))
-        return tabulate_fixes(fixes)
+        return tabulate_fixes([*fixes, *list_gap_needs(self.beginning)])
 
 
 def forecast_demand(

@@ -3,7 +3,6 @@
 from collections.abc import Mapping, Sequence
 from dataclasses import replace
 from datetime import date
-from functools import partial
 from pathlib import Path
 
 import numpy as np
@@ -14,6 +13,7 @@ from gxsim.analysis.capacity.node_selection import without_unmatched_pods
 from gxsim.analysis.edits.revisions import Revision, apply_changes
 from gxsim.analysis.gaps.growth_gaps import find_unmatched_growth_notes
 from gxsim.analysis.inputs.case import Input, resolve_case
+from gxsim.analysis.inputs.gap_needs import list_gap_needs
 from gxsim.analysis.inputs.input_date import find_input_date
 from gxsim.analysis.inputs.input_summary import InputSummary
 from gxsim.analysis.placement.place import place_case
@@ -338,7 +338,10 @@ def _forecast_storage(
 
 def _add_advice(answer: StorageForecast, case: Case, cluster: Cluster) -> StorageForecast:
     answer = _add_steps(answer, cluster)
-    return replace(answer, fixes=defer_fixes(partial(advise_on_forecast, answer, case, cluster)))
+    return replace(
+        answer,
+        fixes=defer_fixes(lambda: [*advise_on_forecast(answer, case, cluster), *list_gap_needs(answer.beginning)]),
+    )
 
 
 def _add_steps(answer: StorageForecast, cluster: Cluster) -> StorageForecast:

@@ -31,6 +31,7 @@ from gxsim.analysis.capacity.pending_findings import (
 from gxsim.analysis.capacity.pending_pods import PendingCounts
 from gxsim.analysis.capacity.requests.request_advice import LOWER, RAISE
 from gxsim.analysis.edits.load import LoadScope
+from gxsim.analysis.inputs.gap_needs import list_gap_needs
 from gxsim.analysis.placement.blocker_labels import resource_label
 from gxsim.analysis.placement.place import Placed
 from gxsim.analysis.placement.resource_measures import USAGE, VOLUMES
@@ -74,6 +75,7 @@ def find_fixes(result: Headroom, question: HeadroomQuestion) -> list[Fix]:
         *_advise_on_counts(result),
         *_advise_on_usage(result),
         *_advise_on_load(result),
+        *list_gap_needs(result.beginning),
     ]
     return shorten_nodes_in_fixes(fixes, result.state)
 

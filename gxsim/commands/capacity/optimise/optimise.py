@@ -17,6 +17,7 @@ from gxsim.analysis.binpacking.layout import GOALS, LOAD, NODES, PENDING_PODS, P
 from gxsim.analysis.binpacking.patterns import Ints
 from gxsim.analysis.gaps.gaps import workload_refs
 from gxsim.analysis.inputs.case import Input, Scheduler
+from gxsim.analysis.inputs.gap_needs import list_gap_needs
 from gxsim.analysis.inputs.input_summary import InputSummary
 from gxsim.analysis.placement.cost import COST
 from gxsim.analysis.placement.movable import MovablePods, find_movable_pods
@@ -178,11 +179,12 @@ class Optimised(CommandResult):
 
     @property
     def fixes(self) -> Table:
-        """The instructions for the moves, if there are any."""
+        """The instructions for the moves, if there are any, and what the input lacks."""
+        needs = list_gap_needs(self.beginning)
         if self.withholds_moves or not len(self.planned_moves):
-            return tabulate_fixes(())
+            return tabulate_fixes(needs)
         emptied = [node["node"] for node in self.node_loads.rows() if node["is_emptied"] and self.goal == NODES]
-        return tabulate_fixes(advise_on_moves(emptied, are_steered=self.are_steered))
+        return tabulate_fixes([*advise_on_moves(emptied, are_steered=self.are_steered), *needs])
 
     @property
     def harm(self) -> Verdict:

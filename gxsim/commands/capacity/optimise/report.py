@@ -7,7 +7,7 @@ from typing import Any
 
 import msgspec
 
-from gxsim.analysis.base.fix_table import list_fixes
+from gxsim.analysis.base.fix_table import list_finding_fixes
 from gxsim.analysis.binpacking.layout import LOAD, NODES, PENDING_PODS
 from gxsim.commands.capacity.optimise.optimise import GOALS_TABLE, NODE_LOADS, PLANNED_MOVES, STAYING, Optimised
 from gxsim.commands.capacity.optimise.simulate_moves import DISRUPTED
@@ -39,10 +39,10 @@ def optimise_answer(result: Optimised) -> Answer:
         headline=bound or _headline(result, goal),
         bound=bound,
         table=_moves_grid(result) if len(result.planned_moves) else _goals_grid(result),
-        blocks=[_build_block(result, goal, risks)] if len(result.fixes) else (),
+        blocks=[_build_block(result, goal, risks)] if list_finding_fixes(result.fixes) else (),
         foot=Foot(
             checked=[
-                *([] if len(result.fixes) else map(Essential, risks)),
+                *([] if list_finding_fixes(result.fixes) else map(Essential, risks)),
                 *_patch_facts(result, goal),
                 _optimality(result, goal),
             ],
@@ -171,7 +171,7 @@ def _build_block(result: Optimised, goal: Row, risks: Sequence[str]) -> Block:
         title = f"{plural(len(emptied), 'Node', 'Nodes')} {join_nodes(emptied, 50)}: can be emptied with {moves}"
         why = "All pods fit on the other nodes"
     why += ". The scheduler never moves a running pod."
-    return Block(title=title, why=why, breaks=" ".join(risks), fixes=list_fixes(result.fixes))
+    return Block(title=title, why=why, breaks=" ".join(risks), fixes=list_finding_fixes(result.fixes))
 
 
 def _suggest_goal(goal: str) -> NextStep:

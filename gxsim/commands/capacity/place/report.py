@@ -6,7 +6,7 @@ from dataclasses import replace
 from operator import itemgetter
 from typing import Any
 
-from gxsim.analysis.base.fix_table import Fix, list_fixes, select_fixes
+from gxsim.analysis.base.fix_table import Fix, list_finding_fixes, select_fixes
 from gxsim.analysis.inputs.input_summary import REJECTED_PODS
 from gxsim.analysis.placement.devices import build_device_table
 from gxsim.analysis.placement.job_fit import JobFit, describe_job_fit
@@ -52,7 +52,7 @@ def place_answer(
     return Answer(
         verdict=placed.verdict_in(namespace),
         headline=headline,
-        blocks=list(_build_blocks(placed, pods, rejected, job_fits, list_fixes(fixes))) if has_problems else (),
+        blocks=list(_build_blocks(placed, pods, rejected, job_fits, list_finding_fixes(fixes))) if has_problems else (),
         table=_workloads_grid(pods, _with_top_owners(placed, rejected), changed),
         foot=Foot(checked=checked, assumed=assumed, not_checked=not_checked),
         details=lambda: [

@@ -27,6 +27,7 @@ from gxsim.analysis.capacity.sizing.load_changes import LOAD_CHANGES, LoadChange
 from gxsim.analysis.capacity.sizing.result import MIXES, REMOVED, SCHEDULED, Rows, Sizing
 from gxsim.analysis.edits.edits import list_changes
 from gxsim.analysis.edits.revisions import Revision
+from gxsim.analysis.inputs.gap_needs import list_gap_needs
 from gxsim.analysis.placement.admission_denials import describe_quota_limits
 from gxsim.analysis.placement.place import place_case
 from gxsim.analysis.remediation.remedy import Remedy
@@ -61,7 +62,7 @@ def find_fixes(result: Sizing, question: SizeQuestion) -> list[Fix]:
         fixes += _advise_on_addition(result, question)
     if result.rows_of(REMOVED):
         fixes.append(_advise_on_removal(result))
-    fixes += advise_on_prices(result)
+    fixes += [*advise_on_prices(result), *list_gap_needs(result.beginning)]
     return fixes if result.state is None else shorten_nodes_in_fixes(fixes, result.state)
 
 

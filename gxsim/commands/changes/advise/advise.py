@@ -19,6 +19,7 @@ from gxsim.analysis.edits.revisions import Revision
 from gxsim.analysis.gaps.external_controllers import workloads_on_nodes
 from gxsim.analysis.inputs.case import Input, Scheduler, resolve_case
 from gxsim.analysis.inputs.edit import Patch
+from gxsim.analysis.inputs.gap_needs import list_gap_needs
 from gxsim.analysis.inputs.input_summary import InputSummary
 from gxsim.analysis.inputs.missing_kinds import add_missing_kind_notes
 from gxsim.analysis.placement.reserves import ReserveCheck
@@ -235,12 +236,13 @@ def advise(
         fixes.append(advise_on_too_few_nodes(misses_reserve=bool(reserves.missed)))
     if unready := tuple(node.name for node in state.nodes if not node.ready):
         fixes.append(advise_on_unready_nodes(unready))
+    summary = add_missing_kind_notes(summary.with_node_failures(state, namespace), state, interrupts=True)
     return Improvements(
         gains=GAINS.table(gain.row for gain in gains),
-        fixes=tabulate_fixes(fixes),
+        fixes=tabulate_fixes([*fixes, *list_gap_needs(summary)]),
         assessment=assessment,
         no_advice=NO_ADVICE.table(trial._asdict() for trial in trials if isinstance(trial, NoAdvice)),
-        beginning=add_missing_kind_notes(summary.with_node_failures(state, namespace), state, interrupts=True),
+        beginning=summary,
         nodes=len(before.nodes),
         played_nodes=len(before.simulated_nodes),
         zones=len(before.zones),

@@ -9,6 +9,7 @@ from gxsim.analysis.base.verdict import Verdict, derive_verdict, fails_as_unknow
 from gxsim.analysis.comparison.placement_diff import (
     Difference,
 )
+from gxsim.analysis.inputs.gap_needs import list_gap_needs
 from gxsim.analysis.remediation.proposal import Proposal
 from gxsim.analysis.targets.exceptions import EXCEPTIONS, suggest_last_day
 from gxsim.analysis.targets.suite import Suite
@@ -90,7 +91,7 @@ class DiffResult(Difference):
 
     def with_fixes(self, find: Callable[[], Sequence[Fix]]) -> "DiffResult":
         """Return a copy whose tables ``fixes`` and ``findings`` call *find* when one of them is first read."""
-        fixes = defer_fixes(find)
+        fixes = defer_fixes(lambda: [*find(), *list_gap_needs(self.beginning)])
         return replace(self, fixes=fixes, findings=findings_table(self.all_findings, fixes))
 
     def propose_exceptions(self, namespace: str = "") -> tuple[Accepted, ...]:

@@ -6,7 +6,7 @@ from functools import cached_property, partial
 
 from gxsim.analysis.after.final_state import FinalState
 from gxsim.analysis.base.change import Change
-from gxsim.analysis.base.fix_table import Fix
+from gxsim.analysis.base.fix_table import Fix, defer_fixes, list_finding_fixes
 from gxsim.analysis.base.result import CommandResult, tables_by_name
 from gxsim.analysis.base.verdict import Verdict, fails_as_unknown
 from gxsim.analysis.comparison.placement_diff import (
@@ -14,6 +14,7 @@ from gxsim.analysis.comparison.placement_diff import (
 )
 from gxsim.analysis.edits.revisions import Revision
 from gxsim.analysis.gaps.accepted_gaps import find_accepted_gaps
+from gxsim.analysis.inputs.gap_needs import list_gap_needs
 from gxsim.analysis.inputs.input_summary import InputSummary, missing_storage_class_notes
 from gxsim.analysis.inputs.missing_kinds import add_missing_kind_notes
 from gxsim.analysis.placement.cost import add_settled_cost, compute_saving
@@ -35,7 +36,7 @@ from gxsim.commands.changes.whatif.emptying import build_emptying_table
 from gxsim.kube.state import ClusterState
 from gxsim.kube.state.usage import UsageCoverage
 from gxsim.loader.control_plane.nodes import remove_nodes_from_model
-from gxsim.model.base.notes import Action, NoGap, Note
+from gxsim.model.base.notes import UNKNOWN, Action, NoGap, Note
 from gxsim.model.base.table import Column, Table, TableSchema
 from gxsim.model.k8s.node import Node
 from gxsim.model.k8s.node_pool import find_pool
@@ -112,7 +113,8 @@ class WhatIf(CommandResult):
     @property
     def fixes(self) -> Table:
         """The advice on the findings. The fixes are tried when this table or ``findings`` is first read."""
-        return self.review.fixes
+        beginning = self.beginning.with_notes(note for note in self.review.notes if note.category == UNKNOWN)
+        return defer_fixes(lambda: [*list_finding_fixes(self.review.fixes), *list_gap_needs(beginning)])
 
     @cached_property
     def root_causes(self) -> Table:

@@ -11,6 +11,7 @@ from gxsim.analysis.base.fix_table import tabulate_fixes
 from gxsim.analysis.base.result import tables_by_name
 from gxsim.analysis.gaps.gaps import touches_of_run
 from gxsim.analysis.inputs.case import Input, resolve_case
+from gxsim.analysis.inputs.gap_needs import list_gap_needs
 from gxsim.analysis.inputs.input_summary import InputSummary
 from gxsim.analysis.outage import standard_failures as standard
 from gxsim.analysis.outage.denied_connections import denied_monitoring_table, uncertain_denial_notes
@@ -124,7 +125,7 @@ def alerts(
         verdicts=verdicts,
         absent=runs.find_absent_prometheus(run),
     )
-    return replace(result, fixes=tabulate_fixes(find_fixes(result)))
+    return replace(result, fixes=tabulate_fixes([*find_fixes(result), *list_gap_needs(result.beginning)]))
 
 
 def _simulate_matrix(runs: AlertRuns, namespace: str) -> Alerting:
@@ -149,7 +150,7 @@ def _simulate_matrix(runs: AlertRuns, namespace: str) -> Alerting:
         kinds={failure.title: failure.kind.value for failure in failures},
         absent=runs.find_absent_prometheus(runs.baseline.watch.run),
     )
-    return replace(result, fixes=tabulate_fixes(find_fixes(result)))
+    return replace(result, fixes=tabulate_fixes([*find_fixes(result), *list_gap_needs(result.beginning)]))
 
 
 def _denied_tables(runs: AlertRuns, run: MonitoredRun) -> list[Table]:

@@ -19,6 +19,7 @@ from gxsim.analysis.edits.revisions import apply_changes
 from gxsim.analysis.gaps.external_controllers import workloads_on_nodes
 from gxsim.analysis.gaps.pool_notes import add_notes_on_all_pools
 from gxsim.analysis.inputs.case import Input, Scheduler, resolve_case
+from gxsim.analysis.inputs.gap_needs import list_gap_needs
 from gxsim.analysis.inputs.input_summary import InputSummary, summarise_input
 from gxsim.commands.failures.availability.fault_tree.bounds import UnavailabilitySample
 from gxsim.commands.failures.availability.fault_tree.cut_sets import round_for_ranking
@@ -306,7 +307,9 @@ def availability(
         beginning=replace(start, notes=(*solved.notes(), *notes)),
         case=case,
     )
-    result = replace(result, fixes=tabulate_fixes(_list_fixes(result, structure, worst_parts)))
+    result = replace(
+        result, fixes=tabulate_fixes([*_list_fixes(result, structure, worst_parts), *list_gap_needs(result.beginning)])
+    )
     if case.without_plan:
         before = availability(case.without_plan, seed=seed, namespace=namespace, not_in_product=not_in_product)
         if set(before.failing) == set(result.failing):  # the overall downtime leaves those out

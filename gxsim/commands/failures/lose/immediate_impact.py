@@ -7,6 +7,7 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field, replace
 
 from gxsim.analysis.advice.lazy_fixes import LazyFixes
+from gxsim.analysis.advice.needs import with_needs
 from gxsim.analysis.base.arguments import check_namespace
 from gxsim.analysis.base.result import CommandResult, tables_by_name
 from gxsim.analysis.base.verdict import Verdict
@@ -52,7 +53,7 @@ class ImmediateImpact(CommandResult):
     @property
     def fixes(self) -> Table:
         """The advice, which cannot be tried without Nodes."""
-        return self.lazy_fixes.table
+        return with_needs(self.lazy_fixes.table, self.beginning, self.assessment, lacks_nodes=True)
 
     @property
     def root_causes(self) -> tuple[RootCause, ...]:

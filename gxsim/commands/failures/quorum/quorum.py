@@ -9,6 +9,7 @@ from gxsim.analysis.base.result import tables_by_name
 from gxsim.analysis.gaps.assumed_cluster import has_assumed_nodes, with_nodes_assumed
 from gxsim.analysis.gaps.gaps import touches_of_node_failures
 from gxsim.analysis.inputs.case import Input, resolve_case
+from gxsim.analysis.inputs.gap_needs import list_gap_needs
 from gxsim.analysis.inputs.input_summary import InputSummary, summarise_input
 from gxsim.analysis.outage.effects import Effect
 from gxsim.analysis.outage.find_impacts import denial_impact, filter_impacts, outage_impacts
@@ -143,7 +144,13 @@ def quorum(case: Input, *, seed: int | None = None, namespace: str = "", autosca
         initial_voters=initial,
         impacts=sort_impacts(filter_impacts(impacts, namespace, case.model)),
     )
-    return replace(result, tables={**result.tables, **tables_by_name(tabulate_fixes(find_fixes(result)))})
+    return replace(
+        result,
+        tables={
+            **result.tables,
+            **tables_by_name(tabulate_fixes([*find_fixes(result), *list_gap_needs(result.beginning)])),
+        },
+    )
 
 
 def _list_domains(state: ClusterState, model: Model) -> list[Failure]:

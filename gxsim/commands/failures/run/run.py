@@ -7,10 +7,12 @@ from functools import partial
 
 from gxsim.analysis.advice.advice_tables import AdviceTables, with_fixes
 from gxsim.analysis.advice.lazy_fixes import LazyFixes
+from gxsim.analysis.base.fix_table import defer_fixes, list_fixes
 from gxsim.analysis.base.result import tables_by_name
 from gxsim.analysis.edits.revisions import apply_changes
 from gxsim.analysis.gaps.assumed_cluster import with_nodes_assumed
 from gxsim.analysis.inputs.case import Input, load, with_settled_hpas
+from gxsim.analysis.inputs.gap_needs import list_gap_needs
 from gxsim.analysis.inputs.replay_case import prepare_replay
 from gxsim.analysis.outage.find_impacts import add_impacts, race_impacts
 from gxsim.analysis.outage.impact import impacts_table
@@ -97,9 +99,10 @@ def run(
 def with_run_fixes(result: Result, advise: bool | None, harmless: Collection[str] | None = None) -> Result:
     """Add the tables ``fixes`` and ``root_causes`` to *result*. For the parameters, see ``find_run_fixes``."""
     fixes = LazyFixes(partial(find_run_fixes, result, harmless=harmless), advise)
+    table = defer_fixes(lambda: [*list_fixes(fixes.table), *list_gap_needs(result.beginning)])
     causes = ROOT_CAUSES.deferred(lambda: root_causes_table(assess_run(result).root_causes))
     advice = with_fixes(result.advice, fixes)
-    tables = ChainMap(advice, tables_by_name(fixes.table, causes), result.tables)  # type: ignore[arg-type]  # only read
+    tables = ChainMap(advice, tables_by_name(table, causes), result.tables)  # type: ignore[arg-type]  # only read
     return replace(result, advice=advice, tables=tables)
 
 

@@ -10,6 +10,7 @@ from gxsim.analysis.base.fix_table import tabulate_fixes
 from gxsim.analysis.base.result import CommandResult
 from gxsim.analysis.base.verdict import Verdict, derive_verdict
 from gxsim.analysis.edits.edits import Changes, list_changes
+from gxsim.analysis.inputs.gap_needs import list_gap_needs
 from gxsim.analysis.inputs.input_summary import InputSummary
 from gxsim.analysis.scenario.result import Result
 from gxsim.commands.changes.review.suite.detection import has_kind
@@ -209,7 +210,7 @@ def audit(
     judged_claims = claims_table(judged, records, audit_command)
     return Audit(
         claims=judged_claims,
-        fixes=tabulate_fixes(find_fixes(judged_claims)),
+        fixes=tabulate_fixes([*find_fixes(judged_claims), *list_gap_needs(beginning)]),
         assertions=assertions_table(judged, records, audit_command),
         contradictions=contradictions_table(find_contradictions(judged)),
         name=claims_file.name,

@@ -14,6 +14,7 @@ from gxsim.analysis.base.fix_table import Fix, Label, tabulate_fixes
 from gxsim.analysis.base.result import CommandResult, tables_by_name
 from gxsim.analysis.base.verdict import Verdict
 from gxsim.analysis.edits.edits import Change, Changes, list_changes
+from gxsim.analysis.inputs.gap_needs import list_gap_needs
 from gxsim.analysis.targets.exceptions import EXCEPTIONS, ExceptionTracker
 from gxsim.analysis.targets.suite import merge_suites, resolve_suite
 from gxsim.commands.changes.review.findings import EXPECTATION
@@ -174,7 +175,8 @@ class BenchResult(CommandResult):
     @property
     def fixes(self) -> Table:
         """The advice."""
-        return tabulate_fixes(_find_fixes(self.failures))
+        needs = (need for case in self.measured for need in list_gap_needs(case.beginning))
+        return tabulate_fixes([*_find_fixes(self.failures), *needs])
 
     @property
     def undecided(self) -> list[MetricComparison]:

@@ -6,6 +6,7 @@ from dataclasses import replace
 from pathlib import Path
 
 from gxsim.analysis.base.fix_table import tabulate_fixes
+from gxsim.analysis.inputs.gap_needs import list_gap_needs
 from gxsim.analysis.runs.engines import RunEngine, connect_dask
 from gxsim.analysis.runs.parallel import cpu_count
 from gxsim.commands.studies.sweep.fixes import find_fixes
@@ -120,7 +121,7 @@ def run_plan(plan: StudyPlan, *, out: Path | None, resume: bool, jobs: int, dask
         outcomes = rounds.run_study(engine)
         store.finish()
     result = build_result(plan, outcomes, rounds.resumed)
-    return replace(result, fixes=tabulate_fixes(find_fixes(result)))
+    return replace(result, fixes=tabulate_fixes([*find_fixes(result), *list_gap_needs(result.beginning)]))
 
 
 def _create_engine(payload: bytes, jobs: int, dask: str) -> RunEngine:

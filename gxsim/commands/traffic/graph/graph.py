@@ -7,6 +7,7 @@ from gxsim.analysis.base.fix_table import Fix, Label, tabulate_fixes
 from gxsim.analysis.base.result import CommandResult
 from gxsim.analysis.base.verdict import Verdict
 from gxsim.analysis.inputs.case import Input, Scheduler, resolve_case
+from gxsim.analysis.inputs.gap_needs import list_gap_needs
 from gxsim.analysis.inputs.input_summary import InputSummary
 from gxsim.analysis.placement.place import place_case
 from gxsim.errors import Argument, ScenarioError
@@ -181,7 +182,7 @@ def graph(
         known=known,
         needs=case.model.needs,
     )
-    return replace(result, fixes=tabulate_fixes(_find_fixes(result)))
+    return replace(result, fixes=tabulate_fixes([*_find_fixes(result), *list_gap_needs(result.beginning)]))
 
 
 def _find_fixes(result: GraphAnswer) -> Iterator[Fix]:

@@ -11,6 +11,7 @@ from gxsim.analysis.base.fix_table import tabulate_fixes
 from gxsim.analysis.base.result import CommandResult, tables_by_name
 from gxsim.analysis.base.verdict import Verdict, derive_verdict
 from gxsim.analysis.inputs.case import Input, load
+from gxsim.analysis.inputs.gap_needs import list_gap_needs
 from gxsim.analysis.inputs.input_summary import InputSummary
 from gxsim.analysis.outage.effects import Effect
 from gxsim.analysis.outage.impact import Impact, sort_impacts, worst_verdict
@@ -213,7 +214,9 @@ def ledger(
     answer = LedgerAnswer(
         result=result, saturation=saturation, ranges=ranges, runs=runs, fit=fitted, rates=tuple(as_list(rates))
     )
-    return replace(answer, fixes=tabulate_fixes(find_fixes(result, answer.impacts, fitted)))
+    return replace(
+        answer, fixes=tabulate_fixes([*find_fixes(result, answer.impacts, fitted), *list_gap_needs(answer.beginning)])
+    )
 
 
 def _find_harm(result: Result, channel: ObjectRef) -> Iterator[Impact]:

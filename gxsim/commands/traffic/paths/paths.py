@@ -4,11 +4,12 @@ from collections import ChainMap
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import replace
 
-from gxsim.analysis.base.fix_table import Fix, defer_fixes, list_fixes
+from gxsim.analysis.base.fix_table import Fix, defer_fixes, list_finding_fixes
 from gxsim.analysis.edits.revisions import apply_changes
 from gxsim.analysis.gaps.gaps import workload_refs
 from gxsim.analysis.gaps.unknown_processes import notes_on_processes
 from gxsim.analysis.inputs.case import Input, load, with_settled_hpas
+from gxsim.analysis.inputs.gap_needs import list_gap_needs
 from gxsim.analysis.latency.objectives import OBJECTIVES, ObjectiveMeter, build_objective_table, judge_run
 from gxsim.analysis.latency.request_load import prepare_requests
 from gxsim.analysis.latency.trace_comparison import (
@@ -182,7 +183,8 @@ def paths(
 def _list_all_fixes(result: PathsAnswer) -> list[Fix]:
     """List the fixes for the outages that make requests fail, and then those for the requests."""
     has_failures = result.cluster_run and len(result.tables["request_failures"])
-    return [*(list_fixes(result.cluster_run.fixes) if result.cluster_run and has_failures else ()), *find_fixes(result)]
+    for_outages = list_finding_fixes(result.cluster_run.fixes) if result.cluster_run and has_failures else []
+    return [*for_outages, *find_fixes(result), *list_gap_needs(result.beginning)]
 
 
 def _add_cpu_gap(result: PathsAnswer) -> PathsAnswer:

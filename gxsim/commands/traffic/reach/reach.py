@@ -38,6 +38,7 @@ from gxsim.analysis.connectivity.open_ports import (
 )
 from gxsim.analysis.connectivity.peers import OUTSIDE, ConnectionPeer, ConnectionPeers
 from gxsim.analysis.inputs.case import Input, Scheduler, resolve_case
+from gxsim.analysis.inputs.gap_needs import list_gap_needs
 from gxsim.analysis.inputs.input_summary import PENDING_PODS, REJECTED_PODS, InputSummary
 from gxsim.analysis.placement.place import place_case
 from gxsim.commands.traffic.reach.fixes import find_fixes
@@ -293,7 +294,7 @@ def reach(
 
 def _with_fixes(answer: ReachResult) -> ReachResult:
     fixes = find_fixes(answer.connection, answer.expected, answer.sources_without_dns, is_known=answer.is_known)
-    return replace(answer, fixes=tabulate_fixes(fixes))
+    return replace(answer, fixes=tabulate_fixes([*fixes, *list_gap_needs(answer.beginning)]))
 
 
 def _parse_port_argument(port: int | str | None) -> PortSet | None:

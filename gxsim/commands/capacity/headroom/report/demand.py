@@ -2,7 +2,7 @@
 
 from collections.abc import Iterator, Sequence
 
-from gxsim.analysis.base.fix_table import list_fixes
+from gxsim.analysis.base.fix_table import list_finding_fixes
 from gxsim.analysis.capacity.demand import DemandLevel, RequestedPods, sum_demands
 from gxsim.commands.capacity.headroom.demand import DEMAND, DemandSummary
 from gxsim.model.k8s.node import is_extended
@@ -75,7 +75,7 @@ def _format_size(cpu_milli: int, memory_bytes: int) -> str:
 
 def _list_rejection_blocks(result: DemandSummary) -> Iterator[Block]:
     """Yield one block for the workloads that share a fix."""
-    for fix in list_fixes(result.fixes):
+    for fix in list_finding_fixes(result.fixes):
         rejected = [entry for entry in result.rejected if entry.workload in fix.subjects]
         stops = [
             f"{entry.workload} stops at {entry.admitted} of {counted(entry.wanted, 'replica')}" for entry in rejected

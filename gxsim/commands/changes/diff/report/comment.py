@@ -3,12 +3,12 @@
 from collections.abc import Sequence
 from dataclasses import replace
 
+from gxsim.analysis.targets.exception_entries import format_entry
 from gxsim.commands.changes.diff.report.changes_table import INDENT
 from gxsim.model.spec.suite import Accepted
 from gxsim.report.common.answer import Answer, Essential
 from gxsim.report.common.block import Block, Foot
 from gxsim.report.common.caveats import detail_grids
-from gxsim.report.common.exception_entries import format_entry
 from gxsim.report.common.outline import build_outline
 from gxsim.report.common.spelling import without_screen_options
 from gxsim.report.markdown import blocks_markdown, foot_markdown

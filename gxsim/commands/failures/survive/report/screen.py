@@ -5,6 +5,7 @@ from collections.abc import Iterator, Sequence
 from itertools import islice
 from typing import Any
 
+from gxsim.analysis.advice.needs import list_undecided
 from gxsim.analysis.base.assumed_load import Assumption
 from gxsim.analysis.base.fix_table import Fix, Label, list_fixes
 from gxsim.analysis.base.short_node_names import find_short_names
@@ -77,7 +78,6 @@ from gxsim.report.failures.unknown_starts import unknown_starts_grid
 from gxsim.report.failures.unseen import (
     absent_backends_clause,
     absent_backends_grid,
-    list_undecided,
     unseen_grid,
     with_absent_backends,
     with_unseen,

@@ -10,6 +10,7 @@ from gxsim.analysis.advice.written_fixes import WrittenFixes
 from gxsim.analysis.base.change import format_options
 from gxsim.analysis.base.fix_table import list_fixes
 from gxsim.analysis.remediation.plan import Standing
+from gxsim.analysis.targets.exception_entries import exception_fields
 from gxsim.commands.failures.survive.report.plan_summary import with_plan_summary
 from gxsim.commands.failures.survive.report.risks import list_risks
 from gxsim.commands.failures.survive.result import Survival
@@ -18,7 +19,6 @@ from gxsim.loader.files.reader import PATCHES
 from gxsim.report.common.answer import STATUS_WORDS, Answer, Detail, Essential
 from gxsim.report.common.block import Foot
 from gxsim.report.common.document import to_json_types
-from gxsim.report.common.exception_entries import exception_fields
 from gxsim.report.common.patch_files import EXCEPTIONS, format_proposed_suite
 from gxsim.report.common.plan_file import describe_plan_step
 from gxsim.report.failures.pull_request import fix_files

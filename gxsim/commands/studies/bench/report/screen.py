@@ -23,7 +23,7 @@ from gxsim.report.common.answer import Answer, Detail, Essential, with_prefix
 from gxsim.report.common.block import Block, Foot
 from gxsim.report.common.caveats import describe_notes, input_gaps, input_grid
 from gxsim.report.common.document import tables_document, to_json_types
-from gxsim.report.common.gaps import GapText, build_gap_blocks, describe_gap, with_needs
+from gxsim.report.common.gaps import GapText, build_gap_blocks, describe_gap, with_input_blocks
 from gxsim.report.common.input_summary import input_summary_document
 from gxsim.report.text.formatting import listed, plural
 from gxsim.report.text.grid import Cell, Grid, Heading, Tone, row
@@ -71,7 +71,7 @@ def bench_answer(result: BenchResult) -> Answer:
     )
     summaries = (case.beginning for case in result.measured if case.beginning)
     blocks = {block.title: block for summary in summaries for block in build_gap_blocks(summary.gaps, summary)}
-    return with_needs(answer, list(blocks.values()))
+    return with_input_blocks(answer, list(blocks.values()))
 
 
 def _headline(result: BenchResult, failures: Sequence[MetricComparison]) -> str:

@@ -4,7 +4,7 @@ import math
 from collections import defaultdict
 from collections.abc import Iterator, Sequence
 
-from gxsim.analysis.base.fix_table import list_fixes
+from gxsim.analysis.base.fix_table import list_finding_fixes
 from gxsim.commands.failures.availability.report.screen import rates_caveats
 from gxsim.commands.studies.sweep.axes import ResolvedAxis, format_axis_value
 from gxsim.commands.studies.sweep.intervals import MIN_RUNS
@@ -102,7 +102,7 @@ def _list_blocks(result: Sweep) -> Iterator[Block]:
     if points := list(dict.fromkeys(result.failed_runs.columns["point"])):
         title = f"{len(result.failed_runs)} of {counted(result.played, 'run')} failed, at {_point_numbers(points)}"
         yield Block(title=title, why=result.failed_runs.columns["error"][0], tone="bad")
-    ranking, fixes = result.ranking, list_fixes(result.fixes)
+    ranking, fixes = result.ranking, list_finding_fixes(result.fixes)
     if not ranking:
         return
     if result.has_study:

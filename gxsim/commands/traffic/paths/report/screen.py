@@ -6,7 +6,7 @@ from dataclasses import replace
 
 import numpy as np
 
-from gxsim.analysis.base.fix_table import list_fixes
+from gxsim.analysis.base.fix_table import list_finding_fixes, list_fixes
 from gxsim.analysis.base.verdict import Verdict
 from gxsim.analysis.latency.trace_comparison import MIN_SLOWDOWN, TraceComparison
 from gxsim.analysis.remediation.request_remedies import REMEDIES
@@ -116,7 +116,7 @@ def paths_answer(result: PathsAnswer) -> Answer:
 
 def _with_input_blocks_only(answer: Answer, result: PathsAnswer, headline: str, checked: Sequence[str]) -> Answer:
     """Withdraw the findings of *answer*, because the simulation is in doubt."""
-    needs = list(blocks.missing_input_blocks(result, list_fixes(result.fixes)))
+    needs = list(blocks.missing_input_blocks(result, list_finding_fixes(result.fixes)))
     return replace(answer, headline=headline, risks=(), blocks=needs, foot=replace(answer.foot, checked=checked))
 
 
@@ -134,7 +134,7 @@ def _relate_to_traces(answer: Answer, result: PathsAnswer, comparison: TraceComp
 
 def _list_blocks(result: PathsAnswer, failures: Sequence[FailureGroup], risks: Sequence[Risk]) -> Iterator[Block]:
     """Yield the blocks that follow the *risks*: first what harms requests, then missing input, then warnings."""
-    fixes = list_fixes(result.fixes)
+    fixes = list_finding_fixes(result.fixes)
     problems = [problem for problem in result.problems if blocks.needs_block(problem)]
     harmful = [problem for problem in problems if problem.verdict >= Verdict.DEGRADED]
     explained = {problem.step for problem in harmful}
