@@ -92,11 +92,11 @@ class ClusterChecks:
 
     def check_pods(self) -> Setback | None:
         """Check that all pods run, and that the other workloads still find nodes after a failure. Nothing is run."""
-        checks = (self._check_quotas, self._check_ready, self._check_preemption, self._check_spread)
-        checks_of_capacity = (self._check_old_pods, self._check_headroom)
-        if has_assumed_nodes(self._old.case.cluster):
-            return next(filter(None, (check() for check in checks)), None)
-        return next(filter(None, (check() for check in (*checks, *checks_of_capacity))), None)
+        checks = [self._check_ready, self._check_preemption, self._check_spread]
+        if not has_assumed_nodes(self._old.case.cluster):
+            # A migration needs most room while the old pods still run, so the nodes for that usually suffice.
+            checks = [self._check_old_pods, *checks, self._check_headroom]
+        return next(filter(None, (check() for check in (self._check_quotas, *checks))), None)
 
     def _check_quotas(self) -> Setback | None:
         required, before = find_required_quotas(self._new.start.state), self._before.required_quotas

@@ -244,8 +244,12 @@ class _Search:
         for attempt, objection in objections.items():
             if objection:
                 self._reject_attempt(attempt, objection)
-            else:
-                self._unshared.update(attempt.findings)
+                continue
+            self._unshared.update(attempt.findings)
+            for finding in attempt.findings:
+                has_had_trial = self._queues[finding][0].changes == attempt.candidate.changes
+                if has_had_trial and finding not in attempt.measured:
+                    self._reject(finding, _explain_no_gain(self._read_values(finding, reply)))
         self._accepted += helpful
         self._passed_together.append(helpful)
         return None
@@ -254,16 +258,18 @@ class _Search:
         """Record the gains of *attempt*, or return why its first finding has none."""
         attempt.measured, attempt.not_helped = {}, []
         for finding in attempt.findings:
-            measures = filter(reply.has_value, finding.measures)
-            values = [MeasuredFinding(item, self._question.reply.read(item), reply.read(item)) for item in measures]
+            values = self._read_values(finding, reply)
             if values and values[0].measure == finding.measures[0] and _has_gain(values[0]):
                 attempt.measured[finding] = list(filter(_has_gain, values))
                 unhelped = (value for value in values if not (_has_gain(value) or None in value))
                 attempt.not_helped += (value.measure.where[0][1] for value in unhelped if value.measure.where)
             elif finding is attempt.findings[0]:
-                is_undecided = not values or values[0].after is None
-                return Objection(ObjectionCode.UNDECIDED if is_undecided else ObjectionCode.NO_GAIN)
+                return _explain_no_gain(values)
         return None
+
+    def _read_values(self, finding: TrialFinding, reply: TrialReply) -> list[MeasuredFinding]:
+        measures = filter(reply.has_value, finding.measures)
+        return [MeasuredFinding(item, self._question.reply.read(item), reply.read(item)) for item in measures]
 
     def _find_harm(self, reply: TrialReply, checks: ClusterChecks | None) -> Setback | None:
         before = self._question.reply
@@ -320,6 +326,11 @@ class _Search:
 def _explain_error(error: ScenarioError) -> Setback:
     names_pods = ".selector.pods." in str(error.path)  # a fault may name pods that a candidate replaces
     return Setback(Objection(ObjectionCode.REPLACES_NAMED_PODS if names_pods else ObjectionCode.INVALID))
+
+
+def _explain_no_gain(values: Sequence[MeasuredFinding]) -> Objection:
+    is_undecided = not values or values[0].after is None
+    return Objection(ObjectionCode.UNDECIDED if is_undecided else ObjectionCode.NO_GAIN)
 
 
 def _supply(group: Sequence[Attempt], setback: Setback, *, shares_nodes: bool) -> bool:
