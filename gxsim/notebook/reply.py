@@ -14,6 +14,7 @@ from gxsim.model.base.table import Table
 from gxsim.notebook.names import attribute_error
 from gxsim.notebook.python_advice import advising_in_python
 from gxsim.notebook.table_attributes import TableAttributes
+from gxsim.util.gc_tuning import collector_paused
 
 if TYPE_CHECKING:
     import pandas
@@ -182,6 +183,7 @@ class Reply(TableAttributes, Generic[ResultT]):
     def __repr__(self) -> str:
         return self._report.verdict_line
 
+    @collector_paused()
     def _repr_html_(self) -> str:
         from gxsim.report.html import answer_html, paragraph
 

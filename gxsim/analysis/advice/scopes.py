@@ -169,6 +169,7 @@ class AllFailures:
         self.before, self.namespace, self.classifier = before, namespace, before.sweep.classifier
         self.simulate: Callable[[Trial], Outcomes] = lru_cache(maxsize=2)(self._sweep)
         self._stranded_before: dict[str, set[str]] = {}
+        self._drains_were_harmful = False
 
     @cached_property
     def work(self) -> int:
@@ -349,8 +350,12 @@ class AllFailures:
 
     def list_harm(self, trial: Trial, fixed: Collection[str]) -> list[Objection]:
         after = self.simulate(trial)
-        harm = list(list_harm(self.before, after, fixed)) or list(self._list_drains(after))
-        return [Objection(ObjectionCode.HARMFUL, text) for text in harm]
+        # The search for the fix that is to blame meets the same harm again, so its kind is checked first.
+        for checks_drains in (self._drains_were_harmful, not self._drains_were_harmful):
+            if harm := list(self._list_drains(after) if checks_drains else list_harm(self.before, after, fixed)):
+                self._drains_were_harmful = checks_drains
+                return [Objection(ObjectionCode.HARMFUL, text) for text in harm]
+        return []
 
     def _list_drains(self, after: Outcomes) -> Iterator[str]:
         """Describe each drain that now stalls, or leaves something down until the uncordon."""

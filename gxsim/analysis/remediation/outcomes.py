@@ -11,7 +11,7 @@ from typing import Any
 
 from gxsim.analysis.base.verdict import Verdict
 from gxsim.analysis.inputs.input_summary import rejected_pods_table
-from gxsim.analysis.outage.comparison import Regression, find_regressions
+from gxsim.analysis.outage.comparison import DOWNTIME_NOISE_S, Regression, find_regressions, is_worse
 from gxsim.analysis.outage.damage import Damage
 from gxsim.analysis.outage.effects import Effect, Meaning, MissingPods
 from gxsim.analysis.outage.failure_sweep import FailureSweep
@@ -33,6 +33,7 @@ from gxsim.analysis.targets.suite import Suite
 from gxsim.kube.scheduler import Framework
 from gxsim.kube.state import READY, pod_workload_key
 from gxsim.loader.scenario.targets import node_location
+from gxsim.model.spec.suite import Disruption
 from gxsim.simulation.dependencies.graph import ENTRY, SERVICE, Vertex
 from gxsim.simulation.reasons import brief_text
 from gxsim.simulation.reasons.causes import Cause
@@ -198,6 +199,8 @@ def list_harm(before: Outcomes, after: Outcomes, fixed: Collection[str] = ()) ->
                 continue  # what a change repairs can then fail, and is still better off
             if lets_users_in and impact.is_overload and (impact.downtime_s or 0.0) < was_locked_out_s / 2:
                 continue  # the requests of the users who were locked out for longer now arrive
+            if kind == ZONE and _only_waits_for_new_node(regression, after):
+                continue
             is_harmful = impact.effect.kind.verdict.is_error and impact.counts_as is not Meaning.LOST_REDUNDANCY
             is_lesser = impact.effect is not Effect.DOWN and (impact.is_downtime or impact.dependency is not None)
             was_hidden = is_lesser and (impact.name in fixed or impact.object in was_down)
@@ -211,6 +214,19 @@ def list_harm(before: Outcomes, after: Outcomes, fixed: Collection[str] = ()) ->
         pending_before, (pending, label) = before.count_pending(kind, fixed)[0], after.count_pending(kind, fixed)
         if pending.total() > pending_before.total():  # which pods stay Pending is random, but not how many
             yield f"pods of {listed(sorted(pending - pending_before), 2)} stay Pending if {label} fails"
+
+
+def _only_waits_for_new_node(regression: Regression, after: Outcomes) -> bool:
+    """Return True if an outage in a zone failure has grown by no more than the start of a node, and has no target.
+
+    Autoscalers keep no room for a whole zone, so it is random which of the displaced pods wait for a new node.
+    """
+    pools = [pool for pool in after.start.state.cluster.node_pools if pool.autoscaler]
+    if not (pools and regression.before and regression.after.is_down):
+        return False
+    if any(judgement.fails for judgement in after.judge.judge([regression.after], Disruption.ZONE)):
+        return False
+    return not is_worse(regression.after, regression.before, DOWNTIME_NOISE_S + max(pool.start_s for pool in pools))
 
 
 def _find_lockout_s(impacts: Iterable[Impact]) -> float:
