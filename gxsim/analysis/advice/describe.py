@@ -108,7 +108,7 @@ class FixDescriber:
 
     @cached_property
     def _ambiguous(self) -> frozenset[str]:
-        return ambiguous_workloads(self.cluster)
+        return ambiguous_workloads(self.cluster, (workload.key for workload in self.cluster.workloads))
 
     @cached_property
     def _origins(self) -> Origins:

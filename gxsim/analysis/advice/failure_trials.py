@@ -34,11 +34,13 @@ from gxsim.model.base.object_ref import ObjectRef
 from gxsim.model.k8s.node import zone_of
 from gxsim.model.spec.suite import Disruption
 from gxsim.simulation.dependencies.graph import GROUP, SERVICE
+from gxsim.util.sharing import SharedResults
 from gxsim.util.units import approximate_duration
 
 MAX_RUNS = 6  # of one trial, for the objects that share a block with its first
 MAX_REPEATED_FAILURES = 3  # of one cause, if its fix changes the cluster and not its pods
 TIMED_HARMS = (Harm.OUTAGE, Harm.OVERLOAD)
+_HOSTS = SharedResults[SimulationStart, dict[str, set[int]]]()
 
 
 class EventOutcome(NamedTuple):
@@ -154,7 +156,7 @@ class FailureTrials:
         roots = victims | {str(impact.root_object) for impact in impacts}
         failures = self._list_failures(trouble)
         placed = list_keys(judge, origins) if is_indirect else victims  # a client's own node is another cause
-        hits_victims = bool(failures) and not _find_hosts(state, placed).isdisjoint(failures[0].nodes)
+        hits_victims = bool(failures) and not _find_hosts(self.start, placed).isdisjoint(failures[0].nodes)
         names = tuple(tuple(map(state.node_name, failure.nodes)) for failure in failures)
         is_zonal = bool(failures) and failures[0].is_zonal
         self._watches[measure] = _Watch(victims, roots, placed, impacts[0], names, is_zonal, hits_victims)
@@ -241,7 +243,7 @@ class FailureTrials:
         if not watch.hits_victims:
             return None
         state, hit = changed.start.state, set(watch.failures[0])
-        if set(map(state.node_name, _find_hosts(state, watch.placed))) <= hit:
+        if set(map(state.node_name, _find_hosts(changed.start, watch.placed))) <= hit:
             return None
         failure = _choose_failures(changed.sweep, watch)[0]
         return None if hit.issuperset(map(state.node_name, failure.nodes)) else failure
@@ -316,9 +318,17 @@ def _select_own(impacts: Iterable[Impact], watch: _Watch) -> list[Impact]:
     return own
 
 
-def _find_hosts(state: ClusterState, workloads: Collection[str]) -> set[int]:
-    pods = state.bound_pods().tolist()
-    return {int(state.pod_node[pod]) for pod in pods if pod_workload_key(state, pod) in workloads}
+def _find_hosts(start: SimulationStart, workloads: Collection[str]) -> set[int]:
+    hosts = _HOSTS.get(start, (), partial(_index_hosts, start.state))
+    return {node for key in workloads for node in hosts.get(key, ())}
+
+
+def _index_hosts(state: ClusterState) -> dict[str, set[int]]:
+    """Return the rows of the nodes that hold pods of each workload, by its key."""
+    hosts: dict[str, set[int]] = {}
+    for pod in state.bound_pods().tolist():
+        hosts.setdefault(pod_workload_key(state, pod), set()).add(int(state.pod_node[pod]))
+    return hosts
 
 
 def _is_unready(state: ClusterState, workloads: Collection[str]) -> bool:
@@ -337,7 +347,7 @@ def _choose_failures(sweep: FailureSweep, watch: _Watch) -> list[Failure]:
     """Return the failure that the graph shows to be worst for the victims, and then the others of *watch*."""
     state = sweep.start.state
     originals = [state.node_index[nodes[0]] for nodes in watch.failures]
-    hosts = _find_hosts(state, watch.placed) if watch.hits_victims else set()
+    hosts = _find_hosts(sweep.start, watch.placed) if watch.hits_victims else set()
     hit = {state.node_index[name] for name in watch.failures[0]}
     rows = sorted(hosts or originals[:1], key=lambda row: (row not in hit, row))
     zones = (

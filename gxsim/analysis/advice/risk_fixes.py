@@ -106,7 +106,8 @@ class RiskFixes:
         budget = (self.budget or choose_budget(self.trials.question)) if self.trials else TrialBudget(0, 0)
         groups = self.groups if budget.is_unlimited else self.leading
         can_simulate = budget.rollouts > 0
-        findings = {id(group): self._build_finding(group) for group in self.groups}
+        shown = set(map(id, groups))
+        findings = {id(group): self._build_finding(group, is_shown=id(group) in shown) for group in self.groups}
         tried = [*(findings[id(group)] for group in groups), *others] if self.trials else []
         fixes = try_fix(self.trials.question, tried, budget) if self.trials else []
         for finding in (*findings.values(), *others):
@@ -119,9 +120,9 @@ class RiskFixes:
         fixes.sort(key=lambda fix: min(positions[key] for key in fix.subjects if key in positions))
         return shorten_nodes_in_fixes(fixes, self.assessment.judge.classifier.state)
 
-    def _build_finding(self, group: Sequence[RiskRecord]) -> TrialFinding:
+    def _build_finding(self, group: Sequence[RiskRecord], *, is_shown: bool) -> TrialFinding:
         subjects = _list_subjects(group)
-        candidates = self.adviser.list_candidates([self._get_trouble(risk) for risk in group])
+        candidates = self.adviser.list_candidates([self._get_trouble(risk) for risk in group], is_shown=is_shown)
         if self.trials is None:
             return TrialFinding(subjects, (), candidates)
         return self.trials.build_finding(subjects, list(map(_get_harm, group)), candidates)

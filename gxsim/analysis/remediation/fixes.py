@@ -1,6 +1,5 @@
 """The fixes that advice proposes, the objections to them, and their syntax: ``--with spread=shop/cart``."""
 
-from collections import Counter
 from collections.abc import Collection, Iterable, Sequence
 from enum import Enum
 from itertools import count
@@ -202,10 +201,9 @@ def group_by_workload(fixes: Iterable[Shorthand]) -> dict[ObjectTarget, list[Sho
     return groups
 
 
-def ambiguous_workloads(cluster: Cluster) -> frozenset[str]:
-    """Return the keys that replicated workloads of different kinds share."""
-    counts = Counter(workload.key for workload in cluster.workloads if _is_replicated(workload))
-    return frozenset(key for key, workloads in counts.items() if workloads > 1)
+def ambiguous_workloads(cluster: Cluster, keys: Iterable[str]) -> frozenset[str]:
+    """Return those of *keys* that replicated workloads of different kinds share."""
+    return frozenset(key for key in keys if sum(map(_is_replicated, cluster.find_workloads(key))) > 1)
 
 
 def format_fix(fix: Shorthand, ambiguous: Collection[str]) -> str:
@@ -227,8 +225,9 @@ def format_options(fixes: Iterable[Shorthand], ambiguous: Collection[str]) -> st
 
 def list_fix_changes(fixes: Iterable[Shorthand], cluster: Cluster) -> list[Change]:
     """Return the options that ``format_options`` prints for *fixes* to *cluster*, so that a trial applies the same."""
-    ambiguous = ambiguous_workloads(cluster)
-    return [to_change(fix, ambiguous) for fix in dict.fromkeys(fixes)]
+    distinct = dict.fromkeys(fixes)
+    ambiguous = ambiguous_workloads(cluster, (fix.target.key for fix in distinct))
+    return [to_change(fix, ambiguous) for fix in distinct]
 
 
 def to_change(fix: Shorthand, ambiguous: Collection[str] = ()) -> Change:

@@ -53,8 +53,8 @@ def describe_leading_failures(
 
 
 def _erases_data_with(assessment: Assessment, risk: Risk, outage: Risk) -> bool:
-    is_same_event = name_event(assessment, risk) == name_event(assessment, outage)
-    return risk.stake.loses_data and risk.subject == outage.subject and is_same_event
+    erases_data = risk.stake.loses_data and risk.subject == outage.subject
+    return erases_data and name_event(assessment, risk) == name_event(assessment, outage)
 
 
 def name_event(assessment: Assessment, risk: Risk) -> str:
