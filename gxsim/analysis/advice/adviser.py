@@ -6,6 +6,7 @@ Start with ``Adviser.propose``. ``Adviser.list_candidates`` prepares the proposa
 import math
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
+from functools import cached_property
 
 from gxsim.analysis.advice.candidate import Candidate
 from gxsim.analysis.advice.try_fix import join_changes
@@ -303,8 +304,14 @@ class Adviser:
         return find_fix_location(self._case, ObjectRef(*workloads[0]) if workloads else ref)
 
     def _find_named_workload(self, key: str) -> ObjectRef | None:
-        workloads = self._judge.classifier.graph.workloads
-        return next((ObjectRef(*workload) for workload in workloads if workload.key == key), None)
+        return self._workloads_by_key.get(key)
+
+    @cached_property
+    def _workloads_by_key(self) -> dict[str, ObjectRef]:
+        workloads: dict[str, ObjectRef] = {}
+        for workload in self._judge.classifier.graph.workloads:
+            workloads.setdefault(workload.key, ObjectRef(*workload))
+        return workloads
 
 
 def _changes_placement(proposal: Proposal) -> bool:

@@ -42,6 +42,7 @@ class Setback(NamedTuple):
     """A failed check. *workloads* are the keys of those that are to blame, if it shows any.
 
     *find_nodes* names the nodes whose copies would remove the *objection*, and *quotas* are the limits that would.
+    If it *is_independent*, the candidate that is to blame would need the same nodes without the others.
     """
 
     objection: Objection
@@ -49,6 +50,7 @@ class Setback(NamedTuple):
     find_nodes: Callable[[], Sequence[str]] = tuple
     quotas: RequiredQuotas = MappingProxyType({})
     quotas_by_candidate: Mapping[Candidate, RequiredQuotas] = MappingProxyType({})
+    is_independent: bool = False
 
 
 class ClusterBefore:
@@ -154,7 +156,8 @@ class ClusterChecks:
         """Check that the new pods of each migration fit beside the old ones, which the rollout has dropped."""
         for candidate in self._candidates:
             if candidate.needs_old_pods and (likes := self._find_nodes_beside_old_pods(candidate.workloads)):
-                return Setback(Objection(ObjectionCode.NOT_READY), candidate.workloads, partial(tuple, likes))
+                objection = Objection(ObjectionCode.NOT_READY)
+                return Setback(objection, candidate.workloads, partial(tuple, likes), is_independent=True)
         return None
 
     def _find_nodes_beside_old_pods(self, workloads: Collection[str]) -> list[str]:

@@ -6,7 +6,7 @@ Karpenter's old Provisioners.
 
 from collections.abc import Iterable, Sequence
 from enum import IntEnum, auto
-from functools import cached_property
+from functools import cached_property, partial
 from typing import NamedTuple
 
 from gxsim.kube.controllers.volume.ephemeral_claims import create_trial_pod
@@ -18,6 +18,9 @@ from gxsim.loader.objects.node_autoscalers import FARGATE, FARGATE_SCHEDULER, fi
 from gxsim.model.k8s.node_pool import NodePool, PoolRefusal
 from gxsim.model.k8s.pod import PodTemplate
 from gxsim.simulation.reasons.pools import decisive_refusal
+from gxsim.util.sharing import SharedResults
+
+_WITHOUT_POOL = SharedResults[ClusterState, list[str]]()  # finding them reads the name of every pod
 
 
 class GetsNode(IntEnum):
@@ -113,7 +116,9 @@ class NewNodePredictor:
     def _autoscaler_without_pool(self) -> str:
         """The name of such an autoscaler, or "". Fargate does not count, because it serves only its own pods."""
         cluster = self._state.cluster
-        names = () if cluster.has_fixed_size else find_autoscalers_without_pool(cluster)
+        if cluster.has_fixed_size:
+            return ""
+        names = _WITHOUT_POOL.get(self._state, (cluster,), partial(find_autoscalers_without_pool, cluster))
         return next((name for name in names if name != FARGATE), "")
 
     @cached_property

@@ -111,3 +111,10 @@ def test_a_time_must_fall_by_more_than_noise_and_headroom_must_rise():
     assert [is_gain(downtime, 340, after) for after in (330, 75)] == [False, True]
     assert [is_gain(downtime, inf, after) for after in (inf, 400)] == [False, True]
     assert [is_gain(pods, 3, after) for after in (2, 4)] == [False, True]
+
+
+def test_a_finding_that_its_shared_candidate_does_not_help_gets_no_second_trial():
+    asked = []
+    web, cart = try_for_loss(ROOMY, outage("web", replica("web")), outage("cart", replica("web")), asked=asked)
+    assert (web.label, cart.label) == (Label.FIX, Label.NO_FIX)
+    assert len(asked) == 1
