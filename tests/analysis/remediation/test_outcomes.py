@@ -1,0 +1,35 @@
+"""Which longer outages ``list_harm`` holds against a change."""
+
+import pytest
+
+import gxsim
+from gxsim.analysis.remediation.outcomes import Outcomes, list_harm
+from gxsim.analysis.runs.runner import SimulationStart
+from gxsim.analysis.targets.suite import resolve_suite
+from tests.support import builders as k8s
+from tests.support.node_pools import app, karpenter_node, node_pool
+
+
+def compare(*, filler_cpu, suite=None):
+    """List the harm of a filler that grows. Only zone a has two nodes, so only its failure takes both pods of web."""
+    zones = {"a1": "a", "a2": "a", "b1": "b"}
+    nodes = [karpenter_node(name, zone=zone, cpu="6" if zone == "b" else "4") for name, zone in zones.items()]
+    apart = {"affinity": k8s.anti_affinity("web")}
+
+    def load(cpu):
+        web, filler = app("web", ["a1", "a2"], cpu="2", replicas=2, pod_spec=apart), app("filler", ["b1"], cpu=cpu)
+        return gxsim.load([*k8s.snapshot(*nodes, node_pool()), *web, *filler])
+
+    case = load("1")
+    before = Outcomes(SimulationStart(case), resolve_suite(case, suite))
+    return [harm for harm in list_harm(before, before.after_change(SimulationStart(load(filler_cpu)))) if "web" in harm]
+
+
+def test_waiting_for_a_new_node_in_a_zone_failure_is_no_harm():
+    assert compare(filler_cpu="4500m") == []
+
+
+@pytest.mark.parametrize(("limit", "is_harm"), [("6m30s", True), ("10m", False)])
+def test_it_is_harm_if_a_target_is_then_missed(limit, is_harm):
+    suite = k8s.document("Suite", "targets", expect=[f"unavailable(shop/web, zone) < {limit}"])
+    assert bool(compare(filler_cpu="4500m", suite=suite)) is is_harm
