@@ -15,7 +15,6 @@ from gxsim.analysis.advice.scopes import AllFailures, OneRun, sort_outages
 from gxsim.analysis.advice.trial import Trial
 from gxsim.analysis.base.change import format_options
 from gxsim.analysis.base.fix_table import Fix, Label, list_fixes, select_fixes
-from gxsim.analysis.inputs.edit import Patch
 from gxsim.analysis.outage.find_impacts import find_impacts
 from gxsim.analysis.outage.impact import IMPACTS, ImpactClass
 from gxsim.analysis.outage.impact_classes import ImpactClassifier, get_classifier
@@ -91,10 +90,6 @@ class AdviceTables(Mapping[str, Table]):
         The initial state of the run, if it is at hand.
     suite, is_asked
         The targets to aim at. Unless the user asked about this run, only those that name its kind of failure count.
-    shortens
-        Whether fixes that only shorten an outage are advised even if it has no target.
-    simulates_decisions
-        Whether ``plan`` also measures the fixes that have no patch.
     fixes
         Those of the result, of which ``advice`` is a view.
     selector
@@ -113,8 +108,6 @@ class AdviceTables(Mapping[str, Table]):
     start: SimulationStart | None = None
     suite: Suite = field(default_factory=Suite)
     is_asked: bool = True
-    shortens: bool = True
-    simulates_decisions: bool = True
     fixes: LazyFixes = field(default_factory=LazyFixes)
     namespace: str = ""
     left_out: Collection[str] = ()
@@ -184,7 +177,11 @@ class AdviceTables(Mapping[str, Table]):
 
     @cached_property
     def plan(self) -> PatchPlan | None:
-        """The plan against the outages that the faults cause; None if there are none, or no advice is wanted."""
+        """The tried ``fixes`` that are safe to apply as patches; None if there is no outage, or no advice is wanted."""
+        return self.search_plan(list_fixes(self.fixes.table))
+
+    def search_plan(self, tried: Sequence[Fix] | None = None) -> PatchPlan | None:
+        """Plan the patches against the outages that the faults cause. For *tried*, see ``Planner``."""
         if self.advise is False or not (self.is_upgrade or self.health.timeline.fault_events):
             return None
         outages = self._outages
@@ -206,7 +203,8 @@ class AdviceTables(Mapping[str, Table]):
             is_upgrade=self.is_upgrade,
             selector=self.selector,
         )
-        return self._plan(self._base, scope)
+        guard = AllFailures(Outcomes(self._base.start, self.suite)) if self.advise else None
+        return Planner(self._base, scope, self._new_budget(), guard=guard, tried=tried).plan()
 
     def rerun(self, start: SimulationStart) -> Health:
         """Simulate the same faults from another initial state."""
@@ -219,19 +217,6 @@ class AdviceTables(Mapping[str, Table]):
         impacts = find_impacts(run.impacts, classifier)
         judgements = Judge(self.suite, classifier).judge(impacts, kind, is_asked=self.is_asked)
         return Goals(judgement for judgement in judgements if self.is_asked or judgement.target)
-
-    def _plan(self, base: Trial, scope: OneRun) -> PatchPlan:
-        guard = AllFailures(Outcomes(base.start, self.suite)) if self.advise else None
-        budget = self._new_budget()
-        planner = Planner(
-            base, scope, budget, guard=guard, shortens=self.shortens, simulates_decisions=self.simulates_decisions
-        )
-        return planner.plan()
-
-    @property
-    def patches(self) -> list[Patch]:
-        """The patches of ``plan``."""
-        return [patch for step in self.plan.steps for patch in step.patches] if self.plan else []
 
     def _advice(self) -> Table:
         if not self._subjects:
@@ -321,11 +306,6 @@ def with_fixes(advice: Mapping[str, Table], fixes: LazyFixes) -> Mapping[str, Ta
 def advised_plan(advice: Mapping[str, Table]) -> PatchPlan | None:
     """Return the plan behind the ``advice`` attribute of a result, if it has one."""
     return advice.plan if isinstance(advice, AdviceTables) else None
-
-
-def advised_patches(advice: Mapping[str, Table]) -> list[Patch]:
-    """Return the patches behind the ``advice`` attribute of a result."""
-    return advice.patches if isinstance(advice, AdviceTables) else []
 
 
 def _reported_by_drain(outages: RunSubjects, subjects: Sequence[OutageSubject]) -> list[OutageSubject]:

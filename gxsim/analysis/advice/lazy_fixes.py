@@ -5,7 +5,7 @@ from dataclasses import dataclass
 from functools import cached_property
 
 from gxsim.analysis.advice.try_fix import TrialBudget
-from gxsim.analysis.base.fix_table import Fix, defer_fixes, list_fixes
+from gxsim.analysis.base.fix_table import Fix, defer_fixes
 from gxsim.model.base.table import Table
 
 
@@ -24,11 +24,6 @@ class LazyFixes:
         """The table ``fixes``."""
         budgets = {True: TrialBudget.unlimited(), False: TrialBudget(0, 0), None: None}
         return defer_fixes(lambda: self.find(budgets[self.advise]) if self.find else ())
-
-    @cached_property
-    def all(self) -> list[Fix]:
-        """The fixes without a budget, from which a plan is made."""
-        return self.find(TrialBudget.unlimited()) if self.find and self.advise is None else list_fixes(self.table)
 
     def __reduce__(self) -> tuple[type["LazyFixes"], tuple[object, ...]]:
         return LazyFixes, (self.find, self.advise)  # a deferred table would run the search in order to be pickled

@@ -1,8 +1,9 @@
 """The joint search for the patches of ``advise`` and ``--out``: propose, roll out together, simulate, compare.
 
-Each workload has a queue of safe candidates. All current candidates are tried at once. One that fails a check gives way
-to the next, unless a new node removes the objection. This repeats until the whole set passes, so the number of
-simulations depends on the length of the queues and not on the number of workloads.
+Each workload has a queue of safe candidates, which for one failure or drain holds only its tried fix. All current
+candidates are tried at once. One that fails a check gives way to the next, unless a new node removes the objection.
+This repeats until the whole set passes, so the number of simulations depends on the length of the queues and not on the
+number of workloads.
 
 If the trials exceed the work budget, as after a zone failure in a large cluster, the plan has no patches.
 """
@@ -28,6 +29,8 @@ from gxsim.analysis.advice.plan_nodes import (
 from gxsim.analysis.advice.problems import Problem, apply_evidence
 from gxsim.analysis.advice.scopes import AllFailures, Scope
 from gxsim.analysis.advice.trial import Trial
+from gxsim.analysis.base.change import WITH
+from gxsim.analysis.base.fix_table import Fix, Label
 from gxsim.analysis.outage.comparison import DOWNTIME_NOISE_S
 from gxsim.analysis.outage.outages import API, QUORUM
 from gxsim.analysis.remediation.causes import Unavailability
@@ -38,7 +41,9 @@ from gxsim.analysis.remediation.fixes import (
     ObjectionCode,
     Shorthand,
     Shorthands,
+    group_by_workload,
     list_new_nodes,
+    parse_fixes,
     without_serials,
 )
 from gxsim.analysis.remediation.plan import Advice, MeasuredTrial, PatchPlan, PlannedSetting, Verification
@@ -47,6 +52,7 @@ from gxsim.analysis.runs.work_budget import WORK_PER_SWEPT_FIX, WorkBudget, esti
 from gxsim.errors import ScenarioError
 from gxsim.loader.case import Case
 from gxsim.loader.scenario.targets import ObjectTarget
+from gxsim.model.k8s.cluster import Cluster
 from gxsim.util.progress import SIMULATE, ProgressStep, step
 
 REDUNDANCY_FIXES = frozenset({Remedy.REPLICA, *TOPOLOGY_KEYS})
@@ -140,8 +146,9 @@ class Planner:
         Once it is spent, rejected candidates get no successor. The steps of the plan are always simulated.
     guard
         Further simulations that the patches must not make worse.
-    shortens
-        Accept fixes that only shorten an outage, such as faster eviction, even if it has no target.
+    tried
+        The rows of the result's table ``fixes``. With them, the planner proposes nothing itself: it keeps those that a
+        patch can make safely, and checks them together.
     simulates_decisions
         Also measure the fixes that have no patch, such as a standby, on top of the plan.
     most
@@ -159,14 +166,15 @@ class Planner:
         budget: WorkBudget,
         *,
         guard: AllFailures | None = None,
-        shortens: bool = True,
+        tried: Iterable[Fix] | None = None,
         simulates_decisions: bool = True,
         most: int | None = None,
         unscalable: Collection[ObjectTarget] = (),
         settings: Sequence[PlannedSetting] = (),
     ):
         self.base, self.scope, self.budget, self.guard = base, scope, budget, guard
-        self.shortens, self.simulates_decisions, self.most = shortens, simulates_decisions, most
+        self.simulates_decisions, self.most = simulates_decisions and tried is None, most
+        self._tried = None if tried is None else _group_tried_fixes(tried, base.case.cluster)
         self.describer, self.unscalable = FixDescriber(base), unscalable
         self._trial: Callable[[Shorthands], Trial] = lru_cache(maxsize=3)(self._roll_out)
         self._twins = WeakValueDictionary[Shorthands, Trial]()  # equal new nodes are interchangeable
@@ -192,14 +200,15 @@ class Planner:
             )
             return replace(plan, decisions=self.describer.list_decisions(problems, plan))
         for task in tasks:
-            self._start(task, self._patch_candidates(task))
+            self._start(task, self._patch_candidates(task) if self._tried is None else self._tried_candidates(task))
         trial = self._solve(tasks, self._checks(with_guard=True))
         self._record(tasks, trial, problems)
         plan = self.describer.build_plan(problems, trial, self._verifier(trial, tasks), self.scope.get_importance)
         plan = replace(plan, settings=self._settings)
         if sweep := self._sweep:
-            after, measured = sweep.find_standing(trial), MeasuredTrial(trial.fixes, sweep.simulate(trial))
-            plan = replace(plan, after=after, measured=measured, before=sweep.find_standing(self.base))
+            plan = replace(plan, measured=MeasuredTrial(trial.fixes, sweep.simulate(trial)))
+            if sweep is self.scope or trial is not self.base:  # a guard with nothing to check simulates nothing
+                plan = replace(plan, after=sweep.find_standing(trial), before=sweep.find_standing(self.base))
         self._settled = [task for task in tasks if task.current]
         undecided = [task for task in tasks if not task.current and not task.is_cut_short and self.simulates_decisions]
         for task in undecided:
@@ -230,12 +239,19 @@ class Planner:
             key = candidate.fixes, candidate.problem.advice.failure.kind, candidate.has_substitute
             was_seen = key in seen or (candidate.fixes in rejected)
             seen.add(key)
-            may_shorten = self.shortens or candidate.problem.advice.goal is not None
-            return not was_seen and (may_shorten or candidate.fixes[-1].kind != Remedy.FASTER_EVICTION)
+            return not was_seen
 
         rejected = set(task.rejected)
         task.queue = filter(is_new, candidates)
         task.advance()
+
+    def _tried_candidates(self, task: _Task) -> Iterator[PlannerCandidate]:
+        """Yield the tried fix for the workload of *task*, if patches and nodes can make it safely."""
+        assert self._tried is not None
+        fixes = self._tried.get(task.target) if task.target else None
+        if fixes and self.describer.has_patches(fixes):
+            for problem in task.problems:
+                yield from (PlannerCandidate(safe, problem) for safe in problem.select_safe([fixes]))
 
     def _patch_candidates(self, task: _Task) -> Iterator[PlannerCandidate]:
         """Yield the candidates of *task* that consist of patches and nodes.
@@ -586,6 +602,21 @@ class Planner:
             return Verification(standing, tuple(unfixed), next(harm, None), measured)
 
         return verify
+
+
+def _group_tried_fixes(fixes: Iterable[Fix], cluster: Cluster) -> dict[ObjectTarget, Shorthands]:
+    """Return the shorthands of the tried *fixes* by workload, each after the nodes that its fix adds.
+
+    A fix with any other option, such as a higher quota, is left out, because no patch makes all of it.
+    """
+    by_workload: dict[ObjectTarget, Shorthands] = {}
+    for fix in fixes:
+        if fix.label is Label.FIX and all(change.option == WITH for change in fix.changes):
+            shorthands = parse_fixes([change.value for change in fix.changes], cluster)
+            nodes = [shorthand for shorthand in shorthands if shorthand.target.kind == "Node"]
+            for target, own in group_by_workload(shorthands).items():
+                by_workload.setdefault(target, (*nodes, *own))
+    return by_workload
 
 
 def _group_into_tasks(problems: Iterable[Problem]) -> list[_Task]:

@@ -47,11 +47,11 @@ class Problem:
         """Yield the safe fixes that avoid the outage without a judgement, best first."""
         target = self.advice.target
         if target and self.overload:
-            yield from self._filter(_raise_maximum(self.overload, target))
+            yield from self.select_safe(_raise_maximum(self.overload, target))
         elif target and self.luck:
-            yield from self._filter([self._guarantee(self.luck, target)])
+            yield from self.select_safe([self._guarantee(self.luck, target)])
         elif target:
-            yield from self._filter(self.candidates.routine(self.advice.subject, target))
+            yield from self.select_safe(self.candidates.routine(self.advice.subject, target))
 
     def awaits_confirmation(self) -> bool:
         """Return True if only the lack of evidence stands against a second replica."""
@@ -72,7 +72,7 @@ class Problem:
             return []
         if self.luck and self.luck.hpa:  # its pods are known to work side by side, so the minimum is the fix
             return []
-        return list(self._filter(self.candidates.faster_eviction(advice.subject, advice.target)))
+        return list(self.select_safe(self.candidates.faster_eviction(advice.subject, advice.target)))
 
     def check_eviction(self) -> Objection | None:
         """Return why faster eviction does not meet the target of the outage, if it has one."""
@@ -95,7 +95,7 @@ class Problem:
         elif not self.overload:
             obstacle = self.find_obstacle()
             has_other_members = obstacle is not None and obstacle.code is ObjectionCode.ONE_MEMBER
-            for fixes in self._filter(self.candidates.for_workload(self.advice.subject, target)):
+            for fixes in self.select_safe(self.candidates.for_workload(self.advice.subject, target)):
                 adds_member = any(fix.kind in (Remedy.REPLICA, Remedy.STANDBY) for fix in fixes)
                 if not (adds_member and has_other_members):
                     yield fixes
@@ -148,7 +148,8 @@ class Problem:
             return Objection(ObjectionCode.FAIL_TOGETHER, existing.object)
         return existing
 
-    def _filter(self, proposals: Iterable[Shorthands]) -> Iterator[Shorthands]:
+    def select_safe(self, proposals: Iterable[Shorthands]) -> Iterator[Shorthands]:
+        """Yield those of *proposals* that are safe for the workload, and add no unconfirmed replica."""
         run = self.candidates.run
         for fixes in proposals:
             is_unconfirmed = self.needs_confirmation and adds_replica(fixes)

@@ -7,7 +7,7 @@ from dataclasses import replace
 from pathlib import Path
 from typing import TYPE_CHECKING
 
-from gxsim.analysis.advice.advice_tables import AdviceTables, advised_patches, advised_plan
+from gxsim.analysis.advice.advice_tables import AdviceTables, advised_plan
 from gxsim.analysis.advice.written_fixes import collect_fixes
 from gxsim.analysis.base.fix_table import list_fixes
 from gxsim.analysis.outage.impact import IMPACTS
@@ -105,9 +105,8 @@ def _write_run(result: Result, folder: str | Path, *, page: bool, loss: LossAnsw
     advice, fixes = result.advice, list_fixes(result.fixes)
     is_thorough = isinstance(advice, AdviceTables) and advice.advise is True
     if loss is not None and isinstance(advice, AdviceTables) and advice.advise is None:
-        # A patch must make no other failure worse. What has no patch was measured for the table ``fixes``.
-        advice = replace(advice, advise=True, simulates_decisions=False)
-    patches, plan = advised_patches(advice), advised_plan(advice)
-    written = collect_fixes(result.case, patches, plan, fixes, checks_all_failures=is_thorough)
+        advice = replace(advice, advise=True)  # a patch must make no other failure worse
+    plan = advised_plan(advice)
+    written = collect_fixes(result.case, plan.patches if plan else (), plan, fixes, checks_all_failures=is_thorough)
     texts |= fix_files(written, answer.risks)
     return write_texts(texts, Path(folder), result.case)

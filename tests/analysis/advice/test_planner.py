@@ -10,7 +10,7 @@ import pytest
 from typer.testing import CliRunner
 
 import gxsim
-from gxsim.analysis.advice.advice_tables import ADVICE, advice_row, advised_plan
+from gxsim.analysis.advice.advice_tables import ADVICE, advice_row
 from gxsim.analysis.advice.planner import Planner
 from gxsim.analysis.advice.scopes import AllFailures
 from gxsim.analysis.advice.trial import Trial
@@ -57,7 +57,7 @@ def rows(text, table):
 
 def list_planned_rows(result):
     """Return what the planner finds for each outage of *result*, in the columns of the table ``advice``."""
-    plan = advised_plan(result.advice)
+    plan = result.advice.search_plan()
     return list(ADVICE.table(map(advice_row, plan.advice if plan else ())).rows())
 
 

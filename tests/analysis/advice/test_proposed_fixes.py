@@ -4,7 +4,7 @@ import pytest
 
 import gxsim
 from benchmarks.production import write_cluster
-from gxsim.analysis.advice.advice_tables import advised_patches
+from gxsim.analysis.advice.advice_tables import advised_plan
 from gxsim.analysis.advice.scopes import OneRun
 from gxsim.analysis.remediation.fixes import NOT_SIMULATED
 from gxsim.analysis.runs.work_budget import WorkBudget
@@ -40,7 +40,7 @@ def test_a_proposed_fix_is_marked_has_no_patch_and_ends_the_outage(simulate, kin
     [row] = result.advice["advice"].typed_rows()
     assert row["options"].startswith(f"--with replica=shop/web --with {kinds}=shop/web")
     assert (row["is_tried"], row["none_with_change_s"]) == (False, None)
-    assert advised_patches(result.advice) == []
+    assert advised_plan(result.advice).patches == ()
     [risk] = render(result).risks
     assert NOT_SIMULATED in fix_of(risk)
     assert result.verdict.is_error

@@ -11,7 +11,6 @@ from gxsim.analysis.advice.lazy_fixes import LazyFixes
 from gxsim.analysis.advice.needs import with_needs
 from gxsim.analysis.advice.pending_fixes import propose_for_failures, root_causes_with_fixes
 from gxsim.analysis.after.final_state import FinalState
-from gxsim.analysis.base.fix_table import Fix
 from gxsim.analysis.base.result import CommandResult, tables_by_name
 from gxsim.analysis.base.verdict import Verdict
 from gxsim.analysis.inputs.input_summary import InputSummary
@@ -316,10 +315,6 @@ class LossAnswer(CommandResult):
     def fixes(self) -> Table:
         """The advice, which is tried on first access."""
         return with_needs(self.lazy_fixes.table, self.beginning, self.assessment, self.impacts)
-
-    def find_all_fixes(self) -> list[Fix]:
-        """Return the advice without the limit on trials that a screen has, unless ``advise`` was False."""
-        return self.lazy_fixes.all
 
     @property
     def root_causes(self) -> tuple[RootCause, ...]:

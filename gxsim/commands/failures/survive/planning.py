@@ -67,7 +67,7 @@ class LazyPlan:
         advice = upgrade(fixed, advise=True, namespace=self.namespace, suite=self.suite).advice
         if not isinstance(advice, AdviceTables):
             return plan
-        drains = replace(advice, case=plan.case, made=plan.fixes, is_asked=False).plan
+        drains = replace(advice, case=plan.case, made=plan.fixes, is_asked=False).search_plan()
         if drains is None:
             return plan
         steps = {step.target: step for step in plan.steps}
