@@ -5,6 +5,8 @@ import itertools
 import pytest
 
 import gxsim
+from gxsim.analysis.base.fix_table import Label, list_fixes
+from gxsim.analysis.edits.revisions import apply_changes
 from gxsim.analysis.outage.failure_sweep import FailureSweep
 from gxsim.analysis.remediation.fixes import ObjectionCode
 from gxsim.analysis.remediation.safety import check_edit, check_scale_up
@@ -13,6 +15,7 @@ from gxsim.analysis.runs.runner import SimulationStart
 from tests.support import builders as b
 from tests.support.answers import risks
 from tests.support.cases import operator_clusters as ops
+from tests.support.cases import remedy_clusters
 from tests.support.cases.operator_clusters import drain, load
 
 SHARED = [
@@ -21,6 +24,7 @@ SHARED = [
     *ops.app("shop/web", "bc", "files"),
     *ops.csi_volume("shop/files", ops.LONGHORN, ["ReadWriteMany"]),
 ]
+SINGLE_WEB = [*b.running(b.deployment("shop/web"), "a"), b.service("shop/web")]
 CLUSTERS = {
     "cnpg": ops.cnpg(),
     "patroni": ops.patroni(),
@@ -87,6 +91,18 @@ def test_a_blocked_drain_comes_without_a_patch_for_the_operators_pdb(tmp_path):
 def test_a_single_postgres_instance_may_give_up_its_pdb(tmp_path):
     [blocker] = (row for row in drain(load(tmp_path, *ops.cnpg("a")), "a").obstacles.rows() if row["blocks"])
     assert "enablePDB: false" in blocker["remedy"]
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(("others", "label"), [([], Label.TO_DO), (SINGLE_WEB, Label.FIX)])
+def test_a_standby_that_unblocks_a_drain_is_a_fix_unless_its_switchover_is_the_only_outage(others, label):
+    case = remedy_clusters.load(*remedy_clusters.cnpg("a"), *others)
+    plan = gxsim.drain(case, "a", with_range=False)
+    [fix] = (fix for fix in list_fixes(plan.fixes) if "spec.instances: 3" in fix.text)
+    assert fix.label is label
+    assert "not simulated" not in fix.text
+    assert ops.blockers(plan)
+    assert not ops.blockers(drain(apply_changes(case, fix.changes), "a"))
 
 
 def test_managed_objects_without_an_owner_reference_are_not_edited(tmp_path):

@@ -14,6 +14,7 @@ from gxsim.analysis.remediation.proposal import Proposal
 from gxsim.analysis.remediation.remedy import Remedy
 from gxsim.model.base.table import Table
 from gxsim.model.k8s.cluster import Cluster
+from gxsim.model.k8s.remedy_entry import NO_FAILOVER
 from gxsim.util.sentences import Aside, Command, join_sentences
 
 UNDECIDED = frozenset({"unknown", "undecided"})  # in a row whose measure is empty
@@ -53,6 +54,8 @@ class Candidate:
         A sentence on the step that a trial would add by itself, for the case that there is none.
     spreads_pods
         Whether it helps only if the pods of its workloads get different nodes.
+    adds_standby
+        Whether it gives a store a standby. The switchover to that is the shortest outage that a drain can cause.
     needs_old_pods
         Whether the pods that it replaces must run beside the new ones for a while, as for an import of their data.
     """
@@ -72,6 +75,7 @@ class Candidate:
     obstacle: str = field(default="", kw_only=True)
     prerequisite: str = field(default="", kw_only=True)
     spreads_pods: bool = field(default=False, kw_only=True)
+    adds_standby: bool = field(default=False, kw_only=True)
     needs_old_pods: bool = field(default=False, kw_only=True)
 
     @classmethod
@@ -105,6 +109,7 @@ class Candidate:
             prerequisite=proposal.missing_quota,
             obstacle=known.obstacle if known else "",
             spreads_pods=any(fix.kind in TOPOLOGY_KEYS for fix in fixes),
+            adds_standby=bool(known and known.entry.when.risk == NO_FAILOVER and not known.entry.is_migration),
             needs_old_pods=bool(known and known.entry.becomes and known.entry.becomes.replaces_pods),
         )
 

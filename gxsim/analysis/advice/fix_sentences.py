@@ -57,8 +57,8 @@ class Attempt:
 
 
 def name_field(change: Change) -> str:
-    """Return the object and the field that a ``--set`` assigns, or "" for any other change."""
-    return change.value.rpartition("=")[0] if change.option == "set" else ""
+    """Return the object and the field that a ``--set`` or ``--scale`` assigns, or "" for any other change."""
+    return change.value.rpartition("=")[0] if change.option in ("set", "scale") else ""
 
 
 def describe_tried(attempt: Attempt, earlier: Sequence[Attempt]) -> Fix:
@@ -104,6 +104,12 @@ def describe_rejected(candidate: Candidate, finding: TrialFinding, objection: Ob
     """Say that *candidate* was tried for *finding*, and why it failed."""
     text = Sentence(f'gxsim tried this without success ({objection}): "', _as_sentence(candidate.text), '"')
     return Fix(Label.NO_FIX, text, finding.subjects, changes=candidate.changes)
+
+
+def describe_switchover(candidate: Candidate, finding: TrialFinding) -> Fix:
+    """Return the standby of *candidate* as an action, since it ends a blocked drain only at the cost of an outage."""
+    action = _with_remark(candidate.text, "this unblocks the drain, which then causes an outage")
+    return _build_fix(Label.TO_DO, [action, *candidate.conditions], candidate, [finding], candidate.changes)
 
 
 def describe_downtime(before_s: float, after_s: float, without_outage: str = "none") -> str:

@@ -1,7 +1,8 @@
 """The one trial of fixes: apply a candidate, ask the user's question again, and look for new harm.
 
 The first candidates of all findings share a rollout. After a setback that none of them is to blame for, each is tried
-alone, and gets the quota and the nodes that it lacks. A last rollout checks that the accepted ones fit together.
+alone, and gets the quota and the nodes that it lacks. A last rollout checks that the accepted ones fit together,
+and that none undoes another.
 """
 
 from collections import Counter
@@ -17,6 +18,7 @@ from gxsim.analysis.advice.candidate import Candidate, TrialFinding, is_gain
 from gxsim.analysis.advice.fix_sentences import (
     Attempt,
     describe_rejected,
+    describe_switchover,
     describe_tried,
     describe_untried,
     name_field,
@@ -25,6 +27,7 @@ from gxsim.analysis.advice.question import ChangedCluster, Question, TrialReply
 from gxsim.analysis.advice.trial_checks import ClusterBefore, ClusterChecks, Setback
 from gxsim.analysis.base.change import Change
 from gxsim.analysis.base.fix_table import Fix, MeasuredFinding
+from gxsim.analysis.base.verdict import Verdict
 from gxsim.analysis.edits.edits import list_changes
 from gxsim.analysis.remediation.fixes import Objection, ObjectionCode, find_copied_node
 from gxsim.analysis.remediation.proposal import MAX_CANDIDATES
@@ -277,6 +280,8 @@ class _Search:
         before = self._question.reply
         if reply.harm:
             return Setback(reply.harm)
+        if (before.verdict, reply.verdict) == (Verdict.BLOCKED, Verdict.OUTAGE):
+            return Setback(Objection(ObjectionCode.UNBLOCKS_OUTAGE))
         if before.verdict is not None and reply.verdict is not None and reply.verdict > before.verdict:
             return Setback(Objection(ObjectionCode.HARMFUL, f"the verdict becomes {reply.verdict}"))
         was_permanent, permanent = _list_permanent(before), _list_permanent(reply)
@@ -301,11 +306,25 @@ class _Search:
         """Give the accepted fixes what they need to be made together. If nothing does, withdraw the last."""
         while len(self._accepted) > 1 and not any(set(self._accepted) <= set(group) for group in self._passed_together):
             supplied = [(attempt, list(attempt.nodes), dict(attempt.quotas)) for attempt in self._accepted]
-            if self._repair(self._accepted, asks=False) is None:
+            if self._repair(self._accepted, asks=False) is None and self._keep_their_gains(self._accepted):
                 return
             for attempt, nodes, quotas in supplied:
                 attempt.nodes, attempt.quotas = nodes, quotas
             self._reject_attempt(self._accepted.pop(), Objection(ObjectionCode.CONFLICTS))
+
+    def _keep_their_gains(self, group: Sequence[Attempt]) -> bool:
+        """Return True unless a fix of *group* undoes another. Only those that change the same workload are measured."""
+        counts = Counter(workload for attempt in group for workload in attempt.candidate.workloads)
+        sharing = [attempt for attempt in group if any(counts[key] > 1 for key in attempt.candidate.workloads)]
+        if not sharing:
+            return True
+        question, changes = self._question, _join_changes(group)
+        findings = [finding for attempt in sharing for finding in attempt.measured]
+        try:
+            reply = question.ask(ChangedCluster(question, question.apply_changes(changes), changes, findings))
+        except ScenarioError:
+            return False
+        return all(_has_gain(value) for finding in findings for value in self._read_values(finding, reply)[:1])
 
     def _list_fixes(self) -> Iterator[Fix]:
         attempts = {finding: attempt for attempt in reversed(self._accepted) for finding in attempt.measured}
@@ -319,6 +338,9 @@ class _Search:
                 continue
             if finding in self._rejected:
                 candidate, objection = self._rejected[finding]
+                if objection.code is ObjectionCode.UNBLOCKS_OUTAGE and candidate.adds_standby:
+                    yield describe_switchover(candidate, finding)
+                    continue
                 yield describe_rejected(candidate, finding, objection)
             if queue:
                 why = self._untried.get(finding, "")

@@ -3,6 +3,7 @@
 import json
 from collections.abc import Collection, Mapping, Sequence
 from dataclasses import replace
+from functools import reduce
 
 import numpy as np
 
@@ -12,6 +13,7 @@ from gxsim.analysis.outage.roles import role_candidates, role_keys
 from gxsim.analysis.placement.increments import ReplicaIncrement
 from gxsim.analysis.placement.resource_measures import REQUESTS, RequestRewriter
 from gxsim.analysis.remediation.changes import PDB, allow_one_eviction, format_changes, list_edits, scale_to, set_field
+from gxsim.analysis.remediation.known_remedies import KnownRemedy
 from gxsim.analysis.remediation.overlapping_pdbs import choose_pdb_to_keep, propose_single_pdb
 from gxsim.analysis.remediation.patches import ONE_AT_A_TIME, hpa_patches
 from gxsim.analysis.remediation.proposal import Proposal
@@ -153,8 +155,9 @@ def _operator_remedy(
     if pvcs := eviction.pvcs:
         bound = state.bound_pods().tolist()
         clients = [other for other in bound if set(pvcs) & set(state.template_of(other).persistent_claim_keys)]
-        if setting := _describe_settings(state, case, clients, VOLUME_DOWN):
-            return Proposal.from_text(f"{setting}, and wait until PVC {listed(pvcs, 2)} has a copy on another node")
+        wait = f"Before the drain, wait until PVC {listed(pvcs, 2)} has a copy on another node"
+        if setting := _propose_settings(state, case, clients, VOLUME_DOWN):
+            return replace(setting, remains=wait)
         return Proposal.from_text(f"give PVC {listed(pvcs, 2)} a copy on another node first, through {title}")
     if not is_operator_running(state, group):
         return Proposal.from_text(f"restore {title} first, because it has to release the pod")
@@ -171,15 +174,13 @@ def _operator_remedy(
             f"move one of its pods to another node first, through {title}: the PDB allows one at a time"
         )
     if role and pod == current_leader(state, group):
-        text = f"add a standby to {group.name} on another node first, through {title}"
-        if setting := _describe_settings(state, case, [pod], NO_FAILOVER):
-            text = f"{setting} and wait for a standby on another node"
-        if pdbs and pdbs.opt_out:
-            text += f", or set {pdbs.opt_out} and accept the downtime"
         standbys = (member for member in group_pods(state, group) if member in down and member != pod)
-        if broken := [state.pod_names[other] for other in standbys if state.pod_node[other] != PENDING]:
-            text = f"repair {listed(broken, 2)} first, so that {title} can switch over"
-        return _switchover_remedy(state, pod, pdb, drained_nodes) or Proposal.from_text(text)
+        broken = [state.pod_names[other] for other in standbys if state.pod_node[other] != PENDING]
+        if switchover := _switchover_remedy(state, pod, pdb, drained_nodes):
+            return switchover
+        if broken:
+            return Proposal.from_text(f"repair {listed(broken, 2)} first, so that {title} can switch over")
+        return _propose_standby(state, case, pod, group)
     if pdbs and pdbs.release == AFTER_DETACH:
         return Proposal.from_text(f"unblock the pods that use {title} volumes on this node first")
     if returns_with_node(state.template_of(pod)) and len(drained_nodes) > 1:
@@ -187,13 +188,28 @@ def _operator_remedy(
     return Proposal.from_text(f"follow the node maintenance guide of {title}")
 
 
-def _describe_settings(state: ClusterState, case: Case, pods: Sequence[int], risk: str) -> str:
-    """Give the keys and values that end *risk* for the workloads of *pods*, as a clause; "" if none are known."""
-    finder, actions = RemedyFinder(state, case.objects), list[str]()
+def _propose_standby(state: ClusterState, case: Case, pod: int, group: ManagedGroup) -> Proposal:
+    """Advise a standby to which the operator of *group* can move the role of *pod*."""
+    pdbs = group.component.pdbs
+    opt_out = f"set {pdbs.opt_out} and accept the downtime" if pdbs and pdbs.opt_out else ""
+    by_hand = Proposal.from_text(f"add a standby to {group.name} on another node first, through {group.profile.title}")
+    by_hand = replace(by_hand, alternative=opt_out)
+    setting = _propose_settings(state, case, [pod], NO_FAILOVER)
+    if setting is None:
+        return by_hand
+    wait = "Before the drain, wait for a standby on another node"
+    return replace(setting, remains=f"{wait}. Without one, {opt_out}" if opt_out else wait).or_else(by_hand)
+
+
+def _propose_settings(state: ClusterState, case: Case, pods: Sequence[int], risk: str) -> Proposal | None:
+    """Propose the settings of operators that end *risk* for the workloads of *pods*, if any are known."""
+    finder, steps = RemedyFinder(state, case.objects), dict[KnownRemedy, Proposal]()
     for row in sorted({pod_top_owner(state, pod) for pod in pods} - {NO_OWNER}):
-        remedies = finder.for_workload(state.owners[row].workload, [risk])
-        actions += (remedy.summary for remedy in remedies if not remedy.entry.is_migration)
-    return listed(list(dict.fromkeys(actions)), 2) if actions else ""
+        workload = state.owners[row].workload
+        for known in finder.for_workload(workload, [risk]):
+            if not known.entry.is_migration:
+                steps.setdefault(known, Proposal.from_known(known, workload.key))
+    return reduce(Proposal.followed_by, steps.values()) if steps else None
 
 
 def _patch_pdb(pdb: PodDisruptionBudget, spec: Mapping[str, object], text: str) -> Proposal:

@@ -62,6 +62,7 @@ class ObjectionCode(Enum):
     USES_HEADROOM = "it uses the capacity needed if {} fails"
     BLOCKS_REPLACEMENT = "a replacement pod stays Pending if {} fails"
     HARMFUL = "{}"
+    UNBLOCKS_OUTAGE = "nothing blocks any more, but an outage follows"
     NO_GAIN = "no benefit"
     UNDECIDED = "its effect is unknown"
     CONFLICTS = "it cannot be made together with an earlier fix"

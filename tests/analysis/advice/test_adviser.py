@@ -206,7 +206,7 @@ def test_lose_survive_and_check_advise_alike():
     case = load(*cnpg())
     for result in gxsim.lose(case, "a"), gxsim.survive(case), gxsim.check(case):
         [fix] = (fix for fix in list_fixes(result.fixes) if fix.changes == (Change(WITH, "remedy=instances:pg/main"),))
-        assert (fix.label, fix.findings[0].before) == (Label.FIX, math.inf)
+        assert (fix.label, max(finding.before for finding in fix.findings)) == (Label.FIX, math.inf)
 
 
 @pytest.mark.slow

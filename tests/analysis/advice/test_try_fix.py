@@ -2,13 +2,16 @@
 
 from math import inf
 
+import pytest
+
 import gxsim
-from gxsim.analysis.advice.candidate import Candidate, TrialFinding, is_gain
+from gxsim.analysis.advice.candidate import Candidate, TrialFinding, is_gain, read_measure
 from gxsim.analysis.advice.question import Question, TrialReply
 from gxsim.analysis.advice.try_fix import TrialBudget, try_fix
 from gxsim.analysis.base.change import Change, format_options
 from gxsim.analysis.base.fix_table import Label, Measure
 from gxsim.analysis.edits.revisions import apply_changes
+from gxsim.analysis.remediation.fixes import Objection, ObjectionCode
 from tests.support import builders as k8s
 
 
@@ -118,3 +121,24 @@ def test_a_finding_that_its_shared_candidate_does_not_help_gets_no_second_trial(
     web, cart = try_for_loss(ROOMY, outage("web", replica("web")), outage("cart", replica("web")), asked=asked)
     assert (web.label, cart.label) == (Label.FIX, Label.NO_FIX)
     assert len(asked) == 1
+
+
+@pytest.mark.parametrize("undoes", [True, False])
+def test_a_fix_that_undoes_an_earlier_one_is_withdrawn(undoes):
+    pin = Change("set", "shop/web:spec.template.spec.nodeSelector.disk=ssd")
+    for_web = Candidate("Run 3 replicas of web", (Change("scale", "shop/web=3"),), workloads=frozenset({"shop/web"}))
+    changes = (pin, *replica("cart").changes) if undoes else replica("cart").changes
+    for_cart = Candidate("Run 2 replicas of cart", changes, workloads=frozenset({"shop/cart", "shop/web"}))
+    hosts = k8s.snapshot(k8s.node("a", cpu="8", labels={"disk": "ssd"}), k8s.node("b", cpu="6"), k8s.node("c"))
+    cluster = [*hosts, *app("web", ["a"]), *app("cart", ["a"])]
+
+    findings = [outage("web", for_web), outage("cart", for_cart)]
+
+    def ask(case):  # only the measures, so that no other check objects to the pin
+        tables = gxsim.lose(case, "a", advise=False).tables
+        return TrialReply({}, measured={item.measures[0]: read_measure(item.measures[0], tables) for item in findings})
+
+    case = gxsim.load(cluster)
+    web, cart = try_fix(Question(case, ask(case), lambda changed: ask(changed.case), checks_cluster=False), findings)
+    assert (web.label, cart.label) == (Label.FIX, Label.NO_FIX if undoes else Label.FIX)
+    assert (str(Objection(ObjectionCode.CONFLICTS)) in cart.text) == undoes

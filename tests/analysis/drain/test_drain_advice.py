@@ -4,6 +4,7 @@ import sys
 
 import pytest
 
+from gxsim.analysis.base.fix_table import list_finding_fixes
 from gxsim.analysis.drain.drain import drain
 from gxsim.analysis.drain.upgrade import upgrade
 from gxsim.analysis.remediation.remedy import Remedy
@@ -105,4 +106,5 @@ def test_outages_for_lack_of_capacity_share_the_nodes_for_all_pending_pods(tmp_p
 def test_an_upgrade_that_is_costly_to_repeat_tries_its_fixes_only_on_request(tmp_path, monkeypatch):
     monkeypatch.setattr("gxsim.analysis.drain.fixes.MIN_UPGRADE_RUNS", 1000)
     path = write_list(tmp_path / "cluster.json", snapshot(*NODES, *WEB))
-    assert [upgrade(path, advise=advise).fixes.columns["label"] for advise in (None, True)] == [["To do"], ["Fix"]]
+    tables = (upgrade(path, advise=advise).fixes for advise in (None, True))
+    assert [[fix.label for fix in list_finding_fixes(table)] for table in tables] == [["To do"], ["Fix"]]

@@ -41,7 +41,8 @@ def test_the_only_replica_gets_the_node_that_a_second_one_lacks():
 
 @pytest.mark.slow
 def test_replicas_that_a_drain_evicts_together_get_a_pdb():
-    (fix,) = gxsim.drain(build_cluster(["a", "a"]), "a").tables["fixes"].rows()
+    fix, need = gxsim.drain(build_cluster(["a", "a"]), "a").tables["fixes"].rows()
+    assert need["label"] == "Needs"  # the snapshot has no PDBs
     assert (fix["label"], fix["options"], fix["after"]) == ("Fix", "--with budget=shop/web", 0)
 
 
