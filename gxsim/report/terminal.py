@@ -1,6 +1,6 @@
 """Show an Answer in a terminal: its headline, numbered blocks, tables and foot."""
 
-from collections.abc import Iterable, Sequence
+from collections.abc import Sequence
 from dataclasses import dataclass, replace
 from functools import cache
 from typing import NamedTuple
@@ -13,13 +13,13 @@ from gxsim.report.common.pointers import Pointers
 from gxsim.report.common.risk_list import MAX_BLOCKS, risks_grid
 from gxsim.report.common.spelling import with_input_options
 from gxsim.report.text.grid import Cell, Grid, drop_constant_columns, with_brief_notes
-from gxsim.report.text.name_lists import NameLists, current_name_lists, use_name_lists
+from gxsim.report.text.name_lists import current_name_lists, use_name_lists
 from gxsim.report.text.paragraphs import labelled_lines, paragraph_lines, wrap_sentence
 from gxsim.report.text.printable import printable_line
 from gxsim.report.text.table_block import TableBlock, share_lines
 from gxsim.report.text.terminal_table import Line, StyledText, lay_out, line_text
 from gxsim.report.text.wrapping import DEFAULT_WIDTH, wrap_text
-from gxsim.util.sentences import Sentence, join_sentences, list_parts
+from gxsim.util.sentences import Sentence, has_partial_list, join_sentences, list_parts
 
 SCREEN_LINES = 48  # at the default width; a narrower terminal gets more
 MIN_ROWS = 3  # shown even if a narrow terminal leaves no space for them
@@ -136,7 +136,7 @@ def _build_outline(
 def _with_pointer_to_names(outline: Outline, headline: str) -> Foot:
     foot = outline.foot
     texts = [headline, *foot.sentences, *(block.title for block in outline.blocks)]
-    if _has_shortened_list(texts) and not any(WIDE in list_parts(sentence) for sentence in foot.more):
+    if any(map(has_partial_list, texts)) and not any(WIDE in list_parts(sentence) for sentence in foot.more):
         return foot + Foot(more=[Sentence("Add ", WIDE, " for all names.")])
     return foot
 
@@ -247,7 +247,7 @@ def _fit_details(
 def _list_details(answer: Answer) -> list[Grid]:
     """Build the detail tables, except one that repeats the main table. Their lists stay short unless all are wanted."""
     lists = current_name_lists()
-    with use_name_lists(lists if lists.is_complete else NameLists(shortened=lists.shortened)):
+    with use_name_lists(lists if lists.is_complete else None):
         grids = detail_grids(answer)
     shown = [grid.rows for grid in (answer.table, answer.second_table) if grid]
     return [grid for grid in grids if grid.paragraphs or grid.rows not in shown]
@@ -271,10 +271,6 @@ def _count_lines(blocks: Sequence[Sequence[Line]]) -> int:
 
 def _shows_all_rows(screen: Screen) -> bool:
     return screen.wide or current_name_lists().is_complete
-
-
-def _has_shortened_list(texts: Iterable[str]) -> bool:
-    return current_name_lists().is_shortened("\n".join(texts))
 
 
 def _detail_block(grid: Grid, screen: Screen, pointers: Pointers) -> TableBlock:
@@ -312,7 +308,7 @@ def _table_block(grid: Grid, screen: Screen, pointers: Pointers | None, *, min_r
         texts = []
         if shown < len(rows):
             texts.append(f"… {len(rows) - shown} more: {pointers.point_to(grid) if pointers else WIDE}")
-        elif pointers and _has_shortened_list(row_texts):
+        elif pointers and any(map(has_partial_list, row_texts)):
             texts.append(f"All names: {pointers.point_to(grid)}")
         if hidden_columns and screen.verbose:
             texts.append(f"With -o wide: {', '.join(hidden_columns)}.")

@@ -80,6 +80,12 @@ class Aside(str):
     __slots__ = ()
 
 
+class PartialList(str):
+    """A list that counts some of its names, such as ``a, b and 4 more``. A screen can point to the rest."""
+
+    __slots__ = ()
+
+
 Part = str | Option | Command | NamedNode | Code
 
 
@@ -162,6 +168,11 @@ def format_sentence(template: str, fields: Mapping[str, object], formatter: Form
                 is_part = isinstance(value, Part) and not format_spec
                 parts.append(cast(Part, value) if is_part else formatter.format_field(value, format_spec or ""))
     return Sentence(*parts)
+
+
+def has_partial_list(text: str) -> bool:
+    """Return True if one of the parts of *text* is a ``PartialList``."""
+    return any(isinstance(part, PartialList) for part in list_parts(text))
 
 
 def without_asides(text: str) -> Sentence:

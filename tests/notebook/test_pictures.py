@@ -301,8 +301,10 @@ def test_the_texts_of_every_answer_fit(shop: Any) -> None:
         assert_fits(reply.plot(size))
 
 
-def test_a_long_title_keeps_its_leading_sentences():
-    assert wrap_title(f"Two nodes fail. {'shop/web and ' * 20}follow.", 40) == ["Two nodes fail."]
+def test_a_long_title_is_cut_after_four_lines():
+    lines = wrap_title(f"Two nodes fail. {'shop/web and ' * 20}follow.", 40)
+    assert (len(lines), lines[0][:15], lines[-1][-1]) == (4, "Two nodes fail.", "…")
+    assert wrap_title("Two nodes fail. One stays down.", 20) == ["Two nodes fail. One", "stays down."]
 
 
 @pytest.mark.slow

@@ -22,7 +22,7 @@ from gxsim.analysis.targets.proposals import OpenFinding, propose_exceptions
 from gxsim.analysis.targets.unknown_starts import UnknownStart
 from gxsim.analysis.targets.unseen import NO_ENDPOINT
 from gxsim.loader.render.unrendered import UnrenderedCause
-from gxsim.model.base.notes import Gap, GapReason
+from gxsim.model.base.notes import A_MODEL, Gap, GapReason
 from gxsim.model.base.object_ref import ObjectRef
 from gxsim.model.base.table import Table
 from gxsim.model.k8s.snapshot_header import FORBIDDEN
@@ -30,7 +30,7 @@ from gxsim.util.sentences import Option, Sentence
 from gxsim.util.units import listed
 
 MAX_NAMED = 2
-DECLARE_DEPENDENCIES = "Declare or reject each possible dependency under needs in a Model, or add an exception."
+DECLARE_DEPENDENCIES = f"Declare or reject each possible dependency under needs in {A_MODEL}, or add an exception."
 
 
 class DependencyNeed(NamedTuple):

@@ -91,7 +91,8 @@ def find_stopgap(
             node = state.nodes[failure.nodes[0]].name
             after_s = _measure_taint(start, cause, node)
             if after_s <= before_s / 2 and after_s < inf:
-                program, *arguments = taint_command(node if event else "NODE")
+                is_only_node = event is not None or list(cause.failed) == [node]
+                program, *arguments = taint_command(node if is_only_node else "NODE")
                 return Stopgap(cause, Fix(Label.TO_DO, STOPGAP, commands=(Command(program, tuple(arguments)),)))
             return None
     return None

@@ -4,7 +4,7 @@ from collections.abc import Collection, Iterator, Sequence
 from enum import StrEnum
 
 from gxsim.analysis.base.fix_table import Fix, Label
-from gxsim.analysis.capacity.load.load_result import N_MINUS_1, LoadLimits
+from gxsim.analysis.capacity.load.load_result import PathOutage
 from gxsim.analysis.edits.demand_growth import AddedDemand
 from gxsim.analysis.edits.replica_growth import ReplicaCap, describe_raising_maximum
 from gxsim.analysis.placement.admission_denials import describe_quota_fix
@@ -43,11 +43,12 @@ def advise_on_stuck_pods(workloads: Collection[str]) -> Iterator[Fix]:
         yield Fix(Label.TO_DO, text, (Concern.STUCK_PODS,), commands=(gxsim_command("check"),))
 
 
-def advise_on_path_outage(load: LoadLimits) -> Iterator[Fix]:
-    """Yield where to find the fixes for the worst node failure that stops requests at any load."""
-    for outage in load.list_stops(N_MINUS_1)[:1]:
+def advise_on_path_outage(outages: Sequence[PathOutage]) -> Iterator[Fix]:
+    """Yield where to find the fixes for the first of *outages*, which stop requests at any load."""
+    for outage in outages[:1]:
         causes = listed([str(cause) for cause in outage.causes], 2) if outage.causes else "the entry point"
-        text = f"Make {causes} survive a node failure; more capacity does not help. The command below tries fixes."
+        kind = outage.failure.kind
+        text = f"Make {causes} survive a {kind} failure; more capacity does not help. The command below tries fixes."
         command = gxsim_command("lose", outage.failure.key.target)
         yield Fix(Label.TO_DO, text, (Concern.PATH_OUTAGE,), commands=(command,))
 

@@ -70,14 +70,14 @@ class ExtremeTimings:
                 category=ASSUMED,
                 subject=f"stop time of {listed(self.stopping, 3)}",
                 value=f"{human_duration(Kubelet().stop_s)} to the whole grace period",
-                reason="set podTimings.stop in a Model",
+                reason="set podTimings.stop in a Model file",
             )
         if self.starting:
             yield Note(
                 category=ASSUMED,
                 subject=f"start time of {listed(self.starting, 3)}",
                 value="immediate to the limit of the probes",
-                reason="set podTimings.ready in a Model",
+                reason="set podTimings.ready in a Model file",
             )
         if self.sampled:
             reason = "each run samples the ranges in podTimings; both ends are simulated too"

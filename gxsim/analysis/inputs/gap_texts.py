@@ -69,15 +69,15 @@ TEXTS = {
     ),
     GapReason.UNKNOWN_QUORUM: GapText(
         "{objects} may need a quorum, and would have no majority of its pods up.",
-        "If it needs a quorum, spread its pods, and list it under consensusGroups in a Model.",
+        "If it needs a quorum, spread its pods, and list it under consensusGroups in {a_model}.",
     ),
     GapReason.UNKNOWN_CONSENSUS: GapText(
         "The quorum of {objects} is undecided: there are signs of {cause}.",
-        "If the orderers use Raft, list each group under consensusGroups in a Model.",
+        "If the orderers use Raft, list each group under consensusGroups in {a_model}.",
     ),
     GapReason.SPLIT_DATA: GapText(
         "The replicas behind {cause} do not appear to share their data.",
-        "If they replicate, set replicas under stores in a Model. Otherwise select one pod.",
+        "If they replicate, set replicas under stores in {a_model}. Otherwise select one pod.",
     ),
     GapReason.DEVICE_CLAIMS: GapText(
         "The devices of {objects} are not simulated: {cause}.",
@@ -202,7 +202,8 @@ TEXTS = {
         "Add a snapshot with these pods, or accept the API group in a Suite (rule unknown-kind, object {cause}).",
     ),
     GapReason.UNREAD_INPUT: GapText(
-        "Not taken into account: {cause}.", "Supply or correct it, or accept unread-input with an exception in a Suite."
+        "gxsim did not take into account {cause}.",
+        "Supply or correct it, or accept unread-input with an exception in a Suite.",
     ),
     GapReason.DAMAGED_OBJECT: GapText(
         "{cause} is corrupt in the snapshot, and is left out.", "Save the snapshot again."
@@ -225,7 +226,7 @@ TEXTS = {
     ),
     GapReason.UNKNOWN_PEER_PORT: GapText(
         "Network policies allow only some ports between the members of {cause}, whose peer port is unknown.",
-        "Set peerPort under consensusGroups in a Model.",
+        "Set peerPort under consensusGroups in {a_model}.",
     ),
     GapReason.UNKNOWN_DEPENDENCIES: GapText(
         "The change closes connections of {names}, whose dependencies are unknown.",
@@ -237,7 +238,7 @@ TEXTS = {
     ),
     GapReason.UNREAD_QUOTA: GapText(
         "The quota of etcd {names} cannot be read, and may be reached first.",
-        "Add the object that sets --quota-backend-bytes, or set quota under stores in a Model.",
+        "Add the object that sets --quota-backend-bytes, or set quota under stores in {a_model}.",
     ),
     GapReason.UNREAD_DISKS: GapText(
         "It is unknown how full the disks are: {cause}.",
@@ -251,7 +252,7 @@ TEXTS = {
     ),
     GapReason.UNKNOWN_PROCESSES: GapText(
         "{names} may run out of CPU: a process uses one core, and their number is unknown.",
-        "Set the processes in a Model: software: [{{name: NAME, images: [IMAGE], processes: N}}]",
+        "Set the processes in {a_model}: software: [{{name: NAME, images: [IMAGE], processes: N}}]",
     ),
     GapReason.UNREADY_PODS: GapText(
         "The status of {objects} reports no ready pod, and the input lacks the pods.",
@@ -261,7 +262,7 @@ TEXTS = {
     GapReason.UNSTARTED_PODS: GapText("New pods of {objects} do not start: {cause}.", ASK_WHATIF),
     GapReason.UNKNOWN_CONTROL_PLANE: GapText(
         "{names} may run the control plane, whose location is unknown.",
-        "List the control-plane nodes under controlPlane.servers in a Model, or set controlPlane.serversOutside.",
+        "List the control-plane nodes under controlPlane.servers in {a_model}, or set controlPlane.serversOutside.",
     ),
     GapReason.SKIPPED_FAILURES: GapText(
         "The failure of {names} is neither simulated nor proven harmless.",

@@ -80,6 +80,7 @@ AFTER_REPAIR_CHECKS_S = (120.0, 600.0)  # assumed: what is down this long after 
 # assumed: a Service that is down this long despite an endpoint is not just waiting for others to start
 DEPENDENCY_GRACE_S = 60.0
 MIN_DELAY_SHARE = 0.1  # delays below this fraction of the downtime are not mentioned
+MIN_STARTUP_S = 60  # nor is a shorter start of a pod, unless it is most of the downtime
 CAUSE_SUMMARIES = {
     Cause.TERMINATION: ReasonCode.REPLACEMENT_WAITS_FOR_NODE,
     Cause.BARE_POD: ReasonCode.NO_CONTROLLER,
@@ -364,7 +365,7 @@ class OutageReasons:
         if detach_s > min_delay_s:
             yield Reason(ReasonCode.WAITS_FOR_DETACH, details={"waited_s": detach_s})
         startup_s = fate["serving_s"] - fate["bound_s"] - detach_s
-        if startup_s > downtime_s / 2:
+        if startup_s > min(downtime_s / 2, max(min_delay_s, MIN_STARTUP_S)):
             yield Reason(ReasonCode.SLOW_REPLACEMENT, details={"startup_s": startup_s})
 
     def _find_detach_wait_s(self, pod_key: str, bound_s: float, serving_s: float) -> float:

@@ -202,7 +202,7 @@ def lacks_third_zone(state: ClusterState) -> bool:
 def propose_dns_checks(population: str, model: Model) -> Proposal:
     """Return the fix for the users of *population*, whom public DNS keeps sending to a failed node."""
     fixes = (Shorthand(Remedy.DNS_HEALTH_CHECKS, size=DNS_CHECK_INTERVAL_S),) if model.dns else ()
-    remains = f"Then record that in your Model with dns.checkInterval: {DNS_CHECK_INTERVAL_S}s"
+    remains = f"Then set dns.checkInterval: {DNS_CHECK_INTERVAL_S}s in your Model file"
     return Proposal(Remedy.DNS_HEALTH_CHECKS, population, fixes=fixes, remains=remains)
 
 

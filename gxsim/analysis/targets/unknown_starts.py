@@ -8,6 +8,7 @@ from gxsim.analysis.outage.impact_classes import ImpactClassifier
 from gxsim.analysis.targets.applications import Applications
 from gxsim.kube.kubelet.pod_timing import PodLifecycles
 from gxsim.kube.kubelet.start_evidence import StartEvidence, find_start_evidence
+from gxsim.model.base.notes import A_MODEL
 from gxsim.model.base.object_ref import ObjectRef
 from gxsim.simulation.dependencies.graph import Vertex
 
@@ -28,8 +29,8 @@ class UnknownStart(NamedTuple):
     @property
     def fix(self) -> str:
         if self.is_unprobed:
-            return f"Add a readiness probe to {self.workload}, or set its podTimings.ready in a Model"
-        return f"Use a snapshot in which {self.workload} runs, or set its podTimings.ready in a Model"
+            return f"Add a readiness probe to {self.workload}, or set its podTimings.ready in {A_MODEL}"
+        return f"Use a snapshot in which {self.workload} runs, or set its podTimings.ready in {A_MODEL}"
 
 
 class UnknownStarts:

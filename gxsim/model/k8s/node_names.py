@@ -30,6 +30,16 @@ def is_short_node_name(text: str, node_name: str) -> bool:
     return node_name.startswith(f"{text}.") and text in _list_spellings(node_name)
 
 
+def needs_node_noun(name: str) -> bool:
+    """Return False for a name such as ``node-3``, which says itself that it is a node."""
+    return not name.startswith("node")
+
+
+def with_node_noun(name: str) -> str:
+    """Return "node worker-1" or "node-3", for running text."""
+    return f"node {name}" if needs_node_noun(name) else name
+
+
 def _list_spellings(name: str) -> list[str]:
     """List the ways to write the node *name*, shortest first.
 

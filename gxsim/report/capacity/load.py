@@ -22,6 +22,7 @@ from gxsim.analysis.capacity.load.load_result import (
     format_multiple,
 )
 from gxsim.analysis.runs.failures import FailureKind
+from gxsim.model.k8s.node_names import with_node_noun
 from gxsim.report.capacity.extrapolation import INSIDE_RANGE
 from gxsim.report.capacity.names import join_names, join_nodes, shared_namespace
 from gxsim.report.common.answer import Essential
@@ -31,7 +32,7 @@ from gxsim.report.text.formatting import counted, listed, plural
 from gxsim.report.text.grid import Cell, Grid, Heading, row
 from gxsim.simulation.reasons import brief_text
 from gxsim.simulation.results.overloads import Bottleneck, Resource
-from gxsim.util.sentences import Option, Sentence, gxsim_command
+from gxsim.util.sentences import Option, Sentence, capitalise, gxsim_command
 from gxsim.util.units import human_cpu
 
 FAILURES = {N_MINUS_1: "a node", ZONE_DOWN: "a zone"}
@@ -76,9 +77,11 @@ def format_factor(limit: LoadLimit | FullAt) -> str:
     return f"{limit.factor:g}x" if limit.factor else "none"
 
 
-def load_headline(load: LoadLimits) -> str:
+def load_headline(load: LoadLimits, *, ignores_objective: bool = False) -> str:
     """Say how much load is carried with all nodes up, and with a node down. A zone counts only if less than all is."""
-    now, carried = load.limits[NOW], _describe_carried(load)
+    subject = f"namespace {load.scope.namespace}" if load.scope.namespace else "the cluster"
+    subject = f"Without that objective, {subject}" if ignores_objective else capitalise(subject)
+    now, carried = load.limits[NOW], _describe_carried(load, subject)
     shortfalls = []
     for situation, what in FAILURES.items():
         limit = load.limits.get(situation)
@@ -97,10 +100,9 @@ def load_headline(load: LoadLimits) -> str:
     return " ".join([f"{carried}.", *shortfalls])
 
 
-def _describe_carried(load: LoadLimits) -> str:
+def _describe_carried(load: LoadLimits, subject: str) -> str:
     """Phrase the factor with all nodes up, such as "The cluster can carry at most 2 times today's load"."""
     now = load.limits[NOW]
-    subject = f"Namespace {load.scope.namespace}" if load.scope.namespace else "The cluster"
     amount = f"{format_multiple(now.factor)} {load.reference}"
     if not now.factor:
         return f"{subject} cannot carry {load.reference}"
@@ -152,7 +154,8 @@ def _describe_effect(outage: PathOutage) -> str:
 
 def _name_causes(outage: PathOutage) -> str:
     names = [str(cause) for cause in outage.causes]
-    return " and ".join(join_names(names, 31, shared_namespace(names)).rsplit(", ", 1))
+    namespace = shared_namespace(names)
+    return listed([name.removeprefix(f"{namespace}/") for name in names], 2)
 
 
 def name_limit_kind(limit: LoadLimit) -> str:
@@ -262,6 +265,9 @@ def list_load_gaps(load: LoadLimits) -> Iterator[str]:
             names = join_names(stranded, 44)
             yield f"The load that fits with {what} down ignores {names}, whose pods cannot move to another node."
             break
+    node, zone = load.limits.get(N_MINUS_1), load.limits.get(ZONE_DOWN)
+    if node and zone and zone.factor > node.factor and not zone.stranded:
+        yield Essential("More load fits with a zone down than with a node down only because more workloads are down.")
     if contested := [SITUATIONS[name] for name, limit in load.limits.items() if limit.is_contested]:
         situations = "" if len(contested) == len(load.limits) else f" with {listed(contested, conjunction='or')}"
         yield f"The load that fits{situations} depends on where new pods land; the lowest result is shown."
@@ -272,7 +278,8 @@ def path_outage_block(load: LoadLimits, fixes: Sequence[Fix]) -> Block | None:
     if not load.outages:
         return None
     outage = load.outages[0]
-    subject = f"Zone {outage.failure.name}" if outage.situation == ZONE_DOWN else f"Node {_name_failure(outage)}"
+    name = _name_failure(outage)
+    subject = capitalise(name if outage.situation == ZONE_DOWN else with_node_noun(name), [outage.failure.name])
     if outage.locked_out:
         effect, why = f"locks out {join_names(outage.locked_out, 40)}", "They enter the cluster only there."
     else:

@@ -1,7 +1,6 @@
 """Create the matplotlib Axes of a chart, and add its title, legend and notes. Fonts and frames follow ``rcParams``."""
 
 import io
-import re
 import textwrap
 from collections.abc import Callable, Sequence
 from os import PathLike
@@ -26,7 +25,7 @@ SLIDE_FONT_SCALE = 1.4
 SHARPNESS = 2  # device pixels per CSS pixel
 LINE_HEIGHT_EM = 1.4
 AXIS_LINES, FRAME_LINES = 3, 11  # lines of text for an x axis; for that, a title, a legend and notes
-MAX_TITLE_LINES, MAX_ROWS = 3, 40
+MAX_TITLE_LINES, MAX_ROWS = 4, 40
 
 
 class ShownFigure(Figure):
@@ -162,13 +161,9 @@ def use_dates(ax: Axes, max_ticks: int = 8) -> None:
 
 
 def wrap_title(title: str, letters: int) -> list[str]:
-    """Wrap the leading sentences of *title* that fit ``MAX_TITLE_LINES`` lines of *letters* characters."""
-    sentences = re.split(r"(?<=\.) ", printable_line(title))
-    wrapper = textwrap.TextWrapper(letters, break_on_hyphens=False, placeholder="…")
-    while len(sentences) > 1 and len(wrapper.wrap(" ".join(sentences))) > MAX_TITLE_LINES:
-        sentences.pop()
-    wrapper.max_lines = MAX_TITLE_LINES
-    return wrapper.wrap(" ".join(sentences))
+    """Wrap *title* into at most ``MAX_TITLE_LINES`` lines of *letters* characters."""
+    line = printable_line(title)
+    return textwrap.wrap(line, letters, break_on_hyphens=False, max_lines=MAX_TITLE_LINES, placeholder="…")
 
 
 def _allow_math_ticks(ax: Axes) -> None:

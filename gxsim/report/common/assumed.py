@@ -1,6 +1,7 @@
 """Mark the values that rest on assumed usage or rates, and say how to change the assumption."""
 
 from gxsim.analysis.base.assumed_load import AssumedUnit, Assumption
+from gxsim.model.base.notes import A_MODEL
 from gxsim.report.common.answer import Detail
 from gxsim.util.sentences import with_remark
 from gxsim.util.units import counted, human_bytes
@@ -25,7 +26,7 @@ def describe_assumed(value: str, field: str, source: str, quantity: str = "load"
     """Name the assumed *value* of a *quantity*, and the *field* of the Model that sets it. ``-v`` has its *source*."""
     note = f'The author of the Model noted where {value} comes from: "{source}".'
     sources = [Detail(note)] if source else []
-    return [f"The {quantity} is {value}. To correct this, set {field} in a file of kind Model.", *sources]
+    return [f"The {quantity} is {value}. To correct this, set {field} in {A_MODEL}.", *sources]
 
 
 def _format_value(assumption: Assumption) -> str:

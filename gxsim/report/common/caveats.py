@@ -36,19 +36,27 @@ from gxsim.util.sentences import Option, Sentence, as_sentence, join_sentences, 
 from gxsim.util.units import counted, plural
 
 NOTES_GRID = "notes"  # JSON has them beside the tables
-MAX_CAVEAT_LENGTH = 100
+MAX_CAVEAT_LENGTH = 110
 MAX_SOURCE_LENGTH = 30
 MAX_SUBJECTS = 5  # per row of the notes table
 # Notes with these codes have a rank of their own. The others are ranked by category.
 RANKED_CODES = (NoteCode.DUPLICATE, NoteCode.UNSAMPLED_TRACES, NoteCode.ASSUMED_RAFT_GROUP, NoteCode.GIVEN_PLACEMENT)
 # These repeat the user's own files, or the line Changed.
 STATED_BY_USER = (NoteCode.GIVEN_PLACEMENT, NoteCode.SHORTHAND)
+# The reason of these is what is assumed about their subject.
+ABOUT_THINGS = (NoteCode.CONTROL_PLANE_CONTINUES, NoteCode.NEW_NODES)
 TITLES = {
     LEFT_OUT: "Skipped",
     NOT_MODELLED: "Not simulated",
     NO_EFFECT: "No effect",
     ASSUMED: "Assumed",
     UNKNOWN: "Unknown",
+}
+OPENINGS = {  # of a sentence under the label "Not checked"
+    LEFT_OUT: "gxsim skipped",
+    NOT_MODELLED: "gxsim does not simulate",
+    NO_EFFECT: "gxsim found no effect of",
+    UNKNOWN: "gxsim does not know",
 }
 CONSEQUENCES = {  # of missing kinds whose role is not obvious
     ("EndpointSlice",): "Services without a selector are not checked",
@@ -111,7 +119,7 @@ def _describe_essential_notes(notes: Sequence[Note]) -> Iterator[str]:
     """Yield a sentence on each dropped Model. Any part of the answer may depend on it."""
     for note in notes:
         if note.code is NoteCode.REPLACED_MODEL:
-            yield Essential(f"Ignored: {note.subject} ({note.reason}).")
+            yield Essential(f"gxsim ignores {note.subject} ({note.reason}).")
 
 
 def _describe_traced_latency(notes: Sequence[Note]) -> Foot:
@@ -125,7 +133,7 @@ def describe_planned(beginning: InputSummary) -> Iterator[str]:
     """Yield a sentence on the planned Services, if there are any."""
     if planned := beginning.services_with(ServiceStatus.PLANNED):
         names = [key.partition("/")[2] for key in planned]
-        yield f"Not counted: {listed(names, 2)} (planned, no workload)."
+        yield f"gxsim does not count {listed(names, 2)} (planned, no workload)."
 
 
 def has_assumed_nodes(beginning: InputSummary | None) -> bool:
@@ -140,7 +148,7 @@ def input_gaps(beginning: InputSummary, about: Collection[str] = ()) -> Iterator
     left_out = [note for note in beginning.notes if note.category == LEFT_OUT]
     if invalid := next((note for note in left_out if note.code is NoteCode.INVALID_SELECTOR), None):
         left_out.remove(invalid)
-        yield f"Skipped: {invalid.subject} ({invalid.source}: {invalid.reason})."
+        yield f"gxsim skipped {invalid.subject} ({invalid.source}: {invalid.reason})."
     if skipped := [note for note in left_out if note.first or note.code is not NoteCode.HOOK]:
         summary = _summarise(LEFT_OUT, skipped)
         yield Essential(summary) if any(note.gap for note in skipped) else summary
@@ -179,7 +187,9 @@ def note_caveats(notes: Sequence[Note]) -> list[str]:
 
 def describe_notes(notes: Sequence[Note]) -> Foot:
     """Sum up the *notes* that belong beside the verdict, in one sentence per category."""
-    unmatched = [f"Ignored: {note.subject} ({note.reason})." for note in notes if note.code is NoteCode.UNMATCHED_NAMES]
+    unmatched = [
+        f"gxsim ignores {note.subject} ({note.reason})." for note in notes if note.code is NoteCode.UNMATCHED_NAMES
+    ]
     foot = Foot(
         checked=list(describe_overridden_scaling(notes)), not_checked=[*_describe_essential_notes(notes), *unmatched]
     )
@@ -208,6 +218,8 @@ def _summarise_notes(category: str, notes: Sequence[Note]) -> Foot:
     if category != ASSUMED:
         return Foot(not_checked=[_summarise(category, notes)])
     subjects = list(dict.fromkeys(_subject(note) for note in notes))
+    if notes[0].code in ABOUT_THINGS:
+        return Foot(assumed=[f"For {subjects[0]}: {notes[0].reason}."])
     reason = without_full_stop(notes[0].reason)  # in brackets, because a subject may be a noun or a whole clause
     sentences = [as_sentence(f"{listed(subjects, count)} ({reason})") for count in (3, 2, 1)]
     return Foot(assumed=[next((text for text in sentences if len(text) <= MAX_CAVEAT_LENGTH), sentences[-1])])
@@ -227,7 +239,7 @@ def _summarise(category: str, notes: Sequence[Note]) -> str:
     candidates = [listed(subjects, count) for count in (3, 2, 1)]
     if len(reasons) == 1:
         candidates = [*(f"{names} ({reasons[0]})" for names in candidates), *candidates]
-    sentences = [f"{TITLES[category]}: {text}." for text in candidates]
+    sentences = [f"{OPENINGS[category]} {text}." for text in candidates]
     if current_name_lists().is_complete:
         return sentences[0]
     return next((text for text in sentences if len(text) <= MAX_CAVEAT_LENGTH), sentences[-1])

@@ -128,7 +128,7 @@ class Risk:
         mark = "ERROR " if self.level == ERROR_LEVEL else ""
         subjects = _join_subjects(self.subjects)
         is_phrase = " " in self.name  # the name of an object has no space, and keeps its case
-        return f"{mark}{capitalise(subjects) if is_phrase else subjects}: {self.outcome}"
+        return Sentence(mark, capitalise(subjects) if is_phrase else subjects, ": ", self.outcome)
 
     @property
     def tone(self) -> Tone:

@@ -4,7 +4,7 @@ from collections.abc import Iterable
 
 from gxsim.kube.state import ClusterState
 from gxsim.kube.state.usage import UsageCoverage
-from gxsim.model.base.notes import UNKNOWN
+from gxsim.model.base.notes import A_MODEL, UNKNOWN
 from gxsim.model.k8s.metrics import TAKE_USAGE
 from gxsim.report.text.formatting import listed
 from gxsim.report.text.grid import Cell
@@ -21,7 +21,7 @@ def usage_note(coverage: UsageCoverage, others: str) -> str:
 
     *others* completes the clause "the others …", as "count as idle" does.
     """
-    remedy = f"{TAKE_USAGE}, or set usage in a Model"
+    remedy = f"{TAKE_USAGE}, or set usage in {A_MODEL}"
     if coverage.is_unknown:
         return f"Usage is unknown: {remedy}."
     if coverage.is_partial:
@@ -40,8 +40,8 @@ def groups_note(groups: Iterable[str]) -> str:
     """Say which consensus *groups* were checked, and how to add others."""
     names = list(dict.fromkeys(groups))
     if not names:
-        return "No consensus group is known. Name them under consensusGroups in a Model."
-    return f"Quorum is checked for {listed(names, MAX_GROUPS)}. Name other groups under consensusGroups in a Model."
+        return f"No consensus group is known. Name them under consensusGroups in {A_MODEL}."
+    return f"Quorum is checked for {listed(names, MAX_GROUPS)}. Name other groups under consensusGroups in {A_MODEL}."
 
 
 def lacks_volumes(state: ClusterState) -> bool:

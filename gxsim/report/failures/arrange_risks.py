@@ -5,10 +5,21 @@ from collections.abc import Hashable, Iterable, Sequence
 from dataclasses import replace
 
 from gxsim.analysis.base.fix_table import Fix
+from gxsim.analysis.outage.effects import Effect
 from gxsim.analysis.outage.user_harms import DOWNTIME_CLASSES_S
 from gxsim.report.common.risk import MAX_TITLE_NAMES, USERS_PREFIX, Risk, rank_risks
 from gxsim.report.failures.mechanisms import describe_mechanism
 from gxsim.report.text.formatting import listed, plural
+from gxsim.simulation.reasons import ReasonCode
+
+# Their harm begins with a verb in the singular, such as "blocks the drain".
+VERB_EFFECTS = (
+    Effect.BLOCKS_DRAIN,
+    Effect.BREAKS_QUORUM,
+    Effect.RETURNS_TO_NODE,
+    Effect.DELETED_BY_FORCE,
+    Effect.PENDING,
+)
 
 
 def attach_fixes(risks: Iterable[Risk], fixes: Sequence[Fix]) -> list[Risk]:
@@ -43,6 +54,8 @@ def _group_alike(risks: Iterable[Risk]) -> list[list[Risk]]:
 def _identify(risk: Risk) -> Hashable:
     """Return a value that is equal for the same harm and cause in subjects that matter about as much."""
     stake = risk.stake
+    if _is_on_removed_node(risk):
+        return risk.cause_key, risk.harm, stake.tier
     rank = stake.tier, stake.status, stake.needs_zone_failure, stake.rating.importance_class
     magnitude = bisect(DOWNTIME_CLASSES_S, stake.downtime_s)
     trigger = risk.shared_trigger or risk.trigger
@@ -51,8 +64,16 @@ def _identify(risk: Risk) -> Hashable:
 
 def _may_share_block(lead: Risk, other: Risk) -> bool:
     """Return True for the same fix, unless each takes down other workloads, which one Breaks would mix up."""
+    if _is_on_removed_node(lead):
+        return lead.fixes == other.fixes
     is_chain = bool(lead.keys & other.victims or other.keys & lead.victims)
     return lead.fixes == other.fixes and (is_chain or lead.name == other.name or not (lead.victims or other.victims))
+
+
+def _is_on_removed_node(risk: Risk) -> bool:
+    """Return True if *risk* loses a volume with a node. That is one cause, however different its victims are."""
+    reasons = risk.mechanism.reasons if risk.mechanism else ()
+    return any(reason.code is ReasonCode.VOLUME_ON_REMOVED_NODE for reason in reasons)
 
 
 def _merge(group: Sequence[Risk]) -> Risk:
@@ -69,7 +90,9 @@ def _merge(group: Sequence[Risk]) -> Risk:
     )
     if len(merged.subjects) == 1:
         return merged
-    return replace(merged, trigger=lead.shared_trigger or lead.trigger, why=_merge_whys(group))
+    has_verb = bool(lead.impacts) and lead.impacts[0].effect in VERB_EFFECTS and not lead.level
+    harm = f"each {lead.harm}" if has_verb else lead.harm
+    return replace(merged, harm=harm, trigger=lead.shared_trigger or lead.trigger, why=_merge_whys(group))
 
 
 def _merge_whys(group: Sequence[Risk]) -> str:
@@ -85,7 +108,8 @@ def _merge_breaks(group: Sequence[Risk]) -> str:
     # One that takes down another of the group would repeat the title.
     keys = {key for risk in group for key in risk.keys}
     breaking = [risk for risk in group if risk.breaks]
-    breaking = [risk for risk in breaking if keys.isdisjoint(risk.victims)] or breaking
+    if not _is_on_removed_node(group[0]):
+        breaking = [risk for risk in breaking if keys.isdisjoint(risk.victims)] or breaking
     if len({risk.breaks for risk in breaking}) <= 1:
         return breaking[0].breaks if breaking else ""
     names_by_text: dict[str, list[str]] = {}

@@ -182,7 +182,7 @@ def _describe_outages(judge: Judge, risks: Sequence[Risk], describe_length: Call
 
 
 def _count_other_outages(risks: Sequence[Risk], named: Sequence[Risk]) -> str:
-    """Count the applications that go down besides those that are *named*. Return "" for none."""
+    """Name or count the applications that go down besides those that are *named*. Return "" for none."""
     down: dict[Application, bool] = {}  # whether it stays down
     for risk in risks:
         if risk.stake.is_down:
@@ -196,8 +196,13 @@ def _count_other_outages(risks: Sequence[Risk], named: Sequence[Risk]) -> str:
     count, permanent = len(down), sum(down.values())
     if not count:
         return ""
+    if count == 1:
+        [application] = down
+        names = (risk.short_name for risk in risks if risk.application == application and risk.stake.is_down)
+        name = next(names, application.name)
+        return f"{name} {'stays' if permanent else 'goes'} down too."
     subject = counted(count, "more application")
     if permanent == count:
-        return f"{subject} {plural(count, 'stays', 'stay')} down."
+        return f"{subject} stay down."
     remark = f"; {permanent} {plural(permanent, 'stays', 'stay')} down" if permanent else ""
-    return f"{subject} {plural(count, 'goes', 'go')} down{remark}."
+    return f"{subject} go down{remark}."

@@ -59,7 +59,7 @@ SENTENCES = {
     ReasonCode.NO_NODES: "There is no {noun} for the new pod",
     ReasonCode.NO_NODE_FITS: "The new pod fits on no {noun}: {reasons:join=; }",
     ReasonCode.SELECTOR_MATCHES_NO_NODE: "<Its|Their> nodeSelector or affinity matches no {noun}",
-    ReasonCode.POOL_MISMATCH: "A new node of pool {object} would not suit the pod either",
+    ReasonCode.POOL_MISMATCH: "No autoscaled pool has a node that would suit it",
     ReasonCode.AUTOSCALER_MAY_ADD_NODE: "It recovers sooner if {object} adds a node",
     ReasonCode.PREEMPTED_BY: (
         "The failure leaves no capacity for {object}, which has a higher priority and so preempts <this pod|these pods>"

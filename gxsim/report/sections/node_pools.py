@@ -8,8 +8,10 @@ from gxsim.analysis.placement.refusal_fixes import list_decisive_refusals
 from gxsim.loader.nodes.prices import HOURS_PER_MONTH, format_money
 from gxsim.model.base.table import Table
 from gxsim.model.k8s.names import name_in
+from gxsim.model.k8s.node_pool import RefusalCause
 from gxsim.report.text.formatting import approximate_range, counted, duration, listed, plural
 from gxsim.report.text.grid import Grid, Heading, headings, row
+from gxsim.simulation.reasons.pools import NO_POOL_FITS
 from gxsim.simulation.results.node_pools import NEW_NODES, POOL_REFUSALS
 
 Row = Mapping[str, Any]
@@ -27,7 +29,9 @@ def describe_pool_response(
     """Yield a sentence on the first workload that gets no new node, and one on the nodes that are added."""
     if refused := list_decisive_refusals(refusals):
         names = [name_in(entry["workload"]) for entry in refused if entry["why"] == refused[0]["why"]]
-        yield describe_refusal(listed(names, 2), len(names), refused[0]["why"], is_unknown=refused[0]["is_unknown"])
+        # A mismatch is that of one pool, but it is decisive only if all others have one too.
+        why = NO_POOL_FITS if refused[0]["cause"] == RefusalCause.MISMATCH else refused[0]["why"]
+        yield describe_refusal(listed(names, 2), len(names), why, is_unknown=refused[0]["is_unknown"])
     if new_nodes:
         yield describe_new_nodes([*new_nodes.rows()], with_price=with_price)
 
@@ -36,7 +40,7 @@ def describe_refusal(subject: str, count: int, why: str, *, is_unknown: bool = F
     """Say *why* the *count* pods or workloads in *subject* get no new node, or why that *is_unknown*."""
     if is_unknown:
         return f"Whether {subject} {plural(count, 'gets', 'get')} a new node is unknown: {why}."
-    return f"No new node for {subject}: {why}."
+    return f"{subject} {plural(count, 'gets', 'get')} no new node: {why}."
 
 
 def describe_new_nodes(nodes: Sequence[Row], *, with_price: bool = True) -> str:

@@ -1,39 +1,32 @@
-"""Decide how many names of a list a report shows, and remember which lists it has shortened.
+"""Decide how many names of a list a report shows.
 
 Every list of names in a report passes through ``join_first_names``. The command line can thus widen all of them at
-once, and the terminal can tell where to point to the rest.
+once. A shortened one is a ``PartialList``, by which the terminal knows to point to the rest.
 """
 
 import sys
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
 from contextvars import ContextVar
-from dataclasses import dataclass, field
+from dataclasses import dataclass
 
 from gxsim.util import units
+from gxsim.util.sentences import PartialList, Sentence
 
 ALL_NAMES = sys.maxsize
 
 
 @dataclass(frozen=True, slots=True)
 class NameLists:
-    """A list shows at least ``min_names`` names, or ``min_nodes`` nodes, however little space its report has.
-
-    ``shortened`` collects the texts that still count some of their names, such as ``a, b and 4 more``.
-    """
+    """A list shows at least ``min_names`` names, or ``min_nodes`` nodes, however little space its report has."""
 
     min_names: int = 0
     min_nodes: int = 0
-    shortened: set[str] = field(default_factory=set)
 
     @property
     def is_complete(self) -> bool:
         """True if the reader has asked for every name and row."""
         return self.min_names == ALL_NAMES
-
-    def is_shortened(self, text: str) -> bool:
-        """Return True if *text* contains a list that leaves out names."""
-        return any(names in text for names in self.shortened)
 
 
 _CURRENT: ContextVar[NameLists | None] = ContextVar("name_lists", default=None)
@@ -69,9 +62,7 @@ def join_first_names(
     if len(names) <= count:
         return units.listed(names, len(names), conjunction)
     rest = units.counted(len(names) - count, f"other {noun}") if noun else f"{len(names) - count} more"
-    text = f"{', '.join(names[:count])} {conjunction} {rest}"
-    lists.shortened.add(text)
-    return text
+    return Sentence(PartialList(f"{', '.join(names[:count])} {conjunction} {rest}"))
 
 
 def listed(names: Sequence[str], most: int = 4, conjunction: str = "and") -> str:

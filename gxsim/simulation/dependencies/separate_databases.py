@@ -16,6 +16,7 @@ from gxsim.kube.datastores.replication import CLIENT_PORTS, is_exporter, is_stan
 from gxsim.kube.datastores.resolution import index_declared_stores
 from gxsim.kube.state import NO_OWNER, PENDING, ClusterState, pod_top_owner
 from gxsim.kube.state.selection import long_running_services
+from gxsim.model.base.notes import A_MODEL
 from gxsim.model.k8s.cluster import Service, ServicePort
 from gxsim.model.k8s.pod import PodTemplate
 from gxsim.model.spec.dependencies import ANSWER, TELEMETRY
@@ -97,7 +98,7 @@ class SeparateDatabases:
         if self.is_stated:
             return "Select a single pod, or set up replication"
         names = listed([workload.key for workload in self.workloads], MAX_LISTED_NAMES)
-        return f"No replication is configured in {names}. If they do replicate, set replicas under stores in a Model"
+        return f"No replication is configured in {names}. If they do replicate, set replicas under stores in {A_MODEL}"
 
     @property
     def sentences(self) -> str:

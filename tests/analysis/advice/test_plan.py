@@ -117,3 +117,7 @@ def test_repeating_a_node_fix_adds_another_node(write):
 def test_an_emergency_action_is_shown_only_if_no_change_prevents_the_outage(write, workload, is_shown):
     path = write(*NODES, *served(workload, "a1"))
     assert ("out-of-service=nodeshutdown" in run("lose", "a1", "-f", path)) == is_shown
+
+
+def test_an_emergency_action_names_the_only_node_that_it_can_be_for(write):
+    assert "kubectl taint node a1 " in run("survive", "-f", write(*NODES, *served(k8s.stateful_set("db"), "a1")))

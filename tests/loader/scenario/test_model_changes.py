@@ -170,7 +170,7 @@ def test_the_dropped_model_is_named_before_every_other_caveat():
     write_model("other.yaml", "other", kubelet={"start": "17s"})
     builders.write_yaml("unknown.yaml", [builders.resource("Widget", "shop/widget", api_version="example.org/v1")])
     text = screen(gxsim.place(load("site.yaml", "other.yaml", "unknown.yaml")))
-    ignored = "Ignored: Model model.yaml (other.yaml is used instead; use extends to merge them)."
+    ignored = "gxsim ignores Model model.yaml (other.yaml is used instead; use extends to merge them)."
     assert foot_of(text)["Not checked"].startswith(ignored)
 
 

@@ -171,6 +171,12 @@ def test_a_headline_counts_the_other_applications_that_stay_down(judge, permanen
     assert describe_event(judge, [first, *others], lambda _: "").others == expected
 
 
+def test_a_headline_names_the_only_other_application_that_goes_down(judge):
+    first = risk("shop/orders", KEY, stake={"is_down": True}, impacts=(outage("shop/orders"),))
+    other = risk("ops/tool", TOOL, stake={"is_down": True})
+    assert describe_event(judge, [first, other], lambda _: "").others == "tool goes down too."
+
+
 def test_a_client_is_what_its_root_cause_breaks(judge):
     client = outage("shop/api", dependency=service("shop/orders"))
     assert describe(judge, outage("shop/orders"), client).breaks == "api."

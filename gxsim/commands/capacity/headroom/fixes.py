@@ -254,6 +254,6 @@ def _advise_on_load(result: Headroom) -> Iterator[Fix]:
         return
     if load.down_paths:
         yield _to_do(HeadroomConcern.DOWN_PATHS, "Find and repair what is down.", gxsim_command("check"))
-    yield from advise_on_path_outage(load)
+    yield from advise_on_path_outage(load.outages)
     if result.missed_objective:
         yield _to_do(HeadroomConcern.OBJECTIVE, "See which step delays or fails the requests.", gxsim_command("paths"))

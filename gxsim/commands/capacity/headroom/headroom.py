@@ -124,7 +124,7 @@ from gxsim.loader.cost_warnings import ADMITTED_POD_S, LONG_S, warn_of_cost
 from gxsim.loader.files.fields import as_list
 from gxsim.loader.files.in_memory import Document, File, OneOrMoreDocuments, accepts_in_memory
 from gxsim.loader.nodes.typed_nodes import notes_on_types
-from gxsim.model.base.notes import ASSUMED, NO_EFFECT, Action, Note
+from gxsim.model.base.notes import ASSUMED, NO_EFFECT, Action, Note, NoteCode
 from gxsim.model.base.table import Table
 from gxsim.model.k8s.names import is_in_namespace
 from gxsim.model.k8s.pod import Container
@@ -137,7 +137,13 @@ from gxsim.util.units import counted, listed
 if TYPE_CHECKING:
     from gxsim.analysis.targets.suite import Suite, SuiteInput
 
-CLOUD_HAS_CAPACITY = Note(category=ASSUMED, subject="new nodes", reason="the cloud has capacity and quota", first=True)
+CLOUD_HAS_CAPACITY = Note(
+    category=ASSUMED,
+    subject="new nodes",
+    reason="the cloud has capacity and quota",
+    first=True,
+    code=NoteCode.NEW_NODES,
+)
 
 
 @accepts_in_memory("podspec", "mix")

@@ -13,6 +13,7 @@ from gxsim.commands.capacity.optimise.optimise import GOALS_TABLE, NODE_LOADS, P
 from gxsim.commands.capacity.optimise.simulate_moves import DISRUPTED
 from gxsim.loader.nodes.prices import format_money
 from gxsim.model.base.notes import ABOUT_OUTAGES
+from gxsim.model.k8s.node_names import needs_node_noun
 from gxsim.report.capacity.names import join_names, join_nodes, shared_namespace, title_with_namespace
 from gxsim.report.common.answer import Answer, Essential
 from gxsim.report.common.block import Block, Foot, NextStep
@@ -168,7 +169,9 @@ def _build_block(result: Optimised, goal: Row, risks: Sequence[str]) -> Block:
         why = "Other nodes have more free capacity"
     else:
         emptied = [node["node"] for node in result.node_loads.rows() if node["is_emptied"]]
-        title = f"{plural(len(emptied), 'Node', 'Nodes')} {join_nodes(emptied, 50)}: can be emptied with {moves}"
+        names = join_nodes(emptied, 50)
+        subject = f"{plural(len(emptied), 'Node', 'Nodes')} {names}" if needs_node_noun(emptied[0]) else names
+        title = f"{subject}: can be emptied with {moves}"
         why = "All pods fit on the other nodes"
     why += ". The scheduler never moves a running pod."
     return Block(title=title, why=why, breaks=" ".join(risks), fixes=list_finding_fixes(result.fixes))

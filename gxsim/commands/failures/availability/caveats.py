@@ -268,7 +268,8 @@ def _check_recovery(single_failures: SingleFailures) -> Iterator[Caveat]:
         titles = [single_failures.failures[part].title for part in parts]
         names = sorted(set().union(*(single_failures.unrecovered[part] for part in parts)))
         yield Caveat(
-            CaveatCode.MANUAL_RECOVERY, f"{listed(names, 2)} may need manual recovery after {listed(titles, 2)} fails"
+            CaveatCode.MANUAL_RECOVERY,
+            f"{listed(names, 2)} may need manual recovery after the failure of {listed(titles, 2, 'or')}",
         )
     disks_intact = (
         recovery

@@ -25,6 +25,8 @@ from gxsim.model.spec.storage import Backup
 from gxsim.simulation.engine.control_plane_recovery import resolve_partitions
 from gxsim.util.sentences import NamedNode, Sentence
 
+NODE_NOUN = "node "  # opens the title of a node
+
 
 class NodeLocalData(NamedTuple):
     """Data of *pod* on the disk of *node*. *restore_s* is the mean restore time, or None if no backup survives."""
@@ -139,7 +141,7 @@ def _describe_nodes_and_disks(state: ClusterState, pods: Sequence[int]) -> Itera
     """
     names = _running_node_names(state, range(len(state.nodes)))
     for name in names:
-        yield NODE, name, Sentence("node ", NamedNode(name)), _node_stop_fault([name])
+        yield NODE, name, Sentence(NODE_NOUN, NamedNode(name)), _node_stop_fault([name])
     with_data = {data.node for data in find_node_local_data(state, pods)}.union(*disk_nodes_by_pvc(state).values())
     for name in _running_node_names(state, sorted(with_data)):
         erased = replace(_node_stop_fault([name]), action="node-reinstall", parameters={"rejoinsEtcd": True})

@@ -14,7 +14,7 @@ from gxsim.analysis.outage.failure_sweep import FailureSweep
 from gxsim.analysis.outage.simulated_failure import RECOVERY_S
 from gxsim.commands.failures.availability.components import PartFailure
 from gxsim.commands.failures.availability.steady_state import FailureFreeState
-from gxsim.kube.state import PENDING
+from gxsim.kube.state import PENDING, ClusterState, pod_workload_kind
 from gxsim.kube.state.lost_disks import LostDisks
 from gxsim.model.spec.fault import Fault
 from gxsim.simulation.dependencies.graph import Graph, Vertex
@@ -48,7 +48,7 @@ class ObservedRecovery:
 
     *start_s* is the median time that a replica took to serve after the repair, or else after it was bound to another
     node. *moved* maps each replaced pod to the node of its first replacement. *shrunk* names the consensus groups in
-    which a member restarted without its log.
+    which a member restarted without its log. *obsolete* are the DaemonSet pods of nodes that were replaced.
     """
 
     replicas: Mapping[ReplicaSlot, Sequence[DownInterval]] = field(default_factory=dict)
@@ -56,6 +56,7 @@ class ObservedRecovery:
     start_s: float = 0.0
     moved: Mapping[int, int] = field(default_factory=dict)
     shrunk: frozenset[str] = frozenset()
+    obsolete: frozenset[int] = frozenset()
 
 
 class RecoverySimulator:
@@ -65,6 +66,7 @@ class RecoverySimulator:
         self.sweep, self.at_s = FailureSweep(steady.start), steady.at_s
         self.replicas, self.vertices = frozenset(replicas), tuple(vertices)
         state = steady.settled.state
+        self._pod_nodes = state.pod_node
         self._not_serving, self._pending = np.flatnonzero(~state.pod_serving).tolist(), state.pending_pods()
 
     def run_faults(self, faults: Sequence[Fault], duration_s: float) -> Health:
@@ -116,8 +118,20 @@ class RecoverySimulator:
         starts_s = returns_s or list(_start_times_s(health, [chains[pod][-1] for pod in moved])) or [0.0]
         shrunk = frozenset(event.related for event in health.timeline.events if event.reason == VOTER_LOST)
         return ObservedRecovery(
-            replicas=replicas, vertices=vertices, start_s=round(median(starts_s)), moved=moved, shrunk=shrunk
+            replicas=replicas,
+            vertices=vertices,
+            start_s=round(median(starts_s)),
+            moved=moved,
+            shrunk=shrunk,
+            obsolete=frozenset(self._find_obsolete_pods(health.timeline.state, chains)),
         )
+
+    def _find_obsolete_pods(self, end: ClusterState, pods: Iterable[int]) -> Iterator[int]:
+        """Yield the DaemonSet pods among *pods* whose node is gone at the *end*. Nobody has to restore those."""
+        for pod in pods:
+            node = int(self._pod_nodes[pod])
+            if node != PENDING and not end.node_exists[node] and pod_workload_kind(end, pod) == "DaemonSet":
+                yield pod
 
 
 def _pods_without_log(health: Health, before_s: float) -> set[int]:

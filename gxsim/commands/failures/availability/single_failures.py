@@ -195,7 +195,8 @@ class SingleFailures:
             data.pod: data.restore_s for data in self._node_local_data if data.node == erased and data.restore_s
         }
         self.events.add(part, failure, recovery, restores_s)
-        pods = (replica.pod for replica, gaps in recovery.replicas.items() if gaps[-1].to_s == math.inf)
+        pods = {replica.pod for replica, gaps in recovery.replicas.items() if gaps[-1].to_s == math.inf}
+        pods -= recovery.obsolete
         vertices = {vertex.key for vertex, gaps in recovery.vertices.items() if gaps[-1].to_s == math.inf}
         if names := {pod_workload_key(self.state, pod) for pod in pods} or vertices:
             self.unrecovered[part] = names

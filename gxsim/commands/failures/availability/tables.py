@@ -21,6 +21,8 @@ def _slowest_slots(recovery: ObservedRecovery) -> Iterator[ReplicaSlot]:
     A voter can be Ready and still have no vote.
     """
     for ready in (replica for replica in recovery.replicas if replica.needs_readiness):
+        if ready.pod in recovery.obsolete:
+            continue
         both = (replica for replica in (ready, ReplicaSlot(ready.pod, False)) if replica in recovery.replicas)
         yield max(both, key=lambda replica: recovery.replicas[replica][-1].to_s)
 

@@ -6,12 +6,14 @@ from typing import Any
 
 from gxsim.analysis.base.fix_table import Fix, Label
 from gxsim.analysis.connectivity.connection import ConnectionResult
+from gxsim.analysis.connectivity.expected_connections import FAILS
 from gxsim.model.base.table import Table
 from gxsim.util.sentences import Command, Option, Sentence, gxsim_command
 from gxsim.util.units import listed, plural
 
 # The subjects of the fixes.
 CONNECTION, DNS_LOOKUPS, MISSING_POLICIES, MISSING_OBJECTS = "connection", "dns", "policies", "objects"
+EXPECTATIONS = "expectations"
 
 
 def find_fixes(
@@ -24,6 +26,9 @@ def find_fixes(
     if expected is not None and (names := list_missing_objects(expected)):
         text = Sentence(f"Add the manifests of {listed(names)} with ", Option("-f"), ".")
         yield Fix(Label.NEEDS, text, (MISSING_OBJECTS,))
+    if expected is not None and FAILS in expected.columns["verdict"]:
+        text = "Change the NetworkPolicies so that the expectation holds, or correct it if it is out of date."
+        yield Fix(Label.TO_DO, text, (EXPECTATIONS,))
     if not is_known:
         text = Sentence("Run ", gxsim_command("snapshot"), " with permission to list NetworkPolicies.")
         yield Fix(Label.NEEDS, text, (MISSING_POLICIES,))

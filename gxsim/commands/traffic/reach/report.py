@@ -15,6 +15,7 @@ from gxsim.analysis.connectivity.peers import ConnectionPeer, PeerAbbreviator
 from gxsim.commands.traffic.reach.fixes import (
     CONNECTION,
     DNS_LOOKUPS,
+    EXPECTATIONS,
     MISSING_OBJECTS,
     MISSING_POLICIES,
     list_missing_objects,
@@ -200,7 +201,10 @@ def _expectation_blocks(reach: ReachResult, expected: Table, unmet: Sequence[Map
     """Yield a block on the first expectation that fails, and one on the objects that the input lacks."""
     if unmet and (first := unmet[0])["failing"]:
         outcome = "fails" if first["verdict"] == FAILS else "cannot be checked"
-        yield Block(title=f"Line {first['line']} ({first['expectation']}): {outcome}", why=f"{first['why']}.")
+        title = f"Line {first['line']} ({first['expectation']}): {outcome}"
+        yield _build_block(
+            reach, EXPECTATIONS if first["verdict"] == FAILS else MISSING_POLICIES, title, f"{first['why']}."
+        )
     if names := list_missing_objects(expected):
         why = "An expectation cannot be checked without the objects that it names."
         yield _build_block(reach, MISSING_OBJECTS, f"{listed(names)}: not in the input", why)

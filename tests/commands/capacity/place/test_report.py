@@ -72,7 +72,7 @@ def test_rejected_pods_of_a_rollout_are_named_by_their_deployment(tmp_path):
 def test_whatif_adds_the_surge_to_the_quota_that_place_asks_for(tmp_path):
     result = gxsim.whatif(cluster(tmp_path, 2, QUOTA), scale="web=7")
     changed, placed = render(result), render(result.after)
-    assert "3 pods rejected" in changed.headline
+    assert "reject 3 pods" in changed.headline
     assert [follow_quota_fix(placed), follow_quota_fix(changed)] == [
         ["default/resourcequota/q:spec.hard[pods]=7"],
         ["default/resourcequota/q:spec.hard[pods]=9"],

@@ -328,7 +328,10 @@ def test_a_new_policy_that_misses_its_pods_for_want_of_a_namespace_is_named_once
     written(Path("old.yaml"), [*NODES, *APPS])
     written(Path("new.yaml"), [*NODES, *APPS, DENY | {"metadata": {"name": "deny"}}])
     assert (
-        CliRunner().invoke(cli.app, ["diff", "old.yaml", "new.yaml"]).output.count(": NetworkPolicy default/deny") == 1
+        CliRunner()
+        .invoke(cli.app, ["diff", "old.yaml", "new.yaml"])
+        .output.count("no effect of NetworkPolicy default/deny")
+        == 1
     )
 
 

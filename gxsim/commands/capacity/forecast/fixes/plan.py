@@ -12,6 +12,7 @@ from gxsim.analysis.base.change import Change
 from gxsim.analysis.base.fix_table import Fix, Label, Measure, MeasuredFinding
 from gxsim.analysis.base.verdict import Verdict
 from gxsim.analysis.capacity.capacity_fixes import advise_on_path_outage, advise_on_pinned_outages
+from gxsim.analysis.capacity.load.load_result import N_MINUS_1
 from gxsim.analysis.remediation.propose import propose_for_unrelieved_overload
 from gxsim.commands.capacity.forecast.capacity_forecast import CapacityForecast
 from gxsim.commands.capacity.forecast.dates import first_day_of
@@ -183,7 +184,7 @@ def _advise_on_load(growth: LoadForecast) -> Iterator[Fix]:
         yield Fix(Label.NEEDS, ADD_USAGE, (Subject.USAGE,))
     if load is None:
         return
-    yield from advise_on_path_outage(load)
+    yield from advise_on_path_outage(load.list_stops(N_MINUS_1))
     if growth.is_measured and not (rate and rate.percent):
         example = f"{rate.max_percent:g}%/month" if rate and rate.max_percent > 0 else "3%/month"
         text = Sentence("A rate, such as ", load_option(rate, example))

@@ -29,12 +29,15 @@ def describe_bill(spending: Spending, plan: CapacityPlan, start: date | None) ->
     """Give the *spending* of *plan*, as in "nodes cost 9,000 USD in 2027, from 700 to 800 a month"."""
     subject = "nodes" if spending.kind is SpendingKind.BILL else "new nodes"
     amounts = [amount for amount in spending.by_month if amount] or [0.0]
+    is_billed_throughout = len(amounts) == len(spending.by_month)
+    if spending.kind is SpendingKind.BILL and any(step.nodes and step.month == plan.months for step in plan.steps):
+        amounts.append(plan.bill_in(plan.months) or amounts[-1])  # as in the table, though too late for the total
     first, last, highest = (format_money(amount, "") for amount in (amounts[0], amounts[-1], max(amounts)))
     a_month = f"{spending.currency} a month".lstrip()
     monthly = f"or {first} {a_month}" if first == last else f"from {first} to {last} {a_month}"
     if highest not in (first, last):
         monthly += f" and at most {highest}"
-    elif len(amounts) < len(spending.by_month):
+    elif not is_billed_throughout:
         monthly = f"and up to {highest} {a_month}"
     return f"{subject} cost {format_money(spending.total, spending.currency)} {describe_period(plan, start)}, {monthly}"
 
@@ -42,7 +45,7 @@ def describe_bill(spending: Spending, plan: CapacityPlan, start: date | None) ->
 def add_bill(section: Section, plan: CapacityPlan, start: date | None) -> Section:
     """Add the bill to the *section* on *plan*. Its table replaces that of the steps, unless somebody has to act."""
     foot = Foot(
-        checked=[*_floor_facts(plan), *_describe_last_step(plan)],
+        checked=list(_floor_facts(plan)),
         assumed=[*_describe_spot_share(plan), *_describe_week(plan), *_peak_facts(plan), *_describe_price_basis(plan)],
         not_checked=list(_describe_missing_prices(plan)),
         next_step=REPLAY if plan.hourly_pools else None,
@@ -94,13 +97,6 @@ def _node_cells(period: BillPeriod) -> tuple[str, str, str]:
     if period.floor_nodes is None or period.mean_nodes is None:
         return "–", "–", str(period.peak_nodes)
     return str(period.floor_nodes), f"{period.mean_nodes:.1f}", str(period.peak_nodes)
-
-
-def _describe_last_step(plan: CapacityPlan) -> Iterator[str]:
-    """Explain why the last row of the plan costs more than the last month of its total."""
-    if plan.budget.bill and any(step.nodes and step.month == plan.months for step in plan.steps):
-        cost = format_money(plan.bill_in(plan.months), plan.currency)
-        yield Essential(f"The last nodes come as the period ends, so the total leaves out the final bill of {cost}.")
 
 
 def _describe_missing_prices(plan: CapacityPlan) -> Iterator[str]:

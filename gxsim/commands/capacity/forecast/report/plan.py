@@ -1,7 +1,8 @@
 """Tabulate a capacity plan: in a table that fits one screen, and as every step with its options."""
 
+import math
 from collections import defaultdict
-from collections.abc import Mapping, Sequence
+from collections.abc import Sequence
 from datetime import date
 from itertools import product
 from pathlib import Path
@@ -76,14 +77,37 @@ def _find_due_day(step: PlanStep, start: date | None) -> int:
 
 def _tabulate(plan: CapacityPlan, groups: Sequence[Sequence[PlanStep]], start: date | None) -> Grid:
     """Give each of *groups* a row. No screen leaves out a purchase, or the limit of a pool that would hold it back."""
-    required = [index for index, (step, *_) in enumerate(groups) if step.nodes or step.kind is StepKind.POOL_LIMIT]
     if plan.has_terms:
         rows = tuple(_build_order_row(plan, group, start) for group in groups)
     else:
-        last_of_month = {group[-1].month: group for group in groups if group[-1].nodes}
-        rows = tuple(_build_row(plan, group, start, has_total=group in last_of_month.values()) for group in groups)
+        periods = join_overlapping(groups)
+        groups = [group for period in periods for group in period]
+        rows = tuple(_build_row(plan, group, period, start) for period in periods for group in period)
+    required = [index for index, (step, *_) in enumerate(groups) if step.nodes or step.kind is StepKind.POOL_LIMIT]
     columns = _list_order_headings(plan) if plan.has_terms else _list_headings(plan)
     return Grid(name=PLAN.name, title="Plan", columns=columns, rows=rows, min_rows=max(required, default=-1) + 1)
+
+
+def join_overlapping(groups: Sequence[Sequence[PlanStep]]) -> list[list[Sequence[PlanStep]]]:
+    """Order *groups* by time, and join those with nodes whose months overlap into one period with one total.
+
+    Other steps keep their own months, and so do nodes that are due now. Folded edits span the plan, and stay last.
+    """
+    folded = [group for group in groups if group[0].kind in TUNING and len(group) >= MIN_FOLDED_EDITS]
+    periods: list[list[Sequence[PlanStep]]] = []
+    purchases: list[Sequence[PlanStep]] = []
+    first = last = -math.inf
+    for group in sorted((group for group in groups if group not in folded), key=lambda group: group[0].month):
+        months = group[0].month, group[-1].month
+        if not group[0].nodes:
+            periods.append([group])
+        elif months == (first, last) or (first > 0 and months[0] <= last):
+            purchases.append(group)
+            last = max(last, months[1])
+        else:
+            purchases, (first, last) = [group], months
+            periods.append(purchases)
+    return [*periods, *([group] for group in folded)]
 
 
 def _fit_rows(steps: Sequence[PlanStep], plan: CapacityPlan, max_rows: int) -> list[list[PlanStep]]:
@@ -99,20 +123,7 @@ def _fit_rows(steps: Sequence[PlanStep], plan: CapacityPlan, max_rows: int) -> l
             groups[period, step.kind, subject].append(step)
         if len(groups) <= max_rows:
             break
-    return _order_purchases(groups)
-
-
-def _order_purchases(groups: Mapping[tuple[object, ...], list[PlanStep]]) -> list[list[PlanStep]]:
-    """Order the rows with nodes in each period by their last month, so that the last row has the final cost."""
-    rows, positions = list(groups.values()), defaultdict[object, list[int]](list)
-    for position, ((period, *_), steps) in enumerate(groups.items()):
-        if steps[0].nodes:
-            positions[period].append(position)
-    for in_period in positions.values():
-        ordered = sorted((rows[position] for position in in_period), key=lambda steps: steps[-1].month)
-        for position, steps in zip(in_period, ordered, strict=True):
-            rows[position] = steps
-    return rows
+    return list(groups.values())
 
 
 def find_only_shape(plan: CapacityPlan) -> str:
@@ -215,19 +226,26 @@ def _list_headings(plan: CapacityPlan) -> tuple[Heading, ...]:
 
 
 def _build_row(
-    plan: CapacityPlan, steps: Sequence[PlanStep], start: date | None, *, has_total: bool
+    plan: CapacityPlan, steps: Sequence[PlanStep], period: Sequence[Sequence[PlanStep]], start: date | None
 ) -> tuple[Cell, ...]:
-    """Build the row of like *steps*, with the demand of the last. Of the rows of one month, one *has_total*."""
+    """Build the row of like *steps*, with the months and final demand of their *period*.
+
+    Of the rows of a period, the last has the total.
+    """
+    all_steps = sorted((step for group in period for step in group), key=lambda step: step.month)
+    has_total = bool(steps[-1].nodes) and steps is period[-1]
     last, total = steps[-1], ""
     if plan.cost_today is not None:
-        total = format_money(plan.bill_in(last.month), plan.currency) if has_total else ""
+        total = format_money(plan.bill_in(all_steps[-1].month), plan.currency) if has_total else ""
     elif plan.budget.monthly_cost is None:
-        total = str(plan.count_nodes(last.month)) if has_total else ""
+        total = str(plan.count_nodes(all_steps[-1].month)) if has_total else ""
     elif last.nodes:
         total = _format_sum([step.monthly_cost for step in steps], last.currency)
-    when = _format_when(plan, steps, start)
+    demands = [demand for step in all_steps if (demand := plan.demand_of(step)) is not None]
+    demand = None if plan.demand_of(last) is None else demands[-1]
+    when = _format_when(plan, steps, start)._replace(text=_format_when(plan, all_steps, start).text)
     action = describe_steps(steps, with_shape=is_machine_type(last.shape) or _has_several_shapes(plan, last.subject))
-    return row(when, format_demand(plan.demand_of(last)), action, _explain(steps), total)
+    return row(when, format_demand(demand), action, _explain(steps), total)
 
 
 def _has_several_shapes(plan: CapacityPlan, pool: str) -> bool:

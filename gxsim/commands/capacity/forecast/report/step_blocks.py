@@ -13,9 +13,11 @@ from gxsim.commands.capacity.forecast.report.plan import CONDITIONS, describe_ev
 from gxsim.commands.capacity.forecast.report.section import DatedBlock
 from gxsim.commands.capacity.forecast.timeline import DemandTimeline
 from gxsim.commands.capacity.forecast.wording.months import in_month
+from gxsim.model.k8s.node_names import with_node_noun
 from gxsim.report.capacity.load import name_bottleneck
 from gxsim.report.common.block import Block
 from gxsim.simulation.storage.growth_drivers import MONTH_DAYS
+from gxsim.util.sentences import capitalise
 from gxsim.util.units import counted, human_bytes
 
 LIMIT_TEXTS = {  # the title and the cause for each configured limit
@@ -56,7 +58,7 @@ def _describe_problem(steps: Sequence[PlanStep]) -> str:
         case CauseKind.LOAD:
             return f"{name}: overloaded"
         case CauseKind.RETIREMENT if name == cause.name:
-            return f"Node {name}: retires"
+            return f"{capitalise(with_node_noun(name), [name])}: retires"
         case CauseKind.RETIREMENT:
             return f"{name}: loses its node"
         case CauseKind.RESERVE:

@@ -45,7 +45,8 @@ def describe_counts(result: Headroom) -> str:
         requested = result.requested
         nodes = "worker" if requested.pool == WORKERS else requested.pool
         resource = f"{nodes} {resource_label(requested.resource)}".strip()
-        return f"{requested.share:.0%} of {resource} is requested. {now}, but a node failure leaves pods Pending."
+        link = "but" if fits.now.count else "and"
+        return f"{requested.share:.0%} of {resource} is requested. {now}, {link} a node failure leaves pods Pending."
     if not fits.now.count:
         limit = f", limited by {limit_text(fits.now).rstrip('.')}" if limit_text(fits.now) else ""
         return f"{now}{limit}."

@@ -19,11 +19,9 @@ from gxsim.analysis.capacity.load.load_result import (
 )
 from gxsim.commands.capacity.headroom.result import FirstLimit, Headroom
 from gxsim.kube.demand.containers import find_main_container, long_running_containers
-from gxsim.model.base.table import Table
 from gxsim.model.k8s.pod import Container
 from gxsim.report.capacity.load import format_factor, name_bottleneck
 from gxsim.report.capacity.names import join_names, shared_namespace
-from gxsim.report.text.formatting import counted
 from gxsim.report.text.grid import Cell, Grid, Heading, row
 from gxsim.simulation.results.overloads import Basis, Bottleneck, Resource, Shortage
 from gxsim.util.sentences import join_sentences
@@ -80,7 +78,6 @@ OBSTACLES = {
     Bottleneck.SURVIVORS: "The surviving pods must take the load of the failed ones.",
 }
 MAX_NAME_LENGTH = 26
-MAX_QUOTAS = 2
 MAX_MAIN_LIMITS = 3
 
 
@@ -196,6 +193,16 @@ def _objective_row(load: LoadLimits, limit: "ObjectiveLimit") -> tuple[Cell, ...
     return row(limit.objective.text, limit.today.value_text, *factors, "simulated")
 
 
+def find_binding_objective(load: LoadLimits) -> "ObjectiveLimit | None":
+    """Return the objective that holds today and is missed first, if that happens before anything is overloaded."""
+    binding = []
+    for limit in load.objectives:
+        situation = N_MINUS_1 if limit.objective.failure and N_MINUS_1 in load.limits else NOW
+        if limit.factor and 1 <= limit.factor < load.limits[situation].factor and not limit.is_lower_bound:
+            binding.append(limit)
+    return min(binding, key=lambda limit: limit.factor or 0.0, default=None)
+
+
 def describe_objective(load: LoadLimits) -> Iterator[str]:
     """Yield a sentence on the objective that is worst today, or else on the one that a rising load misses first."""
     for limit in sorted(load.objectives, key=lambda limit: (-limit.today.verdict, limit.factor or 0.0))[:1]:
@@ -212,20 +219,16 @@ def describe_objective(load: LoadLimits) -> Iterator[str]:
         yield f"{text}."
 
 
-def limits_grid(load: LoadLimits, tight_quotas: Table | None = None) -> Grid:
+def limits_grid(load: LoadLimits) -> Grid:
     """Tabulate how full each limit is today, and the load that fills it in each situation.
 
-    Quotas follow the main limits. The other limits come last, and a default screen leaves them out.
+    The main limits come first, and a default screen leaves out the others.
     """
     main = _select_main_limits(load)
     others = [limit for limit in load.rows if limit not in main]
     rows = list(map(_limit_row, main))
     for position, objective in _place_objectives(load, main):
         rows.insert(position, _objective_row(load, objective))
-    for quota in list(tight_quotas.rows())[:MAX_QUOTAS] if tight_quotas else ():
-        name = f"quota of {join_names([quota['namespace']], MAX_NAME_LENGTH)} ({quota['resource']})"
-        more = Cell(counted(quota["more_pods"], "more pod"), "" if quota["more_pods"] else "warn")
-        rows.append(row(name, f"{quota['used_percent']:.0f}%", *[more] * len(load.limits), "configured"))
     numbers = ("Used now", *(TITLES[situation] for situation in load.limits))
     columns = (
         Heading("Limit on load", keep_if_constant=True),

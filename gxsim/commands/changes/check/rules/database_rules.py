@@ -8,6 +8,7 @@ from gxsim.commands.changes.review.base.change import ClusterView, ReviewedChang
 from gxsim.commands.changes.review.base.inspection import Inspection
 from gxsim.commands.changes.review.findings import ERROR, WARNING, Finding, parse_key
 from gxsim.loader.source_locations import ObjectField
+from gxsim.model.base.notes import A_MODEL
 from gxsim.simulation.dependencies.build import get_graph
 from gxsim.simulation.dependencies.graph import SERVICE
 from gxsim.simulation.dependencies.separate_databases import SeparateDatabases, find_separate_databases
@@ -54,7 +55,7 @@ def _finding(databases: SeparateDatabases) -> Finding:
         problem=problem,
         fix=""
         if databases.is_stated
-        else f"Replicate the databases behind {databases.service}, or declare their replicas in a Model",
+        else f"Replicate the databases behind {databases.service}, or declare their replicas in {A_MODEL}",
         summary=databases.summary,
         cause=parse_key(f"{SERVICE} {databases.service}"),
         path=SELECTOR_PATH,

@@ -50,6 +50,7 @@ from gxsim.model.base.object_ref import ObjectRef
 from gxsim.model.k8s.cluster import Workload
 from gxsim.model.k8s.denial import POD_SECURITY, QUOTA_UNSPECIFIED
 from gxsim.model.k8s.never_ready import lacks_probe_port
+from gxsim.model.k8s.node_names import with_node_noun
 from gxsim.model.k8s.node_pool import RefusalCause
 from gxsim.model.k8s.pod import BACK_OFF, CONFIG_ERROR, PULL_ERRORS, STARTING, Pod, PodTemplate
 from gxsim.simulation.bootstrap.snapshot import is_crash_looping
@@ -351,7 +352,10 @@ class _PodDiagnoser:
         if node != PENDING and state.node_ready[node] != READY:
             name, severity = state.nodes[node].name, None if belongs_to_node(state, pod) else ERROR
             return _Problem(
-                status="down", why=f"node {name} is NotReady", severity=severity, root_cause=("Node", "", name)
+                status="down",
+                why=f"{with_node_noun(name)} is NotReady",
+                severity=severity,
+                root_cause=("Node", "", name),
             )
         if state.pod_terminating[pod] and state.details.pod_stuck[pod]:
             return _Problem(

@@ -81,7 +81,8 @@ def diff_answer(review: DiffResult, namespace: str = "", *, is_complete: bool = 
     """Report what a change does to *namespace*, or to the whole cluster. *is_complete* lists every finding in full."""
     is_complete = is_complete or current_name_lists().is_complete
     scoped = review.in_namespace(namespace)
-    causes = list_cause_blocks(scoped)[: None if is_complete else MAX_BLOCKS]
+    all_causes = list_cause_blocks(scoped)
+    causes = all_causes[: None if is_complete else MAX_BLOCKS]
     drift, pools = _drift(review, namespace), (scoped.new_nodes, scoped.pool_refusals)
     is_unsafe = scoped.verdict.is_error and scoped.verdict is not Verdict.DATA_LOSS
     return Answer(
@@ -90,7 +91,7 @@ def diff_answer(review: DiffResult, namespace: str = "", *, is_complete: bool = 
         headline=with_accepted_risks(_with_second_cause(_headline(scoped, namespace), causes), scoped.all_findings),
         blocks=[cause.block for cause in causes],
         table=changes_grid(_without_findings_of(causes, scoped), is_complete=is_complete),
-        foot=_build_foot(review, scoped, drift),
+        foot=_build_foot(review, scoped, drift, all_causes),
         details=lambda: [
             *_detail_grids(scoped, drift, is_complete=is_complete),
             *drift_grids(scoped.drifted_nodes),
@@ -123,11 +124,13 @@ def _without_findings_of(causes: Sequence[CauseBlock], review: DiffResult) -> Di
     return replace(review, all_findings=tuple(item for item in review.all_findings if item.key not in shown))
 
 
-def _build_foot(review: DiffResult, scoped: DiffResult, drift: dict[str, list[str]]) -> Foot:
+def _build_foot(
+    review: DiffResult, scoped: DiffResult, drift: dict[str, list[str]], causes: Sequence[CauseBlock]
+) -> Foot:
     """Say what was simulated, and what was not. For the arguments, see ``_document``."""
     checked = [
         *_describe_other_namespaces(review, scoped),
-        _plan(scoped),
+        _plan(scoped, causes),
         *describe_objectives(scoped.objectives),
         _rollout(scoped),
         *(Detail("To avoid the downtime: ", fix.text) for fix in _list_restart_fixes(scoped)[:1]),
@@ -240,7 +243,7 @@ def _unready_workloads(review: DiffResult) -> list[str]:
     return [str(rollout["workload"].ref) for rollout in review.unready_rollouts.typed_rows()]
 
 
-def _plan(review: DiffResult) -> str:
+def _plan(review: DiffResult, causes: Sequence[CauseBlock]) -> str:
     """Count the objects to add, change and remove, the findings, and the expectations that hold, as sentences."""
     counts = Counter(change.action for change in review.object_changes)
     sentences = []
@@ -248,6 +251,8 @@ def _plan(review: DiffResult) -> str:
         actions = [f"{verb} {counted(counts[action], 'object')}" for action, verb in VERBS.items() if counts[action]]
         sentences.append(f"The change {listed(actions)}.")
     if severities := count_severities(review.all_findings):
+        if any(cause.findings[1:] for cause in causes):  # fewer blocks than findings would seem to hide some
+            severities += f", from {counted(len(causes), 'cause')}"
         sentences.append(f"It has {severities}." if counts else f"The change has {severities}.")
     if held := sum(verdict == HOLDS for verdict in review.expected.columns["verdict"]):
         sentences.append(f"{counted(held, 'expectation')} {plural(held, 'holds', 'hold')}.")

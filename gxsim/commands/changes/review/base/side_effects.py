@@ -19,6 +19,16 @@ from gxsim.commands.changes.review.base.change import ClusterView
 from gxsim.commands.changes.review.findings import WARNING, Finding
 from gxsim.model.spec.suite import DATA_LOSS
 
+# For the title of a block, which may have several subjects. The phrases of the effects suit only one.
+PROBLEMS = {
+    Effect.OVERLOADED: "overloaded",
+    Effect.OUT_OF_MEMORY: "out of memory",
+    Effect.POD_DELETED: "not recreated",
+    Effect.JOB_FAILS: "a failed Job",
+    Effect.STARTS_EMPTY: "data loss",
+    Effect.LEAVES_FILES: "data left in a hostPath",
+}
+
 
 def select_side_effects(side: ClusterView, impacts: Iterable[Impact]) -> list[Impact]:
     """Return those of *impacts* that are no outage and deserve a finding. Lost files count only for a datastore."""
@@ -31,6 +41,7 @@ def select_side_effects(side: ClusterView, impacts: Iterable[Impact]) -> list[Im
 def side_effect_finding(side: ClusterView, damage: Damage, impact: Impact) -> Finding:
     """Build the warning on *impact*, a side effect in *damage*."""
     failure, phrase = damage.failure.key, impact.effect.kind.phrase
+    problem = PROBLEMS.get(impact.effect, phrase)
     is_assumed = has_assumed_nodes(side.state.cluster)
     label = f"one {failure.kind}" if is_assumed else failure.label
     rule, after = f"{failure.kind}-loss", impact.effect.value.replace("_", " ")
@@ -44,7 +55,8 @@ def side_effect_finding(side: ClusterView, damage: Damage, impact: Impact) -> Fi
         if fix.remedy is Remedy.MAX_REPLICAS and (cap := find_load_caps(side).get(impact.vertex)):
             fix = describe_cap_fix(side, cap)
         assumption = find_assumed_load(side.placed.case.model).find_for_shortage(overload.cause)
-        phrase = "may be overloaded" if overload.cause.has_unknown_processes else phrase
+        if overload.cause.has_unknown_processes:
+            phrase = problem = "may be overloaded"
     elif impact.effect is Effect.OUT_OF_MEMORY:
         fix = side.propose_fix(NodeOutOfMemory())
     elif impact.effect is Effect.JOB_FAILS:
@@ -58,7 +70,7 @@ def side_effect_finding(side: ClusterView, damage: Damage, impact: Impact) -> Fi
         f"it {phrase} if {label} fails",
         after=after,
         summary=f"{impact.name} {phrase} if {label} fails",
-        problem=f"{phrase} after a {failure.kind} failure",
+        problem=f"{problem} after a {failure.kind} failure",
         why=impact.reason,
         fix=fix,
         assumption=assumption,

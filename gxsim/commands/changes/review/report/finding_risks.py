@@ -10,6 +10,7 @@ from gxsim.commands.changes.review.finding_stakes import CAPACITY_RULE, DRAIN_RU
 from gxsim.commands.changes.review.findings import CATALOGUE, CLUSTER, ERROR, Finding
 from gxsim.model.base.object_ref import ObjectRef
 from gxsim.model.k8s.names import name_in
+from gxsim.model.k8s.node_names import with_node_noun
 from gxsim.model.k8s.status_reports import API_SERVICE, CLUSTER_OPERATOR
 from gxsim.report.common.assumed import mark_assumed
 from gxsim.report.common.risk import Risk
@@ -24,7 +25,6 @@ from gxsim.util.sentences import as_sentence
 
 # Their names alone would pass for workloads.
 KIND_NOUNS = {
-    "Node": "node",
     "PersistentVolumeClaim": "PVC",
     CLUSTER_OPERATOR: CLUSTER_OPERATOR,
     API_SERVICE: API_SERVICE,
@@ -70,6 +70,8 @@ def _name_subject(judge: Judge, finding: Finding, subject: ObjectRef) -> str:
         if finding.rule == CAPACITY_RULE and isinstance(finding.fix, Proposal) and "/" in finding.fix.name:
             return finding.fix.name
         return "the cluster"
+    if subject.kind == "Node":
+        return with_node_noun(finding.object)
     if subject.kind in KIND_NOUNS:
         return f"{KIND_NOUNS[subject.kind]} {finding.object}"
     if judge.applications.workloads(subject):

@@ -245,7 +245,7 @@ def _complete(item: ChangeRisk) -> Risk:
     if risk.stake.is_permanent and not risk.stake.needs_later_failure:
         return replace(risk, stake=replace(risk.stake, severe_harm=SevereHarm.ENDLESS_OUTAGE))
     if item.finding.rule == NOT_READY and not risk.stake.is_down:  # its count of pods is per workload
-        return replace(risk, shared_trigger="in each workload")
+        return replace(risk, shared_trigger="(per workload)")
     return risk
 
 

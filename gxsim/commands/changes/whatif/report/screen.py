@@ -277,7 +277,7 @@ def _harms(result: WhatIf, difference: Difference, namespace: str, risks: Sequen
     elif more_waiting > max(more_rejected, 0):
         yield f"keeps {counted(more_waiting, 'pod')} from starting"
     if more_rejected > 0:
-        yield f"has {counted(more_rejected, 'pod')} rejected by admission"
+        yield f"makes the API server reject {counted(more_rejected, 'pod')}"
 
 
 def _describe_pending(difference: Difference, risks: Sequence[ChangeRisk]) -> str:

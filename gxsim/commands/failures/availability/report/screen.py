@@ -12,6 +12,7 @@ from gxsim.analysis.base.fix_table import list_fixes, select_fixes
 from gxsim.analysis.base.short_node_names import apply_short_names
 from gxsim.commands.failures.availability.availability import BOUNDS, EXACT, MIN_SAVING_MINUTES, Availability
 from gxsim.commands.failures.availability.caveats import describe_unknown_restores
+from gxsim.commands.failures.availability.components import NODE_NOUN
 from gxsim.commands.failures.availability.fixes import CONTROL_PLANE, DOWN_NOW
 from gxsim.commands.failures.availability.formatting import format_availability, format_downtime
 from gxsim.commands.failures.availability.subjects import PRODUCT, SUBJECT_KINDS, AvailabilitySubject
@@ -26,8 +27,8 @@ from gxsim.commands.failures.availability.tables import (
     NOT_BY_ITSELF,
     RECOVERIES,
 )
-from gxsim.model.base.notes import ABOUT_NODE_FAILURE, ABOUT_OUTAGES
-from gxsim.model.k8s.node_names import shorten_node_names
+from gxsim.model.base.notes import A_MODEL, ABOUT_NODE_FAILURE, ABOUT_OUTAGES
+from gxsim.model.k8s.node_names import needs_node_noun, shorten_node_names
 from gxsim.report.common.answer import Answer, Essential
 from gxsim.report.common.block import Block, Foot, NextStep
 from gxsim.report.common.document import tables_document
@@ -35,7 +36,16 @@ from gxsim.report.text.formatting import approximate_duration, approximate_range
 from gxsim.report.text.grid import Cell, Grid, Heading, Tone, headings, row
 from gxsim.report.text.short_names import list_whole_names
 from gxsim.simulation.dependencies.graph import ENTRY, GROUP, PATH, SERVICE
-from gxsim.util.sentences import Sentence, as_sentence, gxsim_command
+from gxsim.util.sentences import (
+    NamedNode,
+    Part,
+    Sentence,
+    as_sentence,
+    capitalise,
+    gxsim_command,
+    join_sentences,
+    list_parts,
+)
 from gxsim.util.units import counted, human_duration
 
 Row = Mapping[str, Any]
@@ -103,7 +113,7 @@ def rates_caveats(result: Availability) -> list[str]:
     unmeasured = [RATE_ORIGINS[origin] for origin in ("default", "chosen") if origin in origins]
     if not unmeasured:
         return []
-    return [f"The downtimes rest on {listed(unmeasured)} failure rates. Set your own as failureRates in the Model."]
+    return [f"The downtimes rest on {listed(unmeasured)} failure rates. Set failureRates in {A_MODEL}."]
 
 
 def _overall_rows(rows: Iterable[Row]) -> list[Row]:
@@ -139,16 +149,31 @@ def _name(subject: Row) -> str:
 
 
 def _headline(result: Availability) -> str:
-    """Give the overall downtime, and what an applied Plan saves of it."""
-    headline, saved_minutes = _describe_downtime(result), result.saved_minutes
-    if saved_minutes is None or result.down_minutes_without_plan is None:
-        return headline
+    """Give the overall downtime, what inferred dependencies make of it, and what an applied Plan changes."""
+    inferred = _format_inferred_downtime(result)
+    with_inferred = f"With the dependencies that gxsim only infers, expect {inferred}." if inferred else ""
+    return join_sentences([_describe_downtime(result), with_inferred, _describe_saving(result)])
+
+
+def _format_inferred_downtime(result: Availability) -> str:
+    """Format the overall downtime if inferred dependencies count. Return "" if they make no visible difference."""
+    overall = _overall(result)
+    if overall is None or overall["may_be_down_minutes"] is None:
+        return ""
+    downtime = format_downtime(overall["may_be_down_minutes"])
+    return "" if downtime == format_downtime(overall["down_minutes"]) else downtime
+
+
+def _describe_saving(result: Availability) -> str:
+    """Give the downtime without the applied Plan, or the difference if rounding would hide it. "" without a Plan."""
+    saved_minutes, before_minutes = result.saved_minutes, result.down_minutes_without_plan
+    if saved_minutes is None or before_minutes is None:
+        return ""
     if abs(saved_minutes) < MIN_SAVING_MINUTES:
-        return f"{headline} The plan does not change that."
-    effect = f"{'saves' if saved_minutes > 0 else 'adds'} {format_downtime(abs(saved_minutes))}"
-    return (
-        f"{headline} The plan {effect} a year; without it, expect {format_downtime(result.down_minutes_without_plan)}."
-    )
+        return "The plan does not change the downtime."
+    if format_downtime(before_minutes) == format_downtime(before_minutes - saved_minutes):
+        return f"The plan {'saves' if saved_minutes > 0 else 'adds'} {format_downtime(abs(saved_minutes))} a year."
+    return f"Without the plan, expect {format_downtime(before_minutes)}."
 
 
 def _describe_downtime(result: Availability) -> str:
@@ -224,8 +249,13 @@ def _main_namespace(names: Sequence[str]) -> str:
 
 
 def _short_component(result: Availability, title: str) -> str:
-    """Drop the DNS domain from a node's name."""
-    return apply_short_names(title, shorten_node_names(node.name for node in result.case.cluster.nodes))
+    """Drop the DNS domain from a node's name, and the noun before a name such as ``node-3``."""
+    parts: list[Part] = []
+    for part in list_parts(title):
+        if isinstance(part, NamedNode) and not needs_node_noun(part.name) and parts[-1:] == [NODE_NOUN]:
+            parts.pop()
+        parts.append(part)
+    return apply_short_names(Sentence(*parts), shorten_node_names(node.name for node in result.case.cluster.nodes))
 
 
 def _short_cause(result: Availability, cut_set: Row) -> str:
@@ -259,7 +289,7 @@ def _blocks(result: Availability) -> Iterator[Block]:
     if worst and (for_worst := select_fixes(fixes, [worst["part"]])):
         part = _short_component(result, worst["part"])
         yield Block(
-            title=f"{part[0].upper()}{part[1:]}: causes {format_downtime(worst['gain_minutes'])} of downtime a year",
+            title=f"{capitalise(part)}: causes {format_downtime(worst['gain_minutes'])} of downtime a year",
             why=_explain_part(result, worst),
             fixes=for_worst,
         )
@@ -308,15 +338,10 @@ def _list_assumptions(result: Availability) -> Iterator[str]:
         yield f"After a node failure, somebody restores {list_whole_names(names, 46)} by hand."
     if result.lost_nodes:
         yield f"{list_whole_names(result.lost_nodes, 60)} {plural(len(result.lost_nodes), 'is', 'are')} never repaired."
-    overall = _overall(result)
-    if overall and overall["may_be_down_minutes"] is not None:
-        with_inferred = format_downtime(overall["may_be_down_minutes"])
-        if with_inferred != format_downtime(overall["down_minutes"]):
-            yield Sentence(
-                "The dependencies that ",
-                gxsim_command("graph"),
-                f" only infers do not count. With them, the downtime rises to {with_inferred} a year.",
-            )
+    if _format_inferred_downtime(result):
+        yield Sentence(
+            "The other figures leave out the inferred dependencies, which ", gxsim_command("graph"), " lists."
+        )
 
 
 def _list_gaps(result: Availability) -> Iterator[str]:

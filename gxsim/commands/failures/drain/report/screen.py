@@ -58,6 +58,7 @@ from gxsim.report.sections.node_pools import describe_pool_response, pool_grids
 from gxsim.report.text.formatting import counted, duration, listed, time_range
 from gxsim.simulation.dependencies.graph import GROUP
 from gxsim.simulation.reasons import Cause
+from gxsim.simulation.reasons.pools import CODES as POOL_CODES
 from gxsim.simulation.upgrade import NO_API, NOT_BACK
 from gxsim.util.sentences import Command, NamedNode, Option, Sentence
 
@@ -96,7 +97,7 @@ def drain_answer(
         checked=[
             *race_facts(_races(plan, namespace)),
             *overloaded_already_facts(impacts),
-            *describe_pool_response(plan.new_nodes, plan.pool_refusals),
+            *describe_pool_response(plan.new_nodes, None if _explains_refusal(risks.all) else plan.pool_refusals),
             *_drain_facts(plan),
         ],
         document=lambda: tables_document("DrainResult", plan.tables.values(), verdict=str(verdict), **fields),
@@ -165,6 +166,12 @@ def _find_risks(plan: Plan) -> DrainRisks:
     judged = plan.judged
     assert judged is not None
     return DrainRisks(plan, judged)
+
+
+def _explains_refusal(risks: Sequence[Risk]) -> bool:
+    """Return True if the first of *risks*, which always has a block, says why no pool adds a node."""
+    mechanism = risks[0].mechanism if risks else None
+    return mechanism is not None and any(reason.code in POOL_CODES.values() for reason in mechanism.reasons)
 
 
 def _answer(

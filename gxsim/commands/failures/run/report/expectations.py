@@ -51,7 +51,7 @@ def expectation_caveats(result: Result) -> Iterator[str]:
     ]:
         yield f"Expectations ignore Services without pods: {listed(empty, MAX_NAMES)}."
     if result.not_judged:
-        yield f"Skipped: {counted(len(result.not_judged), 'expectation')} about other namespaces."
+        yield f"gxsim skipped {counted(len(result.not_judged), 'expectation')} about other namespaces."
 
 
 def describe_assumed_runs(result: Result) -> Iterator[str]:

@@ -10,6 +10,7 @@ from gxsim.analysis.targets.mechanisms import MechanismFinder
 from gxsim.kube.state import PENDING
 from gxsim.kube.state.degradation import BANDWIDTH, DELAY, LOSS, PARTITION
 from gxsim.model.k8s.fit_error import FitError
+from gxsim.model.k8s.node_names import with_node_noun
 from gxsim.report.failures.effects import UNTIL_THE_END
 from gxsim.report.failures.impact_rows import (
     ImpactRow,
@@ -123,5 +124,9 @@ def _describe_node(impact: Impact, step: CausalStep) -> str:
     if step.reason.code is ReasonCode.FAULT_UNDER_WAY and isinstance(impact.payload, OomKill):
         return f"the fault {step.reason.object} exhausts the memory of {node}"
     if step.reason.code is ReasonCode.NODE_CORDONED:
-        return f"node {node} is cordoned"
-    return f"node {node} is cut off from the control plane" if step.reason.code is ReasonCode.NODE_PARTITIONED else ""
+        return f"{with_node_noun(node)} is cordoned"
+    return (
+        f"{with_node_noun(node)} is cut off from the control plane"
+        if step.reason.code is ReasonCode.NODE_PARTITIONED
+        else ""
+    )

@@ -174,9 +174,9 @@ class RunSummary:
 
     def _find_lead(self, risk: Risk) -> Impact:
         """Return the impact that words *risk* best. A stuck rollout says more than the pods that it lacks."""
-        for other in self.event.open if risk.impacts[0].missing_pods else ():
-            if other.subject == risk.subject and other.impacts[0].effect is Effect.ROLLOUT_STUCK:
-                return other.impacts[0]
+        for impact in self.caused if risk.key in self.records.stuck else ():
+            if impact.object == risk.subject and impact.effect is Effect.ROLLOUT_STUCK:
+                return impact
         return risk.impacts[0]
 
     def _describe_harm(self, harm: UserHarm) -> str:

@@ -18,7 +18,7 @@ from tests.support.cases.capacity import (
     write_apps,
 )
 from tests.support.cases.real_clusters import REAL_CLUSTERS, load_real_cluster
-from tests.support.paths import TESTS
+from tests.support.paths import ROOT, TESTS
 
 
 def cluster(folder, replicas, *objects, nodes=3):
@@ -132,3 +132,22 @@ def test_a_node_that_only_restarts_a_spare_replica_is_marked(tmp_path, replicas,
     apps = [builders.deployment("shop/web", replicas, cpu="3"), builders.deployment("shop/db", 2 - replicas, cpu="3")]
     saving = gxsim.headroom(builders.write_list(tmp_path / "c.json", [*nodes, *apps])).redundancy_saving
     assert (saving and (saving.workloads, saving.nodes)) == ((("shop/web",), 0) if is_spare else None)
+
+
+@pytest.mark.parametrize(("replicas", "link"), [(11, "but"), (12, "and")])
+def test_a_full_cluster_contrasts_a_failure_only_with_pods_that_fit(tmp_path, replicas, link):
+    assert f", {link} a node failure" in render(gxsim.headroom(cluster(tmp_path, replicas))).headline
+
+
+@pytest.mark.slow
+def test_an_objective_that_allows_less_load_than_the_cpu_leads():
+    traces, suite = ROOT / "docs" / "example-traces", builders.document("Suite", "slo", expect=["p99(all) < 600ms"])
+    headline = render(gxsim.headroom(traces, suite=suite)).headline
+    assert headline.index("p99(all) < 600ms holds up to") < headline.index("Without that objective")
+
+
+@pytest.mark.slow
+def test_quotas_are_no_rows_among_the_limits_on_load():
+    answer = render(gxsim.headroom("gx"))
+    assert not any("pod" in row["Load that fits"] for row in grid_rows(answer.table))
+    assert any("quota of limits.cpu" in sentence for sentence in answer.foot.checked)

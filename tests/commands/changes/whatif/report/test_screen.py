@@ -122,9 +122,7 @@ def test_the_headline_counts_the_pending_pods_of_the_workloads_that_it_names():
     objects = [*nodes, *app("api", "ab", "1"), *app("web", "ab", "1"), *app("cart", "b", "1")]
     answer = render(gxsim.whatif(objects, remove_node="b"))
     assert "leaves 2 pods Pending (shop/api and shop/web)" in answer.headline
-    assert "shop/api and shop/web: 1 pod does not become Ready in each workload" in [
-        risk.title for risk in answer.risks
-    ]
+    assert "shop/api and shop/web: 1 pod does not become Ready (per workload)" in [risk.title for risk in answer.risks]
 
 
 @pytest.mark.slow
@@ -213,3 +211,12 @@ def test_the_empty_dir_of_a_datastore_on_a_removed_node_has_a_block(volume, lose
     blocks = render(gxsim.whatif(objects, remove_node="a")).risks
     assert blocks
     assert any(block.stake.loses_data for block in blocks) == loses_data
+
+
+@pytest.mark.slow
+def test_the_volumes_of_a_removed_node_are_one_cause_and_its_users_no_error_of_the_model():
+    answer = render(gxsim.whatif("gx", remove_node="srv1089624"))
+    [lost] = [risk for risk in answer.risks if risk.harm == answer.risks[0].harm]
+    assert {"fabric/orderer2", "fabric/couchdb-peer0-org2", "fabric/ca-org2"} <= set(lost.subjects)
+    [note] = [note for note in answer.beginning.notes if note.subject == "requests denied by NetworkPolicies"]
+    assert note.reason == "some requests enter on srv1089624, which the change removes"

@@ -1,12 +1,17 @@
 """The report of ``gxsim availability``."""
 
+from dataclasses import replace
+
 import pytest
 
 import gxsim
 from gxsim.analysis.base.verdict import Verdict
+from gxsim.commands.failures.availability.tables import AVAILABILITY, NOT_BY_ITSELF
 from gxsim.commands.report.render import render
+from tests.support import builders, node_pools
 from tests.support.answers import assert_fits_screen, assert_transcript, grid_rows, screen
 from tests.support.cases import remediation
+from tests.support.node_pools import karpenter_node, node_pool
 from tests.support.paths import ROOT, SHARED
 from tests.support.small_runs import app, node, write
 
@@ -77,3 +82,34 @@ def test_a_single_control_plane_node_and_a_bare_pod_get_their_fixes():
     assert "community-operators-7xk2m" in worst.fixes[0].text
     assert "master-0" in control_plane.why
     assert control_plane.fixes
+
+
+def test_a_node_whose_name_says_what_it_is_gets_no_noun(tmp_path):
+    objects = [node("node-1"), node("big"), *app("web", 1, nodeName="node-1"), *app("api", 1, nodeName="big")]
+    answer = render(gxsim.availability(builders.write_yaml(tmp_path / "cluster.yaml", objects)))
+    assert {row["Main cause"] for row in grid_rows(answer.table)} == {"node-1", "node big"}
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("factor", "ending"), [(100, "Without the plan, expect ~1400h."), (1.001, "The plan saves ~52s a year.")]
+)
+def test_a_plan_is_told_by_its_saving_only_if_rounding_hides_it(shop, factor, ending):
+    result = replace(shop, down_minutes_without_plan=shop.down_minutes * factor)
+    assert render(result).headline.endswith(ending)
+
+
+@pytest.mark.slow
+def test_inferred_dependencies_that_raise_the_downtime_are_in_the_headline(shop):
+    rows = [row | {"may_be_down_minutes": 6000.0} for row in shop.availability.rows()]
+    assert "infers, expect ~100h" in render(replace(shop, availability=AVAILABILITY.table(rows))).headline
+    assert "infers" not in render(shop).headline
+
+
+@pytest.mark.slow
+def test_nobody_restores_the_daemon_set_pod_of_a_replaced_node():
+    agent = builders.running(builders.workload("DaemonSet", "shop/agent"), "ab")
+    objects = [*map(karpenter_node, "ab"), node_pool(), *node_pools.app("web", "ab", "1"), *agent]
+    result = gxsim.availability([*objects, builders.service("shop/agent")])
+    assert NOT_BY_ITSELF not in result.recovery_times.columns["back"]
+    assert not any("manual recovery" in doubt for doubt in result.doubts)

@@ -99,9 +99,21 @@ def test_the_document_on_standard_output_is_the_one_in_the_folder(tmp_path):
 
 
 @pytest.mark.slow
-def test_scenarios_lists_every_name():
-    lines = CliRunner().invoke(app, ["scenarios"], env={"COLUMNS": "100"}).stdout.splitlines()
+def test_scenarios_lists_every_name_on_one_screen():
+    text = CliRunner().invoke(app, ["scenarios"], env={"COLUMNS": "80"}).stdout
+    assert set(scenario_names()) <= set(text.replace(",", " ").split())
+    assert len(text.splitlines()) <= 60
+
+
+def test_scenarios_gives_each_question_with_verbose():
+    lines = CliRunner().invoke(app, ["scenarios", "-v"], env={"COLUMNS": "100"}).stdout.splitlines()
     assert {line.split()[0] for line in lines if line.startswith("gx/")} == set(scenario_names())
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(("name", "words"), [("stuck-rollouts", "is stuck"), ("prometheus-claim", "prometheus is")])
+def test_the_headline_of_an_incident_says_what_went_wrong(name, words):
+    assert words in render(gxsim.run(f"gx/2025-12-14-{name}", advise=False)).headline
 
 
 def run_on(tmp_path, cluster, stopped):
