@@ -4,13 +4,11 @@ from collections import Counter
 from collections.abc import Callable, Iterator, Sequence
 from dataclasses import replace
 from functools import cached_property
-from math import inf
 
 from gxsim.analysis.advice.plan_nodes import find_nodes_for_failures
 from gxsim.analysis.advice.problems import Problem
 from gxsim.analysis.advice.scopes import OneRun, Scope
 from gxsim.analysis.advice.trial import Trial
-from gxsim.analysis.outage.comparison import DOWNTIME_NOISE_S
 from gxsim.analysis.outage.outages import QUORUM, RunSubjects
 from gxsim.analysis.remediation.changes import ValueChange, list_changes
 from gxsim.analysis.remediation.control_plane import ControlPlaneLayout, plan_control_plane
@@ -65,7 +63,7 @@ from gxsim.model.base.object_ref import ObjectRef
 from gxsim.model.base.origin import OwningRelease
 from gxsim.model.spec.fault import FaultEffect
 from gxsim.simulation.dependencies.graph import SERVICE
-from gxsim.util.units import counted, human_duration, listed
+from gxsim.util.units import counted, listed
 
 WITHOUT_PATCH = (Remedy.MOVE_VOLUME, *CONTROL_PLANE_FIXES)
 LABELS = {  # the values of the column ``change``, by which programs select rows
@@ -147,7 +145,7 @@ class FixDescriber:
             advice.caveats = tuple(self._workload_caveats(problem, advice.target, after))
             advice.caveats += tuple(self._list_further_steps(problem, trial, after)) if after and not grounds else ()
         elif advice.is_tried:
-            advice.caveats = tuple(self._control_plane_caveats(problem, trial, after))
+            advice.caveats = tuple(self._control_plane_caveats(problem, trial))
 
     def _list_changes(self, target: ObjectTarget | None, fixes: Shorthands) -> tuple[ValueChange, ...]:
         return list_changes(self.cluster, self.workloads[target], fixes) if target in self.workloads else ()
@@ -335,7 +333,7 @@ class FixDescriber:
             names = [f"{state.pod_names[pod]} on {state.nodes[node].name}" for pod, node in broken.items()]
             yield f"first repair {listed(names, 2)} (not Ready before the failure)"
 
-    def _control_plane_caveats(self, problem: Problem, trial: Trial, after: RunSubjects | None) -> Iterator[str]:
+    def _control_plane_caveats(self, problem: Problem, trial: Trial) -> Iterator[str]:
         """Yield the preconditions and side effects of a larger control plane, or why none helps."""
         advice, before, old = problem.advice, problem.candidates.run, ControlPlaneLayout.from_start(self.base.start)
         if not advice.fixes:
@@ -344,8 +342,6 @@ class FixDescriber:
             if not any(problem.all_fixes()):
                 yield "add nodes that are eligible for a larger control plane"
             return
-        if after:
-            yield from _control_plane_effects(before, after, trial)
         start = trial.start
         if problem.is_zonal:
             zones = Counter(node_location(node, "Zone") for node in start.state.nodes if node.name in start.etcd_nodes)
@@ -370,22 +366,6 @@ def find_remaining_errors(problem: Problem) -> RemainingErrors:
     if workload and is_unprobed(PodLifecycles(model.kubelet, model.pod_timings), workload.template):
         return RemainingErrors.UNPROBED_START
     return RemainingErrors.NONE
-
-
-def _control_plane_effects(before: RunSubjects, after: RunSubjects, trial: Trial) -> Iterator[str]:
-    """Yield what else changes in the run *after* the control plane has grown, apart from the workloads with fixes."""
-    fixed = {(target.kind, target.namespace, target.name) for target in group_by_workload(trial.fixes)}
-    shorter = (
-        subject
-        for subject, was_s in before.downtime_s.items()
-        if after.downtime_s.get(subject, 0.0) < was_s - DOWNTIME_NOISE_S and fixed.isdisjoint(before.workloads(subject))
-    )
-    if names := list(dict.fromkeys(subject.name for subject in shorter)):
-        yield f"it also shortens the outage of {listed(names, 2)}"
-    if worse := after.worse_than(before):
-        yield f"it is worse for {listed(worse, 2)}"
-    if after.api_downtime_s < (paused_s := after.controller_downtime_s) < inf:
-        yield f"controllers and scheduler pause for {human_duration(paused_s)}"
 
 
 def _identify_workload(problem: Problem) -> tuple[str, str]:

@@ -115,13 +115,6 @@ class RunSubjects:
         """Downtime of the Kubernetes API; inf if it never recovers."""
         return self._sum_downtime_s(self.health.unhealthy_intervals(api_status(self.health)), self.from_s)
 
-    @property
-    def controller_downtime_s(self) -> float:
-        """Time without controllers or scheduler, including leader elections; inf if they never recover."""
-        return self._sum_downtime_s(
-            self.health.unhealthy_intervals(self.health.intrinsic(graph.CONTROL_PLANE)), self.from_s
-        )
-
     def _sum_downtime_s(self, intervals: Iterable[HealthInterval], from_s: float) -> float:
         """Sum the parts of *intervals* after *from_s*; inf if the last one reaches the end of the run."""
         remaining = [interval for interval in intervals if interval.to_s > from_s]

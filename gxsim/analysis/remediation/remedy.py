@@ -198,7 +198,7 @@ class Remedy(Enum):
     )
     # Decisions on scheduling
     LARGER_NODE = "Add a larger node for {name}, or lower its {requests}", "they exceed every node that it may use"
-    CONTROL_PLANE_NODE = "Let {name} run on worker nodes, or add a control-plane node", "it may use no other node"
+    CONTROL_PLANE_NODE = "{action}", "it may use no other node"
     FREE_NODE = "Move other pods off {node}, or lower their requests", "it is full, and the only node for {name}"
     UNPIN = "Let {name} run on other nodes: remove its {fields}", "{node} is the only node that it can use"
     ONLY_NODE = "Let {name} run on other nodes, or accept its downtime", "{node} is the only node that it can use"

@@ -316,7 +316,7 @@ def _propose_first_node(cause: Unschedulable, state: ClusterState, model: Model,
         return _propose_other_nodes(state, name, cause.template)
     workers = {row for row in models if not is_tainted_control_plane(state.nodes[row], state.cluster)}
     if not workers:
-        return Proposal(Remedy.CONTROL_PLANE_NODE, name)
+        return _propose_control_plane_node(cause, state)
     models = find_large_enough(cause, state, workers)
     if not models:
         return _propose_larger_node(cause, state)
@@ -328,6 +328,17 @@ def _propose_first_node(cause: Unschedulable, state: ClusterState, model: Model,
     like = choose_node_to_copy(state, of_full_pool or nodes)
     assert like is not None  # all are workers
     return _describe_new_nodes(cause, state, like, refusal)
+
+
+def _propose_control_plane_node(cause: Unschedulable, state: ClusterState) -> Proposal:
+    """Never send to the workers what runs once on each control-plane node, as the parts of a control plane do."""
+    spared = (pod for pod in state.bound_pods().tolist() if state.pod_node[pod] not in cause.failed)
+    action = "Let {name} run on worker nodes, or add a control-plane node"
+    if cause.template.pod_anti_affinity.required and any(pod_workload_key(state, pod) == cause.name for pod in spared):
+        action = (
+            "Accept a missing pod of {name} until a control-plane node returns or is added. The others keep running"
+        )
+    return Proposal(Remedy.CONTROL_PLANE_NODE, cause.name, {"action": action})
 
 
 def _point_to_tainted_node(cause: Unschedulable, state: ClusterState, model: Model) -> str:

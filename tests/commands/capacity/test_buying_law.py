@@ -172,6 +172,7 @@ def test_workers_are_sized_although_a_workload_needs_a_control_plane_node(replic
 def test_a_fix_copies_no_control_plane_node():
     steps = gxsim.headroom(with_mirror(3, 10)).pending_fix.steps
     assert [(step.remedy, step.like) for step in steps] == [(Remedy.ADD_NODE, "w0"), (Remedy.CONTROL_PLANE_NODE, "")]
+    assert "worker" not in steps[1].action
 
 
 def test_no_search_starts_with_more_nodes_than_pods(monkeypatch):

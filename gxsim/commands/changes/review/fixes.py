@@ -100,7 +100,8 @@ def with_places(fix: Fix, places: Mapping[str, Sequence[FixLocation]]) -> Fix:
 
     Many places are left out, because a reader could not tell which of them belongs to which object.
     """
-    subjects = fix.subjects[:1] if fix.changes else fix.subjects
+    is_placed = any(places.get(subject) for subject in fix.subjects[:1])  # a new node, for one, has no place
+    subjects = fix.subjects if is_placed and not fix.changes else fix.subjects[:1]
     distinct = tuple(dict.fromkeys(place for subject in subjects for place in places.get(subject, ())))
     return replace(fix, places=distinct if len(distinct) <= MAX_PLACES else ())
 
