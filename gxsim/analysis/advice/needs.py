@@ -56,7 +56,7 @@ def with_needs(
         needs = list(_list_target_needs(assessment)) if assessment else []
         needs += group_store_needs(impacts, assessment).values()
         needs += [build_node_need(beginning)] if lacks_nodes else []
-        for need, gaps in group_gaps_by_need(beginning).items():
+        for need, gaps in group_gaps_by_need(beginning.with_portable_paths()).items():
             needs += [need] if not assessment or without_unseen(gaps, assessment) else []
         known = {(fix.label, fix.text) for fix in found}
         return [*found, *(need for need in needs if (need.label, need.text) not in known)]

@@ -23,8 +23,11 @@ MISSING_KINDS = {  # of the gaps without a remedy
 
 
 def list_gap_needs(beginning: InputSummary | None) -> list[Fix]:
-    """Return a row for each step that closes some of the gaps on which an answer about *beginning* rests."""
-    return list(group_gaps_by_need(beginning)) if beginning else []
+    """Return a row for each step that closes some of the gaps on which an answer about *beginning* rests.
+
+    Tables are stored and shared, so they name files as saved output does, and not by the folders of this machine.
+    """
+    return list(group_gaps_by_need(beginning.with_portable_paths())) if beginning and beginning.gaps else []
 
 
 def group_gaps_by_need(beginning: InputSummary) -> dict[Fix, list[Gap]]:
