@@ -43,7 +43,7 @@ class DependencyNeed(NamedTuple):
 
 def with_needs(
     fixes: Table,
-    beginning: InputSummary,
+    beginning: InputSummary | None,
     assessment: Assessment | None,
     impacts: Iterable[Impact] = (),
     *,
@@ -56,7 +56,8 @@ def with_needs(
         needs = list(_list_target_needs(assessment)) if assessment else []
         needs += group_store_needs(impacts, assessment).values()
         needs += [build_node_need(beginning)] if lacks_nodes else []
-        for need, gaps in group_gaps_by_need(beginning.with_portable_paths()).items():
+        gaps_by_need = group_gaps_by_need(beginning.with_portable_paths()) if beginning else {}
+        for need, gaps in gaps_by_need.items():
             needs += [need] if not assessment or without_unseen(gaps, assessment) else []
         known = {(fix.label, fix.text) for fix in found}
         return [*found, *(need for need in needs if (need.label, need.text) not in known)]

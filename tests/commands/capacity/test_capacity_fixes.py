@@ -98,3 +98,9 @@ def test_the_table_names_a_node_as_the_screen_does(ask):
     assert "like n0" in fix.text
     assert "example.net" not in fix.text
     assert fix.text in unwrapped(screen(result))
+
+
+@pytest.mark.parametrize(("name", "is_short"), [("gx", True), ("gx/busy-shop", False)])
+def test_a_raise_says_if_the_load_still_does_not_fit(name, is_short):
+    [fix] = with_label(gxsim.headroom(name), Label.FIX)
+    assert (fix.findings[0].after > 100, "still too little" in fix.text) == (is_short, is_short)
