@@ -267,7 +267,9 @@ def list_load_gaps(load: LoadLimits) -> Iterator[str]:
             break
     node, zone = load.limits.get(N_MINUS_1), load.limits.get(ZONE_DOWN)
     if node and zone and zone.factor > node.factor and not zone.stranded:
-        yield Essential("More load fits with a zone down than with a node down only because more workloads are down.")
+        yield Essential(
+            "The load that fits with a zone down is higher than with a node down, but ignores what is then down."
+        )
     if contested := [SITUATIONS[name] for name, limit in load.limits.items() if limit.is_contested]:
         situations = "" if len(contested) == len(load.limits) else f" with {listed(contested, conjunction='or')}"
         yield f"The load that fits{situations} depends on where new pods land; the lowest result is shown."

@@ -11,8 +11,17 @@ from gxsim.cli import app
 from gxsim.commands.report.render import render
 from gxsim.report.text.formatting import time_range
 from gxsim.simulation.reasons import ReasonCode
-from tests.support import builders
-from tests.support.answers import assert_fits_screen, assert_transcript, fix_of, outcomes, reason_codes, risks, screen
+from tests.support import builders, node_pools
+from tests.support.answers import (
+    assert_fits_screen,
+    assert_transcript,
+    fix_of,
+    outcomes,
+    reason_codes,
+    risks,
+    screen,
+    unwrapped,
+)
 from tests.support.cases.capacity import (
     FOUR,
     node,
@@ -170,3 +179,19 @@ def test_longhorn_releases_its_pdb_in_a_real_snapshot():
         pytest.skip("the snapshots are not beside this checkout")
     plan = gxsim.drain(dump, "onekube-ip-172-16-100-5", timeout_s="1m", advise=False)
     assert plan.done
+
+
+def test_a_title_with_two_subjects_says_what_each_does():
+    objects = [builders.node("a"), builders.node("b", cpu="8")]
+    for name in ("shop/api", "shop/web"):
+        objects += [*builders.running(builders.deployment(name, 2), "ab"), builders.pdb(name, minAvailable=2)]
+    answer = render(gxsim.drain(builders.snapshot(*objects), "a"))
+    assert [risk.title for risk in answer.risks] == ["shop/api and shop/web: each blocks the drain"]
+
+
+@pytest.mark.slow
+def test_a_pool_that_suits_no_pod_is_said_once_and_without_the_words_of_the_scheduler():
+    taints = [{"key": "spot", "effect": "NoSchedule"}]
+    objects = [builders.node("a", cpu="8"), builders.node("b", cpu="1"), node_pools.node_pool(taints=taints)]
+    text = unwrapped(screen(gxsim.drain(builders.snapshot(*objects, *node_pools.app("web", "a")), "a")))
+    assert (text.count("autoscaled pool"), "untolerated" in text) == (1, False)

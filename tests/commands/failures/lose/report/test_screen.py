@@ -236,3 +236,17 @@ def test_verbose_output_adds_no_second_fix_to_a_block(tmp_path, command):
     result = command(path, "a")
     assert any(result.advice["advice"].columns["change"])
     assert screen(result, verbose=True).count("Fix:") == screen(result).count("Fix:") == 1
+
+
+@pytest.mark.parametrize(("delay_s", "is_named"), [(180, True), (20, False)])
+def test_a_start_that_is_a_visible_part_of_the_downtime_is_named(delay_s, is_named):
+    probe = {"tcpSocket": {"port": 80}, "initialDelaySeconds": delay_s}
+    web = builders.deployment("shop/web", containers=[builders.container(readinessProbe=probe)])
+    objects = [
+        builders.node("a"),
+        builders.node("b", cpu="8"),
+        *builders.running(web, "a"),
+        builders.service("shop/web"),
+    ]
+    [risk] = render(gxsim.lose(builders.snapshot(*objects), "a", advise=False)).risks
+    assert (ReasonCode.SLOW_REPLACEMENT in reason_codes(risk)) == is_named
