@@ -164,7 +164,7 @@ class FixDescriber:
         """Return the plan that *trial* consists of, without its decisions."""
         for problem in problems:
             advice = problem.advice
-            advice.change = replace(advice.change, shared_names=self.shared_names, is_needed=not advice.is_left_alone)
+            advice.change = replace(advice.change, shared_names=self.shared_names)
         fixes = trial.fixes[len(self.base.fixes) :]
         helped: dict[ObjectTarget | None, list[Advice]] = {}
         for advice in (problem.advice for problem in problems if problem.advice.fixes):

@@ -49,11 +49,6 @@ class Grounds(NamedTuple):
         reasons = "; ".join(map(str, self.objections)) or "no known change helps"
         return f"gxsim tried {self.tried} ({reasons})" if self.tried else reasons
 
-    @property
-    def brief(self) -> str:
-        """The remedy, or else the first reason."""
-        return self.remedy or self._replace(objections=self.objections[:1]).cause
-
     def __str__(self) -> str:
         if self.no_fix:
             return f"{self.cause}. No fix is known, because {self.no_fix}"

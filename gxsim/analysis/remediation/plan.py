@@ -50,7 +50,6 @@ class FixCell(TypedCell):
     shared_names: frozenset[str] = field(default=frozenset(), compare=False)  # those that several namespaces use
     changes: tuple[ValueChange, ...] = ()
     grounds: Grounds | None = None
-    is_needed: bool = True  # False if the outage is left alone
     remaining_errors: RemainingErrors = RemainingErrors.NONE
 
     def short_name(self, key: str) -> str:
