@@ -27,8 +27,8 @@ def find_fixes(
         text = Sentence(f"Add the manifests of {listed(names)} with ", Option("-f"), ".")
         yield Fix(Label.NEEDS, text, (MISSING_OBJECTS,))
     if expected is not None and FAILS in expected.columns["verdict"]:
-        text = "Change the NetworkPolicies so that the expectation holds, or correct it if it is out of date."
-        yield Fix(Label.TO_DO, text, (EXPECTATIONS,))
+        action = "Change the NetworkPolicies so that the expectation holds, or correct it if it is out of date."
+        yield Fix(Label.TO_DO, action, (EXPECTATIONS,))
     if not is_known:
         text = Sentence("Run ", gxsim_command("snapshot"), " with permission to list NetworkPolicies.")
         yield Fix(Label.NEEDS, text, (MISSING_POLICIES,))
