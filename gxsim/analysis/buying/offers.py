@@ -270,7 +270,7 @@ def _disambiguate_labels(offers: Sequence[Offer], selected: Sequence[str]) -> li
     """Make the display names of *offers* unique by appending the shape fields in which they differ.
 
     A shape keeps one name across zones, even if its price differs. So do clones of nodes that have the same taints and
-    *selected* labels.
+    *selected* labels. Other clones of one type are named after their originals.
     """
     by_label = defaultdict[str, list[tuple[str, object, dict[str, str]]]](list)
     fields = [{**dict(split_shape(offer.shape)), "name": "", "zone": ""} for offer in offers]
@@ -290,7 +290,10 @@ def _disambiguate_labels(offers: Sequence[Offer], selected: Sequence[str]) -> li
         }
         if any(other.keys() - {"price"} != offer_fields.keys() - {"price"} for other in others) or len(differing) > 1:
             differing.pop("price", None)  # the result shows the price separately
-        result.append(offer._replace(label=f"{offer.label},{_format_shape(differing)}") if differing else offer)
+        if "like" in differing:
+            result.append(offer._replace(label=f"like {offer.like}"))
+        else:
+            result.append(offer._replace(label=f"{offer.label},{_format_shape(differing)}") if differing else offer)
     return result
 
 

@@ -77,3 +77,15 @@ def test_nodes_that_are_too_small_lead_the_other_effects_of_a_plan():
     assert "(assumed usage)." in answer.headline
     assert "goes down until repair" in unwrapped(screen(answer))
     assert "Raise the CPU requests of" in screen(answer)
+
+
+def test_copies_of_one_type_in_two_pools_are_named_after_their_originals():
+    objects = []
+    for pool, replicas in (("a", 3), ("b", 5)):
+        labels = {"pool": pool, "node.kubernetes.io/instance-type": "m6i.large"}
+        objects.append(builders.node(f"{pool}1", cpu="2", labels=labels))
+        objects.append(
+            builders.deployment(f"shop/{pool}", replicas, cpu="1", pod_spec={"nodeSelector": {"pool": pool}})
+        )
+    mixes = gxsim.size(objects).mixes
+    assert set(mixes.columns["shape"]) == {"like a1", "like b1"}
