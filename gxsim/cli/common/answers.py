@@ -23,7 +23,7 @@ from gxsim.report.common.answer import STATUS_WORDS, Answer, Essential
 from gxsim.report.common.block import Foot
 from gxsim.report.common.caveats import input_gaps, note_caveats
 from gxsim.report.common.changed import describe_ineffective_changes
-from gxsim.report.common.gaps import describe_uncounted, explain_gaps, leads_with_uncounted
+from gxsim.report.common.gaps import describe_uncounted, explain_gaps, leads_with_uncounted, list_uncounted
 from gxsim.report.common.input_summary import answer_document
 from gxsim.report.common.namespace_filter import NamespaceFilter
 from gxsim.report.progress import can_preview, show_preview
@@ -156,9 +156,9 @@ def _warn_about_input(answer: Answer, *, shows_headline: bool = False) -> None:
     """Say on standard error what the input lacks, where the output has no place for it."""
     if answer.beginning is not None:
         gaps = [*describe_ineffective_changes(answer.changes), *input_gaps(answer.beginning, answer.about)]
-        uncounted = describe_uncounted(answer.beginning.gaps)
-        if uncounted and not (shows_headline and leads_with_uncounted(answer.verdict, answer.beginning.gaps)):
-            gaps.insert(0, uncounted)
+        is_in_headline = shows_headline and leads_with_uncounted(answer.verdict, answer.beginning.gaps)
+        if list_uncounted(answer.beginning.gaps) and not is_in_headline:
+            gaps.insert(0, describe_uncounted(answer.beginning.gaps))
         for caveat in dict.fromkeys((*gaps, *note_caveats(answer.beginning.notes))):
             echo(caveat, err=True)
 

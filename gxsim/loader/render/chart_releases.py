@@ -16,6 +16,7 @@ from gxsim.loader.render.placeholders import ABOUT_PLACEHOLDERS
 from gxsim.loader.render.rendering import ChartRelease, Rendering
 from gxsim.model.base.notes import ASSUMED, Note
 from gxsim.model.k8s.cluster import POD_REPLACING_KINDS
+from gxsim.util.sentences import Option, Sentence
 
 _RELEASE_PATTERN = re.compile(r"(?:([^=]+)=)?([a-z0-9](?:[a-z0-9-]*[a-z0-9])?)(?:/([a-z0-9](?:[a-z0-9.-]*[a-z0-9])?))?")
 WORKLOAD_KINDS = (*POD_REPLACING_KINDS, "CronJob")
@@ -83,7 +84,8 @@ def resolve_releases(sources: Sequence[Sequence[Rendering]], live: Sequence[Docu
             names = sorted("/".join(filter(None, release)) for release in shown)
             reason += f", though the snapshot has {' and '.join(names)}"
         is_doubtful = len(shown) > 1 or bool(live and not shown and not named.namespace and _release_workloads(chart))
-        notes.append(_note(f"chart {chart.chart}", f"{reason}; override with --release", first=is_doubtful))
+        reason = Sentence(reason, "; override with ", Option("--release"))
+        notes.append(_note(f"chart {chart.chart}", reason, first=is_doubtful))
     return notes
 
 

@@ -17,6 +17,7 @@ from gxsim.loader.files.reader import VARIABLE
 from gxsim.loader.objects.precedence import identity_of
 from gxsim.loader.render.template_values import TemplateAction, parse_actions
 from gxsim.model.base.notes import ASSUMED, LEFT_OUT, Note
+from gxsim.util.sentences import Option, Sentence
 
 ValuePath = tuple[str, ...]
 ABOUT_PLACEHOLDERS = "stand-ins"  # topic of notes that are shown even if a change has no effect
@@ -52,9 +53,11 @@ def placeholder_for(field: str, otherwise: str = "stand-in") -> str:
     return next((text for end, text in PLACEHOLDERS.items() if re.search(f"({end})$", field.lower())), otherwise)
 
 
-def placeholder_note(subject: str, assumed: str, remedy: str = "") -> Note:
-    """Build the note that *subject* is missing and *assumed* is used. *remedy* is the option that sets it."""
-    reason = f"not provided; assumed {assumed}" + (f"; set it with {remedy}" if remedy else "")
+def placeholder_note(subject: str, assumed: str, option: str = "") -> Note:
+    """Build the note that *subject* is missing and *assumed* is used. *option* is the one that sets it."""
+    reason = f"not provided; assumed {assumed}"
+    if option:
+        reason = Sentence(reason, "; set it with ", Option(option))
     return prominent_assumption(subject, reason)
 
 

@@ -70,6 +70,7 @@ from gxsim.model.base.notes import ASSUMED, NO_EFFECT, Note
 from gxsim.model.base.object_ref import ObjectRef
 from gxsim.model.k8s.release import LATEST_PATCH
 from gxsim.util.memory_files import find_memory_file
+from gxsim.util.sentences import Option, Sentence
 
 _ONCE_PER_CLUSTER = ("Deployment", "StatefulSet", "DaemonSet", "HelmRelease", "Kustomization", "Application")
 _LOOKUP = re.compile(r'\blookup\s+"')
@@ -441,7 +442,7 @@ def _run_helm(chart: Rendering) -> str:
             subject = f"value {'.'.join(path)} of chart {chart.chart}"
             chart.notes.append(placeholder_note(subject, placeholder_for(path[-1]), "--values"))
             if is_decisive(path):
-                reason = f"the required value {'.'.join(path)} is not set; pass it with --values"
+                reason = Sentence(f"the required value {'.'.join(path)} is not set; pass it with ", Option("--values"))
                 chart.notes.append(note_unread_value(ObjectRef("chart", "", chart.chart), reason))
 
 

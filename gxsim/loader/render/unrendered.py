@@ -13,6 +13,7 @@ from typing import TYPE_CHECKING, Any, NamedTuple
 
 from gxsim.errors import ScenarioError
 from gxsim.model.base.notes import UNKNOWN, NoGap, Note, NoteCode
+from gxsim.util.sentences import Option, Sentence
 
 if TYPE_CHECKING:
     from gxsim.loader.render.checkout import Checkout
@@ -38,7 +39,10 @@ class UnrenderedCause(Enum):
     OTHER_TOOL = "needs another tool", _RENDER_IT
     HELMFILE = "gxsim does not run helmfile", "use helmfile -f FILE template | gxsim … -f -, or diff --render-command"
     UNSUPPORTED = "not supported", _RENDER_IT
-    UNUSED_VALUES = "no chart is rendered with these values", "pass the file with --values, or with --exclude"
+    UNUSED_VALUES = (
+        "no chart is rendered with these values",
+        Sentence("pass the file with ", Option("--values"), ", or with ", Option("--exclude")),
+    )
     RENDER_FAILED = "rendering failed", "correct the error that -v shows"
     SAVED = "not rendered when the snapshot was saved", "run check on the snapshot's input, fix it and save it again"
 
@@ -204,7 +208,7 @@ def notes_on_unrendered(unrendered: Sequence[Unrendered]) -> list[Note]:
     summary = Note(
         category=UNKNOWN,
         subject=subject,
-        reason=f"not rendered; {cause.fix}",
+        reason="not rendered; " + cause.fix,
         first=True,
         code=NoteCode.UNRENDERED,
         no_gap=NoGap.JUDGED,

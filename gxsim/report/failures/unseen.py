@@ -11,9 +11,9 @@ from gxsim.analysis.targets.assessment import Assessment
 from gxsim.analysis.targets.judge import Status
 from gxsim.model.base.notes import GapReason
 from gxsim.model.base.object_ref import ObjectRef
-from gxsim.report.common.answer import Answer, Essential
+from gxsim.report.common.answer import Answer
 from gxsim.report.common.block import Block, Foot
-from gxsim.report.common.gaps import build_gap_blocks, describe_uncounted, with_input_blocks
+from gxsim.report.common.gaps import build_gap_blocks, list_uncounted_caveats, with_input_blocks
 from gxsim.report.common.risk_list import RiskList
 from gxsim.report.text.formatting import counted, listed, plural
 from gxsim.report.text.grid import Grid, Heading, row
@@ -60,7 +60,7 @@ def with_unseen(answer: Answer, assessment: Assessment) -> Answer:
     answer = replace(
         answer,
         headline=with_undecided(sentence, len(assessment.undecided) - count),
-        foot=Foot(not_checked=[Essential(describe_uncounted(others))]) + answer.foot,
+        foot=Foot(not_checked=list_uncounted_caveats(others)) + answer.foot,
         explains_gaps=True,
     )
     return with_input_blocks(answer, blocks)

@@ -64,7 +64,7 @@ def test_a_full_screen_keeps_the_count():
         answer_with([SKIPPED], Verdict.AT_RISK, foot=Foot(not_checked=sentences)), max_label_lines=1
     )
     assert outline.omitted.not_checked
-    assert "Not counted: 1 Deployment." in outline.foot.not_checked
+    assert "This answer leaves out 1 Deployment." in outline.foot.not_checked
 
 
 @pytest.mark.parametrize(("pdbs", "needs"), [([], 1), ([b.pdb("shop/web", maxUnavailable=1)], 0)])

@@ -137,6 +137,7 @@ def build_result(plan: StudyPlan, outcomes: Outcomes, resumed: int) -> Sweep:
         return with_axes(schema, *names).table(row | axes[row["point"]] for row in rows)
 
     notes = dict.fromkeys((point, note) for point, runs in enumerate(outcomes) for note in _notes(runs, outcomes[0]))
+    assumptions = {note for runs in outcomes for outcome in runs for note in outcome.assumptions}
     failed = (
         {"point": point, "seed": plan.seed(run), "error": outcome.error, "command": plan.replay(point, run)}
         for point, runs in enumerate(outcomes)
@@ -151,7 +152,9 @@ def build_result(plan: StudyPlan, outcomes: Outcomes, resumed: int) -> Sweep:
         runs=table(RUNS, _run_rows(plan, outcomes)),
         failed_runs=table(FAILED_RUNS, failed),
         point_notes=POINT_NOTES.table(
-            {"point": point, "note": note} for point, note in notes if not point or (0, note) not in notes
+            {"point": point, "note": note, "assumed": note in assumptions}
+            for point, note in notes
+            if not point or (0, note) not in notes
         ),
         beginning=plan.given.beginning.with_gaps_of_runs(gaps),
         bases={point: outcome.basis for point, runs in enumerate(outcomes) for outcome in runs if not outcome.error},

@@ -50,7 +50,11 @@ FAILED_RUNS = TableSchema(
 POINT_NOTES = TableSchema(
     "point_notes",
     "Assumptions and problems of each point that the baseline does not have",
-    (_POINT, Column("note", str, "The assumption or problem", "Note")),
+    (
+        _POINT,
+        Column("note", str, "The assumption or problem", "Note"),
+        Column("assumed", bool, "Whether it only says which value gxsim assumes", "Assumed"),
+    ),
     SWEEP,
 )
 SENSITIVITY = TableSchema(

@@ -11,7 +11,6 @@ import threading
 import zlib
 from collections.abc import Hashable, Iterator, Mapping, Sequence
 from dataclasses import astuple, dataclass, field, replace
-from itertools import chain
 from typing import Any, NamedTuple
 
 from gxsim.analysis.inputs.case import complete_case
@@ -33,7 +32,7 @@ from gxsim.loader.case import Case, build_case, with_file_names
 from gxsim.loader.files.bundled_files import FileBundle, use_bundle
 from gxsim.loader.files.cache import shared_load_cache
 from gxsim.loader.reading import ParsedInput
-from gxsim.model.base.notes import LEFT_OUT, Gap, GapReason, Note
+from gxsim.model.base.notes import ASSUMED, LEFT_OUT, Gap, GapReason, Note
 from gxsim.model.base.object_ref import ObjectRef
 from gxsim.model.spec.model import FOR_AVAILABILITY
 from gxsim.util.units import listed
@@ -98,6 +97,7 @@ class RunOutcome(NamedTuple):
     exposure: FaultExposure = FaultExposure()
     basis: DowntimeBasis = DowntimeBasis()
     gaps: Sequence[tuple[str, str, Sequence[Sequence[str]]]] = ()  # reason, cause and objects, as JSON can hold them
+    assumptions: Sequence[str] = ()  # those of the notes that only say which value is assumed
 
     def list_gaps(self) -> list[Gap]:
         """List the gaps that the run touched."""
@@ -108,8 +108,8 @@ class RunOutcome(NamedTuple):
 
     @classmethod
     def parse(cls, text: str) -> "RunOutcome":
-        """Decode the JSON *text* that ``run_task`` returned."""
-        observations, notes, error, exposure, basis, gaps = json.loads(text)
+        """Decode the JSON *text* that ``run_task`` returned. Older stores lack the last field."""
+        observations, notes, error, exposure, basis, gaps, *optional = json.loads(text)
         return cls(
             [MetricValue(*fields) for fields in observations],
             notes,
@@ -117,6 +117,7 @@ class RunOutcome(NamedTuple):
             FaultExposure(*exposure),
             DowntimeBasis(*basis),
             gaps,
+            *optional,
         )
 
 
@@ -156,22 +157,26 @@ def _simulate(payload: StudyPayload, case: Case, start: tuple[bytes, str]) -> Ru
     )
     _LAST_START.clear()
     _LAST_START[start] = run.start
-    notes = start_remarks(summary)
     exposure = measure_exposure(run, payload.workloads)
     if all(
         measure.is_yearly for measure in payload.measures
     ):  # every node fails, and the Scenario's faults are ignored
         exposure = FaultExposure(has_random_placement(run))
+    notes: list[str] = []
     if yearly:
-        notes = chain(availability_notes(yearly), (note for note in notes if FOR_AVAILABILITY not in note))
+        notes += availability_notes(yearly)
+        summary = replace(summary, notes=tuple(note for note in summary.notes if note.reason != FOR_AVAILABILITY))
         exposure = exposure._replace(nodes=nodes_by_workload(run.start.state))
+    notes += start_remarks(summary)
     new_notes = [note for note in notes if note not in payload.known]
+    assumed = {_format_note(note) for note in summary.notes if note.category == ASSUMED}
     return RunOutcome(
         observations,
         new_notes,
         exposure=exposure,
         basis=DowntimeBasis.from_result(yearly) if yearly else DowntimeBasis(),
         gaps=[(gap.reason.value, gap.cause, [astuple(ref) for ref in gap.objects]) for gap in gaps],
+        assumptions=[note for note in new_notes if note in assumed],
     )
 
 

@@ -142,7 +142,8 @@ def test_about_95_of_100_differences_of_points_with_unequal_runs_hold_the_truth(
 def test_a_point_whose_pods_never_start_is_not_the_best(measure, rank):
     answer = gxsim.sweep(study({"field": f"{REQUESTS}.cpu", "values": [64, "500m"]}, measures=[measure]))
     assert [row["rank"] for row in answer.of_measure()[1:]] == [rank, 1]
-    assert {"point": 1, "note": "pods of shop/cart are Pending at the start"} in answer.point_notes.rows()
+    pending = {"point": 1, "note": "pods of shop/cart are Pending at the start", "assumed": False}
+    assert pending in answer.point_notes.rows()
 
 
 @pytest.mark.slow

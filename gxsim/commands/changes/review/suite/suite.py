@@ -28,6 +28,7 @@ from gxsim.model.spec.model import Model
 from gxsim.model.spec.scenario import Scenario
 from gxsim.model.spec.suite import BenchCase, BenchSuite
 from gxsim.util.csv_table import CsvTable
+from gxsim.util.sentences import Option, Part, map_parts
 
 GPU, GPU_MODEL = "alibabacloud.com/gpu-milli", "alibabacloud.com/gpu-card-model"
 NODE_COLUMNS = ("sn", "cpu_milli", "memory_mib", "gpu")
@@ -104,9 +105,14 @@ def _render_case(case: BenchCase, folder: Path) -> Case:
         if isinstance(last := error.args[-1], Argument) and last.name == "values":
             raise ScenarioError(*error.args[:-1], f"values: [FILE] in the case {case.name}") from None
         raise
-    notes = (replace(note, reason=note.reason.replace("--release", "the field releases")) for note in loaded.notes)
-    notes = (replace(note, reason=note.reason.replace("--values", "the field values")) for note in notes)
+    notes = (replace(note, reason=map_parts(note.reason, _name_field)) for note in loaded.notes)
     return replace(loaded, notes=tuple(notes))
+
+
+def _name_field(part: Part) -> Part:
+    """Replace an option by the field of a case that takes its place."""
+    field = {"--release": "releases", "--values": "values"}.get(part.name) if isinstance(part, Option) else None
+    return f"the field {field}" if field else part
 
 
 def _without_nodes(case: Case, names: Sequence[str]) -> Case:

@@ -20,7 +20,7 @@ from gxsim.commands.studies.sweep.report.measure_values import (
 )
 from gxsim.commands.studies.sweep.results import Row, Sweep, is_noise
 from gxsim.commands.studies.sweep.tables import FAILED_RUNS, POINT_NOTES, POINTS, SENSITIVITY
-from gxsim.model.base.notes import ABOUT_NODE_FAILURE, ABOUT_OUTAGES, ASSUMED
+from gxsim.model.base.notes import ABOUT_NODE_FAILURE, ABOUT_OUTAGES
 from gxsim.model.spec.fault import has_random_faults
 from gxsim.model.spec.study import GRID, MORRIS, SOBOL
 from gxsim.report.common.answer import Answer
@@ -172,8 +172,8 @@ def _list_omissions(result: Sweep) -> Iterator[str]:
     if unranked := [point for point in result.of_measure()[1:] if not point["rank"] and point["point"] not in failed]:
         yield f"Not ranked: {_point_numbers([point['point'] for point in unranked])} ({unranked[0]['remark']})."
     if ranking and result.has_study:
-        notes = (note["note"] for note in result.point_notes.rows() if note["point"] == ranking[0]["point"])
-        yield from [f"At the best point, {note}." for note in notes if not note.startswith(ASSUMED)][:3]
+        notes = (note for note in result.point_notes.rows() if note["point"] == ranking[0]["point"])
+        yield from [f"At the best point, {note['note']}." for note in notes if not note["assumed"]][:3]
     for axis, sampled in zip(plan.dimensions, zip(*plan.design.points, strict=True), strict=True):
         if not axis.is_range and (
             values := [format_axis_value(value) for value in axis.values if value not in sampled]
