@@ -6,7 +6,7 @@ import gxsim
 from gxsim.analysis.drain.blockers import LOST_MAJORITY, REMEDIES, SPREAD_MEMBERS
 from gxsim.analysis.remediation.fixes import ObjectionCode, parse_fixes
 from gxsim.analysis.remediation.remedy import Remedy
-from gxsim.analysis.remediation.safety import check_fixes
+from gxsim.analysis.remediation.safety import check_edit, check_fixes
 from gxsim.analysis.runs.runner import SimulationStart
 from tests.support import builders as k8s
 
@@ -249,3 +249,17 @@ def test_replicas_that_share_a_disk_are_not_spread(provisioner, mode, code):
     start = SimulationStart(gxsim.load([*WORKERS, *storage, replicas]))
     objection = check_fixes(start.state, start.case.model, parse_fixes("spread=app", start.case.cluster), 0)
     assert (objection and objection.code) is code
+
+
+@pytest.mark.parametrize(
+    ("namespace", "labels", "is_owned"),
+    [
+        ("openshift-machine-config-operator", {}, True),
+        ("openshift-monitoring", {"app.kubernetes.io/managed-by": "Helm"}, False),
+        ("openshift-logging", {}, False),
+    ],
+)
+def test_openshift_reverts_edits_of_its_components_although_they_have_no_owner(namespace, labels, is_owned):
+    case = gxsim.load([*WORKERS, k8s.deployment(f"{namespace}/controller", metadata={"labels": labels})])
+    objection = check_edit(case.cluster.workloads[0])
+    assert (objection and objection.code) is (ObjectionCode.OPERATOR_OWNED if is_owned else None)

@@ -61,6 +61,7 @@ from gxsim.model.catalogue.diagnostic_pods import SAVED_DIAGNOSTIC
 from gxsim.model.catalogue.infrastructure import MESH_PROXIES
 from gxsim.model.catalogue.injectors import INJECTION_SWITCHES, INJECTORS, ISTIO_REVISION, TRUE_WORDS
 from gxsim.model.catalogue.lookup import CATALOGUE
+from gxsim.model.catalogue.openshift import OPERAND_NAMESPACES
 from gxsim.model.catalogue.proxies import GATEWAY_LABELS, GATEWAY_NAMESPACE_LABEL
 from gxsim.model.catalogue.software import Datastore
 from gxsim.model.k8s.conditions import BAD_CONDITIONS
@@ -94,6 +95,7 @@ NAMES = (
         "token",
     ),
     *(system.pods.strip("-") for system in known_storage_systems() if system.pods),
+    *OPERAND_NAMESPACES,
     *(name for service in DNS_SERVICES for name in service.split("/")),
     *(quorum.deployments for quorum in _QUORUMS if quorum.deployments),
 )
