@@ -1,6 +1,7 @@
 """The table ``fixes`` of ``availability``. None is tried, because each trial would take a whole fault tree."""
 
 from collections.abc import Iterator, Sequence
+from dataclasses import replace
 
 from gxsim.analysis.advice.candidate import Candidate, TrialFinding
 from gxsim.analysis.advice.fix_sentences import describe_untried
@@ -9,6 +10,7 @@ from gxsim.analysis.outage.impact_classes import ImpactClassifier
 from gxsim.analysis.remediation.causes import TooFewPods, find_too_few_pods
 from gxsim.analysis.remediation.proposal import Proposal
 from gxsim.analysis.remediation.propose import propose_control_plane, propose_fix
+from gxsim.analysis.remediation.remedy_finder import RemedyFinder
 from gxsim.commands.failures.availability.rates import ZONE
 from gxsim.commands.failures.availability.structure import ClusterFaultTree
 from gxsim.simulation.dependencies.graph import PATH, Vertex
@@ -19,6 +21,7 @@ from gxsim.util.units import listed
 
 MAX_PROPOSALS, MAX_NAMES = 2, 3
 DOWN_NOW, CONTROL_PLANE = "down now", "control plane"  # the subjects of fixes, besides the titles of parts
+TRIED_ELSEWHERE = Sentence(" here; ", gxsim_command("survive"), " tries fixes")  # it follows "not simulated"
 
 
 def advise_on_present_outages() -> Fix:
@@ -41,8 +44,10 @@ def advise_on_part(structure: ClusterFaultTree, part: int, tied: Sequence[str]) 
     fixes: dict[str, Fix] = {}
     for proposal in _propose_each(structure, part):
         candidate = Candidate.from_proposal(proposal, cluster)
+        if proposal.known:  # its action does not name the workload, and neither does the title of the block
+            candidate = replace(candidate, text=f"Make {proposal.name} redundant: " + proposal.known.action)
         finding = TrialFinding((title, proposal.name), (), [candidate])
-        fixes.setdefault(proposal.name, describe_untried(candidate, [finding], ""))
+        fixes.setdefault(proposal.name, describe_untried(candidate, [finding], TRIED_ELSEWHERE))
         if len(fixes) == MAX_PROPOSALS:
             break
     repair = f"Shorten the time that a repair of {listed(tied, MAX_NAMES)} takes."
@@ -63,5 +68,9 @@ def _propose_each(structure: ClusterFaultTree, part: int) -> Iterator[Proposal]:
         down = [vertex for vertex, health in reach.items() if health >= FAILS]
         return sum(vertex.kind == PATH for vertex in down), min(back_s[pod] for pod in cause.failed), len(down)
 
+    finder = RemedyFinder(state, case.objects)
     for cause in sorted(causes, key=rank, reverse=True):
-        yield propose_fix(cause, state, case.model)
+        proposal = propose_fix(cause, state, case.model)
+        workloads = case.cluster.find_workloads(proposal.name) if proposal.is_decision else ()
+        known = (remedy for workload in workloads for remedy in finder.for_workload(workload) if not remedy.obstacle)
+        yield next((Proposal.from_known(remedy, proposal.name) for remedy in known), proposal)
