@@ -409,6 +409,8 @@ def test_a_case_of_a_suite_renders_a_chart_with_its_values_and_without_chance(mo
     write_files({"nodes.yaml": NODES, **CHART})
     case = load_case(BenchCase(name="p", files=("nodes.yaml", "apps"), values=("prod.yaml",)), Path())
     assert case.cluster.workloads[0].template.annotations == {"checksum": "same0000", "time": "prod.yaml"}
+    reasons = " ".join(note.reason for note in case.notes)
+    assert ("the field releases" in reasons, "--release" in reasons) == (True, False)
 
 
 @pytest.mark.slow

@@ -17,6 +17,7 @@ from gxsim.commands.studies.sweep import sweep as module
 from gxsim.commands.studies.sweep.designs import compared_points, compute_sensitivities
 from gxsim.commands.studies.sweep.intervals import estimate_mean, paired_difference
 from gxsim.commands.studies.sweep.plan import build_plan
+from gxsim.commands.studies.sweep.worker import RunOutcome
 from gxsim.errors import ScenarioError
 from tests.support import builders as b
 from tests.support import small_runs
@@ -565,3 +566,10 @@ def test_the_colour_bar_of_the_page_is_no_bitmap(monkeypatch):
     page = Path("out/report.html").read_text()
     assert "★ is the best point" in page
     assert "<image" not in page
+
+
+def test_a_stored_outcome_without_the_list_of_assumptions_opens():
+    outcome = RunOutcome(notes=["a problem", "a default"], assumptions=["a default"])
+    assert RunOutcome.parse(json.dumps(outcome)).assumptions == ["a default"]
+    older = RunOutcome.parse(json.dumps(outcome[:-1]))
+    assert (older.notes, older.assumptions) == (outcome.notes, ())
