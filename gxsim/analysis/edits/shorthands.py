@@ -22,6 +22,7 @@ from gxsim.analysis.overlay.rebuild import without_stores
 from gxsim.analysis.overlay.state_overlay import overlay_on_state
 from gxsim.analysis.remediation.control_plane import ControlPlaneLayout, apply_control_plane_layout, plan_control_plane
 from gxsim.analysis.remediation.fixes import (
+    CONTROL_PLANE_FIXES,
     KINDS_WITHOUT_ROLLOUT,
     TEMPLATE_FIXES,
     Shorthand,
@@ -55,7 +56,7 @@ def build_shorthand_edit(texts: Sequence[str], namespace: str = "") -> Edit:
     return Edit(name=f"with {' and '.join(texts)}", option=WITH, expand=partial(_list_steps, texts, namespace))
 
 
-def _list_steps(texts: Sequence[str], namespace: str, start: SimulationStart) -> list[Edit]:
+def _list_steps(texts: Sequence[str], namespace: str, start: SimulationStart, leaving: Sequence[str]) -> list[Edit]:
     """Put the fixes that *texts* name into steps. Each is expanded in the cluster that the earlier ones leave."""
     fixes = list(dict.fromkeys(parse_fixes(texts, start.case.cluster, namespace)))
     remedies = _find_remedies(fixes, start)
@@ -70,12 +71,13 @@ def _list_steps(texts: Sequence[str], namespace: str, start: SimulationStart) ->
         (later if is_migrated else first).append(fix)
     steps: list[tuple[Expansion, list[Shorthand]]] = [(_restore_nodes, select(Remedy.NODE_UP))]
     steps += ((partial(_edit_documents, remedies), together) for together in (first, later))
+    steps += ((partial(_resize_control_plane, leaving), [fix]) for fix in select(*CONTROL_PLANE_FIXES))
     steps += ((SINGLE_STEPS[fix.kind], [fix]) for fix in select(*SINGLE_STEPS))
     steps.append((_shorten_tolerations, select(Remedy.FASTER_EVICTION)))
     return [Edit(name="", expand=partial(_expand, expansion, group)) for expansion, group in steps if group]
 
 
-def _expand(expansion: Expansion, fixes: Sequence[Shorthand], start: SimulationStart) -> list[Edit]:
+def _expand(expansion: Expansion, fixes: Sequence[Shorthand], start: SimulationStart, _: Sequence[str]) -> list[Edit]:
     return [expansion(fixes, start)]
 
 
@@ -190,7 +192,7 @@ def _add_dns_checks(fixes: Sequence[Shorthand], start: SimulationStart) -> Edit:
     return replace(_start_edit(fixes), edit_model=lambda model: replace(model, dns=checked), notes=(note,))
 
 
-def _resize_control_plane(fixes: Sequence[Shorthand], start: SimulationStart) -> Edit:
+def _resize_control_plane(leaving: Sequence[str], fixes: Sequence[Shorthand], start: SimulationStart) -> Edit:
     """Run the control plane on ``fix.size`` nodes. Raise ScenarioError if that is not possible."""
     [fix], old = fixes, ControlPlaneLayout.from_start(start)
     where = _argument(fix)
@@ -198,7 +200,7 @@ def _resize_control_plane(fixes: Sequence[Shorthand], start: SimulationStart) ->
         raise ScenarioError(where, "the control plane runs on none of the nodes")
     if fix.size < (size := min(len(names) for names in old if names)):
         raise ScenarioError(where, f"there are already {size} control-plane nodes; give at least that number")
-    new = plan_control_plane(start, fix.size, may_move=fix.kind == Remedy.ZONAL_CONTROL_PLANE)
+    new = plan_control_plane(start, fix.size, may_move=fix.kind == Remedy.ZONAL_CONTROL_PLANE, leaving=leaving)
     if new is None:
         raise ScenarioError(where, "too few nodes are eligible: Ready, with Linux, and neither cordoned nor Spot")
     effect = f"puts it on {listed(new.api)}"
@@ -240,8 +242,6 @@ def _shorten_tolerations(fixes: Sequence[Shorthand], start: SimulationStart) -> 
 
 
 SINGLE_STEPS: dict[Remedy, Expansion] = {
-    Remedy.CONTROL_PLANE: _resize_control_plane,
-    Remedy.ZONAL_CONTROL_PLANE: _resize_control_plane,
     Remedy.DNS_HEALTH_CHECKS: _add_dns_checks,
     Remedy.MOVE_VOLUME: _move_volume,
 }

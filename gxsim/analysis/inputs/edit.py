@@ -58,14 +58,15 @@ class Edit:
     ``assignment`` is the text of an edit that sets a field. An edit of ``growth`` also receives a
     GrowthBasis, because the documents may not show default requests or the replica counts that HPAs have set.
 
-    A shorthand has only ``expand``, which returns the edits that it stands for in the cluster that it meets.
+    A shorthand has only ``expand``, which returns the edits that it stands for in the cluster that it meets. It
+    also gets the names of the nodes that later edits remove.
     ``edit_model`` changes the Model before the rollout. ``amend`` changes what no document holds, such as a running
     pod, after the rollout. An edit that ``is_in_place`` has no rollout, so ``amend`` alone gives it an effect.
     """
 
     name: str
     apply: Callable[..., Documents] = list
-    expand: "Callable[[SimulationStart], Sequence[Edit]] | None" = None
+    expand: "Callable[[SimulationStart, Sequence[str]], Sequence[Edit]] | None" = None
     edit_model: Callable[[Model], Model] | None = None
     amend: Callable[[Case], Case] | None = None
     is_in_place: bool = False

@@ -2,7 +2,7 @@
 
 import math
 from collections import defaultdict
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Collection, Iterable, Iterator, Mapping
 from fractions import Fraction
 from functools import cache, reduce
 
@@ -74,6 +74,24 @@ def find_quota_limits(requests: Iterable[tuple[ClusterState, int, int]]) -> Requ
         for name, resource, total in _list_exceeded(state, admission, namespace, request):
             amounts = limits[f"{namespace}/{name}"]
             amounts[resource] = max(total, amounts.get(resource, total), key=lambda amount: amount.value)
+    return dict(limits)
+
+
+def find_failover_quotas(state: ClusterState, namespace: str, failures: Iterable[Collection[int]]) -> RequiredQuotas:
+    """Return the limits under which *namespace* can replace its pods on the nodes of any one of *failures*.
+
+    The old pods still count, because those of an unreachable node stay Terminating.
+    """
+    admission, limits = Admission(state), defaultdict[str, Quantities](dict)
+    rows = [row for row, owner in enumerate(state.owners) if owner.namespace == namespace and owner.kind != "DaemonSet"]
+    pods = np.flatnonzero(state.pod_active & np.isin(state.pod_owner, rows))
+    for nodes in failures:
+        request: QuotaUsage = {}
+        for pod in pods[np.isin(state.pod_node[pods], list(nodes))].tolist():
+            request = add_usage(request, admission.pod_demands(state.template_of(pod)))
+        for name, resource, total in _list_exceeded(state, admission, namespace, request):
+            amounts, needed = limits[f"{namespace}/{name}"], round_quota(resource, total)
+            amounts[resource] = max(needed, amounts.get(resource, needed), key=lambda amount: amount.value)
     return dict(limits)
 
 

@@ -1,6 +1,6 @@
 """Grow the control plane or spread it across zones, for ``--with servers=3`` and ``--with zone-servers=3``."""
 
-from collections.abc import Sequence
+from collections.abc import Collection, Sequence
 from dataclasses import replace
 from typing import NamedTuple
 
@@ -34,17 +34,19 @@ def choose_control_plane_size(members: int, failed: int) -> int:
     return next((size for size in ETCD_SIZES if size > 2 * failed), ETCD_SIZES[-1])
 
 
-def plan_control_plane(start: SimulationStart, count: int, *, may_move: bool) -> ControlPlaneLayout | None:
+def plan_control_plane(
+    start: SimulationStart, count: int, *, may_move: bool, leaving: Collection[str] = ()
+) -> ControlPlaneLayout | None:
     """Choose nodes for *count* API servers and etcd members. Return None if too few nodes are eligible.
 
     Existing members stay, unless *may_move* allows relocating them for a better spread. Members outside the cluster
-    count towards *count*.
+    count towards *count*. So do those on the nodes *leaving*, which are about to be removed.
     """
     model, old = start.case.model, ControlPlaneLayout.from_start(start)
     outside = model.control_plane.servers_outside if model.control_plane.servers else start.external_etcd_members
-    api = _pick_nodes(start, old.api, count - outside, old.etcd, may_move=may_move)
+    api = _pick_nodes(start, old.api, count - outside, old.etcd, leaving, may_move=may_move)
     etcd = (
-        _pick_nodes(start, old.etcd, count - start.external_etcd_members, api or (), may_move=may_move)
+        _pick_nodes(start, old.etcd, count - start.external_etcd_members, api or (), leaving, may_move=may_move)
         if old.etcd
         else ()
     )
@@ -52,25 +54,35 @@ def plan_control_plane(start: SimulationStart, count: int, *, may_move: bool) ->
 
 
 def _pick_nodes(
-    start: SimulationStart, old: tuple[str, ...], count: int, preferred: Sequence[str], *, may_move: bool
+    start: SimulationStart,
+    old: tuple[str, ...],
+    count: int,
+    preferred: Sequence[str],
+    leaving: Collection[str],
+    *,
+    may_move: bool,
 ) -> tuple[str, ...] | None:
     """Pick *count* nodes that share as few regions, zones and failure domains as possible, or return None.
 
-    Ties go to the *old* nodes, then to the *preferred* ones.
+    Ties go to the *old* nodes, then to those that could replace one that is *leaving*, then to the *preferred* ones.
     """
     nodes, domains = start.state.nodes, start.case.model.failure_domains
     count = max(count, len(old))
     chosen = [] if may_move else [node for node in nodes if node.name in old]
 
-    def rank(node: Node) -> tuple[int, bool, bool, bool, str]:
-        shared = sum(node_location(node, kind) == node_location(other, kind) for other in chosen for kind in LABELS)
-        shared += sum(domain.has(node) and domain.has(other) for other in chosen for domain in domains)
-        return shared, node.name not in old, node.name not in preferred, bool(node.taints), node.name
+    def count_shared(node: Node, others: Sequence[Node]) -> int:
+        shared = sum(node_location(node, kind) == node_location(other, kind) for other in others for kind in LABELS)
+        return shared + sum(domain.has(node) and domain.has(other) for other in others for domain in domains)
+
+    def rank(node: Node) -> tuple[int, bool, int, bool, bool, str]:
+        staying = [other for other in chosen if other.name not in leaving]
+        spread = count_shared(node, chosen), node.name not in old, count_shared(node, staying)
+        return *spread, node.name not in preferred, bool(node.taints), node.name
 
     eligible = [
         node
         for node in nodes
-        if (node.name in old and may_move) or (node.name not in old and _can_host_control_plane(node))
+        if (node.name in old and may_move) or (node.name not in (*old, *leaving) and can_host_control_plane(node))
     ]
     while eligible and len(chosen) < count:
         chosen.append(min(eligible, key=rank))
@@ -78,7 +90,7 @@ def _pick_nodes(
     return tuple(sorted(node.name for node in chosen)) if len(chosen) == count else None
 
 
-def _can_host_control_plane(node: Node) -> bool:
+def can_host_control_plane(node: Node) -> bool:
     """Return True if the node is Ready, schedulable, not Spot, and runs Linux.
 
     The control plane runs only on Linux (kubernetes.io/docs/concepts/windows/intro).

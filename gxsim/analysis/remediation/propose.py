@@ -44,6 +44,7 @@ from gxsim.analysis.remediation.fixes import (
     ObjectionCode,
     Shorthand,
     Shorthands,
+    list_new_nodes,
     target_of,
 )
 from gxsim.analysis.remediation.known_remedies import KnownRemedy
@@ -192,6 +193,12 @@ def propose_control_plane(*, is_zonal: bool = False, state: ClusterState | None 
         return Proposal(Remedy.THIRD_SITE, "the control plane", {"sites": THIRD_SITE})
     remedy = Remedy.ZONAL_CONTROL_PLANE if is_zonal else Remedy.CONTROL_PLANE
     return Proposal(remedy, details={"size": str(size)}, fixes=(Shorthand(remedy, size=size),))
+
+
+def propose_control_plane_nodes(like: str, count: int, growth: Proposal) -> Proposal:
+    """Propose *count* new nodes like the node *like*, and then the *growth* of the control plane."""
+    add_nodes = Proposal(Remedy.ADD_NODE, "the control plane", {"node": like}, list_new_nodes([like]), like=like)
+    return replace(add_nodes, times=count, then=(growth,))
 
 
 def lacks_third_zone(state: ClusterState) -> bool:

@@ -159,7 +159,7 @@ class Unblocker:
         for_nodes = None if has_assumed_nodes(self.state.cluster) else self._schedule_replicas(trial, others, failed)
         if not trial.quota_limits:
             return for_nodes
-        proposal = _with_quota_limits(Proposal(Remedy.RAISE_QUOTA), trial.quota_limits).followed_by(for_nodes)
+        proposal = propose_quota_limits(trial.quota_limits).followed_by(for_nodes)
         surging = (self.state.owners[row].workload for row in trial.surge_pods)
         if stalling := [workload.key for workload in surging if find_single_node_volume(self.state, workload)]:
             remains = filter(None, [proposal.remains, MAY_MISS_VOLUME.format(_list_names(stalling))])
@@ -181,6 +181,11 @@ class Unblocker:
         if for_replicas.fallbacks or for_surge.remains or len(for_surge.new_nodes) <= len(for_replicas.new_nodes):
             return for_replicas
         return replace(for_surge, remains=WITH_SURGE) if for_surge.workloads >= for_replicas.workloads else for_replicas
+
+
+def propose_quota_limits(limits: RequiredQuotas) -> Proposal:
+    """Propose to raise quotas to *limits*."""
+    return _with_quota_limits(Proposal(Remedy.RAISE_QUOTA), limits)
 
 
 def _with_quota_limits(proposal: Proposal, limits: RequiredQuotas) -> Proposal:

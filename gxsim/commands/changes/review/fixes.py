@@ -1,11 +1,9 @@
 """Turn findings into what ``try_fix`` needs: their measures, their candidates, and the reply to a repeated question."""
 
 from collections.abc import Iterable, Mapping, Sequence
-from dataclasses import replace
 
 from gxsim.analysis.advice.candidate import Candidate, TrialFinding
 from gxsim.analysis.advice.fix_sentences import describe_downtime, describe_untried
-from gxsim.analysis.base.fix_locations import FixLocation
 from gxsim.analysis.base.fix_table import Fix, Label, Measure, MeasuredFinding, tabulate_fixes
 from gxsim.analysis.remediation.fixes import Objection, ObjectionCode
 from gxsim.analysis.remediation.proposal import Proposal
@@ -25,7 +23,6 @@ from gxsim.model.k8s.cluster import Cluster
 from gxsim.model.spec.suite import DATA_LOSS
 
 ASKS_FOR_INPUT = (NOT_JUDGED, UNRENDERED)
-MAX_PLACES = 3
 # A new warning of these rules rejects a fix. The others name a price, such as the cost of a node.
 HARMFUL_WARNINGS = frozenset({NO_ENDPOINT, NOT_READY, DATA_LOSS, "preempted", "overload", "quota", "refused"})
 GAINS = {
@@ -93,17 +90,6 @@ def as_plain_candidate(finding: Finding) -> Candidate:
 def list_untried_fixes(findings: Iterable[Finding]) -> list[Fix]:
     """Return the fix of each of *findings* without a trial."""
     return [describe_untried(as_plain_candidate(item), [build_trial_finding(item, ())]) for item in findings]
-
-
-def with_places(fix: Fix, places: Mapping[str, Sequence[FixLocation]]) -> Fix:
-    """Give *fix* the *places* of its subjects, or only that of the first if it was tried, and so ends the others.
-
-    Many places are left out, because a reader could not tell which of them belongs to which object.
-    """
-    is_placed = any(places.get(subject) for subject in fix.subjects[:1])  # a new node, for one, has no place
-    subjects = fix.subjects if is_placed and not fix.changes else fix.subjects[:1]
-    distinct = tuple(dict.fromkeys(place for subject in subjects for place in places.get(subject, ())))
-    return replace(fix, places=distinct if len(distinct) <= MAX_PLACES else ())
 
 
 def tabulate_measures(findings: Iterable[Finding]) -> dict[str, Table]:

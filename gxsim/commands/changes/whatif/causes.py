@@ -1,6 +1,7 @@
 """Find the causes and the victims of the outages that a change brings about."""
 
 from dataclasses import replace
+from functools import cached_property
 from typing import NamedTuple
 
 from gxsim.analysis.advice.adviser import Adviser
@@ -11,7 +12,9 @@ from gxsim.analysis.outage.find_impacts import find_impacts
 from gxsim.analysis.outage.impact import Impact, is_route, object_ref
 from gxsim.analysis.outage.impact_classes import ImpactClassifier
 from gxsim.analysis.outage.outages import CONTROL_PLANE
+from gxsim.analysis.remediation.control_plane import can_host_control_plane
 from gxsim.analysis.remediation.proposal import Proposal
+from gxsim.analysis.remediation.propose import propose_control_plane_nodes
 from gxsim.analysis.remediation.remedy import Remedy
 from gxsim.analysis.runs.reschedule import pods_on_nodes
 from gxsim.analysis.targets.assessment import Assessment
@@ -31,6 +34,7 @@ from gxsim.commands.changes.whatif.result import WhatIf
 from gxsim.kube.state import pod_workload_key
 from gxsim.model.base.object_ref import ObjectRef
 from gxsim.model.base.table import Table
+from gxsim.model.k8s.node import Node, zone_of
 from gxsim.model.spec.suite import Disruption
 from gxsim.simulation.dependencies.graph import CHANNEL, PATH, SERVICE, Vertex
 from gxsim.simulation.dependencies.propagation import FAILS, MAY_FAIL, propagate_failure
@@ -122,14 +126,31 @@ class ChangeCauses:
         if is_eviction(finding) and finding.needs_action:
             return adviser.propose(explain_eviction(self.before, finding.impacts[0])[1])[0]
         if finding.root_cause == CONTROL_PLANE and isinstance(finding.fix, Proposal):
-            return self._count_removed_members(finding.fix)
+            return self._count_removed_members(self._keep_zone(finding.fix))
         return finding.fix
+
+    @cached_property
+    def _members(self) -> list[Node]:
+        """The control-plane nodes before the change."""
+        before = self._result.before
+        return [before.state.nodes[node] for node in control_plane_roles(before.state, before.case.model).api_servers]
+
+    def _keep_zone(self, proposal: Proposal) -> Proposal:
+        """Put the new member of *proposal* into the zone that has lost its only one, on a new node if it needs that."""
+        after = self._result.after.state
+        kept_zones = {zone_of(node) for node in self._members if node.name in after.node_index}
+        removed = [node for node in self._members if zone_of(node) not in {*kept_zones, ""}]
+        growth = proposal.steps[-1]
+        if len(removed) != 1 or growth.remedy is not Remedy.CONTROL_PLANE:
+            return proposal
+        zone = zone_of(removed[0])
+        if not any(zone_of(node) == zone and can_host_control_plane(node) for node in after.nodes):
+            proposal = propose_control_plane_nodes(removed[0].name, proposal.times, growth)
+        return replace(proposal, remains=f"Put the new one in zone {zone}")
 
     def _count_removed_members(self, proposal: Proposal) -> Proposal:
         """Correct the size in the options of *proposal*. ``--with`` precedes ``--remove-node``, so it counts those."""
-        before = self._result.before
-        members = control_plane_roles(before.state, before.case.model).api_servers
-        removed = sum(before.state.node_name(node) not in self._result.after.state.node_index for node in members)
+        removed = sum(node.name not in self._result.after.state.node_index for node in self._members)
         fixes = (fix._replace(size=fix.size + removed) if fix.kind in GROWTH else fix for fix in proposal.fixes)
         return replace(proposal, fixes=tuple(fixes), then=tuple(map(self._count_removed_members, proposal.then)))
 

@@ -1,7 +1,7 @@
 """Choose the fixes of ``whatif``, and try them by making the same changes again together with each one."""
 
 from collections import Counter
-from collections.abc import Callable, Hashable, Iterator, Sequence
+from collections.abc import Callable, Hashable, Iterator, Mapping, Sequence
 from dataclasses import replace
 from functools import partial
 from itertools import chain
@@ -23,12 +23,13 @@ from gxsim.analysis.runs.work_budget import WORK_PER_DISPLACED_POD, estimate_wor
 from gxsim.analysis.targets.suite import Suite
 from gxsim.commands.changes.diff.fixes import ChangeFixes, with_nodes_first
 from gxsim.commands.changes.review.findings import NO_ENDPOINT, Finding
-from gxsim.commands.changes.review.fixes import find_new_harm, tabulate_measures, with_places
+from gxsim.commands.changes.review.fixes import find_new_harm, tabulate_measures
 from gxsim.commands.changes.whatif.causes import ORDER_SUBJECT, POOL_SUBJECT, ChangeCauses, name_obstacle
 from gxsim.commands.changes.whatif.result import WhatIf
 from gxsim.util.memory_files import mounted
 
 Compare = Callable[[Revision, Revision, Suite], WhatIf]
+MAX_PLACES = 3
 
 
 def fix_whatif(result: WhatIf, compare: Compare) -> list[Fix]:
@@ -50,8 +51,23 @@ def fix_whatif(result: WhatIf, compare: Compare) -> list[Fix]:
                 proposals[finding.key] = finding.fix
     ask = partial(_ask, result, compare)
     rows = fixes.find(findings, _repeat_changes(result), ask, _reply(result), _estimate_rollout_work(result))
-    places = {key: adviser.list_candidates([proposal])[0].places for key, proposal in proposals.items()}
-    return [*(with_places(fix, places) for fix in rows), *_advise_on_pools(result), *_advise_on_races(result)]
+    rows = [with_places(fix, proposals, adviser) for fix in rows]
+    return [*rows, *_advise_on_pools(result), *_advise_on_races(result)]
+
+
+def with_places(fix: Fix, proposals: Mapping[str, Proposal], adviser: Adviser) -> Fix:
+    """Give *fix* the place of its first subject, and unless it was tried, those of the others that need the same step.
+
+    *proposals* has that of each subject. Many places are left out, because a reader could not tell which is whose.
+    """
+    lead = proposals.get(fix.subjects[0])
+    only_adds_nodes = {change.option for change in fix.changes} == {"add_node"}
+    if lead is None or only_adds_nodes:
+        return replace(fix, places=())
+    others = () if fix.changes else filter(None, map(proposals.get, fix.subjects[1:]))
+    alike = [lead, *filter(lead.is_like, others)]
+    places = tuple(dict.fromkeys(place for item in alike for place in adviser.list_candidates([item])[0].places))
+    return replace(fix, places=places if len(places) <= MAX_PLACES else ())
 
 
 def _share_candidates(findings: Sequence[Finding], adviser: Adviser) -> dict[str, list[Candidate]]:

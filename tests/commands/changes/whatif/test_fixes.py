@@ -3,7 +3,10 @@
 import pytest
 
 import gxsim
-from gxsim.analysis.base.fix_table import Label, list_fixes, select_fixes
+from gxsim.analysis.advice.candidate import Candidate
+from gxsim.analysis.base.change import Change
+from gxsim.analysis.base.fix_table import Fix, Label, list_fixes, select_fixes
+from gxsim.analysis.remediation.proposal import Proposal
 from gxsim.analysis.remediation.remedy import Remedy
 from gxsim.analysis.runs.work_budget import DEFAULT_WORK
 from gxsim.commands.changes.whatif import fixes
@@ -74,3 +77,42 @@ def test_a_node_for_pending_pods_helps_although_the_requests_still_grow():
     result = gxsim.whatif(SHOP, scale="shop/web=3")
     [row] = (row for row in result.fixes.rows() if "rule=capacity" in row["where"])
     assert (row["label"], row["before"], row["after"]) == ("Fix", 1, 0)
+
+
+@pytest.mark.parametrize(("worker_zones", "copied"), [("abc", []), ("ac", ["like=cp-b,count=1"])])
+def test_a_removed_control_plane_node_is_replaced_in_its_zone(worker_zones, copied):
+    role = {"node-role.kubernetes.io/control-plane": "", "node-role.kubernetes.io/etcd": ""}
+    members = [b.node(f"cp-{zone}", cpu="2", zone=zone, labels=role, ready=True) for zone in "abc"]
+    workers = [b.node(f"worker-{zone}", cpu="8", zone=zone, ready=True) for zone in worker_zones]
+    fix = list_fixes(gxsim.whatif(b.snapshot(*members, *workers), remove_node="cp-b").fixes)[0]
+    assert fix.label is Label.FIX
+    assert "zone b" in fix.text
+    assert [change.value for change in fix.changes if change.option == "add_node"] == copied
+
+
+def test_a_full_quota_has_one_block_with_the_rollouts_that_it_stalls():
+    quota = b.resource("ResourceQuota", "shop/all", spec={"hard": {"requests.cpu": "2"}})
+    surging = {"rollingUpdate": {"maxSurge": 1, "maxUnavailable": 0}}
+    workloads = [b.deployment(key, 2, cpu="250m", strategy=surging) for key in ("shop/web", "shop/cart")]
+    result = gxsim.whatif([*NODES, quota, *workloads], scale="shop/web=7")
+    [risk] = render(result).risks
+    assert (risk.name, [fix.label for fix in risk.fixes]) == ("shop/web", [Label.FIX])
+    assert "shop/cart" in risk.breaks
+
+
+class PlacingAdviser:
+    """Finds the place of each proposal in the workload that it names."""
+
+    def list_candidates(self, proposals):
+        return [Candidate("", places=tuple(proposal.name for proposal in proposals))]
+
+
+@pytest.mark.parametrize(
+    ("changes", "places"),
+    [((), ("web", "cart")), ((Change("scale", "web=2"),), ("web",)), ((Change("add_node", "like=a"),), ())],
+)
+def test_a_row_has_only_the_places_in_which_its_own_step_is_made(changes, places):
+    remedies = {"web": Remedy.REPLICA, "db": Remedy.STANDBY, "cart": Remedy.REPLICA}
+    proposals = {name: Proposal(remedy, name) for name, remedy in remedies.items()}
+    row = Fix(Label.TO_DO, "Do it.", tuple(proposals), changes=changes)
+    assert fixes.with_places(row, proposals, PlacingAdviser()).places == places

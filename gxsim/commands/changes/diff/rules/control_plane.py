@@ -7,10 +7,8 @@ from gxsim.analysis.base.verdict import Verdict
 from gxsim.analysis.edits.rollouts import loses_control_plane
 from gxsim.analysis.outage.outages import CONTROL_PLANE
 from gxsim.analysis.remediation.control_plane import ETCD_SIZES, plan_control_plane
-from gxsim.analysis.remediation.fixes import list_new_nodes
 from gxsim.analysis.remediation.proposal import Proposal
-from gxsim.analysis.remediation.propose import propose_control_plane
-from gxsim.analysis.remediation.remedy import Remedy
+from gxsim.analysis.remediation.propose import propose_control_plane, propose_control_plane_nodes
 from gxsim.analysis.runs.control_plane_failures import ControlPlaneFailures
 from gxsim.analysis.runs.failures import FailureKey, FailureKind, failures_by_key
 from gxsim.analysis.runs.runner import with_leader
@@ -81,9 +79,7 @@ def _propose_members(side: ClusterView, members: Sequence[str]) -> Proposal:
     proposal, size = propose_control_plane(), ETCD_SIZES[0]
     if plan_control_plane(side.sweep.start, size, may_move=False):
         return proposal
-    like, missing = members[0], max(1, size - len(members))
-    add_nodes = Proposal(Remedy.ADD_NODE, "the control plane", {"node": like}, list_new_nodes([like]), like=like)
-    return replace(add_nodes, times=missing, then=(proposal,))
+    return propose_control_plane_nodes(members[0], max(1, size - len(members)), proposal)
 
 
 def _critical_domains(side: ClusterView) -> dict[str, tuple[FailureKey, str]]:

@@ -8,9 +8,11 @@ from gxsim.analysis.gaps.assumed_cluster import has_assumed_nodes
 from gxsim.analysis.outage.damage import Damage
 from gxsim.analysis.outage.effects import Effect, Meaning, Overloaded
 from gxsim.analysis.outage.impact import Impact
+from gxsim.analysis.placement.required_quotas import find_failover_quotas
 from gxsim.analysis.remediation.causes import NodeOutOfMemory
 from gxsim.analysis.remediation.proposal import Proposal
 from gxsim.analysis.remediation.remedy import Remedy
+from gxsim.analysis.remediation.unblock import propose_quota_limits
 from gxsim.analysis.runs.failures import FailureKind
 from gxsim.analysis.targets.judge import Judge, disruption_of
 from gxsim.analysis.targets.suite import Suite
@@ -54,6 +56,8 @@ def side_effect_finding(side: ClusterView, damage: Damage, impact: Impact) -> Fi
         rule, after, fix = "overload", f"{overload.saturation:.0%}", side.propose_fix(overload.cause)
         if fix.remedy is Remedy.MAX_REPLICAS and (cap := find_load_caps(side).get(impact.vertex)):
             fix = describe_cap_fix(side, cap)
+        elif fix.remedy is Remedy.QUOTA:
+            fix = _propose_quota(side, damage, overload.cause.subject.namespace) or fix
         assumption = find_assumed_load(side.placed.case.model).find_for_shortage(overload.cause)
         if overload.cause.has_unknown_processes:
             phrase = problem = "may be overloaded"
@@ -79,3 +83,10 @@ def side_effect_finding(side: ClusterView, damage: Damage, impact: Impact) -> Fi
         impacts=(impact,),
         failure=disruption_of(failure.kind),
     )
+
+
+def _propose_quota(side: ClusterView, damage: Damage, namespace: str) -> Proposal | None:
+    """Return the limits that admit the replacement pods of *namespace* in *damage*, and after any node failure."""
+    failures = [damage.failure.nodes, *([node] for node in range(len(side.state.nodes)))]
+    limits = find_failover_quotas(side.state, namespace, failures)
+    return propose_quota_limits(limits) if limits else None

@@ -42,10 +42,11 @@ from gxsim.report.failures.risks import build_risk, describe_victims, name_subje
 from gxsim.report.text.formatting import UNTIL_REPAIR, approximate_duration, listed
 from gxsim.simulation.dependencies.graph import GROUP
 from gxsim.simulation.reasons import Reason, ReasonCode
-from gxsim.util.sentences import NamedNode, Sentence
+from gxsim.util.sentences import NamedNode, Sentence, join_sentences
 
 REPLICAS_RULE = "replicas"
 MAX_LATER_NAMES = 3
+NEXT_POD_RULES = ("quota", "strategy")  # about the pods that a later rollout would create
 # The warnings that are more than a cost or a reminder.
 HARMFUL_WARNINGS = ("hpa-at-max", "overload", "preempted", NOT_READY)
 
@@ -77,6 +78,7 @@ class ChangeRisks:
         victims = {key for item in risks if not lacks_dependency(item.finding) for key in item.risk.victims}
         risks = [item for item in risks if not (_is_only_symptom(item) and item.risk.keys & victims)]
         risks = _with_later_outages([ChangeRisk(_complete(item), item.finding) for item in risks])
+        risks = _with_later_harms(risks)
         return sorted(map(self._with_order_share, risks), key=lambda item: item.risk.stake.rank)
 
     def _with_order_share(self, item: ChangeRisk) -> ChangeRisk:
@@ -208,6 +210,30 @@ def _with_later_outages(risks: Sequence[ChangeRisk]) -> list[ChangeRisk]:
             stake = min(risk.stake, outages[0].risk.stake, key=lambda stake: stake.rank)
             kept[position] = ChangeRisk(replace(risk, breaks=breaks, stake=stake), finding)
     return kept
+
+
+def _with_later_harms(risks: Sequence[ChangeRisk]) -> list[ChangeRisk]:
+    """Name under Breaks of a workload that fails now the later stalls and overloads that its tried fix ends too."""
+    kept = [item for item in risks if not _is_later_harm(item)]
+    leads = {item.finding.key for item in kept}
+    later: dict[str, dict[str, list[str]]] = {}
+    for item in filter(_is_later_harm, risks):
+        fix = next(iter(item.risk.fixes), None)
+        if fix and fix.label is Label.FIX and fix.subjects[0] in leads:
+            later.setdefault(fix.subjects[0], {}).setdefault(item.risk.harm, []).append(item.risk.name)
+        else:
+            kept.append(item)
+    for position, (risk, finding) in enumerate(kept):
+        harms = later.pop(finding.key, {}).items()
+        sentences = [f"For {listed(names, MAX_LATER_NAMES)}: {harm}." for harm, names in harms]
+        kept[position] = ChangeRisk(replace(risk, breaks=join_sentences([risk.breaks, *sentences])), finding)
+    return kept
+
+
+def _is_later_harm(item: ChangeRisk) -> bool:
+    """Return True for a harm that is no outage, and that needs another rollout or a failure."""
+    rule = item.finding.rule
+    return rule in NEXT_POD_RULES or (rule == "overload" and item.risk.stake.needs_later_failure)
 
 
 def _describe_later_outages(outages: Sequence[ChangeRisk]) -> str:
