@@ -200,13 +200,14 @@ class NodeBuyer:
                 if not shortage.zone and useful[list(offers)].any():
                     self._wrong_zone.update(offer for offer in offers if not useful[offer])
             tries = tries_by_offers[useful.tobytes()]
+            has_helped = bool(tries) and len(shortage.pods) < tries[-1][1]
             tries.append((shortage.workload, len(shortage.pods)))
             is_stalled = len(tries) >= MIN_TRIES and len(set(tries[-MAX_STALLED_TRIES:])) == 1
             if not useful.any() or is_stalled or sum(counts) >= MAX_NODES:
                 return
             estimates = self._estimate_nodes(shortage) * 2 ** max(0, len(tries) - 2)
             needed = np.minimum(estimates, market.max_counts - counts) * useful
-            if len(tries) <= SINGLE_SHAPE_TRIES:
+            if len(tries) <= SINGLE_SHAPE_TRIES or has_helped:  # each further shape takes trials to remove again
                 counts = market.add_cheapest(counts, useful, needed * self._costs, needed)
             else:
                 counts = tuple((needed + counts).tolist())
