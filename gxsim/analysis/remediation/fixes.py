@@ -314,6 +314,9 @@ def _parse_fix(text: str, cluster: Cluster, namespace: str, earlier: Sequence[No
 
 def find_replicated_workload(name: str, cluster: Cluster, namespace: str, where: Argument) -> ObjectTarget:
     """Return the workload that the user calls *name*, looking in *namespace* first. Raises ScenarioError."""
+    named = list(filter(_is_replicated, cluster.find_workloads(name)))
+    if len(named) == 1 and not namespace:  # a plan names thousands of workloads this way
+        return target_of(named[0])
     workloads = replicated_workloads(cluster)
     in_namespace = [target for target in workloads if target.namespace == namespace]
     target = match_one(name, in_namespace, where) or match_one(name, workloads, where)

@@ -543,6 +543,7 @@ class _OfferSearch:
             return best
         if len(shapes) > MAX_SHAPES_ALONE:
             shapes = [offers for offers in shapes if any(mixed[offer] for offer in offers)]
+        shapes = [offers for offers in shapes if not self._has_only_nodes_like(mixed, offers, costs)]
         try:
             for offers in shapes:
                 if not best.result.is_interrupted and self._market.max_counts[list(offers)].any():
@@ -550,6 +551,11 @@ class _OfferSearch:
         except KeyboardInterrupt:
             best.result.is_interrupted = True
         return best
+
+    def _has_only_nodes_like(self, counts: Counts, offers: Sequence[int], costs: Floats) -> bool:
+        """Return True if each node of the mix *counts* has the room and the cost of all *offers*, as equal pools do."""
+        rows = [*offers, *np.flatnonzero(counts).tolist()]
+        return not (np.ptp(costs[rows]) or np.ptp(self._market.free[rows], axis=0).any())
 
     def _try_shape_alone(
         self, best: _Addition, offers: list[int], costs: Floats, tolerance: FailureTolerance

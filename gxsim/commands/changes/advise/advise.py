@@ -28,7 +28,7 @@ from gxsim.analysis.remediation.gains import GAINS
 from gxsim.analysis.remediation.outcomes import Outcomes
 from gxsim.analysis.remediation.plan import PatchPlan
 from gxsim.analysis.runs.reschedule import reschedule_stranded_pods
-from gxsim.analysis.runs.work_budget import SWEEP_WORK, WorkBudget
+from gxsim.analysis.runs.work_budget import SWEEP_WORK, WorkBudget, is_large_cluster
 from gxsim.analysis.targets.assessment import Assessment
 from gxsim.analysis.targets.root_causes import RootCause
 from gxsim.analysis.targets.suite import resolve_suite
@@ -54,6 +54,7 @@ from gxsim.model.k8s.names import is_in_namespace
 from gxsim.util.progress import SIMULATE, step
 
 MAX_TRIES = 12
+MAX_WORKLOADS_IF_LARGE = 50  # in the plan for a large cluster, the most critical first
 SWEEPS_FOR_DECISIONS = 3  # about what it takes to measure the changes that have no patch, such as a standby
 
 
@@ -213,7 +214,8 @@ def advise(
         before.assess()
     scope = AllFailures(before, namespace)
     simulates_decisions = tries > 0 or WorkBudget().can_afford(SWEEPS_FOR_DECISIONS * scope.work)
-    plan = plan_failures(scope, simulates_decisions=simulates_decisions, most=tries or None)
+    most = tries or (MAX_WORKLOADS_IF_LARGE if is_large_cluster(state) else None)
+    plan = plan_failures(scope, simulates_decisions=simulates_decisions, most=most)
     tries = tries or max(1, WorkBudget(SWEEP_WORK).count_runs(max(1, scope.work), MAX_TRIES))
     requests = request_advice(state, case.model.usage).where(lambda row: is_in_namespace(row["workload"], namespace))
     trials = [
