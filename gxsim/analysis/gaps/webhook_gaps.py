@@ -14,6 +14,7 @@ from gxsim.kube.state import NO_OWNER, ClusterState
 from gxsim.kube.state.selection import service_pod_mask
 from gxsim.model.base.notes import ABOUT_SERVICES, ASSUMED, NOT_MODELLED, Action, Gap, GapReason, Note
 from gxsim.model.base.object_ref import ObjectRef
+from gxsim.model.catalogue.openshift import OPENSHIFT_PREFIX
 from gxsim.model.k8s.cluster import Cluster
 from gxsim.model.k8s.names import namespace_in
 from gxsim.model.k8s.pod import PodTemplate
@@ -22,8 +23,6 @@ from gxsim.model.k8s.webhook import Webhook, WebhookBackend, WebhookCall
 from gxsim.simulation.dependencies.graph import service_vertex
 from gxsim.simulation.dependencies.health import Health
 from gxsim.simulation.dependencies.propagation import FAILS
-
-OPENSHIFT_PREFIX = "openshift-"  # a must-gather has every webhook, but hardly any namespace without this prefix
 
 
 class BlockedAction(NamedTuple):
@@ -96,6 +95,7 @@ def _may_be_orphaned(cluster: Cluster, webhook: Webhook) -> bool:
     if not (cluster.has_exported("Service", namespace) and cluster.has_exported("Pod", namespace)):
         return False
     shown = {pod.template.namespace for pod in cluster.pods if pod.uid}
+    # A must-gather has every webhook, but hardly any namespace without this prefix.
     if any(name.startswith(OPENSHIFT_PREFIX) for name in shown):
         return namespace in cluster.namespaces
     return CLUSTER_NAMESPACE in shown and len(shown) > 1

@@ -26,6 +26,7 @@ from gxsim.analysis.targets.applications import (
 from gxsim.analysis.targets.environments import EnvironmentSign, find_non_production_sign
 from gxsim.model.base.object_ref import ObjectRef
 from gxsim.model.base.table import Column
+from gxsim.model.catalogue.openshift import OPENSHIFT_PREFIX
 from gxsim.model.catalogue.software import Category
 from gxsim.model.spec.dependencies import DEGRADES, TELEMETRY
 from gxsim.simulation.dependencies.graph import CHANNEL, CONTROL_PLANE, DNS, ENTRY, GROUP, PATH, WEBHOOK, Vertex
@@ -42,7 +43,6 @@ TOOL_CATEGORIES = (
 )
 ANY_EXPORTER = "exporter"  # the catalogue's entry for every image named *-exporter, which may be a business program
 SYSTEM_NAMESPACE = "kube-system"
-OPENSHIFT_PREFIX = "openshift-"  # of the namespaces in which OpenShift runs its own components
 IMPORTANCE_COLUMNS = (
     Column(
         "importance",

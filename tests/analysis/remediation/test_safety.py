@@ -252,14 +252,16 @@ def test_replicas_that_share_a_disk_are_not_spread(provisioner, mode, code):
 
 
 @pytest.mark.parametrize(
-    ("namespace", "labels", "is_owned"),
+    ("namespace", "labels", "is_live", "is_owned"),
     [
-        ("openshift-machine-config-operator", {}, True),
-        ("openshift-monitoring", {"app.kubernetes.io/managed-by": "Helm"}, False),
-        ("openshift-logging", {}, False),
+        ("openshift-monitoring", {}, True, True),
+        ("openshift-monitoring", {"app.kubernetes.io/managed-by": "Helm"}, True, False),
+        ("openshift-monitoring", {}, False, False),
+        ("monitoring", {}, True, False),
     ],
 )
-def test_openshift_reverts_edits_of_its_components_although_they_have_no_owner(namespace, labels, is_owned):
-    case = gxsim.load([*WORKERS, k8s.deployment(f"{namespace}/controller", metadata={"labels": labels})])
+def test_openshift_reverts_edits_of_its_components_without_an_owner(namespace, labels, is_live, is_owned):
+    objects = [*WORKERS, k8s.deployment(f"{namespace}/controller", metadata={"labels": labels})]
+    case = gxsim.load(k8s.snapshot(*objects) if is_live else objects)
     objection = check_edit(case.cluster.workloads[0])
     assert (objection and objection.code) is (ObjectionCode.OPERATOR_OWNED if is_owned else None)

@@ -38,7 +38,7 @@ def test_a_planned_service_is_a_warning_that_names_it(tmp_path):
     assert result.tables["planned_paths"].columns["service"] == ["shop/tax"]
     assert not len(result.tables["request_failures"])
     assert gxsim.run(result.case, advise=False).verdict is Verdict.WARNING
-    assert screen(render(result)).count("Not counted: tax") == 1
+    assert screen(render(result)).count("does not count tax") == 1
 
 
 @pytest.mark.parametrize(

@@ -9,7 +9,6 @@ import re
 from gxsim.analysis.base.application_names import INSTANCE, PART_OF, RELEASE
 from gxsim.analysis.rbac.pod_groups import SAVED_SHIPPED
 from gxsim.analysis.targets.environments import SAVED_SIGN, EnvironmentSign
-from gxsim.analysis.targets.importance import OPENSHIFT_PREFIX
 from gxsim.kube.apiserver.kinds import KINDS
 from gxsim.kube.apiserver.pod_security import LATEST, LEVELS, MODES, NEWEST_MINOR, PREFIX
 from gxsim.kube.apiserver.pod_security_checks import DEFAULT_CAPABILITIES
@@ -61,7 +60,7 @@ from gxsim.model.catalogue.diagnostic_pods import SAVED_DIAGNOSTIC
 from gxsim.model.catalogue.infrastructure import MESH_PROXIES
 from gxsim.model.catalogue.injectors import INJECTION_SWITCHES, INJECTORS, ISTIO_REVISION, TRUE_WORDS
 from gxsim.model.catalogue.lookup import CATALOGUE
-from gxsim.model.catalogue.openshift import OPERAND_NAMESPACES
+from gxsim.model.catalogue.openshift import OPENSHIFT_PREFIX
 from gxsim.model.catalogue.proxies import GATEWAY_LABELS, GATEWAY_NAMESPACE_LABEL
 from gxsim.model.catalogue.software import Datastore
 from gxsim.model.k8s.conditions import BAD_CONDITIONS
@@ -95,7 +94,6 @@ NAMES = (
         "token",
     ),
     *(system.pods.strip("-") for system in known_storage_systems() if system.pods),
-    *OPERAND_NAMESPACES,
     *(name for service in DNS_SERVICES for name in service.split("/")),
     *(quorum.deployments for quorum in _QUORUMS if quorum.deployments),
 )
