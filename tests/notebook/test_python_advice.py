@@ -1,5 +1,7 @@
 """A notebook advises in Python, and shows a mistake without gxsim's frames."""
 
+import sys
+
 import pytest
 from IPython.core.interactiveshell import InteractiveShell
 
@@ -86,6 +88,7 @@ def test_size_says_how_to_find_the_nodes_for_a_failure(cluster, replicas, is_at_
 )
 def test_ipython_shows_only_the_line_and_the_message_of_a_mistake(cluster, monkeypatch, tmp_path, mistake, hint):
     monkeypatch.setenv("IPYTHONDIR", str(tmp_path))
+    monkeypatch.setitem(sys.modules, "__main__", sys.modules["__main__"])  # The shell replaces it, which breaks pickle.
     shell, shown = InteractiveShell(user_ns={"cluster": cluster}), []
     monkeypatch.setattr(shell, "_showtraceback", lambda kind, error, lines: shown.extend(lines))
     shell.run_cell(f"count = 1\ncluster.{mistake}")
