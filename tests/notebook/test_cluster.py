@@ -15,6 +15,8 @@ from gxsim.analysis.placement.increments import Tenant
 from gxsim.cli import app
 from gxsim.commands.capacity.headroom.shapes import parse_candidate_node
 from gxsim.commands.report.render import REPORTERS, render
+from gxsim.errors import ScenarioError
+from tests.support import builders
 from tests.support.answers import caveats
 from tests.support.cases.remediation import SCALER, running
 from tests.support.cases.remediation import deployment as manifest_of
@@ -337,3 +339,13 @@ def test_more_requests_are_put_down_to_the_workload_and_not_to_a_node_that_goes(
         before.scale("web", 4).add_nodes("cpu=8,memory=32Gi", 1).remove(before.nodes.node[2])
     ).findings
     assert [cause.split()[0] for cause in findings[findings.rule == "capacity"].cause] == ["Deployment"]
+
+
+def test_save_replaces_a_file_that_was_skipped_but_none_that_was_read(tmp_path):
+    read = builders.write_list(tmp_path / "nodes.json", [builders.node("a"), builders.node("b", cpu="2")])
+    skipped = builders.write_text(tmp_path / "saved.json", "version https://git-lfs.github.com/spec/v1\n")
+    cluster = gxsim.cluster(tmp_path)
+    with pytest.raises(ScenarioError, match="is an input file"):
+        cluster.save(read)
+    cluster.save(skipped)
+    assert list(gxsim.cluster(skipped).nodes.node) == ["a", "b"]

@@ -383,3 +383,17 @@ def test_a_drained_store_that_fits_nowhere_gets_a_node_before_a_migration(spare_
     (fix, *_) = list_fixes(gxsim.drain(k8s.snapshot(*nodes, DISKS, *postgres()), "a").fixes)
     assert (fix.label is Label.FIX and all(map(find_copied_node, fix.changes))) == needs_node
     assert ("CloudNativePG" in fix.text) != needs_node
+
+
+def test_nodes_are_counted_again_only_for_several_workloads():
+    nodes = k8s.snapshot(k8s.node("a", cpu="8"), k8s.node("b", cpu="2"))
+    result = gxsim.lose(
+        [*nodes, *stateless("shop/web", "a", "3"), *stateless("shop/cart", "a", "3")],
+        "a",
+        max_downtime="10m",
+        advise=False,
+    )
+    adviser, causes = Adviser(result.assessment.judge), result.assessment.open_causes
+    alone = adviser.propose(causes[0])[0]
+    assert adviser._propose_for_all(causes[:1], counts_nodes=False) == alone
+    assert adviser._propose_for_all(causes, counts_nodes=True).workloads == {"shop/web", "shop/cart"}

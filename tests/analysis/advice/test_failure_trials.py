@@ -6,6 +6,7 @@ import pytest
 
 import gxsim
 from gxsim.analysis.advice.candidate import is_gain
+from gxsim.analysis.advice.failure_trials import _is_unready
 from gxsim.analysis.base.fix_table import Label, Measure, list_fixes
 from gxsim.analysis.remediation.fixes import Shorthand
 from gxsim.analysis.remediation.proposal import Proposal
@@ -108,3 +109,13 @@ def test_the_gain_of_a_fix_for_a_blocked_drain_is_that_the_drain_goes_on():
     web.append(k8s.pdb("shop/web", maxUnavailable=0))
     [fix] = list_fixes(gxsim.drain(k8s.snapshot(k8s.node("a", cpu="2"), k8s.node("b"), *web), "a").fixes)
     assert (fix.label, "no longer blocks the drain" in fix.text) == (Label.FIX, True)
+
+
+@pytest.mark.parametrize(
+    ("workloads", "expected"),
+    [(["shop/web"], False), (["shop/huge"], True), (["shop/huge", "shop/web"], False)],
+)
+def test_only_a_ready_pod_of_its_own_shows_that_a_victim_is_up(workloads, expected):
+    nodes = [k8s.node("a", cpu="2"), k8s.node("b", cpu="4")]
+    objects = [*nodes, *k8s.running(k8s.deployment("shop/web"), ["a"]), k8s.deployment("shop/huge", 1, cpu="5")]
+    assert _is_unready(gxsim.place(objects).state, workloads) == expected

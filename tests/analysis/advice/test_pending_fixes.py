@@ -3,9 +3,9 @@
 import pytest
 
 import gxsim
-from gxsim.analysis.advice.pending_fixes import propose_for_bound_pod
+from gxsim.analysis.advice.pending_fixes import propose_for_bound_pod, propose_for_failures
 from gxsim.analysis.buying.shortage import PendingPods
-from gxsim.analysis.remediation.causes import Confined
+from gxsim.analysis.remediation.causes import Confined, Unavailability
 from gxsim.analysis.remediation.propose import propose_fix
 from gxsim.analysis.remediation.remedy import Remedy
 from gxsim.analysis.runs.runner import SimulationStart
@@ -33,3 +33,16 @@ def test_a_pod_that_exceeds_every_node_is_told_the_resource(requests, resource):
     cause = Confined(start.case.cluster.workloads[0], "resource requests")
     proposal = propose_fix(cause, start.state, start.case.model)
     assert (proposal.remedy, proposal.details["requests"]) == (Remedy.LARGER_NODE, f"{resource} requests")
+
+
+def test_new_nodes_also_cover_unrecorded_pods_unless_those_are_pinned():
+    on_large = {"nodeSelector": {k8s.HOSTNAME: "large"}}
+    manifests = [k8s.deployment(f"shop/{name}", memory="2500Mi") for name in ("web", "cart")]
+    manifests += [k8s.deployment("shop/pinned", memory="100Mi", pod_spec=on_large)]
+    workloads = [obj for manifest in manifests for obj in k8s.running(manifest, ["large"])]
+    case = gxsim.load(k8s.snapshot(*NODES, *workloads, k8s.pod("shop/cache", "small", memory="4Gi")))
+    state = SimulationStart(case).state
+    failure = Unavailability((state.node_index["large"],))
+    of_web = [impact for impact in gxsim.lose(case, "large", advise=False).impacts if impact.name == "shop/web"]
+    assert propose_for_failures(state, case, {failure: of_web}).workloads == {"shop/web", "shop/cart"}
+    assert propose_for_failures(state, case, {failure: []}) is None

@@ -10,6 +10,7 @@ from gxsim.analysis.advice.question import Question, TrialReply
 from gxsim.analysis.advice.try_fix import TrialBudget, try_fix
 from gxsim.analysis.base.change import Change, format_options
 from gxsim.analysis.base.fix_table import Label, Measure
+from gxsim.analysis.base.verdict import Verdict
 from gxsim.analysis.edits.revisions import apply_changes
 from gxsim.analysis.remediation.fixes import Objection, ObjectionCode
 from tests.support import builders as k8s
@@ -142,3 +143,26 @@ def test_a_fix_that_undoes_an_earlier_one_is_withdrawn(undoes):
     web, cart = try_fix(Question(case, ask(case), lambda changed: ask(changed.case), checks_cluster=False), findings)
     assert (web.label, cart.label) == (Label.FIX, Label.NO_FIX if undoes else Label.FIX)
     assert (str(Objection(ObjectionCode.CONFLICTS)) in cart.text) == undoes
+
+
+@pytest.mark.parametrize(
+    ("before", "after", "label"),
+    [
+        (Verdict.AT_RISK, Verdict.OUTAGE, Label.NO_FIX),
+        (Verdict.AT_RISK, Verdict.AT_RISK, Label.FIX),
+        (Verdict.BLOCKED, Verdict.OUTAGE, Label.NO_FIX),
+        (None, Verdict.OUTAGE, Label.FIX),
+        (Verdict.AT_RISK, None, Label.FIX),
+    ],
+)
+def test_a_gain_is_no_fix_if_the_verdict_is_known_to_get_worse(before, after, label):
+    finding = outage("web", replica("web"))
+    [measure] = finding.measures
+    question = Question(
+        gxsim.load(ROOMY),
+        TrialReply({}, before, measured={measure: 300.0}),
+        lambda _: TrialReply({}, after, measured={measure: 0.0}),
+        can_advise=True,
+        checks_cluster=False,
+    )
+    assert [fix.label for fix in try_fix(question, [finding])] == [label]

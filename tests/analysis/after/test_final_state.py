@@ -308,3 +308,11 @@ def test_lose_names_the_node_of_each_replacement(cluster):
     table = screen(failure.answer, verbose=True).partition("Pod moves")[2]
     assert len(moved)
     assert all(node in table for node in moved.successor_node)
+
+
+def test_an_unchanged_template_is_saved_with_the_fields_that_gxsim_does_not_read(tmp_path):
+    web = b.deployment("shop/web", 1, cpu="1")
+    web["spec"]["template"]["metadata"]["finalizers"] = ["example.com/flush"]
+    cluster = gxsim.cluster(b.node("one"), b.node("two", cpu="2"), web)
+    saved = save_objects(cluster.lose("two", advise=False).after, tmp_path)["Deployment", "web"]
+    assert saved["spec"]["template"]["metadata"]["finalizers"] == ["example.com/flush"]

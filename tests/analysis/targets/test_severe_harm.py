@@ -1,13 +1,18 @@
 """``drain``, ``whatif`` and ``diff`` fail by default on the same severe harm, and on nothing milder."""
 
+from math import inf
+
 import pytest
 
 import gxsim
 from gxsim.analysis.base.verdict import Verdict
-from gxsim.analysis.targets.severe_harm import SevereHarm
+from gxsim.analysis.outage.effects import Effect
+from gxsim.analysis.outage.impact import Impact
+from gxsim.analysis.targets.severe_harm import SevereHarm, classify_severe_harm
 from gxsim.commands.changes.whatif.report.screen import whatif_answer
 from gxsim.commands.failures.drain.report.screen import drain_answer
 from gxsim.errors import ScenarioError
+from gxsim.model.base.object_ref import ObjectRef
 from tests.support import builders as b
 
 pytestmark = pytest.mark.slow_variations
@@ -135,3 +140,17 @@ def test_one_replica_is_not_unsafe_if_its_outage_is_within_the_target(max_downti
     cluster = write_cluster(*b.running(web, ["a", "b"]), b.service("shop/web"))
     assert gxsim.whatif(cluster, scale="shop/web=1", max_downtime=max_downtime).fails_on() == fails
     assert gxsim.whatif(cluster, scale="shop/web=0", max_downtime=max_downtime).fails_on()
+
+
+def test_lost_data_and_endless_outages_are_severe_unless_they_were_there_before():
+    state = gxsim.place(write_cluster(*build_web())).state
+
+    def classify(effect, **fields):
+        return classify_severe_harm(state, Impact(ObjectRef("Deployment", "shop", "web"), effect, **fields))
+
+    assert classify(Effect.DATA_LOST) is SevereHarm.LOST_DATA
+    assert classify(Effect.DATA_LOST, is_preexisting=True) is None
+    assert classify(Effect.DOWN, downtime_s=inf) is SevereHarm.ENDLESS_OUTAGE
+    assert classify(Effect.DOWN, downtime_s=300.0) is None
+    assert classify(Effect.MAY_GO_DOWN, downtime_s=inf) is SevereHarm.ENDLESS_OUTAGE
+    assert classify(Effect.MAY_GO_DOWN, downtime_s=300.0) is None

@@ -275,3 +275,16 @@ def test_a_group_returns_to_its_size_when_the_zone_is_back(simulate, duration, l
 def test_a_group_keeps_the_replacement_while_the_zone_is_down(simulate):
     objects = [eks_node("a"), eks_node("b", zone="b"), *app("api", "a"), *app("web", "b")]
     assert len(remaining_nodes(simulate(objects, fault("zone-outage", "a", kind="ZoneChaos")))) == 3
+
+
+@pytest.mark.parametrize(
+    ("label", "is_drained"), [("eks.amazonaws.com/nodegroup", True), ("alpha.eksctl.io/nodegroup-name", False)]
+)
+def test_only_a_managed_group_drains_the_surplus_node_before_it_ends(simulate, label, is_drained):
+    nodes = [cloud_node("a", {label: "workers"}), cloud_node("b", {label: "workers"}, zone="b")]
+    objects = [*nodes, *app("api", "a"), *app("web", "b", cpu="2"), pdb("shop/api", maxUnavailable=0)]
+    model = {"nodePools": [{"name": "workers", "startTime": "1m"}]}
+    outage = fault("zone-outage", "a", kind="ZoneChaos", duration="10m")
+    result = simulate(objects, outage, model=model, horizon="20m")
+    assert new_nodes(result, "zone") == [("b",)]
+    assert len(remaining_nodes(result)) == (3 if is_drained else 2)  # The PDB holds up the drain.

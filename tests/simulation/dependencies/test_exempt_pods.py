@@ -5,6 +5,8 @@ import pytest
 import gxsim
 from gxsim.analysis.base.verdict import Verdict
 from gxsim.commands.changes.check.report.screen import check_answer
+from gxsim.simulation.dependencies.exempt_pods import find_diagnostics
+from gxsim.simulation.dependencies.workloads import index_workloads
 from tests.support import builders as k8s
 from tests.support.cases.recorded import ago, list_problems, save, served, write
 
@@ -109,3 +111,13 @@ def test_the_control_plane_and_its_etcd_are_one_root_cause(tmp_path):
     checked = gxsim.check(write(tmp_path, *control_plane(zones=("east", "east", "west"))))
     risks = check_answer(checked, with_fixes=False).risks
     assert [risk.name for risk in risks if risk.root_cause] == ["the control plane"]
+
+
+def test_a_service_is_diagnostic_only_if_it_selects_collectors_and_nothing_else(tmp_path):
+    web = k8s.pod("tools/web", "c", labels={"app": "web", "tier": "any"})
+    collector = k8s.pod("tools/run", "c", labels={"app": "run", "tier": "any", "component": "sonobuoy"})
+    services = [k8s.service(f"tools/{name}") for name in ("run", "web", "absent")]
+    services += [k8s.service("tools/both", selector={"tier": "any"})]
+    state = gxsim.place(write(tmp_path, web, collector, *services)).state
+    diagnostics = find_diagnostics(state, index_workloads(state))
+    assert {(vertex.kind, vertex.name) for vertex in diagnostics} == {("Pod", "run"), ("Service", "run")}

@@ -425,3 +425,15 @@ def test_the_file_of_a_static_pod_of_the_control_plane_is_shipped(tmp_path, labe
     spec = {"nodeName": "a", "hostNetwork": True, "containers": [{"name": "etcd", "image": "etcd:3"}]}
     path = written(tmp_path, [node("a"), resource("Pod", "kube-system/etcd-a", labels=labels, spec=spec)])
     assert [*findings(gxsim.check(path), "pod-security")] == found
+
+
+@pytest.mark.parametrize(
+    ("workloads", "allowed", "is_reported"), [(0, False, True), (0, True, False), (1, False, False)]
+)
+def test_unrendered_releases_are_a_finding_only_if_they_outnumber_the_workloads(workloads, allowed, is_reported):
+    chart = {"spec": {"chart": "queue", "sourceRef": {"kind": "HelmRepository", "name": "charts"}}}
+    release = resource("HelmRelease", "shop/queue", "helm.toolkit.fluxcd.io/v2", spec={"chart": chart})
+    seen = [builders.deployment(f"shop/web-{number}", 2) for number in range(workloads)]
+    checked = gxsim.check([release, *seen], allow_unrendered=allowed)
+    assert len(checked.unrendered) == 1
+    assert ("unrendered" in checked.findings.columns["rule"]) == is_reported

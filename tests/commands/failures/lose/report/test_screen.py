@@ -22,6 +22,7 @@ from tests.support.answers import (
     fix_of,
     foot_of,
     grid_rows,
+    next_words,
     options_of,
     outcomes,
     reason_codes,
@@ -250,3 +251,14 @@ def test_a_start_that_is_a_visible_part_of_the_downtime_is_named(delay_s, is_nam
     ]
     [risk] = render(gxsim.lose(builders.snapshot(*objects), "a", advise=False)).risks
     assert (ReasonCode.SLOW_REPLACEMENT in reason_codes(risk)) == is_named
+
+
+@pytest.mark.parametrize(
+    ("on", "max_downtime", "command"), [("ab", "1h", []), ("a", "1s", ["survive"]), ("ab", None, ["survive"])]
+)
+def test_nothing_is_left_to_run_once_the_targets_are_met(on, max_downtime, command):
+    nodes = [builders.node("a", cpu="2"), builders.node("b")]
+    server = builders.container(readinessProbe={"tcpSocket": {"port": 80}})
+    web = [*builders.running(builders.deployment("shop/web", containers=[server]), on), builders.service("shop/web")]
+    result = gxsim.lose(builders.snapshot(*nodes, *web), "a", max_downtime=max_downtime, advise=False)
+    assert list(next_words(result))[:1] == command

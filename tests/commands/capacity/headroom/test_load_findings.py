@@ -1,0 +1,28 @@
+"""The raise that ``headroom`` proposes for the first limit on load, and what it says that the raise gains."""
+
+import pytest
+
+import gxsim
+from gxsim.commands.capacity.headroom.load_findings import build_load_finding
+from tests.support import builders as b
+
+
+@pytest.fixture(scope="module")
+def finding():
+    resources = {"requests": {"cpu": "500m"}, "limits": {"cpu": "1"}}
+    web = b.deployment("shop/web", 2, containers=[b.container(resources=resources)])
+    model = b.document("Model", usage=[{"namespace": "shop", "workload": "web", "cpu": "900m", "memory": "100Mi"}])
+    case = gxsim.load([b.node("a", cpu="8"), b.node("b", cpu="6"), b.node("c", cpu="4"), web, model])
+    result = gxsim.headroom(case)
+    return build_load_finding(result.load, result.first_limit, gxsim.place(case))
+
+
+def test_the_workload_at_its_limit_is_raised_before_size_is_suggested(finding):
+    raised, referral = finding.candidates
+    assert (raised.workloads, bool(raised.changes)) == ({"shop/web"}, True)
+    assert (referral.changes, referral.commands[0].arguments) == ((), ("size",))
+
+
+@pytest.mark.parametrize(("percent", "is_too_little"), [(80.0, False), (100.0, False), (125.0, True)])
+def test_a_raise_is_too_little_only_if_the_load_still_exceeds_the_limit(finding, percent, is_too_little):
+    assert ("too little" in finding.describe_gain(150.0, percent)) == is_too_little

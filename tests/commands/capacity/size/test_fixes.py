@@ -1,0 +1,41 @@
+"""The removal of nodes is a Fix only if its verification leaves no doubt."""
+
+from dataclasses import replace
+
+import pytest
+
+import gxsim
+from gxsim.analysis.base.change import Change
+from gxsim.analysis.base.fix_table import Label
+from gxsim.analysis.capacity.sizing.result import REMOVED
+from gxsim.analysis.capacity.sizing.verification import CheckDoubt, SavingViolation, Situation
+from gxsim.analysis.outage.effects import Effect
+from gxsim.analysis.outage.impact import Impact
+from gxsim.commands.capacity.size.fixes import _advise_on_removal
+from gxsim.model.base.object_ref import ObjectRef
+from tests.support import builders as b
+
+OUTAGE = SavingViolation(Situation.NODE, Impact(ObjectRef("Deployment", "shop", "web"), Effect.DOWN))
+
+
+@pytest.fixture(scope="module")
+def saving():
+    nodes = [b.node(name, cpu=cpu) for name, cpu in zip("abc", "842", strict=True)]
+    return gxsim.size([*nodes, b.deployment("shop/web", 2, cpu="500m")])
+
+
+def test_a_verified_removal_is_a_fix(saving):
+    [removed] = saving.rows_of(REMOVED)
+    fix = _advise_on_removal(saving)
+    assert (fix.label, fix.changes) == (Label.FIX, (Change("remove_node", removed["shape"]),))
+
+
+def test_a_removal_in_doubt_is_left_to_the_user(saving):
+    verified, last = saving.verification, saving.verification.checks[-1]
+    for verification in (
+        None,
+        replace(verified, new_violations=[OUTAGE]),
+        replace(verified, checks=[last._replace(error="no node is Ready")]),
+        replace(verified, checks=[last._replace(doubt=CheckDoubt.USAGE_GAPS)]),
+    ):
+        assert _advise_on_removal(replace(saving, verification=verification)).label is Label.TO_DO

@@ -1,0 +1,33 @@
+"""How the range of a metric over several runs is written."""
+
+from math import inf
+
+import pytest
+
+from gxsim.report.common.ranges import format_availability, span
+from gxsim.simulation.results import ranges as metrics
+
+
+@pytest.mark.parametrize(
+    ("measure", "unit", "low", "high", "text"),
+    [
+        (metrics.UNAVAILABLE, "duration", 30.0, 90.0, "30s–1m30s"),
+        (metrics.UNAVAILABLE, "duration", 30.0, inf, "30s–permanent"),
+        (metrics.UNAVAILABLE, "duration", 30.0, 30.0, ""),
+        (metrics.NOT_ANSWERED, "percent", 0.0, 2.5, "0.0%–2.5%"),
+        (metrics.LOST, "count", 999.0, 12345.0, "999–12,345"),
+    ],
+)
+def test_a_range_has_the_unit_of_its_metric(measure, unit, low, high, text):
+    assert span({"measure": measure, "unit": unit, "low": low, "high": high}) == text
+
+
+def test_only_downtime_is_called_permanent():
+    assert "permanent" not in span({"measure": metrics.BACK, "unit": "duration", "low": 30.0, "high": inf})
+
+
+@pytest.mark.parametrize(
+    ("percent", "text"), [(87.2, "87%"), (99.5432, "99.54%"), (99.99712, "99.9971%"), (100, "100%")]
+)
+def test_availability_keeps_two_digits_of_what_is_missing(percent, text):
+    assert format_availability(percent) == text
