@@ -214,8 +214,8 @@ def advise(
         before.assess()
     scope = AllFailures(before, namespace)
     simulates_decisions = tries > 0 or WorkBudget().can_afford(SWEEPS_FOR_DECISIONS * scope.work)
-    most = tries or (MAX_WORKLOADS_IF_LARGE if is_large_cluster(state) else None)
-    plan = plan_failures(scope, simulates_decisions=simulates_decisions, most=most)
+    max_workloads = tries or (MAX_WORKLOADS_IF_LARGE if is_large_cluster(state) else None)
+    plan = plan_failures(scope, simulates_decisions=simulates_decisions, most=max_workloads)
     tries = tries or max(1, WorkBudget(SWEEP_WORK).count_runs(max(1, scope.work), MAX_TRIES))
     requests = request_advice(state, case.model.usage).where(lambda row: is_in_namespace(row["workload"], namespace))
     trials = [
