@@ -316,3 +316,18 @@ def test_an_unchanged_template_is_saved_with_the_fields_that_gxsim_does_not_read
     cluster = gxsim.cluster(b.node("one"), b.node("two", cpu="2"), web)
     saved = save_objects(cluster.lose("two", advise=False).after, tmp_path)["Deployment", "web"]
     assert saved["spec"]["template"]["metadata"]["finalizers"] == ["example.com/flush"]
+
+
+def test_a_pod_that_is_not_ready_stays_so_on_a_node_that_is_up(tmp_path):
+    pods = [b.pod("shop/sick", "one", ready=False), b.pod("shop/well", "one")]
+    gxsim.cluster(*b.snapshot(b.node("one"), b.node("two", cpu="2"), *pods)).save(tmp_path / "after.json")
+    saved = gxsim.cluster(tmp_path / "after.json").pods
+    assert dict(zip(saved.pod, saved.ready, strict=True)) == {"shop/sick": False, "shop/well": True}
+
+
+def test_only_a_bound_pvc_is_saved_with_a_volume(path, tmp_path):
+    saved = save_objects(gxsim.cluster(path, b.pvc("data/unused", storageClassName="local")), tmp_path)
+    bound, unused = (saved["PersistentVolumeClaim", name] for name in ("data-db-0", "unused"))
+    volume = saved["PersistentVolume", bound["spec"]["volumeName"]]
+    assert (bound["status"]["phase"], volume["spec"]["claimRef"]["name"]) == ("Bound", "data-db-0")
+    assert (unused["status"]["phase"], "volumeName" in unused["spec"]) == ("Pending", False)

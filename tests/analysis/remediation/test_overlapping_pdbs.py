@@ -1,10 +1,13 @@
 """The advice on a pod that several PDBs cover."""
 
+import pytest
+
 import gxsim
 from gxsim.analysis.base.fix_table import Label, list_fixes
 from gxsim.analysis.edits.revisions import apply_changes
 from gxsim.analysis.remediation.drain_remedies import pdb_remedy
 from gxsim.analysis.remediation.overlapping_pdbs import choose_pdb_to_keep
+from gxsim.analysis.remediation.propose import propose_narrower_pdb
 from gxsim.analysis.remediation.remedy import Remedy
 from gxsim.analysis.runs.runner import SimulationStart
 from gxsim.kube.controllers.disruption.pdb import pdbs_for_labels
@@ -54,3 +57,23 @@ def test_a_pdb_is_not_narrowed_by_a_label_that_some_of_its_other_workloads_lack(
     pod = next(pod for pod, name in enumerate(start.state.pod_names) if name.startswith("web"))
     proposal = pdb_remedy(start.state, pod, [0], start.case)
     assert (proposal.remedy, proposal.details["pdb"], proposal.edits) == (Remedy.SEPARATE_PDB, "all", ())
+
+
+@pytest.mark.parametrize(
+    ("key", "team", "rule", "is_proposed"),
+    [
+        ("shop/agent", "shop", {"maxUnavailable": 1}, True),
+        ("ops/agent", "shop", {"maxUnavailable": 1}, False),
+        ("shop/agent", "ops", {"maxUnavailable": 1}, False),
+        ("shop/agent", "shop", {"minAvailable": 1}, False),
+    ],
+)
+def test_a_pdb_is_narrowed_only_if_it_needs_the_replica_count_of_a_daemon_set(key, team, rule, is_proposed):
+    labels = {"app": "web", "team": "shop"}
+    workloads = [k8s.deployment("shop/web", 2, labels=labels), k8s.daemon_set(key, labels={"team": team})]
+    nodes = [k8s.node("a", cpu="8"), k8s.node("b")]
+    state = SimulationStart(gxsim.load([*nodes, *workloads, k8s.pdb("shop/all", {"team": "shop"}, **rule)])).state
+    [pdb] = state.cluster.disruption_budgets
+    web = next(workload for workload in state.cluster.workloads if workload.key == "shop/web")
+    proposal = propose_narrower_pdb(state, pdb, web)
+    assert (proposal and proposal.details["others"]) == ("DaemonSet agent" if is_proposed else None)

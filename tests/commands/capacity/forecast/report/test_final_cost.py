@@ -47,3 +47,18 @@ def test_a_raise_keeps_its_own_month_among_nodes():
     nodes = [SimpleNamespace(kind=StepKind.NODES, nodes=1, month=month) for month in (19, 29)]
     quota = [SimpleNamespace(kind=StepKind.QUOTA, nodes=0, month=22)]
     assert join_overlapping([quota, nodes]) == [[nodes], [quota]]
+
+
+@pytest.mark.parametrize(
+    ("today", "new", "title"),
+    [
+        ("0.1USD", ",price=0.2USD", "Monthly bill"),
+        ("", ",price=0.2USD", "Adds to monthly bill"),
+        ("", "", "Total nodes"),
+    ],
+)
+def test_the_last_column_is_as_much_of_the_bill_as_is_known(today, new, title):
+    metadata = {"annotations": {"gxsim/price": today}} if today else None
+    objects = [node("a", cpu="2", metadata=metadata), node("b", metadata=metadata), deployment("shop/web", 7, cpu="1")]
+    result = gxsim.forecast(objects, growth="0%/month", horizon_days=31, shapes=f"cpu=4,memory=8Gi{new}")
+    assert plan_grid(result.plan, None).columns[-1].title == title

@@ -5,6 +5,7 @@ import pytest
 import gxsim
 from gxsim.analysis.base.verdict import Verdict
 from gxsim.commands.report.render import render
+from gxsim.commands.traffic.paths.report.limits import describe_limits
 from gxsim.commands.traffic.paths.report.request_failures import format_share
 from tests.support.answers import assert_fits_screen, assert_transcript, grid_rows, screen
 from tests.support.small_world import small_world
@@ -32,3 +33,11 @@ def test_failed_requests_are_ranked_by_count_and_add_up(request, tmp_path):
 @pytest.mark.parametrize(("failed", "text"), [(1, "<0.1%"), (5_000, "50%"), (9_999, ">99%"), (10_000, "100%")])
 def test_a_share_is_never_rounded_to_nothing_or_everything(failed, text):
     assert format_share(failed, 10_000) == text
+
+
+def test_assumed_service_times_are_named_only_beside_configured_ones(tmp_path, monkeypatch):
+    result = gxsim.paths(small_world(tmp_path))
+    for steps, has_any, is_named in ((["shop/web"], True, True), (["shop/web"], False, False), ([], True, False)):
+        monkeypatch.setattr(type(result), "assumed_steps", steps)
+        monkeypatch.setattr(type(result), "has_any_service_time", has_any)
+        assert any("Service times of" in text for text in describe_limits(result, []).assumed) == is_named
