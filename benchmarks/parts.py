@@ -51,6 +51,14 @@ def production(folder: str, nodes: str) -> Metrics:
     return {}
 
 
+def pooled(folder: str, nodes: str) -> Metrics:
+    """Write the production-shaped cluster with a node group for every ten nodes."""
+    from benchmarks.production import write_cluster
+
+    write_cluster(Path(folder), int(nodes), nodes_per_pool=10)
+    return {}
+
+
 def lived_in(folder: str, nodes: str) -> Metrics:
     """Write the production-shaped cluster with Karpenter, usage, small releases and a crash-looping pod."""
     from benchmarks.production import write_cluster
@@ -208,6 +216,7 @@ def path(servers: str, engine: str) -> Metrics:
 PARTS = (
     inputs,
     production,
+    pooled,
     lived_in,
     rbac,
     replay,

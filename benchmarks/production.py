@@ -59,12 +59,19 @@ def write_cluster(
     has_karpenter: bool = False,
     cpu_share: float = REQUESTED_CPU_SHARE,
     is_lived_in: bool = False,
+    nodes_per_pool: int = 0,
 ) -> None:
-    """Write ``snapshot.json``, and ``top.txt`` with the output of ``kubectl top pods -A``."""
+    """Write ``snapshot.json``, and ``top.txt`` with the output of ``kubectl top pods -A``.
+
+    With *nodes_per_pool*, the nodes belong to managed node groups of that size.
+    """
     objects = build_objects(
         nodes, has_karpenter=has_karpenter or is_lived_in, cpu_share=cpu_share, is_lived_in=is_lived_in
     )
     items = sorted(objects, key=_sort_key)
+    if nodes_per_pool:
+        for row, node in enumerate(obj for obj in items if obj["kind"] == "Node"):
+            node["metadata"]["labels"]["eks.amazonaws.com/nodegroup"] = f"pool{row // nodes_per_pool}"
     folder.mkdir(parents=True, exist_ok=True)
     snapshot = {"apiVersion": "v1", "items": items, "kind": "List"}
     (folder / "snapshot.json").write_text(json.dumps(snapshot, sort_keys=True))

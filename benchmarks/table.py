@@ -57,7 +57,7 @@ class Benchmark:
     unless it has more ``cores``. ``is_production`` selects the cluster of ``production.py``, and
     ``usage_days`` adds Karpenter and a usage series of that length to it. ``is_lived_in`` selects its variant with
     Karpenter, usage, small releases and a crash-looping pod, and ``has_rbac`` that variant with the roles of
-    ``rbac.py``.
+    ``rbac.py``. ``is_pooled`` selects the variant with a node group for every ten nodes.
     """
 
     name: str
@@ -70,6 +70,7 @@ class Benchmark:
     usage_days: float = 0.0
     is_lived_in: bool = False
     has_rbac: bool = False
+    is_pooled: bool = False
 
 
 class CommandError(Exception):
@@ -140,6 +141,19 @@ WITH_RBAC = tuple(
         has_rbac=True,
     )
     for command in ("survive", "check")
+)
+# These search the most, or write a plan.
+SEARCHING_COMMANDS = {
+    "`survive --out`": "survive --out out",
+    "`lose --out`": "lose node-00005 --out out",
+    "`drain --out`": "drain node-00005 --out out",
+    "`size --survive zone`": "size --survive zone",
+    "`advise`": "advise",
+}
+SEARCHING = tuple(
+    Benchmark(f"pools: {name}", f"{command} -f snapshot.json", nodes, is_first_use=True, is_pooled=True)
+    for name, command in SEARCHING_COMMANDS.items()
+    for nodes in PRODUCTION_SIZES[:2]
 )
 REPLAY, REPLAY_NODES = "run --replay -f snapshot.json -f usage.csv", 20
 REPLAYS = tuple(
@@ -239,7 +253,7 @@ def list_benchmarks(sizes: list[int]) -> Iterator[Benchmark]:
         yield from REPLAYS
     if LIVED_IN_NODES in sizes or sizes == list(SIZES):
         yield from (*LIVED_IN, *WITH_RBAC)
-    yield from (benchmark for benchmark in SUMMARY if benchmark.nodes in (0, *sizes))
+    yield from (benchmark for benchmark in (*SEARCHING, *SUMMARY) if benchmark.nodes in (0, *sizes))
     for name, command in REALISTIC.items():
         for nodes in sizes:
             if nodes <= MAX_NODES.get(name, nodes):
@@ -253,7 +267,8 @@ def list_benchmarks(sizes: list[int]) -> Iterator[Benchmark]:
 def _default_benchmarks() -> Iterator[Benchmark]:
     """Yield the rows of the benchmarks page."""
     production = list(_production_benchmarks(PRODUCTION_SIZES))
-    for benchmark in (*LIVED_IN, *WITH_RBAC, *production, *SUMMARY):
+    searching = (benchmark for benchmark in SEARCHING if benchmark.nodes == PRODUCTION_SIZES[0])
+    for benchmark in (*LIVED_IN, *WITH_RBAC, *production, *searching, *SUMMARY):
         if benchmark.nodes <= MAX_DEFAULT_NODES or benchmark.name == production[0].name:
             yield benchmark
 
@@ -335,8 +350,8 @@ def write_inputs(benchmark: Benchmark, root: Path) -> Path:
     if benchmark.has_rbac:
         measure("part rbac rbac", root)
         return root / "rbac"
-    if benchmark.is_production or benchmark.is_lived_in:
-        part = "lived_in" if benchmark.is_lived_in else "production"
+    variants = {"production": benchmark.is_production, "lived_in": benchmark.is_lived_in, "pooled": benchmark.is_pooled}
+    if part := next((name for name, is_selected in variants.items() if is_selected), None):
         folder = root / f"{part}-{benchmark.nodes}"
         if not folder.exists():
             measure(f"part {part} {folder.name} {benchmark.nodes}", root)

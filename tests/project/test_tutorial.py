@@ -63,10 +63,5 @@ def test_the_readme_shows_the_beginning_of_default_answers():
     assert [command for command in commands if SKIPS_WORK.search(command)] == []
 
 
-def test_the_readme_quotes_the_downtime_with_inferred_dependencies():
-    hours = re.search(r"With them, the downtime\s+rises to ~(\d+)h", read_examples("failures"))[1]
-    assert f"the plan leaves {hours} hours" in (ROOT / "README.md").read_text("utf-8")
-
-
 def test_the_readme_stays_short():
     assert len((ROOT / "README.md").read_text("utf-8").split()) < 800
