@@ -1,7 +1,7 @@
 """The one trial of fixes: apply a candidate, ask the user's question again, and look for new harm.
 
-The first candidates of all findings share a rollout. After a setback that none of them is to blame for, each is tried
-alone, and gets the quota and the nodes that it lacks. A last rollout checks that the accepted ones fit together,
+The first candidates of all findings share a rollout. After a setback that none of them is to blame for, they are tried
+apart, and each gets the quota and the nodes that it lacks. A last rollout checks that the accepted ones fit together,
 and that none undoes another.
 """
 
@@ -39,6 +39,7 @@ from gxsim.util.sentences import Option, Sentence
 
 MAX_ROLLOUTS, MAX_FAILURE_RUNS = 12, 6  # for a default screen
 MAX_REPAIRS = 4  # of one trial: pods that a quota has rejected may then lack a node, and their PVCs more quota
+MAX_SINGLE_TRIALS = 5  # after a shared setback; a screen has no more blocks
 FAILURES_PER_TRIAL, THOROUGH_FAILURES_PER_TRIAL = 2, 4
 # These objections are limits of the simulation, and say nothing against the candidate.
 NOT_SIMULATED_BECAUSE = {
@@ -180,7 +181,7 @@ class _Search:
         if setback.is_independent and len(blamed) == 1:  # that spares the rollout that would find its nodes again
             _supply(blamed, setback, shares_nodes=False)
         others = [attempt for attempt in group if attempt not in blamed]
-        parts = filter(None, [others, *([attempt] for attempt in blamed)])
+        parts = filter(None, [others, *_separate(blamed)])
         for part in sorted(parts, key=lambda part: group.index(part[0])):
             self._try(part)
 
@@ -350,6 +351,14 @@ class _Search:
 def _explain_error(error: ScenarioError) -> Setback:
     names_pods = ".selector.pods." in str(error.path)  # a fault may name pods that a candidate replaces
     return Setback(Objection(ObjectionCode.REPLACES_NAMED_PODS if names_pods else ObjectionCode.INVALID))
+
+
+def _separate(attempts: Sequence[Attempt]) -> list[Sequence[Attempt]]:
+    """Return each of a few *attempts* by itself. Halves of many usually pass, which takes far fewer trials."""
+    if len(attempts) <= MAX_SINGLE_TRIALS:
+        return [[attempt] for attempt in attempts]
+    middle = len(attempts) // 2
+    return [attempts[:middle], attempts[middle:]]
 
 
 def _explain_no_gain(values: Sequence[MeasuredFinding]) -> Objection:

@@ -219,9 +219,9 @@ def list_harm(before: Outcomes, after: Outcomes, fixed: Collection[str] = ()) ->
 def _only_waits_for_new_node(regression: Regression, after: Outcomes) -> bool:
     """Return True if an outage in a zone failure has grown by no more than the start of a node, and has no target.
 
-    Autoscalers keep no room for a whole zone, so it is random which of the displaced pods wait for a new node.
+    Node pools keep no room for a whole zone, so it is random which of the displaced pods wait for a new node.
     """
-    pools = [pool for pool in after.start.state.cluster.node_pools if pool.autoscaler]
+    pools = after.start.state.cluster.node_pools
     if not (pools and regression.before and regression.after.is_down):
         return False
     if any(judgement.fails for judgement in after.judge.judge([regression.after], Disruption.ZONE)):

@@ -166,3 +166,13 @@ def test_a_gain_is_no_fix_if_the_verdict_is_known_to_get_worse(before, after, la
         checks_cluster=False,
     )
     assert [fix.label for fix in try_fix(question, [finding])] == [label]
+
+
+def test_many_fixes_that_fail_together_are_tried_in_halves():
+    names, asked = [f"app{number}" for number in range(8)], []
+    apps = [item for name in names for item in app(name, ["a"], cpu="100m")]
+    invalid = Candidate("Scale it", (Change("scale", "shop/absent=2"),))
+    findings = [outage(name, invalid if name == "app7" else replica(name)) for name in names]
+    fixes = try_for_loss([*nodes(a="4", b="6", c="8"), *apps], *findings, budget=TrialBudget.unlimited(), asked=asked)
+    assert [fix.label for fix in fixes] == [*[Label.FIX] * 7, Label.TO_DO]
+    assert [len(changed.findings) for changed in asked] == [4, 1, 1, 1]
