@@ -170,7 +170,7 @@ def _target(gain: Row) -> str:
 
 def _list_checks(result: Improvements, fixes: Sequence[Fix]) -> Iterator[str]:
     if (unfixed := _outages_without_fix(result, fixes)) and any(fix.label is Label.FIX for fix in fixes):
-        yield f"No change that was tried prevents the outage of {listed([*map(name_in, unfixed)], 3)}."
+        yield f"No change that was tried prevents the outage of {listed(unfixed, 2)}."
     if result.background and result.outages:
         yield f"Failures only pause the background work of {listed(sorted(map(name_in, result.background)), 2)}."
     if result.is_by_usage and result.too_low:
