@@ -25,6 +25,7 @@ from gxsim.analysis.remediation.fixes import (
 from gxsim.analysis.remediation.proposal import Proposal
 from gxsim.analysis.remediation.remedy import Remedy
 from gxsim.analysis.remediation.safety import list_conditions
+from gxsim.analysis.remediation.unblock import UNCHECKED
 from gxsim.analysis.runs import work_budget
 from gxsim.commands.report.render import render
 from gxsim.errors import ScenarioError
@@ -397,3 +398,26 @@ def test_nodes_are_counted_again_only_for_several_workloads():
     alone = adviser.propose(causes[0])[0]
     assert adviser._propose_for_all(causes[:1], counts_nodes=False) == alone
     assert adviser._propose_for_all(causes, counts_nodes=True).workloads == {"shop/web", "shop/cart"}
+
+
+@pytest.fixture
+def two_stranded():
+    """An adviser, and the causes of two workloads that each need a new node."""
+    nodes = k8s.snapshot(k8s.node("a", cpu="8"), k8s.node("b", cpu="2"))
+    apps = [*stateless("shop/web", "a", "3"), *stateless("shop/cart", "a", "3")]
+    assessment = gxsim.lose([*nodes, *apps], "a", max_downtime="10m", advise=False).assessment
+    return Adviser(assessment.judge), assessment.open_causes
+
+
+def test_nodes_are_counted_again_only_for_a_failure(two_stranded):
+    adviser, causes = two_stranded
+    proposals = [Proposal(Remedy.ADD_NODE, name, like="b") for name in ("shop/web", "shop/cart")]
+    assert adviser._propose_for_all(proposals, counts_nodes=True) == proposals[0]
+    assert adviser._propose_for_all([proposals[0], *causes], counts_nodes=True).like == "a"
+
+
+@pytest.mark.parametrize(("remains", "expected"), [("", UNCHECKED), ("One pod stays Pending", "One pod stays Pending")])
+def test_nodes_that_are_not_counted_keep_their_own_caveat(two_stranded, remains, expected):
+    adviser, causes = two_stranded
+    first = Proposal(Remedy.ADD_NODE, "shop/web", like="a", remains=remains)
+    assert adviser._propose_for_all([first, *causes], counts_nodes=False).remains == expected

@@ -176,3 +176,19 @@ def test_many_fixes_that_fail_together_are_tried_in_halves():
     fixes = try_for_loss([*nodes(a="4", b="6", c="8"), *apps], *findings, budget=TrialBudget.unlimited(), asked=asked)
     assert [fix.label for fix in fixes] == [*[Label.FIX] * 7, Label.TO_DO]
     assert [len(changed.findings) for changed in asked] == [4, 1, 1, 1]
+
+
+@pytest.mark.parametrize(
+    ("before", "adds_standby", "label"),
+    [(Verdict.BLOCKED, True, Label.TO_DO), (Verdict.BLOCKED, False, Label.NO_FIX), (Verdict.OK, True, Label.NO_FIX)],
+)
+def test_a_standby_that_unblocks_a_drain_is_advised_despite_its_switchover(before, adds_standby, label):
+    finding = outage("web", replica("web", adds_standby=adds_standby))
+    [measure] = finding.measures
+    question = Question(
+        gxsim.load(ROOMY),
+        TrialReply({}, before, measured={measure: 300.0}),
+        lambda _: TrialReply({}, Verdict.OUTAGE, measured={measure: 0.0}),
+        checks_cluster=False,
+    )
+    assert [fix.label for fix in try_fix(question, [finding])] == [label]

@@ -8,7 +8,7 @@ import pytest
 import gxsim
 from gxsim.analysis.base.verdict import Verdict
 from gxsim.analysis.binpacking.kinds import FailureTolerance
-from gxsim.analysis.buying.buyer import NodeBuyer
+from gxsim.analysis.buying.buyer import SINGLE_SHAPE_TRIES, NodeBuyer
 from gxsim.analysis.capacity.sizing import mix_search
 from gxsim.commands.capacity.forecast.plan.cluster import PlannedCluster
 from gxsim.commands.capacity.forecast.plan.expansion import MonthExpansion
@@ -114,3 +114,30 @@ def test_headroom_needs_a_node_for_a_pod_that_is_pending_today(write):
 def test_headroom_needs_a_second_node_in_the_zone_of_a_volume(write):
     needs = [gxsim.headroom(write(*NODES, *zonal_store(zone))).needs_nodes for zone in "ab"]
     assert needs == [False, True]
+
+
+class ScriptedNeed:
+    """Each mix leaves the next number of *pending* pods without a node. After the last, all pods fit."""
+
+    def __init__(self, expansion, pending):
+        self.shortage, self.pending, self.mixes = expansion.find_shortage(expansion.nothing), iter(pending), []
+
+    def find_shortage(self, counts):
+        self.mixes.append(counts)
+        pods = self.shortage.pods[: next(self.pending, 0)]
+        return self.shortage._replace(pods=pods) if pods else None
+
+    def is_ruled_out(self, counts):
+        return True  # so that no node is taken back
+
+    def select_offers(self, candidates, shortage):
+        return candidates
+
+
+@pytest.mark.parametrize(("last_pending", "shapes"), [(1, 1), (2, 2), (3, 2)])
+def test_further_shapes_are_bought_only_when_the_cheapest_stops_helping(write, last_pending, shapes):
+    placed = gxsim.place(write(b.node("a"), b.node("small", cpu="2"), b.deployment("shop/web", 9, cpu="1")))
+    expansion = MonthExpansion(PlannedCluster(placed.case, placed.state), FailureTolerance(), (), is_thorough=True)
+    need, market = ScriptedNeed(expansion, [*[2] * SINGLE_SHAPE_TRIES, last_pending]), expansion.market
+    NodeBuyer(need, market, np.array([1.0, 10.0])).buy(market.nothing)
+    assert np.count_nonzero(need.mixes[-1]) == shapes

@@ -7,18 +7,20 @@ from gxsim.analysis.remediation.outcomes import Outcomes, list_harm
 from gxsim.analysis.runs.runner import SimulationStart
 from gxsim.analysis.targets.suite import resolve_suite
 from tests.support import builders as k8s
-from tests.support.node_pools import app, karpenter_node, node_pool
+from tests.support.node_pools import app, karpenter_node, node_claim, node_pool
 
 
-def compare(*, filler_cpu, suite=None):
+def compare(*, filler_cpu, suite=None, pools=None):
     """List the harm of a filler that grows. Only zone a has two nodes, so only its failure takes both pods of web."""
     zones = {"a1": "a", "a2": "a", "b1": "b"}
-    nodes = [karpenter_node(name, zone=zone, cpu="6" if zone == "b" else "4") for name, zone in zones.items()]
-    apart = {"affinity": k8s.anti_affinity("web")}
+    pools = [node_pool()] if pools is None else pools
+    build_node = karpenter_node if pools else k8s.node
+    nodes = [build_node(name, zone=zone, cpu="6" if zone == "b" else "4") for name, zone in zones.items()]
+    apart = {"affinity": k8s.anti_affinity("web")} if pools else {}  # a pod that is Pending anyway hides zone failures
 
     def load(cpu):
         web, filler = app("web", ["a1", "a2"], cpu="2", replicas=2, pod_spec=apart), app("filler", ["b1"], cpu=cpu)
-        return gxsim.load([*k8s.snapshot(*nodes, node_pool()), *web, *filler])
+        return gxsim.load([*k8s.snapshot(*nodes, *pools), *web, *filler])
 
     case = load("1")
     before = Outcomes(SimulationStart(case), resolve_suite(case, suite))
@@ -33,3 +35,14 @@ def test_waiting_for_a_new_node_in_a_zone_failure_is_no_harm():
 def test_it_is_harm_if_a_target_is_then_missed(limit, is_harm):
     suite = k8s.document("Suite", "targets", expect=[f"unavailable(shop/web, zone) < {limit}"])
     assert bool(compare(filler_cpu="4500m", suite=suite)) is is_harm
+
+
+def test_the_pool_that_starts_slowest_limits_the_wait():
+    gpu_only = [{"key": "gpu", "effect": "NoSchedule"}]
+    fast_pool = [node_pool("fast", taints=gpu_only), node_claim("fast-1", 5, pool="fast")]
+    assert compare(filler_cpu="4500m", pools=[node_pool(), *fast_pool]) == []
+
+
+@pytest.mark.parametrize(("filler_cpu", "is_harm"), [("4500m", True), ("2", False)])
+def test_without_node_pools_a_longer_outage_is_harm(filler_cpu, is_harm):
+    assert bool(compare(filler_cpu=filler_cpu, pools=[])) is is_harm
