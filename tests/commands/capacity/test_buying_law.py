@@ -168,6 +168,18 @@ def test_workers_are_sized_although_a_workload_needs_a_control_plane_node(replic
     assert sizing.passed == (replicas < 4)
 
 
+@pytest.mark.parametrize(("replicas", "pods"), [(3, "the pods of the workers"), (2, "all pods")])
+def test_new_workers_promise_nothing_for_the_control_plane_nodes(replicas, pods):
+    texts = gxsim.size(with_mirror(replicas, 10), survive="node").fixes.columns["text"]
+    assert any(f"(then {pods} fit" in text for text in texts)
+
+
+@pytest.mark.parametrize(("cpu", "lacks_capacity"), [("500m", False), ("3500m", True)])
+def test_a_tenant_that_fits_after_a_failure_lacks_no_capacity_beside_a_pending_pod(cpu, lacks_capacity):
+    cluster = [*with_mirror(3, 2), b.deployment("tenant/api", 1, cpu=cpu)]
+    assert gxsim.headroom(cluster, tenant="tenant").lacks_capacity is lacks_capacity
+
+
 @pytest.mark.slow
 def test_a_fix_copies_no_control_plane_node():
     steps = gxsim.headroom(with_mirror(3, 10)).pending_fix.steps

@@ -300,7 +300,8 @@ class Headroom(CommandResult):
         fits = self.by_requests
         if fits.has_spare_capacity or self.has_unknown_nodes or (self.may_grow and self.p95 is None):
             return False
-        return not self.pending_fix or self.is_of_tenant
+        fits_after_failure = bool(fits.n_minus_1 and fits.n_minus_1.count)
+        return not self.pending_fix or (self.is_of_tenant and not fits_after_failure)
 
     @property
     def is_blocked_by_rules(self) -> bool:

@@ -103,7 +103,8 @@ def _advise_on_addition(result: Sizing, question: SizeQuestion) -> Iterator[Fix]
         yield Fix(Label.TO_DO, f"{verb} {_describe_nodes(added)}.", subjects, changes=changes)
         return
     measured = MeasuredFinding(ADDED_NODES, max(entry["nodes"] for entry in added), 0)
-    gain = "then all pods fit, also after that failure" if any(result.survive) else "then all pods fit"
+    pods = "the pods of the workers" if result.control_plane_workloads else "all pods"
+    gain = f"then {pods} fit, also after that failure" if any(result.survive) else f"then {pods} fit"
     text = f"{verb} {_describe_nodes(added)} ({'then no more nodes are needed' if result.unplaceable else gain})."
     yield Fix(Label.FIX, text, subjects, changes=changes, findings=(measured,))
 

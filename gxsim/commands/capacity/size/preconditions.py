@@ -63,7 +63,8 @@ def advise_on_obstacles(result: Sizing) -> Iterator[Fix]:
         text = "Run pods that share a ReadWriteOnce volume on one node, or give each its own PVC."
         yield _to_do(SizeConcern.UNATTACHED, text)
     if result.control_plane_workloads:
-        yield _to_do(SizeConcern.CONTROL_PLANE, "Add a control-plane node, or let these pods run on workers.")
+        text = "Add a control-plane node, or accept that these pods are missing until a failed one returns."
+        yield _to_do(SizeConcern.CONTROL_PLANE, text)
     if result.has_unusable_spare:
         text = "Make their pods pass admission. The command below gives each cause with its fix."
         yield _to_do(SizeConcern.NOT_REPLACED, text, gxsim_command("check"))
