@@ -32,7 +32,7 @@ from gxsim.loader.scenario.targets import DOMAIN, LABELS, POOL, ObjectTarget
 from gxsim.model.base.object_ref import ObjectRef
 from gxsim.model.base.table import Column, Table, TableSchema
 from gxsim.model.k8s.names import is_in_namespace
-from gxsim.model.k8s.node import zone_of
+from gxsim.model.k8s.node import ZONE_LABELS, zone_of
 from gxsim.model.k8s.selectors import LabelSelector
 from gxsim.simulation.dependencies.error_series import ErrorSeries
 from gxsim.simulation.dependencies.graph import CONTROL_PLANE, GROUP, NODE, SERVICE
@@ -333,9 +333,15 @@ class LossAnswer(CommandResult):
     def unavailability(self) -> Unavailability:
         """The nodes that fail, as the search for fixes takes them."""
         nodes = tuple(sorted({node for target in self.targets for node in target.nodes}))
-        is_zonal = any(target.kind in AREA_KINDS and target.kind != POOL for target in self.targets)
+        is_area = any(target.kind in AREA_KINDS and target.kind != POOL for target in self.targets)
         pool = next((target.name for target in self.targets if target.kind == POOL and len(target.nodes) > 1), "")
-        return Unavailability(nodes, is_zonal, selector=self.selector, pool=pool)
+        return Unavailability(nodes, is_area or self.selects_zone, selector=self.selector, pool=pool)
+
+    @property
+    def selects_zone(self) -> bool:
+        """True if the nodes were selected by their zone alone, so that a fix must survive the failure of a zone."""
+        keys = {requirement.key for requirement in self.selector.requirements} if self.selector else set()
+        return bool(keys) and keys.issubset(ZONE_LABELS)
 
     @property
     def terminated_nodes(self) -> list[str]:

@@ -262,3 +262,10 @@ def test_nothing_is_left_to_run_once_the_targets_are_met(on, max_downtime, comma
     web = [*builders.running(builders.deployment("shop/web", containers=[server]), on), builders.service("shop/web")]
     result = gxsim.lose(builders.snapshot(*nodes, *web), "a", max_downtime=max_downtime, advise=False)
     assert list(next_words(result))[:1] == command
+
+
+@pytest.mark.parametrize(("selector", "is_zonal"), [("topology.kubernetes.io/zone=b", True), ("pool=web", False)])
+def test_a_selector_of_a_zone_fails_as_a_zone(selector, is_zonal):
+    nodes = [builders.node("a", zone="a"), builders.node("b", cpu="8", zone="b", labels={"pool": "web"})]
+    result = gxsim.lose([*nodes, builders.deployment("shop/cart")], selector=selector, advise=False)
+    assert result.unavailability.is_zonal is is_zonal
