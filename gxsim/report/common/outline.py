@@ -7,7 +7,6 @@ import math
 from collections.abc import Sequence
 from dataclasses import dataclass, replace
 
-from gxsim.analysis.base.fix_table import Fix, Label
 from gxsim.analysis.base.verdict import Verdict
 from gxsim.report.common.answer import Answer, Detail, Essential
 from gxsim.report.common.block import Block, Foot
@@ -73,24 +72,12 @@ def build_outline(
         more += _point_to_details(answer, omitted, len(hidden))
     return Outline(
         risks=risks,
-        blocks=_refer_to_earlier_actions(blocks),
+        blocks=blocks,
         others=[grid for grid in others if grid.rows],
         changed=describe_changes(answer.changes),
         foot=replace(shown, more=more),
         omitted=omitted,
     )
-
-
-def _refer_to_earlier_actions(blocks: Sequence[Block]) -> list[Block]:
-    """Print an untried action that several *blocks* share only once."""
-    shortened: list[Block] = []
-    for block in blocks:
-        is_shared = [fix.label for fix in block.fixes] == [Label.TO_DO] and len(block.fixes[0].subjects) > 1
-        first = next(position for position, other in enumerate(blocks) if other.fixes == block.fixes)
-        if is_shared and first < len(shortened):
-            block = replace(block, fixes=[Fix(Label.TO_DO, f"The same as in {first + 1}.")])
-        shortened.append(block)
-    return shortened
 
 
 def _count_reserved_blocks(answer: Answer, max_blocks: int) -> int:

@@ -201,12 +201,6 @@ def test_a_code_span_has_more_backticks_than_the_longest_run_in_it():
     assert escape_markdown(Sentence(Code("a`b``c"))) == "``` a`b``c ```"
 
 
-def test_an_action_that_blocks_share_is_printed_once():
-    shared = [block(number, subjects=("a", "b")) for number in (1, 2)]
-    outline = build_outline(answer(blocks=[block(0, "Free the disk.", subjects=("c", "d")), *shared]))
-    assert [item.fixes[0].text for item in outline.blocks] == ["Free the disk.", "Add a node.", "The same as in 2."]
-
-
 @pytest.mark.parametrize(("names", "has_pointer"), [("abc", False), ("abcdef", True)])
 def test_only_a_shortened_list_points_to_all_names(names, has_pointer):
     foot = Foot(checked=[Sentence(listed(list(names)), " stay up, and 2 more nodes fit.")])
