@@ -7,6 +7,7 @@ import math
 from collections.abc import Sequence
 from dataclasses import dataclass, replace
 
+from gxsim.analysis.base.fix_table import Fix, Label
 from gxsim.analysis.base.verdict import Verdict
 from gxsim.report.common.answer import Answer, Detail, Essential
 from gxsim.report.common.block import Block, Foot
@@ -72,12 +73,25 @@ def build_outline(
         more += _point_to_details(answer, omitted, len(hidden))
     return Outline(
         risks=risks,
-        blocks=blocks,
+        blocks=_name_places_once(blocks),
         others=[grid for grid in others if grid.rows],
         changed=describe_changes(answer.changes),
         foot=replace(shown, more=more),
         omitted=omitted,
     )
+
+
+def _name_places_once(blocks: Sequence[Block]) -> list[Block]:
+    """Say only in the first of the *blocks* that share an untried action where to take it."""
+    shortened, seen = list[Block](), list[Sequence[Fix]]()
+    for block in blocks:
+        is_shared = [fix.label for fix in block.fixes] == [Label.TO_DO] and len(block.fixes[0].subjects) > 1
+        is_repeated = is_shared and block.fixes in seen
+        seen.append(block.fixes)
+        shortened.append(
+            replace(block, fixes=[replace(fix, places=()) for fix in block.fixes]) if is_repeated else block
+        )
+    return shortened
 
 
 def _count_reserved_blocks(answer: Answer, max_blocks: int) -> int:

@@ -205,3 +205,10 @@ def test_a_code_span_has_more_backticks_than_the_longest_run_in_it():
 def test_only_a_shortened_list_points_to_all_names(names, has_pointer):
     foot = Foot(checked=[Sentence(listed(list(names)), " stay up, and 2 more nodes fit.")])
     assert ("-o wide" in " ".join(terminal_lines(answer(foot=foot)))) == has_pointer
+
+
+def test_a_shared_action_is_printed_in_each_block_and_its_place_only_in_the_first():
+    fix = Fix(Label.TO_DO, "Unseal it.", ("a", "b"), places=("chart",))
+    blocks = [replace(block(number), fixes=[fix]) for number in (1, 2)]
+    first, second = (item.fixes[0] for item in build_outline(answer(blocks=blocks)).blocks)
+    assert (first, second.text, second.places) == (fix, fix.text, ())
