@@ -8,7 +8,7 @@ from typing import Any
 
 from gxsim.analysis.scenario.result import Result
 from gxsim.model.base.table import Table
-from gxsim.report.text.formatting import duration, listed
+from gxsim.report.text.formatting import duration, format_availability, listed
 from gxsim.report.text.grid import Cell, Grid, Heading, row
 from gxsim.simulation.dependencies.graph import CHANNEL, CONTROL_PLANE, GROUP, PATH, SERVICE
 from gxsim.simulation.results import ranges as metrics
@@ -119,11 +119,9 @@ def of_first_run(grid: Grid, runs: int) -> Grid:
     return replace(grid, title=f"{grid.title} (first run)") if runs > 1 else grid
 
 
-def format_availability(percent: float) -> str:
-    """Keep two significant digits of the unavailability: ``99.54%``, ``99.997%``, ``87%``."""
-    missing = 100 - percent
-    digits = min(6, max(0, 1 - math.floor(math.log10(missing)))) if missing > 1e-7 else 0
-    return f"{percent:.{digits}f}%"
+def format_uptime(percent: float) -> str:
+    """Format the availability within a run. Unlike an estimate, it can be perfect."""
+    return "100%" if math.isclose(percent, 100) else format_availability(percent)
 
 
 def uptime_grid(result: Result) -> Grid:
@@ -136,11 +134,11 @@ def uptime_grid(result: Result) -> Grid:
     failing = [item for item in failing if item["available_percent"] or item["available_high_percent"]]
     groups = defaultdict[tuple[str, ...], list[Row]](list)
     for item in sorted(failing, key=lambda item: (KINDS.index(item["kind"]), lowest(item))):
-        cells = [format_availability(item["available_percent"])]
+        cells = [format_uptime(item["available_percent"])]
         cells += [duration(item["failing_s"] or None), str(item["outages"]), duration(item["longest_s"] or None)]
         if result.runs > 1:
-            ends = dict.fromkeys(format_availability(item[f"available_{end}_percent"]) for end in ("low", "high"))
-            cells += ["–".join(ends), format_availability(item["available_mean_percent"])]
+            ends = dict.fromkeys(format_uptime(item[f"available_{end}_percent"]) for end in ("low", "high"))
+            cells += ["–".join(ends), format_uptime(item["available_mean_percent"])]
         groups[item["kind"], *cells].append(item)
     rows = []
     for (_, available, *others), items in groups.items():

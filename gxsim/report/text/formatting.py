@@ -13,6 +13,8 @@ from gxsim.util.units import human_duration, round_duration
 from gxsim.util.units import plural as plural
 from gxsim.util.units import time_of_day as time_of_day
 
+MAX_DECIMALS = 3  # of an availability; beyond five nines, causes that are not simulated dominate
+
 
 def duration(seconds: float | None) -> str:
     """Format *seconds* as a duration, or as a dash for None."""
@@ -60,3 +62,12 @@ def latency(seconds: float | None) -> str:
 def percent(share: float) -> str:
     """Format a value from 0 to 100, with a decimal only below 1%: ``45%``, ``0.4%``."""
     return f"{share:.1f}%" if 0 < share < 0.95 else f"{share:.0f}%"
+
+
+def format_availability(available_percent: float) -> str:
+    """Keep two digits of the unavailability: ``98.6%``, ``99.52%``, ``>99.999%``."""
+    unavailable_percent = 100 - available_percent
+    if unavailable_percent < 10**-MAX_DECIMALS:
+        return f">99.{'9' * MAX_DECIMALS}%"
+    decimals = max(0, 1 - math.floor(math.log10(unavailable_percent)))
+    return f"{available_percent:.{min(decimals, MAX_DECIMALS)}f}%"

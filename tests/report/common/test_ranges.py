@@ -4,7 +4,7 @@ from math import inf
 
 import pytest
 
-from gxsim.report.common.ranges import format_availability, span
+from gxsim.report.common.ranges import format_uptime, span
 from gxsim.simulation.results import ranges as metrics
 
 
@@ -27,7 +27,7 @@ def test_only_downtime_is_called_permanent():
 
 
 @pytest.mark.parametrize(
-    ("percent", "text"), [(87.2, "87%"), (99.5432, "99.54%"), (99.99712, "99.9971%"), (100, "100%")]
+    ("percent", "text"), [(87.2, "87%"), (99.5432, "99.54%"), (99.99712, "99.997%"), (100, "100%")]
 )
 def test_availability_keeps_two_digits_of_what_is_missing(percent, text):
-    assert format_availability(percent) == text
+    assert format_uptime(percent) == text

@@ -1,17 +1,4 @@
-"""Format availability and downtime to the two digits that failure rates support."""
-
-import math
-
-MAX_DECIMALS = 3  # beyond five nines, causes that are not simulated dominate
-
-
-def format_availability(available_percent: float) -> str:
-    """Keep two digits of the unavailability: ``98.6%``, ``99.52%``, ``>99.999%``."""
-    unavailable_percent = 100 - available_percent
-    if unavailable_percent < 10**-MAX_DECIMALS:
-        return f">99.{'9' * MAX_DECIMALS}%"
-    decimals = max(0, 1 - math.floor(math.log10(unavailable_percent)))
-    return f"{available_percent:.{min(decimals, MAX_DECIMALS)}f}%"
+"""Format downtime to the two digits that failure rates support."""
 
 
 def format_downtime(minutes: float) -> str:

@@ -12,7 +12,7 @@ from gxsim.cli import app
 from gxsim.commands.failures.availability.fault_tree.exact import solve_each
 from gxsim.commands.failures.availability.fault_tree.sampled import estimate
 from gxsim.commands.failures.availability.fault_tree.system import FailureEffect, FaultTree, Formula, RepairablePart
-from gxsim.commands.failures.availability.formatting import format_availability, format_downtime
+from gxsim.commands.failures.availability.formatting import format_downtime
 from gxsim.commands.failures.availability.rates import DEFAULT_RATES, TARGETS, resolve_rates
 from gxsim.commands.failures.availability.replay import scenario_for_cut_set
 from gxsim.commands.failures.availability.report.page import write_availability
@@ -21,6 +21,7 @@ from gxsim.commands.studies.audit.measures.long_run import measure_recovery_time
 from gxsim.commands.studies.audit.subject import AuditSubject
 from gxsim.errors import ScenarioError
 from gxsim.loader.case import load_case
+from gxsim.report.text.formatting import format_availability
 from tests.support.answers import advice, grid_rows
 from tests.support.cases import remediation
 

@@ -10,7 +10,7 @@ import gxsim
 from gxsim.cli import app
 from gxsim.commands.report.render import render
 from gxsim.errors import ScenarioError
-from gxsim.report.common.ranges import format_availability
+from gxsim.report.common.ranges import format_uptime
 from tests.support.cases.dependencies import application, need, node, own, scenario, shop, stop
 from tests.support.cases.runs import effects
 from tests.support.cases.web_app import saved
@@ -116,12 +116,7 @@ def test_shares_of_time_agree_with_failure_and_repair_rates(tmp_path: Path) -> N
     assert web["available_low_percent"] < web["available_mean_percent"] < web["available_high_percent"]
     assert web["available_mean_percent"] == pytest.approx(90, abs=2)
     (uptime,) = (grid for grid in render(result, with_fixes=False).details() if grid.name == "uptime")
-    assert format_availability(web["available_mean_percent"]) in [cells[-1].text for cells in uptime.rows]
-
-
-@pytest.mark.parametrize(("percent", "text"), [(100, "100"), (99.5432, "99.54"), (99.99712, "99.9971"), (75.2, "75")])
-def test_a_share_has_two_figures_of_what_it_lacks(percent: float, text: str) -> None:
-    assert format_availability(percent) == f"{text}%"
+    assert format_uptime(web["available_mean_percent"]) in [cells[-1].text for cells in uptime.rows]
 
 
 @pytest.mark.slow

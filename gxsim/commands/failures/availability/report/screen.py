@@ -14,7 +14,7 @@ from gxsim.commands.failures.availability.availability import BOUNDS, EXACT, MIN
 from gxsim.commands.failures.availability.caveats import describe_unknown_restores
 from gxsim.commands.failures.availability.components import NODE_NOUN
 from gxsim.commands.failures.availability.fixes import CONTROL_PLANE, DOWN_NOW
-from gxsim.commands.failures.availability.formatting import format_availability, format_downtime
+from gxsim.commands.failures.availability.formatting import format_downtime
 from gxsim.commands.failures.availability.subjects import PRODUCT, SUBJECT_KINDS, AvailabilitySubject
 from gxsim.commands.failures.availability.tables import (
     AFTER_REPAIR,
@@ -32,7 +32,14 @@ from gxsim.model.k8s.node_names import needs_node_noun, shorten_node_names
 from gxsim.report.common.answer import Answer, Essential
 from gxsim.report.common.block import Block, Foot, NextStep
 from gxsim.report.common.document import tables_document
-from gxsim.report.text.formatting import approximate_duration, approximate_range, listed, percent, plural
+from gxsim.report.text.formatting import (
+    approximate_duration,
+    approximate_range,
+    format_availability,
+    listed,
+    percent,
+    plural,
+)
 from gxsim.report.text.grid import Cell, Grid, Heading, Tone, headings, row
 from gxsim.report.text.short_names import list_whole_names
 from gxsim.simulation.dependencies.graph import ENTRY, GROUP, PATH, SERVICE
