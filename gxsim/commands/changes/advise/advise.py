@@ -78,6 +78,8 @@ class Improvements(CommandResult):
         The workloads that use more than they request.
     shapes, price_dates
         The node shapes considered for the workers, and the dates of the list prices used.
+    rejected_shapes
+        Why each shape that was asked for and tried is not recommended.
     unready
         The nodes that are not Ready.
     background
@@ -112,6 +114,7 @@ class Improvements(CommandResult):
     is_by_usage: bool
     too_low: tuple[str, ...]
     shapes: tuple[str, ...]
+    rejected_shapes: Mapping[str, str]
     price_dates: tuple[str, ...]
     unready: tuple[str, ...]
     background: frozenset[str] = frozenset()
@@ -224,6 +227,7 @@ def advise(
     ]
     on_cost = try_cost_changes(verifier, original, offered, tries=tries)
     trials += on_cost.trials
+    asked = on_cost.shape_trials if shapes else {}
     summary = original.placed.beginning.with_notes(
         [*notes, *suite.notes_on_ignored(plans_reserves=True)]
     ).with_dependencies(before.baseline.health.graph)
@@ -254,6 +258,7 @@ def advise(
         is_by_usage=usage,
         too_low=tuple(row["workload"] for row in requests.rows() if RAISE in (row["cpu_advice"], row["memory_advice"])),
         shapes=tuple(offered),
+        rejected_shapes={shape: trial.why for shape, trial in asked.items() if isinstance(trial, NoAdvice)},
         price_dates=tuple(sorted({price.listed for price in prices if price} - {""})),
         background=list_background_pauses(plan),
         settled=list_settled_outages(plan) if suite else frozenset(),

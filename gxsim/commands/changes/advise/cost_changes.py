@@ -107,10 +107,14 @@ def _allocatable(machine: MachineType) -> tuple[int, int, int]:
 
 
 class CostTrials(NamedTuple):
-    """The ``trials`` of cheaper nodes. If the cluster ``needs_nodes``, ``size`` would add some instead."""
+    """The ``trials`` of cheaper nodes. If the cluster ``needs_nodes``, ``size`` would add some instead.
+
+    ``shape_trials`` has the last trial of each shape that was tried.
+    """
 
     trials: list[Trial]
     needs_nodes: bool
+    shape_trials: dict[str, Trial]
 
 
 def try_cost_changes(verifier: SavingsVerifier, original: Revision, shapes: Sequence[str], *, tries: int) -> CostTrials:
@@ -123,10 +127,10 @@ def try_cost_changes(verifier: SavingsVerifier, original: Revision, shapes: Sequ
     """
     if original.placed.beginning.measuring_capacity().has_uncounted_demand:
         rejection = NoAdvice(PRICE, NONE_APPLIES, "pods that are not counted may need the nodes", change=FEWER_NODES)
-        return CostTrials([rejection], needs_nodes=False)
+        return CostTrials([rejection], needs_nodes=False, shape_trials=dict.fromkeys(shapes, rejection))
     survive = find_survived_failures(original)
     later = FuturePods(original.placed)
-    trials, sizing = list[Trial](), None
+    trials, shape_trials, sizing = list[Trial](), dict[str, Trial](), None
     with step(SIMULATE, "other nodes") as progress:
         progress.advance(0, 1 + len(shapes[:tries]))
         with _recording_errors(trials, FEWER_NODES):
@@ -136,8 +140,9 @@ def try_cost_changes(verifier: SavingsVerifier, original: Revision, shapes: Sequ
             progress.advance(done, 1 + len(shapes[:tries]))
             with _recording_errors(trials, f"nodes {shape}"):
                 trials += _try_shape(verifier, original, shape, survive=survive, later=later)
+            shape_trials[shape] = trials[-1]
     trials += (NoAdvice(PRICE, NOT_TRIED, TRY_LIMIT_HINT, change=f"nodes {shape}") for shape in shapes[tries:])
-    return CostTrials(trials, needs_nodes=sizing is not None and sizing.needs_nodes)
+    return CostTrials(trials, needs_nodes=sizing is not None and sizing.needs_nodes, shape_trials=shape_trials)
 
 
 @contextmanager

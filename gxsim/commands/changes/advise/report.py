@@ -169,6 +169,8 @@ def _target(gain: Row) -> str:
 
 
 def _list_checks(result: Improvements, fixes: Sequence[Fix]) -> Iterator[str]:
+    for shape, why in result.rejected_shapes.items():
+        yield Essential(f"Nodes of the shape {shape} are not advised: {why}.")
     if (unfixed := _outages_without_fix(result, fixes)) and any(fix.label is Label.FIX for fix in fixes):
         yield f"No change that was tried prevents the outage of {listed(unfixed, 2)}."
     if result.background and result.outages:

@@ -79,6 +79,7 @@ def test_without_usage_and_prices_their_gains_are_unknown():
     result = gxsim.advise(write("apps.json", served("web", 2)), "cpu=2,memory=4Gi", node_shapes=TWO, usage=True)
     assert (result.usage.known, len(result.gains)) == (0, 0)
     assert "unknown" in result.no_advice.columns["verdict"]
+    assert list(result.rejected_shapes) == ["cpu=2,memory=4Gi"]
 
 
 @pytest.mark.slow
