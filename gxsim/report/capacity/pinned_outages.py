@@ -29,7 +29,7 @@ def with_pinned_outages(answer: Answer, outages: Table | None, *, is_asked: bool
     first = next(outages.rows())
     block = Block(
         title=f"{names}: {plural(len(outages), 'stays', 'stay')} down after a failure, however many nodes there are",
-        why=f"If {first['failure']} fails, {first['workload']} is down until repair: {first['why']}.",
+        why=f"Losing {first['failure']} takes down {first['workload']} until repair: {first['why']}.",
         fixes=select_fixes(fixes, [Concern.PINNED_OUTAGE]),
     )
     headline = answer.headline + f" No number of nodes keeps {names} up in a failure."

@@ -219,3 +219,8 @@ def test_a_pinned_outage_names_what_holds_the_pod():
     objects = [*nodes("4", "2"), *web("n1"), *store("postgres:16", "n0")]
     [row] = gxsim.size(objects, survive="node").pinned_outages.rows()
     assert "data-db-0" in row["why"]
+
+
+def test_the_failure_of_two_nodes_takes_no_verb_in_the_singular():
+    objects = [*nodes("4", "2", "2", "2"), *web("n2"), *store("example.org/files:1", "n0", "n1")]
+    assert render(forecast_survival(objects, survive="node=2")).blocks[-1].why.startswith("Losing n0 and n1 takes")

@@ -13,6 +13,7 @@ from gxsim.commands.capacity.forecast.plan.steps import CapacityPlan
 from gxsim.commands.capacity.forecast.timeline import DemandTimeline, EventKind, is_dated, parse_timelines
 from gxsim.errors import Argument, ScenarioError
 from gxsim.model.base.notes import NO_EFFECT, Note
+from gxsim.util.progress import SIMULATE, step
 
 MEASURED = "measured"  # in place of a rate
 
@@ -57,7 +58,7 @@ class PlanQuestion:
         *plan_timeline* makes the plans for the ends of a range. Raises ScenarioError if any ends before the start.
         """
         lead_months, reported = self.start.lead_months, []
-        for variant in (plan, *map(plan_timeline, self.ends)):
+        for variant in (plan, *self._plan_ends(plan_timeline)):
             if variant.months <= lead_months:
                 problem = f"growth since the input of {self.start.origin} is too large to simulate; leave this out"
                 raise ScenarioError(Argument("start", str(self.start.day)), f"{problem}, or use a newer input")
@@ -70,6 +71,14 @@ class PlanQuestion:
         reason = "its month is beyond the horizon"
         notes = [Note(category=NO_EFFECT, subject=subject, reason=reason, first=True) for subject in ignored]
         return replace(likely, range_plans=tuple(ends), assumptions=(*likely.assumptions, *notes))
+
+    def _plan_ends(self, plan_timeline: Callable[[DemandTimeline], CapacityPlan]) -> list[CapacityPlan]:
+        plans = []
+        with step(SIMULATE, "the low and the high rates") as progress:
+            for done, timeline in enumerate(self.ends):
+                progress.advance(done, len(self.ends))
+                plans.append(plan_timeline(timeline))
+        return plans
 
 
 def split_dated(changes: Mapping[str, Sequence[Any]]) -> tuple[dict[str, list[Any]], dict[str, list[str]]]:

@@ -1,6 +1,7 @@
 """The report of forecast: limits that stop writes come before PVC sizes that nothing enforces."""
 
 from datetime import date
+from itertools import pairwise
 from pathlib import Path
 
 import numpy as np
@@ -8,9 +9,12 @@ import pytest
 
 import gxsim
 from gxsim.analysis.base.verdict import Verdict
+from gxsim.commands.capacity.forecast.plan.planner import CapacityPlanner
 from gxsim.commands.capacity.forecast.result import StorageForecast
 from gxsim.commands.report.render import render
+from gxsim.util.progress import watch_steps
 from tests.support.answers import advice, assert_transcript, grid_rows, screen
+from tests.support.builders import node
 from tests.support.cases.capacity import FOUR, constrained_deployment, write_apps
 
 CLUSTER = """
@@ -186,3 +190,28 @@ def test_the_space_reserved_for_backups_is_not_called_a_pvc(tmp_path: Path) -> N
 def test_a_write_rate_that_the_dates_ignore_is_on_the_default_screen(rate, from_traffic, warns):
     result = gxsim.cluster("gx").set("model:meanWrites.rate", rate).forecast(from_traffic=from_traffic, paths=20)
     assert ("--traffic" in screen(render(result.answer))) == warns
+
+
+@pytest.mark.parametrize(("per_day", "is_in_headline"), [("2Gi", True), ("100Mi", False)])
+def test_a_later_full_disk_does_not_crowd_the_headline(tmp_path, monkeypatch, per_day, is_in_headline):
+    monkeypatch.setattr("gxsim.commands.capacity.forecast.report.screen.MAX_TWO_LINES", 80)
+    (tmp_path / "cluster.yaml").write_text(CLUSTER.replace("[2Gi, 2Gi]", f"[{per_day}, {per_day}]"))
+    web = constrained_deployment("web", 6, cpu="1")
+    answer = render(gxsim.forecast([tmp_path / "cluster.yaml", web], growth="3%/month", paths=100))
+    assert ("disk of box" in answer.headline) == is_in_headline
+    assert ("disk of box" in answer.foot.checked[0]) != is_in_headline
+
+
+def test_the_ends_of_a_range_share_one_progress_bar(monkeypatch):
+    shown, run = [], CapacityPlanner._run_month
+    with watch_steps() as current:
+
+        def run_month(*arguments, **options):
+            shown.append((current().subject, current().share()))
+            return run(*arguments, **options)
+
+        monkeypatch.setattr(CapacityPlanner, "_run_month", run_month)
+        web = constrained_deployment("web", 2, cpu="1")
+        gxsim.forecast([node("a"), node("b", cpu="8"), web], growth="1%..2%..3%/month", horizon_days=60)
+    assert len({subject for subject, _ in shown}) == 2
+    assert all(before[1] <= after[1] for before, after in pairwise(shown) if before[0] == after[0])
