@@ -60,8 +60,8 @@ class DrainRecords(EventRecords):
         harms = [classify_severe_harm(state, impact) for impact in risk.impacts]
         harms += (severe.harm for severe in find_severe_impacts(state, risk.dependants))
         harm = max(filter(None, harms), default=None)
-        # A drain deletes the data in an emptyDir without any failure. Only tools and tests keep scratch data there.
-        deletes_data = not harm and risk.stake.urgency is Urgency.EPHEMERAL_DATA_LOSS and not risk.stake.is_minor
+        # A drain deletes the data in an emptyDir without any failure, so that leads its tier.
+        deletes_data = not harm and risk.stake.urgency is Urgency.EPHEMERAL_DATA_LOSS
         urgency = Urgency.DATA_LOSS if deletes_data or harm is SevereHarm.LOST_DATA else risk.stake.urgency
         return replace(risk, stake=replace(risk.stake, severe_harm=harm, urgency=urgency))
 

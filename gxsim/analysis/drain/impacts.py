@@ -342,7 +342,9 @@ def _service_impacts(outages: Iterable[Impact], services: Sequence[ServiceDownti
         impact = replace(impact, payload=DrainOutage(downtime.blocked_nodes), extra_details=details)
         yield impact if service.is_certain else replace(impact, effect=Effect.AT_RISK)
         if service.at_risk_s == math.inf and downtime.fastest_s < math.inf:
-            yield Impact(impact.object, Effect.AT_RISK, impact.reason, downtime_s=math.inf)
+            # That has a cause of its own, such as an inferred dependency that stays down.
+            risk = next(iter(impact.extensions), Impact(impact.object, Effect.AT_RISK, impact.reason))
+            yield replace(risk, downtime_s=math.inf)
 
 
 def _quorum_impacts(quorums: Sequence[QuorumDowntime]) -> Iterator[Impact]:

@@ -1,5 +1,6 @@
 """Give the headline the subject of the first block."""
 
+import math
 from collections.abc import Callable, Iterable, Sequence
 from dataclasses import replace
 from typing import NamedTuple
@@ -10,14 +11,16 @@ from gxsim.analysis.outage.impact import Impact
 from gxsim.analysis.outage.user_harms import HarmKind, UserHarm, find_user_harms, has_modelled_outage
 from gxsim.analysis.targets.applications import Application
 from gxsim.analysis.targets.judge import Judge
+from gxsim.analysis.targets.stakes import BRIEF_S
 from gxsim.report.capacity.names import MAX_TWO_LINES, first_that_fits
 from gxsim.report.common.risk import Risk, describe_shares
 from gxsim.report.failures.dependants import describe_hosts, name_object
 from gxsim.report.failures.user_harms import describe_remaining, describe_user_harms
-from gxsim.report.text.formatting import counted, listed, plural
+from gxsim.report.text.formatting import counted, listed, plural, time_range
 from gxsim.simulation.dependencies.graph import GROUP
 
 MAX_QUALIFIED_NAME = 32
+FAR_LONGER = 2  # times the downtime that a headline names
 PRONOUNS = ("it", "them")
 
 
@@ -196,13 +199,25 @@ def _count_other_outages(risks: Sequence[Risk], named: Sequence[Risk]) -> str:
     count, permanent = len(down), sum(down.values())
     if not count:
         return ""
+    length = "" if permanent else _describe_longer_outage(risks, named)
     if count == 1:
         [application] = down
         names = (risk.short_name for risk in risks if risk.application == application and risk.stake.is_down)
         name = next(names, application.name)
-        return f"{name} {'stays' if permanent else 'goes'} down too."
+        return f"{name} {'stays' if permanent else 'goes'} down too{length}."
     subject = counted(count, "more application")
     if permanent == count:
         return f"{subject} stay down."
     remark = f"; {permanent} {plural(permanent, 'stays', 'stay')} down" if permanent else ""
-    return f"{subject} go down{remark}."
+    return f"{subject} go down{remark}{length}."
+
+
+def _describe_longer_outage(risks: Sequence[Risk], named: Sequence[Risk]) -> str:
+    """Return a remark such as ", for up to 10m" if an outage in the tier of those *named* may far outlast them."""
+    named_s = max((downtime_s for risk in named for downtime_s in risk.downtimes_s), default=math.inf)
+    applications = {risk.application for risk in named}
+    others = (risk for risk in risks if risk.tier is named[0].tier and risk.application not in applications)
+    longest_s = max((downtime_s for risk in others if risk.stake.is_down for downtime_s in risk.downtimes_s), default=0)
+    if not max(FAR_LONGER * named_s, BRIEF_S) < longest_s < math.inf:
+        return ""
+    return f", for up to {time_range([longest_s]).removeprefix('~')}"

@@ -355,3 +355,14 @@ def test_the_headline_of_an_outage_names_the_lost_data_of_production(namespace, 
     result = gxsim.lose(b.snapshot(*nodes, *web, *cache, b.service(f"{namespace}/cache")), "a", advise=False)
     assert len(result.empty_dirs) == 1
     assert (f"data of {namespace}/cache" in render(result).headline) == is_named
+
+
+@pytest.mark.parametrize(
+    ("rating", "longest_s", "remark"), [(ORDINARY, 600, ", for up to 10m"), (ORDINARY, 300, ""), (TOOL, 600, "")]
+)
+def test_the_headline_warns_of_a_far_longer_outage_that_matters_as_much(judge, rating, longest_s, remark):
+    def down(key, rating, *downtimes_s):
+        return risk(key, rating, stake={"is_down": True}, downtimes_s=downtimes_s, impacts=(outage(key),))
+
+    outages = [down("shop/a", ORDINARY, 240), down("shop/b", rating, 15, longest_s)]
+    assert describe_event(judge, outages, lambda item: item.outcome).others == f"b goes down too{remark}."

@@ -32,6 +32,8 @@ from tests.support.cases.capacity import (
 from tests.support.cases.real_clusters import REAL_CLUSTERS, busiest_node, load_real_cluster
 from tests.support.paths import SHARED, TESTS
 
+DATABASE_ADDRESS = [{"name": "DB_URL", "value": "http://db.shop.svc:80"}]
+
 
 def invoke(path, *words):
     result = CliRunner().invoke(app, [*words, "-f", str(path), "-o", "rows"])
@@ -78,11 +80,11 @@ def test_erased_data_gets_a_block_and_a_warning_before_the_drain_is_unblocked(tm
 
 @pytest.mark.slow
 @pytest.mark.parametrize(("namespace", "is_first"), [("shop", True), ("kube-system", False)])
-def test_the_empty_dir_of_a_tool_yields_to_an_outage(tmp_path, namespace, is_first):
+def test_the_empty_dir_of_a_tool_yields_to_an_outage_in_production(tmp_path, namespace, is_first):
     container = builders.container() | {"volumeMounts": [{"name": "data", "mountPath": "/data"}]}
     pod_spec = {"volumes": [{"name": "data", "emptyDir": {}}]}
     store = builders.stateful_set(f"{namespace}/cache", 2, containers=[container], pod_spec=pod_spec)
-    web = [builders.deployment(f"{namespace}/web", 1), builders.service(f"{namespace}/web")]
+    web = [builders.deployment("shop/web", 1), builders.service("shop/web")]
     answer = render(gxsim.upgrade(written(tmp_path, *workers(2), store, *web), advise=False))
     assert any(risk.stake.loses_data for risk in answer.risks)
     assert answer.risks[0].stake.loses_data == is_first
@@ -195,3 +197,29 @@ def test_a_pool_that_suits_no_pod_is_said_once_and_without_the_words_of_the_sche
     objects = [builders.node("a", cpu="8"), builders.node("b", cpu="1"), node_pools.node_pool(taints=taints)]
     text = unwrapped(screen(gxsim.drain(builders.snapshot(*objects, *node_pools.app("web", "a")), "a")))
     assert (text.count("autoscaled pool"), "untolerated" in text) == (1, False)
+
+
+def test_the_erased_data_of_a_tool_precedes_the_outages_of_tools_but_not_of_production():
+    def tool(name, image, **pod_spec):
+        mounts = [{"name": "data", "mountPath": "/alertmanager"}] if pod_spec else []
+        container = builders.container() | {"image": image, "volumeMounts": mounts}
+        return builders.workload("Deployment", f"monitoring/{name}", containers=[container], pod_spec=pod_spec)
+
+    alerts = tool("alertmanager", "prom/alertmanager:v0.27.0", volumes=[{"name": "data", "emptyDir": {}}])
+    objects = builders.snapshot(*workers(2), builders.service("monitoring/grafana"), builders.service("shop/web"))
+    for manifest in (tool("grafana", "grafana/grafana:11.0.0"), alerts, builders.deployment("shop/web", 1)):
+        objects += builders.running(manifest, ["n1"])
+    answer = render(gxsim.drain(objects, "n1", advise=False))
+    assert [name for name, _ in outcomes(answer)[:2]] == ["web", "alertmanager"]
+    assert answer.risks[1].stake.loses_data
+
+
+def test_an_outage_that_a_dependency_may_prolong_is_listed_once():
+    api = builders.deployment("shop/api", 1, containers=[builders.container() | {"env": DATABASE_ADDRESS}])
+    database = builders.stateful_set("shop/db", storage=builders.pvc_spec())
+    volume = [builders.local_pv("pv", "n1", bound_to="shop/data-db-0"), builders.pvc("shop/data-db-0", bound_to="pv")]
+    others = builders.snapshot(*workers(2), *volume, builders.service("shop/api"), builders.service("shop/db"))
+    objects = [*others, *builders.running(api, ["n1"]), *builders.running(database, ["n1"])]
+    stays_down, restarts = risks(gxsim.drain(objects, "n1", advise=False))
+    assert (stays_down.name, restarts.name, restarts.stake.is_permanent) == ("shop/db", "shop/api", False)
+    assert "shop/api" in stays_down.victims
