@@ -44,7 +44,7 @@ class Candidate:
         The options that make it. Without any, it is not tried, and gets its *label*.
     conditions, notes
         The sentences that follow the gain, and those of ``Fix.note``, without their full stops.
-    effort, assumes, places, commands, safeguard, is_destructive
+    effort, assumes, places, commands, safeguard, is_destructive, accepts_harm
         As in ``Fix``.
     workloads
         The keys of the workloads whose pods it adds or replaces.
@@ -70,6 +70,7 @@ class Candidate:
     commands: tuple[Command, ...] = field(default=(), kw_only=True)
     safeguard: tuple[Command, ...] = field(default=(), kw_only=True)
     is_destructive: bool = field(default=False, kw_only=True)
+    accepts_harm: bool = field(default=False, kw_only=True)
     workloads: frozenset[str] = field(default=frozenset(), kw_only=True)
     label: Label = field(default=Label.TO_DO, kw_only=True)
     obstacle: str = field(default="", kw_only=True)
@@ -104,6 +105,7 @@ class Candidate:
             assumes=tuple(dict.fromkeys(assumes)),
             places=tuple(places),
             commands=tuple(command for step in steps for command in step.commands),
+            accepts_harm=all(step.accepts_harm for step in steps),
             workloads=frozenset(workloads),
             label=choose_label(proposal),
             prerequisite=proposal.missing_quota,

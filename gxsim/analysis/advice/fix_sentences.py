@@ -141,6 +141,7 @@ def _build_fix(
         safeguard=candidate.safeguard,
         is_destructive=candidate.is_destructive,
         places=candidate.places,
+        accepts_harm=candidate.accepts_harm,
     )
 
 

@@ -104,6 +104,8 @@ class Fix(TypedCell):
         The commands that carry it out, beyond those in its text, and those to run before them.
     places
         Where the user makes the change.
+    accepts_harm
+        The advice is to leave things as they are.
     """
 
     label: Label
@@ -118,6 +120,7 @@ class Fix(TypedCell):
     safeguard: tuple[Command, ...] = field(default=(), kw_only=True)
     is_destructive: bool = field(default=False, kw_only=True)
     places: tuple[FixLocation, ...] = field(default=(), kw_only=True)
+    accepts_harm: bool = field(default=False, kw_only=True)
 
     def __post_init__(self) -> None:
         is_tried = self.changes and self.findings and all(finding.after is not None for finding in self.findings)

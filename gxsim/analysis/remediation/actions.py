@@ -84,7 +84,12 @@ def choose_action(grounds: Grounds) -> str:
     return Remedy.REDESIGN.action
 
 
+def is_left_to_owner(grounds: Grounds) -> bool:
+    """Return True if the action for *grounds* is to accept the downtime, because an owner would revert any edit."""
+    is_owned = any(objection.code is ObjectionCode.OPERATOR_OWNED for objection in grounds.objections)
+    return is_owned and not (grounds.remedy or grounds.no_fix)
+
+
 def describe_grounds(grounds: Grounds) -> str:
     """Return the cause in *grounds*, or "" if their action names a remedy or gives that cause itself."""
-    is_owned = any(objection.code is ObjectionCode.OPERATOR_OWNED for objection in grounds.objections)
-    return "" if grounds.remedy or grounds.no_fix or is_owned else grounds.cause
+    return "" if grounds.remedy or grounds.no_fix or is_left_to_owner(grounds) else grounds.cause

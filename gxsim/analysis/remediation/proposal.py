@@ -59,6 +59,7 @@ class Proposal(TypedCell):
     settle has the keys of those *taints*. A setting for several workloads has the keys of the *edited* ones.
     *subject* is the object to edit, where neither *changes* nor the harm shows it. *known* is the entry of a profile or
     of the catalogue that it comes from. *moves* of running pods would make its new nodes unnecessary.
+    A decision that *accepts_harm* leaves nothing to do.
     """
 
     remedy: Remedy
@@ -85,6 +86,7 @@ class Proposal(TypedCell):
     known: "KnownRemedy | None" = None
     moves: "ClearingMoves | None" = None
     hint: str = ""
+    accepts_harm: bool = False
     edits: tuple[Change, ...] = field(default=(), compare=False)
     commands: tuple[Command, ...] = field(default=(), compare=False)  # those that carry out this step
     fallbacks: tuple["Proposal", ...] = field(default=(), compare=False)

@@ -13,7 +13,7 @@ import numpy as np
 from gxsim.analysis.base.change import Change
 from gxsim.analysis.placement.memory_pressure import find_worst_overrun
 from gxsim.analysis.placement.new_node import NewNodePredictor
-from gxsim.analysis.remediation.actions import choose_action, describe_grounds
+from gxsim.analysis.remediation.actions import choose_action, describe_grounds, is_left_to_owner
 from gxsim.analysis.remediation.causes import (
     BlockingPdb,
     Cause,
@@ -468,7 +468,7 @@ def _decision(state: ClusterState, name: str, workload: Workload | None, *object
     details = {"action": choose_action(grounds), "grounds": describe_grounds(grounds)}
     details |= {"why": grounds.no_fix, "known": grounds.remedy}
     remedy = Remedy.NO_KNOWN_FIX if grounds.no_fix else Remedy.DECISION
-    return Proposal(remedy, name, details, objections=grounds.objections)
+    return Proposal(remedy, name, details, objections=grounds.objections, accepts_harm=is_left_to_owner(grounds))
 
 
 # ---- resources --------------------------------------------------------------------------------------------------

@@ -42,7 +42,7 @@ from gxsim.kube.state import ClusterState, pod_top_owner, pod_workload_kind
 from gxsim.kube.state.ownership import is_bare
 from gxsim.kube.state.volume_nodes import disk_nodes
 from gxsim.model.catalogue.lookup import has_withdrawn_image
-from gxsim.model.catalogue.openshift import is_openshift_operand
+from gxsim.model.catalogue.openshift import is_owned_by_openshift
 from gxsim.model.k8s.cluster import Claim, Cluster, PodDisruptionBudget, Workload
 from gxsim.model.k8s.hpa import HorizontalPodAutoscaler
 from gxsim.model.k8s.pod import PodTemplate
@@ -97,12 +97,12 @@ def check_edit(obj: Workload | PodDisruptionBudget | HorizontalPodAutoscaler) ->
     """
     if isinstance(obj, Workload) and obj.labels.get(ADDON_MODE) == "Reconcile":
         return Objection(ObjectionCode.ADDON_MANAGED, "the add-on manager")
+    if isinstance(obj, Workload) and is_owned_by_openshift(obj):
+        return Objection(ObjectionCode.OPERATOR_OWNED, "OpenShift")
     if isinstance(obj, Workload) and obj.other_owner and not obj.owner:
         return Objection(ObjectionCode.OPERATOR_OWNED, f"{obj.other_owner.kind} {obj.other_owner.name}")
     if isinstance(obj, Workload) and not obj.is_reconciled:
-        return (
-            Objection(ObjectionCode.OPERATOR_OWNED, "an operator of OpenShift") if is_openshift_operand(obj) else None
-        )
+        return None
     owner = (obj.operator_owner or obj.owner) if isinstance(obj, Workload) else obj.owner
     if isinstance(obj, Workload) and owner and (owner.kind, owner.name) == ("StatefulSet", obj.name):
         return None  # it only stands in for a StatefulSet that the input lacks

@@ -71,7 +71,7 @@ class RiskList(NamedTuple):
 
     def _is_named(self, risk: Risk) -> bool:
         if risk.tier is Tier.TOOL:
-            return risk.stake.loses_data
+            return risk.stake.loses_data or (_is_unavoidable(risk) and any(map(_is_unavoidable, self.blocks)))
         if risk.tier is Tier.WARNING:  # it adds little to a block on the same subject
             return risk.stake.loses_data or not any(risk.name in block.subjects for block in self.blocks)
         return risk.tier in NAMED_TIERS
@@ -104,10 +104,17 @@ def risks_grid(risks: Sequence[Risk]) -> Grid:
 def _choose_blocks(risks: Sequence[Risk], max_blocks: int) -> list[Risk]:
     """Choose the first of *risks*. Lesser tiers get a block only if there is nothing else to say."""
     candidates = [risks[position] for position in choose_leading([risk.tier for risk in risks], max_blocks)]
+    repeats = [risk for risk in candidates if _is_unavoidable(risk)][1:]  # the table names them
+    candidates = [risk for risk in candidates if risk not in repeats]
     # An error fails the gate wherever it is, so its fix is worth a block that nothing else needs.
     errors = [risk for risk in risks if risk.level == ERROR_LEVEL and risk.tier >= Tier.TOOL]
     candidates += [risk for risk in errors if risk not in candidates]
     return candidates[:max_blocks]
+
+
+def _is_unavoidable(risk: Risk) -> bool:
+    """Return True if *risk* concerns a platform tool, and the only advice is to accept it."""
+    return risk.tier is Tier.TOOL and bool(risk.fixes) and all(fix.accepts_harm for fix in risk.fixes)
 
 
 def _list_names(risks: Iterable[Risk]) -> list[str]:

@@ -265,3 +265,13 @@ def test_openshift_reverts_edits_of_its_components_without_an_owner(namespace, l
     case = gxsim.load(k8s.snapshot(*objects) if is_live else objects)
     objection = check_edit(case.cluster.workloads[0])
     assert (objection and objection.code) is (ObjectionCode.OPERATOR_OWNED if is_owned else None)
+
+
+@pytest.mark.parametrize(
+    ("kind", "name", "owner"),
+    [("ClusterVersion", "version", "OpenShift"), ("Network", "cluster", "OpenShift"), ("ArgoCD", "cd", "ArgoCD cd")],
+)
+def test_only_a_resource_that_configures_a_component_of_openshift_is_named(kind, name, owner):
+    owned = k8s.deployment("openshift-x/controller", metadata={"ownerReferences": [k8s.owner_reference(kind, name)]})
+    case = gxsim.load(k8s.snapshot(*WORKERS, owned))
+    assert check_edit(case.cluster.workloads[0]).object == owner

@@ -165,3 +165,11 @@ def test_severe_harm_leads_unless_it_is_outside_production(rating, first):
 def test_a_row_says_that_its_risks_miss_a_target():
     missed, other = risk("shop/web", stake={"status": Status.VIOLATED}), risk("shop/mail")
     assert rest_rows(RiskList([], [missed, other])) == [("down (target not met)", "web"), ("down", "mail")]
+
+
+@pytest.mark.parametrize(("rating", "blocks"), [(TOOL, ["a", "d"]), (KEY, ["a", "b", "c", "d"])])
+def test_only_one_block_says_to_accept_the_downtime_of_a_tool(rating, blocks):
+    accept = (Fix(Label.TO_DO, "Accept it.", accepts_harm=True),)
+    shown = RiskList.of([*(risk(f"ops/{name}", rating, fixes=accept) for name in "abc"), risk("ops/d", rating)])
+    assert names(shown.blocks) == blocks
+    assert rest_rows(shown) == ([("down", "b and c")] if rating is TOOL else [])
