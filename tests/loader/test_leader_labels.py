@@ -1,5 +1,7 @@
 """Services that select the active member of Vault or OpenBao."""
 
+import math
+
 import pytest
 
 import gxsim
@@ -73,6 +75,13 @@ def test_a_dead_leader_that_stays_listed_gets_half_of_the_connections(tmp_path, 
     found = [(impact.payload.outside_pauses.peak, propose_for_impact(impact).remedy) for impact in errors]
     assert found == ([(0.5, Remedy.READY_ENDPOINTS)] if keeps_unready else [])
     assert "100%" not in lose_answer(result, with_fixes=False).headline
+
+
+@pytest.mark.parametrize(("duration_s", "errors_s"), [(600, 600), (None, math.inf)])
+def test_a_dead_leader_loses_its_label_once_its_node_is_back(tmp_path, duration_s, errors_s):
+    path = write_snapshot(tmp_path, "vault:1.17", "vault-active", keeps_unready=True)
+    impacts = gxsim.lose(path, "n0", duration_s=duration_s, advise=False).impacts
+    assert [impact.downtime_s for impact in impacts if impact.effect is Effect.CONNECTIONS_FAIL] == [errors_s]
 
 
 def test_the_service_follows_the_leader_after_the_removal_of_its_node(tmp_path):

@@ -1,5 +1,6 @@
 """The Services that send new connections to pods which no longer answer."""
 
+import math
 from collections.abc import Container, Iterable
 from functools import cached_property
 
@@ -8,7 +9,7 @@ from numpy.typing import NDArray
 
 from gxsim.model.k8s.cluster import Service
 from gxsim.model.spec.dependencies import ANSWER
-from gxsim.simulation.dependencies.detection import list_detections, slowest_detection_s
+from gxsim.simulation.dependencies.detection import list_detections, list_node_failures, slowest_detection_s
 from gxsim.simulation.dependencies.endpoints import ServiceSeries
 from gxsim.simulation.dependencies.entry_nodes import active_populations
 from gxsim.simulation.dependencies.graph import DNS, GROUP, Vertex, service_vertex
@@ -97,7 +98,21 @@ class DeadEndpoints:
         edges_s = np.append(series.times_s, self._horizon_s).clip(min=self._from_s)
         windows = edges_s[np.column_stack(runs(is_mixed))]
         windows = windows[windows[:, 0] < windows[:, 1]]
+        if service.selects_leader:
+            windows = intersect_windows(windows, self._find_stale_labels(series))
         return intersect_windows(windows, self._undetected) if self._is_for_peers(vertex, service) else windows
+
+    def _find_stale_labels(self, series: ServiceSeries) -> Windows:
+        """Return the periods in which a member that has stopped answering may keep its leader label.
+
+        It drops the label when its node is back, and a new pod has none, even if it stays unready as a sealed one does.
+        """
+        has_stopped = (np.diff(series.answering) < 0) & (np.diff(series.undetected) > 0)
+        failures, periods = list_node_failures(self._health.timeline), [NEVER]
+        for stopped_s in series.times_s[1:][has_stopped].tolist():
+            repairs_s = [failure.repaired_s for failure in failures if failure.failed_s == stopped_s]
+            periods.append(np.array([[stopped_s, min(max(repairs_s, default=math.inf), self._horizon_s)]]))
+        return union_windows(periods)
 
     def _lists_node_agents(self, vertex: Vertex, service: Service) -> bool:
         """Return True if *service* only lists the pods of a DaemonSet, for clients that contact each of them."""

@@ -30,16 +30,20 @@ def slowest_detection_s(control_plane: ControlPlane) -> float:
 
 def list_detections(timeline: Timeline) -> list[Detection]:
     """List the node failures in *timeline* that the control plane noticed while they lasted."""
+    return [failure for failure in list_node_failures(timeline) if failure.noticed_s < failure.repaired_s]
+
+
+def list_node_failures(timeline: Timeline) -> list[Detection]:
+    """List the node failures in *timeline*, including those that ended unnoticed."""
     down, ready = timeline.changes("node_down"), timeline.changes("node_ready")
     stops = (down.values > 0) & (down.times_s > 0)
-    detections = []
+    failures = []
     for node, failed_s in zip(down.rows[stops].tolist(), down.times_s[stops].tolist(), strict=True):
         repairs_s = down.times_s[(down.rows == node) & (down.values == 0) & (down.times_s > failed_s)]
         notices_s = ready.times_s[(ready.rows == node) & (ready.values != READY) & (ready.times_s >= failed_s)]
         repaired_s, noticed_s = float(repairs_s.min(initial=math.inf)), float(notices_s.min(initial=math.inf))
-        if noticed_s < repaired_s:
-            detections.append(Detection(failed_s, noticed_s, repaired_s))
-    return detections
+        failures.append(Detection(failed_s, noticed_s, repaired_s))
+    return failures
 
 
 def find_margin_s(
