@@ -98,7 +98,7 @@ class Remedy(Enum):
     STANDBY = "Add a standby for {name}"
     SPARE_MEMBER = "Run {members} members of {name} on separate nodes, so that one can fail"
     SECOND_STANDBY = "Run {members} members of {name}, so that a standby is left to serve reads"
-    SAFEGUARDS = "Spread {name} across nodes, and add {safeguards} so that drains wait"
+    SAFEGUARDS = "Add {safeguards} to {name} so that drains wait, and keep its pods on separate nodes"
     ALL_MEMBERS_UP = "Spread {name} across nodes, and start with all members up"
     QUOTA_AND_REPLICA = "Raise the quota of {name}, and add a replica"
     THROUGH_PROVIDER = "Change {name} in the add-on's settings at the cluster's provider"

@@ -45,6 +45,7 @@ class EventRecords:
         risks = [self._build(group) for group in self._group(self._list_roots())]
         down = {risk.subject for risk in risks if risk.stake.is_permanent}
         risks = [risk for risk in risks if risk.subject not in down or not _is_implied_by_outage(risk)]
+        risks = [risk for risk in risks if not _repeats_outage(risk, risks)]
         victims = {key for risk in risks for key in risk.victims}  # their containers exit for want of a dependency
         return rank_records(
             risk for risk in risks if risk.impacts[0].effect is not Effect.RESTARTS or victims.isdisjoint(risk.keys)
@@ -121,6 +122,15 @@ def _is_passing_pause(risk: RiskRecord) -> bool:
 def _rank_within_workload(impact: Impact) -> tuple[float, bool]:
     """Return a sort key that puts the longest outage first, and a cause before what depends on it."""
     return -round(min(max(impact.downtimes_s, default=0.0), 1e9)), impact.dependency is not None
+
+
+def _repeats_outage(risk: RiskRecord, risks: Iterable[RiskRecord]) -> bool:
+    """Return True if *risk* only says that a Service may fail with its own workload, which one of *risks* has down."""
+    impact = risk.impacts[0]
+    if impact.effect is not Effect.AT_RISK or impact.dependency is None:
+        return False
+    outages = (other for other in risks if other.subject == risk.subject and other.stake.is_down)
+    return any(outage.impacts[0].object == impact.dependency for outage in outages)
 
 
 def _is_implied_by_outage(risk: RiskRecord) -> bool:

@@ -108,3 +108,9 @@ def test_an_upgrade_that_is_costly_to_repeat_tries_its_fixes_only_on_request(tmp
     path = write_list(tmp_path / "cluster.json", snapshot(*NODES, *WEB))
     tables = (upgrade(path, advise=advise).fixes for advise in (None, True))
     assert [[fix.label for fix in list_finding_fixes(table)] for table in tables] == [["To do"], ["Fix"]]
+
+
+def test_the_service_of_a_store_is_no_risk_beside_its_quorum():
+    members = store("shop/files", "minio/minio:1", "aabc")
+    found = drain_answer(drain(load(*members), "a", advise=False), with_fixes=False).risks
+    assert [risk.stake.is_down for risk in found] == [True]
