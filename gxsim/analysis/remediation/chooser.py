@@ -359,6 +359,8 @@ class RemedyChooser:
     def _choose_for_outage(self, cause: RootCause, codes: set[ReasonCode]) -> Choice | None:
         choice, too_few = None, self._find_too_few_pods(cause)
         if too_few and self._is_own_pod(too_few.failed[0], cause):
+            drains_several = cause.failure is Disruption.DRAIN and (self._event is None or len(self._event.nodes) > 1)
+            too_few = too_few._replace(is_drained_in_turn=drains_several)
             for_pods = propose_for_target(too_few, self._state, self._case.model, _find_excess_s(cause))
             last_step = for_pods.steps[-1]
             if cause.failure is Disruption.DRAIN and last_step.remedy is Remedy.VOLUME_NODE:

@@ -76,7 +76,7 @@ from gxsim.analysis.remediation.second_replica import is_assumed_stateless, need
 from gxsim.analysis.remediation.usable_nodes import find_tolerated_nodes, find_usable_nodes, lacks_on_demand_node
 from gxsim.analysis.runs.reschedule import rescheduling_blocker
 from gxsim.analysis.state.unready_pods import find_reported_pod
-from gxsim.kube.controllers.disruption.pdb import WITHOUT_SCALE, uses_controller_scale
+from gxsim.kube.controllers.disruption.pdb import WITHOUT_SCALE, pdbs_for_labels, uses_controller_scale
 from gxsim.kube.datastores.resolution import index_declared_stores
 from gxsim.kube.demand.containers import find_memory_peaks
 from gxsim.kube.state import (
@@ -328,6 +328,10 @@ def _add_redundancy(cause: TooFewPods, state: ClusterState, model: Model) -> Pro
     for fixes in list_redundancy_fixes(cause, target_of(workload), workload, state, model):
         objection = check_fixes(state, model, fixes, pod)
         if objection is None:
+            if cause.is_drained_in_turn and not pdbs_for_labels(state, workload.namespace, workload.template.labels):
+                # Otherwise the next drain may evict the other replica before the first has been replaced.
+                pdb = propose_pdb(state, model, pod)
+                fixes = (*fixes, *pdb.fixes) if pdb else fixes
             quota = check_quota(state, workload) if adds_replica(fixes) else None
             return replace(_change(state, workload, fixes), objections=(quota,) if quota else ())
     assert objection is not None  # the causes that have no fix have returned above

@@ -10,7 +10,7 @@ from gxsim.analysis.remediation.fixes import NOT_SIMULATED
 from gxsim.analysis.runs.work_budget import WorkBudget
 from gxsim.commands.report.render import render
 from tests.support.answers import fix_of
-from tests.support.builders import deployment, node, running, service, snapshot, write_list
+from tests.support.builders import deployment, node, pdb, running, service, snapshot, write_list
 
 NODES = [node(name, ready=True, zone=name) for name in "abc"]
 WEB = [*running(deployment("shop/web", cpu="100m"), "a"), service("shop/web")]
@@ -45,6 +45,18 @@ def test_a_proposed_fix_is_marked_has_no_patch_and_ends_the_outage(simulate, kin
     assert NOT_SIMULATED in fix_of(risk)
     assert result.verdict.is_error
     assert not simulate(path, changes=row["options"].split()[1::2], advise=False).verdict.is_error
+
+
+@pytest.mark.parametrize(
+    ("drained", "pdbs", "adds_pdb"),
+    [("ab", [], True), ("a", [], False), ("ab", [pdb("shop/web", maxUnavailable="50%")], False)],
+)
+@pytest.mark.usefixtures("without_budget")
+def test_a_second_replica_comes_with_a_pdb_if_several_nodes_are_drained(tmp_path, drained, pdbs, adds_pdb):
+    path = write_list(tmp_path / "cluster.json", snapshot(*NODES, *WEB, *pdbs))
+    [row] = gxsim.drain(path, list(drained)).advice["advice"].typed_rows()
+    assert row["options"].startswith("--with replica=shop/web")
+    assert ("--with budget=shop/web" in row["options"]) is adds_pdb
 
 
 @pytest.mark.usefixtures("without_budget")
