@@ -184,8 +184,9 @@ class NodePoolController:
         Such pods cannot change a plan, unless they could take the capacity of a node that is starting.
         """
         activity = self._activity
-        if activity.starting or not activity.refusals:
+        if not activity.refusals:
             return pods
+        starting = {launch.pool for launch in activity.starting}
         full = {pool.name for pool in self._pools if PoolUsage(state, pool, activity.draining).is_full}
 
         def still_holds(pod: int, refusal: PoolRefusal) -> bool:
@@ -194,6 +195,8 @@ class NodePoolController:
                 if constraint in VOLUME_CONSTRAINTS:
                     return self._refused_volumes.get(pod) == _list_volumes(state, pod)
                 return constraint in STATIC_CONSTRAINTS
+            if refusal.pool in starting:
+                return False
             return refusal.cause is RefusalCause.FIXED_SIZE or (
                 refusal.cause is RefusalCause.AT_LIMIT and refusal.pool in full
             )

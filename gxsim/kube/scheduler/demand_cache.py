@@ -2,7 +2,8 @@
 
 from collections import OrderedDict
 from collections.abc import Hashable
-from typing import Any, NamedTuple
+from dataclasses import dataclass
+from typing import Any
 
 import numpy as np
 from numpy.typing import NDArray
@@ -17,10 +18,11 @@ from gxsim.model.k8s.pod import PodTemplate
 _MAX_CACHE_SIZE = 512
 
 
-class _CacheEntry(NamedTuple):
+@dataclass(slots=True)
+class _CacheEntry:
     demand: Demand
-    cached: CachedScores
     volume_revision: int
+    cached: CachedScores | None = None  # None while the pod was only diagnosed, which needs no scores
 
 
 class DemandCache:
@@ -52,20 +54,28 @@ class DemandCache:
 
     def look_up(self, pod: int) -> tuple[Demand, CachedScores]:
         """Return the scheduling inputs of *pod* and its node scores, both updated to the current state."""
+        known = self._find_entry(pod)
+        if known.cached is None:
+            known.cached = self._cached_scores(known.demand)
+        known.cached.catch_up()
+        return known.demand, known.cached
+
+    def look_up_demand(self, pod: int) -> Demand:
+        """Return the scheduling inputs of *pod*, updated to the current state."""
+        return self._find_entry(pod).demand
+
+    def _find_entry(self, pod: int) -> _CacheEntry:
         state = self._state
         key = (state.pod_template.item(pod), state.pod_owner.item(pod))
         known = self._known.get(key)
         if known is None or (known.demand.template.claims and known.volume_revision != state.storage.revision):
-            demand = self.build_demand(pod, state.templates[key[0]])
-            known = _CacheEntry(demand, self._cached_scores(demand), state.storage.revision)
+            known = _CacheEntry(self.build_demand(pod, state.templates[key[0]]), state.storage.revision)
             _store(self._known, key, known)
         else:
             self._known.move_to_end(key)
-        demand, cached, _ = known
-        cached.catch_up()
-        for counts in demand.counts:
+        for counts in known.demand.counts:
             counts.catch_up()
-        return demand, cached
+        return known
 
     def build_demand(self, pod: int, template: PodTemplate) -> Demand:
         """Build the plugins' inputs from the requests and owner of *pod* and the scheduling rules of *template*."""

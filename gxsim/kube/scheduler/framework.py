@@ -175,6 +175,8 @@ class Framework:
 
     def diagnose(self, pod: int) -> Diagnosis:
         """Return every node's rejection of *pod*, without scoring the nodes or binding it."""
+        if not self.assumed:
+            return self._diagnose(pod, self._look_up_demand(pod))
         with self._attempt(pod) as (demand, _):
             return self._diagnose(pod, demand)
 
@@ -197,7 +199,7 @@ class Framework:
         This is the up-to-date result of the plugin's ``prepare``, such as the pod counts per domain of
         PodTopologySpread.
         """
-        return self._look_up(pod)[0].prepared.get(plugin)
+        return self._look_up_demand(pod).prepared.get(plugin)
 
     def feasible(self, pod: int) -> NDArray[np.bool_]:
         """Return a (nodes,) mask of the nodes on which *pod* fits, or of only its nominated node if that fits."""
@@ -215,7 +217,7 @@ class Framework:
 
     def fits_in_place_of(self, pod: int, others: Iterable[int]) -> list[bool]:
         """Return, for each of the bound pods *others*, whether *pod* would fit on its node if only it were removed."""
-        demand, _ = self._look_up(pod)
+        demand = self._look_up_demand(pod)
         trial, fits = FitTrial(self._plugins, self._bindings, demand, {}), []
         for other in others:
             trial.remove(other, node := self.state.pod_node.item(other))
@@ -229,7 +231,7 @@ class Framework:
         See ``PodFilter.pods_per_node``. A value may be inf. It is 0 if placing a copy can change the filter's result on
         other nodes, so that no per-node number applies.
         """
-        demand, _ = self._look_up(pod)
+        demand = self._look_up_demand(pod)
         return {plugin.name: plugin.pods_per_node(demand) for plugin in demand.filters}
 
     def preempt(self, pod: int, decision: Decision) -> Nomination | None:
@@ -510,6 +512,10 @@ class Framework:
         """Return the scheduling inputs of *pod* and its node scores, both updated to the current state."""
         self._refresh_caches()
         return self._demands.look_up(pod)
+
+    def _look_up_demand(self, pod: int) -> Demand:
+        self._refresh_caches()
+        return self._demands.look_up_demand(pod)
 
     def _refresh_caches(self) -> None:
         """Read new bindings, and invalidate the caches affected by changed nodes, objects or affinity terms."""

@@ -258,6 +258,29 @@ def test_a_pod_whose_volume_no_pool_reaches_is_not_planned_for_again(simulate, m
     assert planned.count("api") > plans_with_same_volume
 
 
+@pytest.mark.parametrize(
+    ("options", "is_planned_again"), [({"pod_spec": {"nodeSelector": {"disk": "ssd"}}}, False), ({"cpu": "3"}, True)]
+)
+def test_a_refused_pod_is_planned_for_while_a_node_starts_only_if_that_may_suit_it(
+    simulate, monkeypatch, options, is_planned_again
+):
+    nodes = [karpenter_node("a"), karpenter_node("b")]
+    nodes[0]["metadata"]["labels"]["disk"] = "ssd"
+    objects = [*nodes, node_pool(limits={"cpu": 12}), *app("api", "a", **options), *app("web", "b", cpu="3500m")]
+    planned_while_starting, plan_scale_up = [], controller.plan_scale_up
+
+    def record_plan(state, pods, *arguments, **options):
+        if state.records.read(controller.PoolActivity).starting:
+            planned_while_starting.extend(state.template_of(pod).labels["app"] for pod in pods)
+        return plan_scale_up(state, pods, *arguments, **options)
+
+    monkeypatch.setattr(controller, "plan_scale_up", record_plan)
+    scale = {"kind": "Operation", "action": "scale", "selector": {"workloads": ["web"]}, "parameters": {"replicas": 2}}
+    simulate(objects, fault("node-drain", "a", "b"), scale | {"at": "120s"})
+    assert "web" in planned_while_starting
+    assert ("api" in planned_while_starting) is is_planned_again
+
+
 def remaining_nodes(result):
     state = result.timeline.state
     return [node.name for row, node in enumerate(state.nodes) if state.node_exists[row]]
