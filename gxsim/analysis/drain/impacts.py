@@ -196,6 +196,10 @@ def _workload_outages(start: ClusterState, health: Health, outages: Iterable[Out
     """Yield an impact for each of *outages* that takes down a workload without a Service."""
     down = [outage for outage in outages if outage.kind is OutageKind.WORKLOAD and outage.is_certain]
     members = workloads_without_service(start) if down else {}
+    for outage in down:  # an input without Deployments has the pods under their ReplicaSets
+        keys = [health.timeline.state.owners[row].key for row in health.graph.workloads.get(outage.vertex, ())]
+        if outage.name not in members and keys and all(key in members for key in keys):
+            members[outage.name] = [pod for key in keys for pod in members[key]]
     for impact in outage_impacts((outage for outage in down if outage.name in members), health):
         ready = (pod for pod in members[impact.name] if start.pod_active[pod] and start.pod_ready[pod])
         yield replace(impact, payload=UnselectedPods(tuple(map(start.pod_key, ready))), targeted_s=impact.downtime_s)

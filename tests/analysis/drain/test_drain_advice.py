@@ -114,3 +114,10 @@ def test_the_service_of_a_store_is_no_risk_beside_its_quorum():
     members = store("shop/files", "minio/minio:1", "aabc")
     found = drain_answer(drain(load(*members), "a", advise=False), with_fixes=False).risks
     assert [risk.stake.is_down for risk in found] == [True]
+
+
+@pytest.mark.parametrize(("on", "down"), [("a", ["shop/worker"]), ("ab", [])])
+def test_an_export_of_only_pods_shows_the_outage_of_a_deployment(on, down):
+    pods = [item for item in running(deployment("shop/worker"), on) if item["kind"] == "Pod"]
+    plan = drain([*snapshot(node("a", ready=True, cpu="4"), node("b", ready=True, cpu="2")), *pods], "a", advise=False)
+    assert [impact.name for impact in plan.impacts if impact.is_down] == down
