@@ -49,10 +49,13 @@ class Block:
     def list_entries(self, *, verbose: bool = False) -> list[Entry]:
         """Return the labelled lines below the title. Only if *verbose* do they have all commands and options."""
         entries = [Entry("Owner", ", ".join(self.owners)), Entry("Why", self.why), Entry("Breaks", self.breaks)]
+        last_place = ""
         for position, fix in enumerate(self.fixes):
             entries += [Entry(str(fix.label), fix.text), Entry("Note", fix.note)]
             place = "; ".join(dict.fromkeys(map(describe_location, fix.places))) or ("" if position else self.place)
-            entries.append(Entry("Where", place))
+            if place != last_place:
+                entries.append(Entry("Where", place))
+            last_place = place
             if verbose or _has_brief_commands(fix):
                 entries += _list_commands(fix)
             if verbose and fix.changes:

@@ -187,6 +187,7 @@ def test_a_fix_is_made_in_its_own_place_and_only_the_first_falls_back_on_that_of
 
     assert list_places(plain, placed) == ["b.yaml", "a.yaml"]
     assert list_places(placed, plain) == ["a.yaml"]
+    assert list_places(placed, replace(placed, text="Add a node.")) == ["a.yaml"]
 
 
 @pytest.mark.parametrize(("risk_count", "max_full_blocks", "is_named"), [(3, None, True), (3, 1, False), (0, 1, True)])
