@@ -119,3 +119,10 @@ def test_only_a_ready_pod_of_its_own_shows_that_a_victim_is_up(workloads, expect
     nodes = [k8s.node("a", cpu="2"), k8s.node("b", cpu="4")]
     objects = [*nodes, *k8s.running(k8s.deployment("shop/web"), ["a"]), k8s.deployment("shop/huge", 1, cpu="5")]
     assert _is_unready(gxsim.place(objects).state, workloads) == expected
+
+
+def test_the_trial_of_a_fix_for_a_node_failure_leaves_the_rest_of_its_zone_up():
+    nodes = k8s.snapshot(k8s.node("a1", cpu="2", zone="a"), k8s.node("a2", cpu="4", zone="a"))
+    web = [*k8s.running(k8s.deployment("shop/web"), ["a1"]), k8s.service("shop/web")]
+    fix = list_fixes(gxsim.lose([*nodes, *web], "a1").fixes)[0]
+    assert (fix.label, [change.value for change in fix.changes]) == (Label.FIX, ["replica=shop/web", "spread=shop/web"])

@@ -6,7 +6,7 @@ import gxsim
 from gxsim.analysis.base.fix_table import Label, list_fixes
 from gxsim.analysis.edits.revisions import apply_changes
 from gxsim.analysis.remediation.drain_remedies import pdb_remedy
-from gxsim.analysis.remediation.overlapping_pdbs import choose_pdb_to_keep
+from gxsim.analysis.remediation.overlapping_pdbs import choose_pdb_to_keep, propose_single_pdb
 from gxsim.analysis.remediation.propose import propose_narrower_pdb
 from gxsim.analysis.remediation.remedy import Remedy
 from gxsim.analysis.runs.runner import SimulationStart
@@ -77,3 +77,16 @@ def test_a_pdb_is_narrowed_only_if_it_needs_the_replica_count_of_a_daemon_set(ke
     web = next(workload for workload in state.cluster.workloads if workload.key == "shop/web")
     proposal = propose_narrower_pdb(state, pdb, web)
     assert (proposal and proposal.details["others"]) == ("DaemonSet agent" if is_proposed else None)
+
+
+@pytest.mark.parametrize(
+    ("owners", "remedy", "edits"), [([], Remedy.LABEL_FOR_PDB, 1), ([OPERATOR], Remedy.SEPARATE_PDB, 0)]
+)
+def test_the_selector_of_a_pdb_is_edited_only_if_no_operator_owns_it(owners, remedy, edits):
+    workloads = [k8s.deployment(f"shop/{name}", 3, labels={"app": name, "team": "shop"}) for name in ("web", "cart")]
+    team_pdb = k8s.with_metadata(k8s.pdb("shop/all", {"team": "shop"}, maxUnavailable=1), ownerReferences=owners)
+    objects = [k8s.node("a", cpu="8"), k8s.node("b"), *workloads, k8s.pdb("shop/web", maxUnavailable=2), team_pdb]
+    state = SimulationStart(gxsim.load(objects)).state
+    pdbs = {pdb.name: pdb for pdb in state.cluster.disruption_budgets}
+    proposal = propose_single_pdb(state, list(pdbs.values()), pdbs["web"], "shop/web")
+    assert (proposal.remedy, len(proposal.edits)) == (remedy, edits)

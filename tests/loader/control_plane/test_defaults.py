@@ -276,3 +276,10 @@ def test_an_anonymised_snapshot_keeps_these_settings(server):
     anonymised = anonymise_snapshot([server], SnapshotHeader()).objects
     models = [load(objects).model for objects in ([server], list(anonymised))]
     assert (models[0].kubelet, models[0].control_plane) == (models[1].kubelet, models[1].control_plane)
+
+
+@pytest.mark.parametrize(("threshold", "expected"), [("15%", 0.15), ("20Gi", 0.05)])
+def test_only_an_eviction_threshold_in_percent_counts_without_the_size_of_the_disk(threshold, expected):
+    server = k3s_server("--kubelet-arg", f"eviction-hard=nodefs.available<{threshold}")
+    server["status"]["capacity"] = {"cpu": "4", "memory": "10Gi"}
+    assert load([server]).model.kubelet.nodefs_available == expected

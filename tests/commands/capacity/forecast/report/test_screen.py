@@ -8,13 +8,16 @@ import numpy as np
 import pytest
 
 import gxsim
+from gxsim.analysis.base.fix_table import list_fixes
 from gxsim.analysis.base.verdict import Verdict
 from gxsim.commands.capacity.forecast.plan.planner import CapacityPlanner
+from gxsim.commands.capacity.forecast.report.trends import trend_section
 from gxsim.commands.capacity.forecast.result import StorageForecast
 from gxsim.commands.report.render import render
 from gxsim.util.progress import watch_steps
 from tests.support.answers import advice, assert_transcript, grid_rows, screen
-from tests.support.builders import node
+from tests.support.builders import container, node, snapshot, write_list, write_text
+from tests.support.cases import load
 from tests.support.cases.capacity import FOUR, constrained_deployment, write_apps
 
 CLUSTER = """
@@ -215,3 +218,16 @@ def test_the_ends_of_a_range_share_one_progress_bar(monkeypatch):
         gxsim.forecast([node("a"), node("b", cpu="8"), web], growth="1%..2%..3%/month", horizon_days=60)
     assert len({subject for subject, _ in shown}) == 2
     assert all(before[1] <= after[1] for before, after in pairwise(shown) if before[0] == after[0])
+
+
+@pytest.mark.parametrize(("leak_mib_per_day", "is_trend_first"), [(60, True), (0, False)])
+def test_a_trend_precedes_the_plan_only_if_it_reaches_its_limit_first(tmp_path, leak_mib_per_day, is_trend_first):
+    nodes = snapshot(node("a", cpu="4"), node("b", cpu="2"))
+    limited = container(resources={"limits": {"cpu": "1", "memory": "1000Mi"}})
+    cluster = write_list(tmp_path / "cluster.json", [*nodes, *load.web(None, on=["a"], containers=[limited])])
+    history = load.usage_csv(7, 7200, web_0=lambda day: (50, 340 + leak_mib_per_day * day))
+    usage = write_text(tmp_path / "usage.csv", history)
+    result = gxsim.forecast([cluster, usage], growth="2%/month", horizon_days=30, paths=100)
+    trend_headline = trend_section(result.trends, result.origin, list_fixes(result.fixes)).headline
+    assert result.is_trend_first is is_trend_first
+    assert render(result).headline.startswith(trend_headline) is is_trend_first

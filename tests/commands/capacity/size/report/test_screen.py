@@ -3,6 +3,7 @@
 import pytest
 
 import gxsim
+from gxsim.commands.capacity.size.report.tables import risks_grid
 from gxsim.commands.report.render import render
 from tests.support import builders
 from tests.support.answers import assert_fits_screen, assert_transcript, grid_rows, screen, unwrapped
@@ -11,7 +12,10 @@ from tests.support.cases.capacity import (
     constrained_deployment,
     write_apps,
 )
+from tests.support.cases.load import web
 from tests.support.cases.real_clusters import REAL_CLUSTERS, load_real_cluster
+
+UNEQUAL_NODES = [builders.node("a", cpu="4"), builders.node("b", cpu="2")]
 
 
 def cluster(folder, replicas, *objects, nodes=3):
@@ -89,3 +93,30 @@ def test_copies_of_one_type_in_two_pools_are_named_after_their_originals():
         )
     mixes = gxsim.size(objects).mixes
     assert set(mixes.columns["shape"]) == {"like a1", "like b1"}
+
+
+@pytest.mark.parametrize(("kind", "names"), [("Deployment", ["shop/work"]), ("Job", [])])
+def test_the_pods_of_a_job_are_no_colocated_replicas(kind, names):
+    spec = {"parallelism": 2, "pod_spec": {"restartPolicy": "Never"}} if kind == "Job" else {}
+    work = builders.running(builders.workload(kind, "shop/work", cpu="1500m", **spec), ["a", "a"])
+    other = builders.running(builders.deployment("shop/web", cpu="1500m"), ["b"])
+    result = gxsim.size([*builders.snapshot(*UNEQUAL_NODES), *work, *other], survive="node=0")
+    assert result.state.pod_active.sum() == 3
+    assert [row["Workload or pod"] for row in grid_rows(risks_grid(result))] == names
+
+
+@pytest.mark.parametrize(("allowed_pods", "has_bound"), [("2", True), ("1", False)])
+def test_rejected_pods_take_the_headline_from_the_lower_bound(allowed_pods, has_bound):
+    unknown_pods = builders.resource("Widget", "shop/widget", "example.com/v1", spec={"replicas": 2})
+    quota = builders.resource("ResourceQuota", "shop/pods", spec={"hard": {"pods": allowed_pods}})
+    result = gxsim.size([*UNEQUAL_NODES, builders.deployment("shop/web", 2, cpu="500m"), unknown_pods, quota])
+    assert result.beginning.has_uncounted_demand
+    assert bool(render(result).bound) is has_bound
+
+
+@pytest.mark.parametrize(("change", "is_full"), [({"load": "10x"}, False), ({"scale": "web=8"}, True)])
+def test_a_cluster_that_needs_nodes_only_for_more_load_is_not_full(change, is_full):
+    objects = [*builders.snapshot(*UNEQUAL_NODES), *web(600, on=["a", "b"])]
+    result = gxsim.size(objects, FOUR, survive="node=0", **change)
+    assert result.needs_nodes
+    assert (render(result).status_word == "FULL") is is_full

@@ -7,6 +7,7 @@ import pytest
 import gxsim
 from gxsim.commands.changes.diff import diff as gate
 from gxsim.commands.changes.diff.rules import failure_domains
+from gxsim.commands.changes.diff.rules.failures import NO_CONTROL_PLANE
 from tests.support import builders
 from tests.support.builders import service
 
@@ -272,3 +273,16 @@ def test_a_zone_that_is_already_short_blocks_only_a_larger_shortage_or_a_new_ris
     old, new = ([deployment("own", 1, size, priorityClassName="top", **on(2))] for size in ("1", cpu))
     findings = losses(old, new, share).values()
     assert [(row["rule"], row["after"]) for row in findings] == [("zone-loss", "until repaired")] * count
+
+
+def test_an_outage_is_blamed_on_the_control_plane_only_if_the_same_failure_stops_that():
+    def build_cluster(control_plane_nodes, **cart_spec):
+        machines = [builders.node(f"node-{n}", cpu=str(2 + n), control_plane=n < control_plane_nodes) for n in range(4)]
+        web = builders.running(builders.deployment("web"), ["node-0"])
+        cart = builders.running(builders.deployment("cart", pod_spec=cart_spec), ["node-3"])
+        return [*builders.snapshot(*machines), *web, *cart, service("web"), service("cart")]
+
+    findings = gxsim.diff(build_cluster(3), build_cluster(1, **on(3))).all_findings
+    outages = [finding for finding in findings if finding.rule == "node-loss" and finding.downtime]
+    is_blamed = {finding.object: finding.explanation == NO_CONTROL_PLANE for finding in outages}
+    assert is_blamed == {"default/web": True, "default/cart": False}

@@ -220,3 +220,12 @@ def test_the_volumes_of_a_removed_node_are_one_cause_and_its_users_no_error_of_t
     assert {"fabric/orderer2", "fabric/couchdb-peer0-org2", "fabric/ca-org2"} <= set(lost.subjects)
     [note] = [note for note in answer.beginning.notes if note.subject == "requests denied by NetworkPolicies"]
     assert note.reason == "some requests enter on srv1089624, which the change removes"
+
+
+@pytest.mark.parametrize(("allowed_pods", "stalled"), [("2", ["shop/web"]), ("3", [])])
+def test_a_later_stall_has_its_own_block_if_nothing_fails_now(tmp_path, allowed_pods, stalled):
+    nodes = builders.snapshot(builders.node("a", cpu="4"), builders.node("b", cpu="2"))
+    web = builders.running(builders.deployment("shop/web", cpu="500m"), ["a", "b"])
+    quota = builders.resource("ResourceQuota", "shop/pods", spec={"hard": {"pods": allowed_pods}})
+    result = gxsim.whatif([*nodes, *web], apply=builders.write_yaml(tmp_path / "quota.yaml", [quota]))
+    assert [risk.name for risk in risks(result)] == stalled
