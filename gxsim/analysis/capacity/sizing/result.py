@@ -121,6 +121,8 @@ class Sizing(CommandResult):
     pending_pods, pending_fix
         If today's nodes lack capacity for a node failure: the pods that one failure leaves Pending, and the setting or
         the nodes that cover all failures.
+    waits_for_new_node : bool
+        True if those pods are Pending only until a node pool has replaced the failed node, or has grown.
     state : ClusterState or None
         The cluster with the recommended nodes. None if no set of nodes is enough.
     present : int
@@ -288,6 +290,7 @@ class Sizing(CommandResult):
     loses_spare_node: bool = False
     pending_pods: Table = field(default_factory=lambda: PENDING_PODS.table(()))
     pending_fix: "Proposal | None" = None
+    waits_for_new_node: bool = False
     fixes: Table = field(default_factory=lambda: FIXES.table(()), repr=False, compare=False)
     options: tuple[Option, ...] = field(default=(), repr=False)  # those of the question that another one repeats
     is_changed: bool = False  # whether the question has changed the cluster or its replicas

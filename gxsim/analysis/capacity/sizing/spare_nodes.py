@@ -2,6 +2,7 @@
 
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
+from functools import partial
 
 import numpy as np
 
@@ -17,6 +18,7 @@ from gxsim.analysis.placement.place import place_case
 from gxsim.analysis.runs.reschedule import reschedule_stranded_pods
 from gxsim.kube.node_pools.capacity import ClusterTotals, PoolUsage
 from gxsim.kube.state import ClusterState
+from gxsim.loader.case import Case
 from gxsim.model.k8s.node import Node
 from gxsim.model.k8s.node_pool import NodePool, find_pool
 
@@ -43,16 +45,7 @@ class AutoscaledExpansion:
     def _respond(self, shortage: PendingPods) -> PendingPods:
         state = shortage.state
         autoscaled_nodes = [node for node in shortage.nodes if _find_autoscaled_pool(state, state.nodes[node])]
-        return let_pools_respond(shortage, autoscaled_nodes, self._list_allowed_copies)
-
-    def _list_allowed_copies(self, shortage: PendingPods) -> Iterator[Offer]:
-        state, totals = shortage.state, ClusterTotals.from_state(shortage.state)
-        for offer in self._copies:
-            pool = _find_autoscaled_pool(state, offer.node)
-            if pool is None or PoolUsage(state, pool).exceeded_limit(offer.node):
-                continue
-            if not totals.exceeded_maximum(offer.node, pool.cluster_maxima):
-                yield offer
+        return let_pools_respond(shortage, autoscaled_nodes, partial(_list_allowed_copies, self._copies))
 
 
 class StayUpExpansion:
@@ -95,6 +88,24 @@ def drop_spare_nodes(
     buyer = NodeBuyer(cluster, replace(market, max_counts=np.array(planned)), costs, cuts)
     needed = market.nothing if buyer.is_enough(market.nothing) else buyer.buy(planned)
     return planned if needed is None else needed
+
+
+def is_ended_by_pools(shortage: PendingPods, case: Case) -> bool:
+    """Return True if the pods of *shortage* find a node once the pools of *case* have replaced or added nodes."""
+    if not case.cluster.node_pools:
+        return False
+    copies, _ = build_offers((), case)
+    return not let_pools_respond(shortage, shortage.nodes, partial(_list_allowed_copies, copies)).pods
+
+
+def _list_allowed_copies(copies: Sequence[Offer], shortage: PendingPods) -> Iterator[Offer]:
+    state, totals = shortage.state, ClusterTotals.from_state(shortage.state)
+    for offer in copies:
+        pool = _find_autoscaled_pool(state, offer.node)
+        if pool is None or PoolUsage(state, pool).exceeded_limit(offer.node):
+            continue
+        if not totals.exceeded_maximum(offer.node, pool.cluster_maxima):
+            yield offer
 
 
 def _find_autoscaled_pool(state: ClusterState, node: Node) -> NodePool | None:

@@ -9,6 +9,7 @@ class SizeConcern(StrEnum):
     ADDITION = "nodes to add"
     REMOVAL = "nodes to remove"
     LATER_REMOVAL = "nodes to remove after a fix"
+    SCALE_DOWN = "scale-down by an autoscaler"
     NO_FIT = "no fit"
     LOAD = "load"
     OVERLOAD = "overload"

@@ -31,8 +31,14 @@ from gxsim.analysis.inputs.gap_needs import list_gap_needs
 from gxsim.analysis.placement.admission_denials import describe_quota_limits
 from gxsim.analysis.placement.place import place_case
 from gxsim.analysis.remediation.remedy import Remedy
+from gxsim.commands.capacity.size.autoscaler_saving import advise_on_scale_down
 from gxsim.commands.capacity.size.concerns import SizeConcern
-from gxsim.commands.capacity.size.preconditions import advise_on_obstacles, advise_on_prices, list_first_steps
+from gxsim.commands.capacity.size.preconditions import (
+    advise_on_obstacles,
+    advise_on_prices,
+    list_first_steps,
+    list_steps_before_removal,
+)
 from gxsim.commands.capacity.size.resilience_table import describe_mix, format_monthly_cost
 from gxsim.loader.case import Case
 from gxsim.util.sentences import NamedNode, Option, Sentence, gxsim_command, join_sentences
@@ -53,15 +59,16 @@ class SizeQuestion:
 def find_fixes(result: Sizing, question: SizeQuestion) -> list[Fix]:
     """Return all rows of the table ``fixes`` for the *result* of *question*."""
     fixes = [*advise_on_obstacles(result), *list_first_steps(result)]
+    scale_down = advise_on_scale_down(result)
     if result.lacks_n_minus_1:
         fixes += _advise_on_node_failure(result, question)
-        fixes += _advise_on_later_removal(result, fixes)
+        fixes += [scale_down] if scale_down else _advise_on_later_removal(result, fixes)
     elif result.load_changes and result.load_changes.raises:
         fixes += _advise_on_load(result, result.load_changes, question)
     elif result.rows_of(SCHEDULED) or result.replaced_pool:
         fixes += _advise_on_addition(result, question)
     if result.rows_of(REMOVED):
-        fixes.append(_advise_on_removal(result))
+        fixes += [scale_down] if scale_down else [*list_steps_before_removal(result), _advise_on_removal(result)]
     fixes += [*advise_on_prices(result), *list_gap_needs(result.beginning)]
     return fixes if result.state is None else shorten_nodes_in_fixes(fixes, result.state)
 

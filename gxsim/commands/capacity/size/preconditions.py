@@ -197,7 +197,7 @@ def _describe_limits(result: Sizing, verb: str, bound: str) -> Iterator[str]:
 
 
 def list_first_steps(result: Sizing) -> Iterator[Fix]:
-    """Yield what to do before nodes are added or removed."""
+    """Yield what to do before nodes are added or replaced."""
     if result.local_volumes:
         text = f"Copy the data of PV {listed(result.local_volumes, MAX_NAMES)} before the old nodes go."
         yield _to_do(SizeConcern.LOCAL_VOLUMES, text)
@@ -205,8 +205,10 @@ def list_first_steps(result: Sizing) -> Iterator[Fix]:
     if shortage and not shortage.lost and pod_workload_kind(shortage.state, shortage.pods[0]) == "DaemonSet":
         text = f"Raise the priority of DaemonSet {shortage.workload}; other pods take its capacity."
         yield Fix(Label.TO_DO, text, (SizeConcern.NO_FIT, SizeConcern.ADDITION))
-    if not result.rows_of(REMOVED):
-        return
+
+
+def list_steps_before_removal(result: Sizing) -> Iterator[Fix]:
+    """Yield what to do before the spare nodes are removed by hand."""
     for text in _describe_limits(result, "First lower", "minimum"):
         yield _to_do(SizeConcern.REMOVAL, text)
     if jobs := result.interrupted_jobs:

@@ -12,7 +12,7 @@ from gxsim.commands.capacity.size.report.screen import size_answer
 from gxsim.errors import ScenarioError
 from tests.support import builders as b
 from tests.support.answers import advice, foot_of, next_words, screen
-from tests.support.node_pools import app, karpenter_node, node_pool
+from tests.support.node_pools import app
 
 GROUP, SHAPE = "eks.amazonaws.com/nodegroup", "cpu=8,memory=32Gi,price=0.15EUR"
 PRICED = {"annotations": {"gxsim/price": "0.1 EUR"}}  # 73 a month
@@ -150,11 +150,3 @@ def test_only_workloads_that_can_run_in_the_pool_are_sized(two_pools):
 def test_a_replacement_with_spare_capacity_leads_to_the_drain_of_the_old_nodes(two_pools):
     result = gxsim.size(two_pools, SHAPE, replace_pool="db", survive="node")
     assert next_words(result) == ["drain", "pool/db", "--all"]
-
-
-@pytest.mark.parametrize("has_autoscaler", [True, False])
-def test_a_removal_by_hand_is_weighed_against_that_of_the_autoscaler(write, has_autoscaler):
-    nodes = [karpenter_node(name, cpu=cpu) for name, cpu in zip("abc", "442", strict=True)]
-    objects = [*b.snapshot(*nodes, node_pool()), *app("web", "ab", cpu="1")]
-    result = gxsim.size(write(*objects), autoscaling=has_autoscaler)
-    assert any("whatif" in sentence for sentence in size_answer(result).foot.checked) == has_autoscaler

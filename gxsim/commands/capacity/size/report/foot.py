@@ -2,14 +2,20 @@
 
 from collections.abc import Iterator
 
+from gxsim.analysis.base.fix_table import list_fixes
 from gxsim.analysis.base.verdict import Verdict
 from gxsim.analysis.capacity.feasibility import MAX_CHECKED_FAILURES
 from gxsim.analysis.capacity.sizing.limit import RESOURCE, requested_shares
 from gxsim.analysis.capacity.sizing.result import PACKED, REMOVED, REMOVED_IF_PACKED, SCHEDULED, Sizing
 from gxsim.analysis.placement.blocker_labels import resource_label
 from gxsim.commands.capacity.size.report.costs import describe_costs
-from gxsim.commands.capacity.size.report.headline import count_nodes, describe_failures, remark_price
-from gxsim.commands.capacity.size.report.idle import WithheldNodes, describe_withheld
+from gxsim.commands.capacity.size.report.headline import (
+    count_nodes,
+    describe_failures,
+    is_left_to_autoscaler,
+    remark_price,
+)
+from gxsim.commands.capacity.size.report.idle import describe_withheld
 from gxsim.commands.capacity.size.report.orders import list_order_gaps
 from gxsim.commands.capacity.size.report.problems import explain_limit
 from gxsim.commands.capacity.size.report.size_changes import describe_right_sizing
@@ -62,19 +68,8 @@ def _list_warnings(result: Sizing) -> Iterator[str]:
         needed = sum(result.counts) - result.spare_nodes
         nodes = f"only {counted(needed, 'node')}" if needed else "no node"
         yield Essential(f"If pods may wait for the autoscaler after a failure, you need to add {nodes}.")
-    if _has_autoscaler(result) and _has_nodes_to_remove(result):
-        opening = "Before you remove nodes by hand, see with "
-        yield Essential(opening, gxsim_command("whatif"), " which ones the autoscaler removes. That may save more.")
     if _replaces_without_spare(result):
         yield Essential("The new nodes keep no capacity for a failure, which may take more of them.")
-
-
-def _has_autoscaler(result: Sizing) -> bool:
-    return result.case is not None and any(pool.autoscaler for pool in result.case.cluster.node_pools)
-
-
-def _has_nodes_to_remove(result: Sizing) -> bool:
-    return bool(result.rows_of(REMOVED) or (result.lacks_n_minus_1 and WithheldNodes.of(result.idle)))
 
 
 def _list_checks(result: Sizing) -> Iterator[str]:
@@ -176,11 +171,11 @@ def _list_assumptions(result: Sizing) -> Iterator[str]:
         yield Essential(
             f"{types} {plural(len(architectures), 'is', 'are')} {names}. Check that every image supports {names}."
         )
-    if result.lacks_n_minus_1 and _has_autoscaler(result):
-        yield Sentence("No new node replaces a failed one; ", gxsim_command("lose"), " simulates the wait for one.")
+    if result.waits_for_new_node:
+        yield Sentence("Pods must not wait for a new node; ", gxsim_command("lose"), " simulates that wait.")
     has_plan = result.replaced_nodes and result.state is not None
     if has_plan and any(result.survive) and not result.is_loss_asked:
-        spare = "The plan keeps a spare node, because you have one today. To plan without it, add "
+        spare = "The plan keeps capacity for a node failure. To plan without it, add "
         yield Sentence(spare, Option("--survive", "node=0"), ".")
 
 
@@ -218,6 +213,8 @@ def _choose_next_step(result: Sizing) -> NextStep | None:
     if result.replaced_pool and result.replaced_nodes and result.state is not None:
         command = gxsim_command("drain", f"pool/{result.replaced_pool}", Option("--all"))
         return NextStep("See what would block the drain of the old nodes", command)
+    if is_left_to_autoscaler(list_fixes(result.fixes)):
+        return None
     removed = [node["shape"] for node in result.rows_of(REMOVED)]
     if 0 < len(removed) <= MAX_DRAINED_NODES and not (result.is_changed or result.requests):
         return NextStep("See what the drain interrupts", gxsim_command("drain", *removed))

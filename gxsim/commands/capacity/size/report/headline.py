@@ -42,9 +42,14 @@ def describe_plan(result: Sizing, fixes: Sequence[Fix]) -> str:
         fix.label is Label.FIX and fix.changes[0].option != "add_node" and SizeConcern.ADDITION in fix.subjects
         for fix in fixes
     )
-    return join_sentences(
-        [condition + plan, "A change of settings would need fewer nodes." if is_spared else "", *_list_provisos(result)]
-    )
+    alternatives = ["A change of settings would need fewer nodes."] if is_spared else []
+    if is_left_to_autoscaler(fixes):
+        alternatives.append("Leave the removal of nodes to the autoscaler, which saves more.")
+    return join_sentences([condition + plan, *alternatives, *_list_provisos(result)])
+
+
+def is_left_to_autoscaler(fixes: Sequence[Fix]) -> bool:
+    return bool(select_fixes(fixes, [SizeConcern.SCALE_DOWN]))
 
 
 def _list_provisos(result: Sizing) -> Iterator[str]:
@@ -100,7 +105,7 @@ def _describe_spare_nodes(result: Sizing, fixes: Sequence[Fix]) -> str:
     if cost["cost_per_month"]:
         addition += f" ({format_money(cost['cost_per_month'], cost['currency'])} a month)"
     withheld = WithheldNodes.of(result.idle) if select_fixes(fixes, [SizeConcern.LATER_REMOVAL]) else None
-    if withheld is None:
+    if withheld is None or is_left_to_autoscaler(fixes):
         return f"{addition}."
     saving = f" (saves {withheld.cost})" if withheld.cost else ""
     return f"{addition}. Then remove about {withheld.nodes} of {withheld.pools}{saving}."

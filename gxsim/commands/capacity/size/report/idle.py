@@ -141,4 +141,5 @@ def describe_kept_nodes(kept: Table) -> Iterator[str]:
         workloads = [name for node in nodes for name in node["workloads"].split(", ") if name]
         names = join_nodes([node["node"] for node in nodes], 30)
         why = nodes[0]["why"] + (f" ({join_names(workloads, 36)})" if workloads else "")
-        yield f"{AUTOSCALER_NAMES.get(autoscaler, autoscaler)} will not remove {names} for you: {why}."
+        subject = AUTOSCALER_NAMES.get(autoscaler, autoscaler)
+        yield f"{subject} has stricter rules, and will not remove {names} for you: {why}."

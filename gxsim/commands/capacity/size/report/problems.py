@@ -9,7 +9,13 @@ from gxsim.analysis.capacity.sizing.limit import LOSS, RESERVE, RESOURCE, RULE
 from gxsim.analysis.capacity.sizing.result import REMOVED, SCHEDULED, Sizing
 from gxsim.analysis.capacity.sizing.verification import list_new_overloads
 from gxsim.commands.capacity.size.concerns import SizeConcern
-from gxsim.commands.capacity.size.report.headline import count_nodes, describe_failures, describe_goal, describe_no_fit
+from gxsim.commands.capacity.size.report.headline import (
+    count_nodes,
+    describe_failures,
+    describe_goal,
+    describe_no_fit,
+    is_left_to_autoscaler,
+)
 from gxsim.commands.capacity.size.report.idle import WithheldNodes, describe_kept_nodes
 from gxsim.commands.capacity.size.report.orders import describe_unsafe_plan, explain_orders
 from gxsim.commands.capacity.size.report.size_changes import NO_USAGE
@@ -159,8 +165,10 @@ def list_steps(result: Sizing, fixes: Sequence[Fix]) -> Iterator[CapacityProblem
         yield _describe_node_failure(result)
         if select_fixes(fixes, [SizeConcern.LATER_REMOVAL]) and (withheld := WithheldNodes.of(result.idle)):
             title = f"{withheld.pools[0].upper()}{withheld.pools[1:]}: about {withheld.nodes} too many"
-            why = "The other nodes can hold all pods, but no node should go while a failure leaves pods Pending."
-            yield CapacityProblem((SizeConcern.LATER_REMOVAL,), Verdict.OK, title, why)
+            why = "The other nodes can hold all pods"
+            if not is_left_to_autoscaler(fixes):
+                why += ", but no node should go while a failure leaves pods Pending"
+            yield CapacityProblem((SizeConcern.LATER_REMOVAL,), Verdict.OK, title, f"{why}.")
     elif result.load_changes and (raises := result.load_changes.raises):
         title = f"{_name([str(relief.cause.subject) for relief in raises])}: too little capacity for this load"
         limits = listed(list(dict.fromkeys(name_bottleneck(relief.cause.limited_by) for relief in raises)))
@@ -176,7 +184,7 @@ def list_steps(result: Sizing, fixes: Sequence[Fix]) -> Iterator[CapacityProblem
     if removed := result.rows_of(REMOVED):
         why = f"{plural(len(removed), 'Its', 'Their')} pods fit on the other nodes"
         why += f", which still have capacity for {describe_failures(result)}."
-        kept = describe_kept_nodes(result.scale_down) if result.scale_down else ()
+        kept = describe_kept_nodes(result.scale_down) if not is_left_to_autoscaler(fixes) and result.scale_down else ()
         title = f"The cluster: {count_nodes(removed)} more than it needs"
         yield CapacityProblem((SizeConcern.REMOVAL,), Verdict.OK, title, join_sentences([why, *kept]))
 
@@ -199,6 +207,8 @@ def _describe_node_failure(result: Sizing) -> CapacityProblem:
     shortage = result.shortage
     assert shortage is not None
     why = [explain_pending(shortage)]
+    if result.waits_for_new_node:
+        why.append("The wait lasts only until a node pool starts a new node.")
     if result.order_check and result.depends_on_order:
         why += explain_orders(result.order_check)
     why += describe_shortfall(result.overload) if result.is_overloaded_for_lack_of_nodes else ()
