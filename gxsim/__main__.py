@@ -33,7 +33,8 @@ def _skip_first_collection(*_: object) -> None:
     """Exempt all objects so far from garbage collection. They are the modules and the input, which stay to the end."""
     gc.callbacks.remove(_skip_first_collection)
     gc.freeze()
-    gc.set_threshold(LATER_COLLECTIONS)
+    # Old objects are collected soon, because each rejected trial of a fix leaves a whole cluster in reference cycles.
+    gc.set_threshold(LATER_COLLECTIONS, 1, 1)
 
 
 def _stop(number: int, _: object) -> None:

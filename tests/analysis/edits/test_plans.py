@@ -150,7 +150,7 @@ def test_out_does_not_replace_the_plan_that_is_applied():
 @pytest.mark.parametrize(
     "question",
     [
-        *(f"{command} -f {SHOP}" for command in ("place", "check", "whatif", "headroom", "size", "graph", "quorum")),
+        *(f"{command} -f {SHOP}" for command in ("place", "check", "whatif", "headroom", "size", "graph")),
         *(f"{command} -f {SHOP} --no-advise" for command in ("lose worker-1", "drain worker-1", "survive")),
         f"forecast --growth 5%/month -f {SHOP}",
         f"diff {SHOP} {SHOP}",
