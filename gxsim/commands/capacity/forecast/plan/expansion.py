@@ -24,6 +24,7 @@ from gxsim.commands.capacity.forecast.plan.failures import (
     let_planned_pools_respond,
     sample_failures,
 )
+from gxsim.commands.capacity.forecast.plan.limits import PoolSizes, measure_pools
 from gxsim.kube.scheduler import trial_state
 from gxsim.kube.state import CPU, MEMORY, ClusterState, pod_workload_key
 
@@ -38,14 +39,15 @@ OptionalSelector = Callable[[ClusterState, ClusterState, Sequence[int]], Sequenc
 class MonthTrial:
     """The ``cluster`` with a mix of new nodes, its ``scheduled`` state, and its first ``shortage``.
 
-    ``responses`` are the states after those failures that autoscaled pools make up for. ``optional`` has the kind of
-    failure after which each workload lacks only optional replicas. ``excused`` has those that lack spare replicas.
+    ``responses`` are the sizes of the autoscaled pools after each failure that they make up for. ``optional`` has the
+    kind of failure after which each workload lacks only optional replicas. ``excused`` has those that lack spare
+    replicas.
     """
 
     cluster: PlannedCluster
     scheduled: ClusterState
     shortage: PendingPods | None = None
-    responses: list[ClusterState] = field(default_factory=list)
+    responses: list[PoolSizes] = field(default_factory=list)
     optional: dict[str, str] = field(default_factory=dict)
     excused: set[str] = field(default_factory=set)
 
@@ -179,7 +181,7 @@ class MonthExpansion:
         shortage = self._without_optional(trial, let_planned_pools_respond(trial.cluster, shortage._replace(pods=pods)))
         if shortage.pods:
             return shortage
-        trial.responses.append(shortage.state)
+        trial.responses.append(measure_pools(shortage.state))
         return None
 
     def _without_spares(self, trial: MonthTrial, shortage: PendingPods, spares: SpareReplicas) -> PendingPods:

@@ -23,6 +23,8 @@ from gxsim.util.units import Quantity
 LEAD_MONTHS = 12
 REPLICAS = "replicas"
 
+PoolSizes = dict[str, Counter[str]]
+
 
 class Raise(NamedTuple):
     """New ``limits`` from ``month`` on. The first is exceeded in that month, and the others within the year."""
@@ -86,12 +88,12 @@ class PoolPeaks:
 
     def __init__(self, state: ClusterState):
         self._groups = [group for group in state.cluster.node_pools if group.autoscaler]
-        self._today = self._measure(state)
+        self._today = measure_pools(state)
         self._peaks = defaultdict[int, dict[str, Counter[str]]](lambda: defaultdict(Counter))
 
-    def record(self, month: int, state: ClusterState) -> None:
-        """Record that the groups have the nodes of *state* at some time in *month*."""
-        for name, total in self._measure(state).items():
+    def record(self, month: int, sizes: PoolSizes) -> None:
+        """Record that the groups have these *sizes* at some time in *month*."""
+        for name, total in sizes.items():
             self._peaks[month][name] |= total
 
     def plan(self, rate: GrowthRate, months: int) -> Iterator[PlanStep]:
@@ -126,11 +128,14 @@ class PoolPeaks:
 
         return needed
 
-    def _measure(self, state: ClusterState) -> dict[str, Counter[str]]:
-        totals = {group.name: PoolUsage(state, group).total for group in self._groups}
-        if any(group.cluster_maxima for group in self._groups):
-            totals |= dict.fromkeys(CLUSTER_RESOURCES, ClusterTotals.from_state(state).total)
-        return totals
+
+def measure_pools(state: ClusterState) -> PoolSizes:
+    """Return the resources of each autoscaled group in *state*, and those of the whole cluster if it has a limit."""
+    groups = [group for group in state.cluster.node_pools if group.autoscaler]
+    sizes = {group.name: PoolUsage(state, group).total for group in groups}
+    if any(group.cluster_maxima for group in groups):
+        sizes |= dict.fromkeys(CLUSTER_RESOURCES, ClusterTotals.from_state(state).total)
+    return sizes
 
 
 def _change_limits(group: NodePool, limits: Quantities) -> list[Change]:
