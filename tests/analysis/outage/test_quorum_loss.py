@@ -174,7 +174,7 @@ def test_volumes_of_ceph_hang_without_a_majority_of_its_monitors(
     """Ceph documentation, 'High Availability Monitors'."""
     answer = gxsim.lose(ceph(tmp_path, *monitors), "node-1", duration_s=3600)
     assert answer.hanging == hanging
-    assert answer.lost_majorities.columns["workload"] == ["shop/rook-ceph-mon"] * (monitors == (1, 1, 2))
+    assert answer.lost_majorities.columns["workload"] == (["shop/rook-ceph-mon"] if hanging else [])
 
 
 @pytest.mark.slow

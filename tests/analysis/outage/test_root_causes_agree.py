@@ -53,7 +53,7 @@ def test_the_loss_of_each_node_has_one_answer(files: list) -> None:
         explained = {name: gxsim.explain(lost, f"svc/{name}") for name in in_run}
         assert causes(gxsim.lose(case, node.name, advise=False).tables["failing"].rows()) == in_run
         assert {
-            row["object"]: ("fails" if row["effect"] == "down" else "may fail", row["first_cause"])
+            row["object"]: ("may fail" if row["effect"] == "at_risk" else "fails", row["first_cause"])
             for row in survival.tables["impacts"].rows()
             if (row["failure"], row["kind"]) == (node.name, "Service") and row["first_cause"]
         } == in_run

@@ -109,7 +109,7 @@ def proposal_of(result, *rules):
         ("a", {}, Remedy.REPLICA_IF_STATELESS, [Remedy.REPLICA, Remedy.SPREAD], None),
         ("aa", {}, Remedy.CHANGE, [Remedy.SPREAD], None),
         ("a", HAZARDS["nfs"], Remedy.DECISION, [], ObjectionCode.SHARED_VOLUME),
-        ("aa", {"metadata": OPERATED}, Remedy.DECISION, [], ObjectionCode.OPERATOR_OWNED),
+        ("aa", {"metadata": OPERATED}, Remedy.REBALANCE, [], ObjectionCode.OPERATOR_OWNED),
         ("aa", {"pod_spec": ON_A}, Remedy.DECISION, [], ObjectionCode.PINNED),
     ],
 )

@@ -116,7 +116,8 @@ def test_all_commands_give_the_same_safe_advice(load, workload, expected):
         gxsim.drain(case, "a", with_range=False).tables["advice"],
         gxsim.advise(case).gains,
     ]
-    assert [list(filter(None, table.columns["options"])) for table in tables] == [expected] * 3
+    # Only `advise` measures what a standby would gain.
+    assert [list(filter(None, table.columns["options"])) for table in tables] == [[], [], expected]
     plan = gxsim.survive(case, sizes=1).plan
     assert (plan.patches, [decision.name for decision in plan.decisions]) == ((), ["default/app"])
 
