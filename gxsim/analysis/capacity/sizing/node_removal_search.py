@@ -45,6 +45,7 @@ from gxsim.kube.state import CPU, MEMORY, ClusterState, pod_workload_key
 from gxsim.kube.state.usage import find_worst_overuse
 from gxsim.loader.case import Case
 from gxsim.model.k8s.denial import Denial
+from gxsim.simulation.reasons import Reason
 from gxsim.util.progress import SIMULATE, step
 
 DRAIN_WORK = DEFAULT_WORK // 6  # Beyond this, the removals are rolled out together instead of one by one.
@@ -142,10 +143,16 @@ def find_unsafe_nodes(state: ClusterState, nodes: Sequence[int]) -> dict[int, st
     """Return the nodes whose drain is blocked or destroys data, each with the reason."""
     lost = describe_data_loss(state, [state.nodes[node].name for node in nodes])
     unsafe = {state.node_index[name]: why for name, why in lost}
+    for pod, blocker in find_blocked_evictions(state, nodes):
+        unsafe.setdefault(int(state.pod_node[pod]), f"{state.pod_key(pod)} blocks the drain: {blocker}")
+    return unsafe
+
+
+def find_blocked_evictions(state: ClusterState, nodes: Sequence[int]) -> Iterator[tuple[int, Reason]]:
+    """Yield each pod that a PDB keeps a drain of *nodes* from evicting now, and why."""
     for pod in pods_on_nodes(state, nodes):
         if not belongs_to_node(state, pod) and (blocker := eviction_blocker(state, pod)):
-            unsafe.setdefault(int(state.pod_node[pod]), f"{state.pod_key(pod)} blocks the drain: {blocker}")
-    return unsafe
+            yield pod, blocker
 
 
 def _is_heterogeneous(state: ClusterState, nodes: Sequence[int], costs: Floats) -> bool:

@@ -166,6 +166,8 @@ class Sizing(CommandResult):
         The workloads whose Pending pods no node on offer would take. The plan is for the others.
     local_volumes : tuple of str
         The PVs on the disks of replaced nodes, whose data you must copy.
+    drain_blockers : tuple of str
+        The workloads whose PDBs block the drain of the replaced pool today.
     loses_spare_node : bool
         True if the replaced nodes have capacity for a node failure, but no number of the new ones has.
     fragile_workloads : tuple of str
@@ -287,6 +289,7 @@ class Sizing(CommandResult):
     is_survival_asked: bool = False  # by the argument ``survive``; the verification judges the targets of a Suite
     unplaceable: tuple[str, ...] = ()
     local_volumes: tuple[str, ...] = ()
+    drain_blockers: tuple[str, ...] = ()
     loses_spare_node: bool = False
     pending_pods: Table = field(default_factory=lambda: PENDING_PODS.table(()))
     pending_fix: "Proposal | None" = None
@@ -396,6 +399,7 @@ class Sizing(CommandResult):
             self.has_unusable_spare,
             self.unplaceable,
             self.local_volumes,
+            self.drain_blockers,
             self.replica_floors,
             self.overuse,
             self.is_interrupted,

@@ -22,4 +22,5 @@ class SizeConcern(StrEnum):
     ORDER = "scheduling order"
     VERIFICATION = "verification"
     CURRENCIES = "currencies"
+    BLOCKED_DRAIN = "blocked drain"
     LOCAL_VOLUMES = "local volumes"

@@ -201,6 +201,9 @@ def list_first_steps(result: Sizing) -> Iterator[Fix]:
     if result.local_volumes:
         text = f"Copy the data of PV {listed(result.local_volumes, MAX_NAMES)} before the old nodes go."
         yield _to_do(SizeConcern.LOCAL_VOLUMES, text)
+    if result.drain_blockers:
+        command = gxsim_command("drain", f"pool/{result.replaced_pool}", Option("--all"))
+        yield _to_do(SizeConcern.BLOCKED_DRAIN, "Unblock the drain first. The command below gives the fix.", command)
     shortage = result.shortage
     if shortage and not shortage.lost and pod_workload_kind(shortage.state, shortage.pods[0]) == "DaemonSet":
         text = f"Raise the priority of DaemonSet {shortage.workload}; other pods take its capacity."

@@ -150,3 +150,15 @@ def test_only_workloads_that_can_run_in_the_pool_are_sized(two_pools):
 def test_a_replacement_with_spare_capacity_leads_to_the_drain_of_the_old_nodes(two_pools):
     result = gxsim.size(two_pools, SHAPE, replace_pool="db", survive="node")
     assert next_words(result) == ["drain", "pool/db", "--all"]
+
+
+@pytest.mark.parametrize(
+    ("min_available", "on", "blocks"), [(2, "db-0", True), (1, "db-0", False), (2, "web-0", False)]
+)
+def test_a_pdb_that_blocks_the_drain_of_the_old_nodes_is_named(write, min_available, on, blocks):
+    nodes = [*pool("db", "4", "2", ready=True), *pool("web", "8", ready=True)]
+    objects = [*b.snapshot(*nodes, b.pdb("shop/api", minAvailable=min_available)), *app("api", [on, on], cpu="1")]
+    result = gxsim.size(write(*objects), SHAPE, replace_pool="db")
+    assert result.drain_blockers == (("shop/api",) if blocks else ())
+    assert (result.verdict is gxsim.Verdict.WARNING) is blocks
+    assert ("blocks the drain" in screen(result)) is blocks

@@ -210,9 +210,9 @@ def _choose_next_step(result: Sizing) -> NextStep | None:
         return NextStep("Find the cheapest nodes that survive any node failure", command)
     if _replaces_without_spare(result):
         return NextStep("Keep capacity for a node failure", gxsim_command("size", SURVIVE_NODE, *result.options))
-    if result.replaced_pool and result.replaced_nodes and result.state is not None:
+    if result.replaced_pool and result.replaced_nodes and result.state is not None and not result.drain_blockers:
         command = gxsim_command("drain", f"pool/{result.replaced_pool}", Option("--all"))
-        return NextStep("See what would block the drain of the old nodes", command)
+        return NextStep("See what the drain of the old nodes interrupts", command)
     if is_left_to_autoscaler(list_fixes(result.fixes)):
         return None
     removed = [node["shape"] for node in result.rows_of(REMOVED)]

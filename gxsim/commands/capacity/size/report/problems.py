@@ -176,6 +176,12 @@ def list_steps(result: Sizing, fixes: Sequence[Fix]) -> Iterator[CapacityProblem
         yield CapacityProblem((SizeConcern.LOAD, SizeConcern.ADDITION), Verdict.AT_RISK, title, why)
     elif select_fixes(fixes, [SizeConcern.ADDITION]):
         yield _describe_addition(result)
+    if result.drain_blockers:
+        names = _name(result.drain_blockers)
+        title = f"{names}: {plural(len(result.drain_blockers), 'blocks', 'block')} the drain of the old nodes"
+        lead = f"A PDB blocks the drain of the old nodes ({names})."
+        why = "A PDB allows no eviction now."
+        yield CapacityProblem((SizeConcern.BLOCKED_DRAIN,), Verdict.WARNING, title, why, lead)
     if result.local_volumes:
         volumes = counted(len(result.local_volumes), "local volume")
         lead = f"The data of {volumes} stays on the old nodes."
