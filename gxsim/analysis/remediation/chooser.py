@@ -358,10 +358,14 @@ class RemedyChooser:
 
     def _choose_for_outage(self, cause: RootCause, codes: set[ReasonCode]) -> Choice | None:
         choice, too_few = None, self._find_too_few_pods(cause)
+        has_notice = self._event is not None and self._event.has_notice
         if too_few and self._is_own_pod(too_few.failed[0], cause):
             drains_several = cause.failure is Disruption.DRAIN and (self._event is None or len(self._event.nodes) > 1)
-            too_few = too_few._replace(is_drained_in_turn=drains_several)
+            too_few = too_few._replace(is_drained_in_turn=drains_several or has_notice)
             for_pods = propose_for_target(too_few, self._state, self._case.model, _find_excess_s(cause))
+            if has_notice and not too_few.is_quorum and (pdb := self._propose_pdb(cause)):
+                # It keeps replicas up during the notice, while new nodes start. Any Spot node may be reclaimed.
+                return classify_proposal(pdb.or_else(for_pods))
             last_step = for_pods.steps[-1]
             if cause.failure is Disruption.DRAIN and last_step.remedy is Remedy.VOLUME_NODE:
                 return Choice(Remedy.MATCHING_NODE, last_step)  # an evicted pod releases its volume

@@ -244,7 +244,7 @@ class NodePoolController:
         activity, surplus = self._activity, take_back_returned_nodes(state)
         for node in surplus:
             activity.surplus[node] = now
-            if self._status.api_up and _handles_notices(state, find_pool(self._pools, state.nodes[node])):
+            if self._status.api_up and handles_notices(state, find_pool(self._pools, state.nodes[node])):
                 activity.surplus[node] += REBALANCE_DRAIN_S
                 activity.draining.add(node)
                 state.cordon(node)
@@ -281,7 +281,7 @@ class NodePoolController:
         activity.interrupted[node] = ends_s
         if state.nodes[node].is_spot and self._kubelets.shut_down(state, node, now):
             state.report_ready(node, NOT_READY)  # or its next status would make it Ready again
-        if self._status.api_up and _handles_notices(state, pool):
+        if self._status.api_up and handles_notices(state, pool):
             activity.draining.add(node)
             state.cordon(node)
             self._evictions.drain(state, node, now)
@@ -302,7 +302,7 @@ def _list_volumes(state: ClusterState, pod: int) -> list[Volume]:
     return [volume for key in state.template_of(pod).claim_keys for volume in state.storage.volumes_for_claim(key)]
 
 
-def _handles_notices(state: ClusterState, pool: NodePool | None) -> bool:
+def handles_notices(state: ClusterState, pool: NodePool | None) -> bool:
     """Return True if Karpenter, EKS or a termination handler drains the nodes of *pool* on an interruption notice."""
     if any(TERMINATION_HANDLER in workload.name for workload in state.cluster.workloads):
         return True

@@ -11,6 +11,7 @@ from gxsim.analysis.runs.work_budget import WorkBudget
 from gxsim.commands.report.render import render
 from tests.support.answers import fix_of
 from tests.support.builders import deployment, node, pdb, running, service, snapshot, write_list
+from tests.support.node_pools import app, cloud_node
 
 NODES = [node(name, ready=True, zone=name) for name in "abc"]
 WEB = [*running(deployment("shop/web", cpu="100m"), "a"), service("shop/web")]
@@ -57,6 +58,23 @@ def test_a_second_replica_comes_with_a_pdb_if_several_nodes_are_drained(tmp_path
     [row] = gxsim.drain(path, list(drained)).advice["advice"].typed_rows()
     assert row["options"].startswith("--with replica=shop/web")
     assert ("--with budget=shop/web" in row["options"]) is adds_pdb
+
+
+@pytest.mark.parametrize(
+    ("labels", "pdbs", "adds_pdb"),
+    [
+        ({"eks.amazonaws.com/nodegroup": "spot"}, [], True),
+        ({"eks.amazonaws.com/nodegroup": "spot"}, [pdb("shop/web", maxUnavailable="100%")], True),
+        ({}, [], False),  # nothing drains the nodes on the notice
+    ],
+)
+@pytest.mark.usefixtures("without_budget")
+def test_a_pdb_is_proposed_if_reclaimed_nodes_are_drained(tmp_path, labels, pdbs, adds_pdb):
+    spot = [cloud_node(name, {"eks.amazonaws.com/capacityType": "SPOT", **labels}) for name in "ab"]
+    objects = [*snapshot(*spot, node("c", cpu="8", ready=True), *pdbs), *app("web", "ab", cpu="100m")]
+    result = gxsim.lose(write_list(tmp_path / "cluster.json", objects), selector="eks.amazonaws.com/capacityType=SPOT")
+    [row] = result.advice["advice"].typed_rows()
+    assert (row["options"] == "--with budget=shop/web") is adds_pdb
 
 
 @pytest.mark.usefixtures("without_budget")

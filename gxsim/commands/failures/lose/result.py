@@ -25,6 +25,7 @@ from gxsim.analysis.runs.reschedule import pods_on_nodes
 from gxsim.analysis.runs.work_budget import is_large_cluster
 from gxsim.analysis.targets.assessment import Assessment
 from gxsim.analysis.targets.root_causes import RootCause
+from gxsim.kube.node_pools.controller import handles_notices
 from gxsim.kube.state import ClusterState
 from gxsim.kube.state.node_pools import PoolActivity
 from gxsim.loader.case import Case
@@ -33,6 +34,7 @@ from gxsim.model.base.object_ref import ObjectRef
 from gxsim.model.base.table import Column, Table, TableSchema
 from gxsim.model.k8s.names import is_in_namespace
 from gxsim.model.k8s.node import ZONE_LABELS, zone_of
+from gxsim.model.k8s.node_pool import find_pool
 from gxsim.model.k8s.selectors import LabelSelector
 from gxsim.simulation.dependencies.error_series import ErrorSeries
 from gxsim.simulation.dependencies.graph import CONTROL_PLANE, GROUP, NODE, SERVICE
@@ -335,7 +337,12 @@ class LossAnswer(CommandResult):
         nodes = tuple(sorted({node for target in self.targets for node in target.nodes}))
         is_area = any(target.kind in AREA_KINDS and target.kind != POOL for target in self.targets)
         pool = next((target.name for target in self.targets if target.kind == POOL and len(target.nodes) > 1), "")
-        return Unavailability(nodes, is_area or self.selects_zone, selector=self.selector, pool=pool)
+        reclaimed = [self.state.nodes[target.nodes[0]] for target in self.targets if target.is_reclaimed]
+        pools = (find_pool(self.state.cluster.node_pools, node) for node in reclaimed)
+        has_notice = any(handles_notices(self.state, spot_pool) for spot_pool in pools)
+        return Unavailability(
+            nodes, is_area or self.selects_zone, selector=self.selector, pool=pool, has_notice=has_notice
+        )
 
     @property
     def selects_zone(self) -> bool:
