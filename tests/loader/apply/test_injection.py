@@ -140,6 +140,15 @@ def test_diff_does_not_pass_sidecars_that_it_has_not_placed(old, new, is_unknown
     assert (gxsim.diff([*NODES, *old], [*NODES, *new]).verdict is Verdict.UNKNOWN) == is_unknown
 
 
+@pytest.mark.parametrize(("old", "new", "is_missed"), [(PLAIN, MESHED, True), (MESHED, PLAIN, False)])
+def test_a_change_that_asks_for_sidecars_without_an_injector_is_not_ok(old, new, is_missed):
+    # This pod asks for the proxy and runs without it, which shows that Istio is not installed.
+    skipped = b.running(web(labels={INJECT: "true"}, key="other/api"), "b")
+    cluster = b.write_list("cluster.json", [*b.snapshot(*NODES, old), *b.running(WEB, "b"), *skipped])
+    result = gxsim.whatif(cluster, apply=b.write_yaml("new.yaml", [new]))
+    assert result.verdict is (Verdict.UNKNOWN if is_missed else Verdict.OK)
+
+
 def test_growth_counts_the_sidecars_of_the_added_replicas():
     workload = annotated(b.deployment("shop/web", 2, cpu="100m", memory="100Mi"), {PROXY_CPU: "500m"})
     notes = gxsim.whatif([*NODES, MESHED, workload], grow="50%").beginning.notes

@@ -56,12 +56,19 @@ def inject_sidecars(cluster: Cluster, written: PodTemplate, observed: PodTemplat
 
 def find_injectors(cluster: Cluster, template: PodTemplate) -> Iterator[Injector]:
     """Yield the installed injectors that select the pods of *template*."""
+    for injector in find_requested_injectors(cluster, template):
+        if injector.container not in cluster.injection.absent:
+            yield injector
+
+
+def find_requested_injectors(cluster: Cluster, template: PodTemplate) -> Iterator[Injector]:
+    """Yield the injectors whose sidecars the pods of *template* ask for, whether they are installed or not."""
     if not template.manifest:  # it stands for any pod of its size
         return
     settings, namespace = cluster.injection, find_namespace(cluster, template.namespace)
     for injector in INJECTORS:
         request = InjectionRequest(template, namespace, by_default=injector.container in settings.by_default)
-        if injector.container not in settings.absent and injector.selects(request):
+        if injector.selects(request):
             yield injector
 
 

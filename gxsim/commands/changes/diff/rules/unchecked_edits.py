@@ -17,7 +17,7 @@ from gxsim.commands.changes.diff.rules.unread_fields import edited_unread_fields
 from gxsim.commands.changes.review.base.change import ReviewedChange
 from gxsim.commands.changes.review.base.edits import ObjectEdit, at_path
 from gxsim.commands.changes.review.findings import Key, qualified_name
-from gxsim.kube.controllers.admission.sidecar_injection import inject_sidecars
+from gxsim.kube.controllers.admission.sidecar_injection import find_requested_injectors, inject_sidecars
 from gxsim.loader.apply.assumed_storage import find_assumed_static_volumes
 from gxsim.loader.apply.immutable_fields import PVC_KIND
 from gxsim.loader.custom_resources.argo_rollouts import ROLLOUT, rollout_strategy
@@ -162,6 +162,7 @@ def describe_missing_input(change: ReviewedChange, missing: Sequence[Key]) -> It
         yield from _describe_assumed_input(change)
     yield from (f"{PVC_KIND} {key}" for key in find_missing_hook_pvcs(change))
     yield from _describe_missing_hpa_targets(change)
+    yield from _describe_missing_injectors(change)
     for chart in change.sides.sources.unrendered_upgrades():
         yield f"the objects that chart {chart} reads with lookup"
     old, new = ([note for note in collect_notes(side.placed.case) if note.missing] for side in (change.old, change.new))
@@ -186,6 +187,17 @@ def _describe_assumed_input(change: ReviewedChange) -> Iterator[str]:
     yield from (f"{PVC_KIND} {claim.key}" for claim in new.claims if claim.assumed and claim.key not in known)
     for name, storage_class in sorted(find_assumed_static_volumes(new) - find_assumed_static_volumes(old)):
         yield f"a free PV of class {storage_class} for {name}"
+
+
+def _describe_missing_injectors(change: ReviewedChange) -> Iterator[str]:
+    """Yield the injectors whose sidecars existing workloads now ask for, and which the snapshot does not have."""
+    old, new = change.old.state.cluster, change.new.state.cluster
+    for key, owner in change.new.workloads.items() if new.injection.absent else ():
+        if key in change.old.workloads:
+            known = list(find_requested_injectors(old, change.old.workloads[key].workload.template))
+            for injector in find_requested_injectors(new, owner.workload.template):
+                if injector.container in new.injection.absent and injector not in known:
+                    yield f"an injector for the {injector.name} in namespace {owner.workload.namespace}"
 
 
 def _describe_missing_hpa_targets(change: ReviewedChange) -> Iterator[str]:
