@@ -432,7 +432,7 @@ def _list_unchecked(plan: Plan) -> Iterator[str]:
 
 def _list_assumed(plan: Plan) -> Iterator[str]:
     if plan.done_runs == plan.runs and plan.slowest_duration_s is None:
-        yield "With the slowest pod timings, a drain times out."
+        yield _describe_slow_drain(plan)
     if isinstance(plan, UpgradePlan) and plan.is_away_assumed:
         step = "new node or reboot" if plan.surge else "reboot"
         yield Sentence(
@@ -442,6 +442,15 @@ def _list_assumed(plan: Plan) -> Iterator[str]:
         yield f"The longest times assume the slowest pod {plan.assumed}; targets are judged by the usual timings."
     elif plan.assumed:
         yield f"The input does not show how long pods take to {plan.assumed}, so times are ranges."
+
+
+def _describe_slow_drain(plan: Plan) -> str:
+    """Name the first node whose drain times out only with the slowest pod timings."""
+    late = [
+        node["node"] for node in plan.nodes.rows() if node.get("slowest_blocked") or node["slowest_drain_s"] is None
+    ]
+    drain = Sentence("the drain of ", NamedNode(late[0])) if late else "a drain"
+    return Sentence("If pods take their whole grace period to stop, or start slowly, ", drain, " times out.")
 
 
 def _has_untargeted_downtime(plan: Plan) -> bool:

@@ -1,6 +1,7 @@
 """The report of drain."""
 
 import json
+from functools import partial
 
 import pytest
 from typer.testing import CliRunner
@@ -223,3 +224,11 @@ def test_an_outage_that_a_dependency_may_prolong_is_listed_once():
     stays_down, restarts = risks(gxsim.drain(objects, "n1", advise=False))
     assert (stays_down.name, restarts.name, restarts.stake.is_permanent) == ("shop/db", "shop/api", False)
     assert "shop/api" in stays_down.victims
+
+
+@pytest.mark.parametrize("command", [partial(gxsim.drain, nodes=["n1", "n2"]), gxsim.upgrade], ids=["drain", "upgrade"])
+def test_the_node_whose_drain_may_time_out_is_named(command):
+    slow = builders.deployment("shop/backup", pod_spec={"terminationGracePeriodSeconds": 3600})
+    objects = [*builders.snapshot(*workers(3)), *builders.running(slow, ["n2"])]
+    answer = render(command(objects, timeout_s="10m", advise=False))
+    assert any("the drain of n2 times out" in sentence for sentence in answer.foot.assumed)
