@@ -285,12 +285,13 @@ def test_the_nodes_that_size_names_survive_a_failure(subject):
 
 @pytest.mark.slow
 def test_an_applied_plan_keeps_its_promise(subject):
-    printed = CliRunner().invoke(app, ["survive", "-f", "c.json", "--no-score", "--out", "plan", "-v"]).stdout
+    CliRunner().invoke(app, ["survive", "-f", "c.json", "--no-score", "--out", "plan"])
     if not any(Path("plan/patches").glob("*")):
         pytest.skip("there is nothing to patch")
     plan = json.loads(Path("plan/result.json").read_text())["plan"]
-    added = " ".join(re.findall(r"--add-node\s+\S+", printed.partition("Next:")[2]))
-    assert bool(added) == bool(plan["new_nodes"])
+    nodes = re.findall(r"with: (node=\S+)", Path("plan/plan.yaml").read_text()) if plan["new_nodes"] else []
+    assert len(nodes) >= plan["new_nodes"]
+    added = " ".join(f"--with {node}" for node in nodes)
     tables = ask(f"{SURVIVE} -f c.json --apply plan/patches {added}")["tables"]
     down = {name for row in tables["survival"] if row["loss"] == "1 node" for name in row["failing_services"]}
     assert down <= set(plan["with_patches"]["down_services"])
