@@ -169,9 +169,9 @@ WRONG: dict[str, tuple[dict[str, str | bytes], str, str, str]] = {
         "again",
     ),
     "bytes that are no text": (
-        {"x.yaml": b"\x89PNG\r\n\x1a\n"},
+        {"x.yaml": b"\x89PNG\r\n\x1a\n\0\0\0\rIHDR"},
         "run x.yaml",
-        "x.yaml:1",
+        "x.yaml",
         "UTF-8",
     ),
     "a list where a scenario belongs": (

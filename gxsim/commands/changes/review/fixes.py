@@ -1,10 +1,12 @@
 """Turn findings into what ``try_fix`` needs: their measures, their candidates, and the reply to a repeated question."""
 
 from collections.abc import Iterable, Mapping, Sequence
+from math import inf
 
 from gxsim.analysis.advice.candidate import Candidate, TrialFinding
 from gxsim.analysis.advice.fix_sentences import describe_downtime, describe_untried
 from gxsim.analysis.base.fix_table import Fix, Label, Measure, MeasuredFinding, tabulate_fixes
+from gxsim.analysis.base.verdict import Verdict
 from gxsim.analysis.remediation.fixes import Objection, ObjectionCode
 from gxsim.analysis.remediation.proposal import Proposal
 from gxsim.commands.changes.review.findings import (
@@ -97,11 +99,27 @@ def tabulate_measures(findings: Iterable[Finding]) -> dict[str, Table]:
     return {FINDINGS.name: findings_table(findings, tabulate_fixes(()))}
 
 
-def find_new_harm(before: Iterable[Finding], after: Iterable[Finding]) -> Objection | None:
-    """Object to a fix that turns the findings *before* into those *after*, if that adds an error or a disruption."""
+def find_new_harm(before: Sequence[Finding], after: Sequence[Finding]) -> Objection | None:
+    """Object to a fix that turns the findings *before* into those *after*, if that adds an error or a disruption.
+
+    Ending a certain, permanent outage is worth a longer one in a later failure, unless that misses a target.
+    """
     known = {(finding.object, finding.rule, finding.severity) for finding in before}
+    ends_permanent_outage = _count_permanent_outages(after) < _count_permanent_outages(before)
     for finding in after:
+        if ends_permanent_outage and _only_prolongs_outage(finding):
+            continue
         is_harm = finding.severity == ERROR or (finding.needs_action and finding.rule in HARMFUL_WARNINGS)
         if is_harm and known.isdisjoint((finding.object, finding.rule, level) for level in (finding.severity, ERROR)):
             return Objection(ObjectionCode.HARMFUL, finding.summary)
     return None
+
+
+def _count_permanent_outages(findings: Iterable[Finding]) -> int:
+    return sum(finding.severity == ERROR and finding.effect is Verdict.PERMANENT_OUTAGE for finding in findings)
+
+
+def _only_prolongs_outage(finding: Finding) -> bool:
+    """Return True if a failure took the object down before too, and it still recovers within any target."""
+    downtime = finding.downtime
+    return bool(downtime and downtime.before_s and downtime.after_s < inf and not finding.misses_target)

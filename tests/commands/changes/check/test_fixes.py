@@ -1,15 +1,17 @@
 """The fixes of ``gxsim check`` hold when the changed cluster is checked again."""
 
 import json
+import math
 
 import pytest
 
 import gxsim
 from gxsim.analysis.advice.candidate import read_measure
 from gxsim.analysis.base.fix_table import Label, list_fixes
+from gxsim.analysis.base.verdict import Verdict
 from gxsim.analysis.edits.revisions import apply_changes
 from gxsim.commands.changes.check import fixes
-from gxsim.commands.changes.review.findings import ERROR, WARNING, Finding
+from gxsim.commands.changes.review.findings import ERROR, WARNING, Downtime, Finding
 from gxsim.commands.changes.review.fixes import find_new_harm
 from tests.support import builders as b
 
@@ -50,6 +52,23 @@ def test_a_new_error_or_disruption_rejects_a_fix(rule, before, after, is_harm):
     key = ("Deployment", "shop", "web")
     old, new = ([Finding.on(key, rule, severity, "text")] if severity else [] for severity in (before, after))
     assert bool(find_new_harm(old, new)) is is_harm
+
+
+@pytest.mark.parametrize(
+    ("ended", "before_s", "after_s", "misses_target", "is_harm"),
+    [
+        (Verdict.PERMANENT_OUTAGE, 375, 425, False, False),
+        (Verdict.OUTAGE, 375, 425, False, True),
+        (Verdict.PERMANENT_OUTAGE, 0, 425, False, True),
+        (Verdict.PERMANENT_OUTAGE, 375, math.inf, False, True),
+        (Verdict.PERMANENT_OUTAGE, 375, 425, True, True),
+    ],
+)
+def test_ending_a_permanent_outage_may_prolong_a_later_one(ended, before_s, after_s, misses_target, is_harm):
+    old = Finding.on(("StatefulSet", "shop", "db"), "not-ready", ERROR, "text", effect=ended)
+    fields = {"downtime": Downtime("zone a", before_s, after_s), "misses_target": misses_target}
+    new = Finding.on(("Deployment", "shop", "web"), "zone-loss", ERROR, "text", **fields)
+    assert bool(find_new_harm([old], [new])) is is_harm
 
 
 @pytest.mark.parametrize(("cpu", "harms"), [("16", ["down_now"]), ("1", ["outage"])])
