@@ -52,6 +52,7 @@ from gxsim.util.sentences import (
     gxsim_command,
     join_sentences,
     list_parts,
+    parse_command,
 )
 from gxsim.util.units import counted, human_duration
 
@@ -336,7 +337,7 @@ def _manual_recoveries(result: Availability) -> list[str]:
 def _next_step(result: Availability) -> NextStep | None:
     if result.failing or not result.lose_arguments:
         return None
-    return NextStep("Simulate the main cause, and try its fixes", gxsim_command("lose", *result.lose_arguments))
+    return NextStep("Simulate the main cause, and try its fixes", parse_command(["lose", *result.lose_arguments]))
 
 
 def _list_assumptions(result: Availability) -> Iterator[str]:
