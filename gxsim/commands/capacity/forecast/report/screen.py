@@ -19,7 +19,6 @@ from gxsim.commands.capacity.forecast.result import StorageForecast
 from gxsim.commands.capacity.forecast.trends import TRENDS
 from gxsim.commands.capacity.forecast.urgency import find_filling
 from gxsim.model.base.notes import ABOUT_ETCD
-from gxsim.report.capacity.names import MAX_TWO_LINES
 from gxsim.report.capacity.pinned_outages import with_pinned_outages
 from gxsim.report.common.answer import Answer, Detail, Essential
 from gxsim.report.common.block import Foot
@@ -88,7 +87,7 @@ def _join(leading: Section, other: Section, *, checked: Sequence[str] = ()) -> S
 
 
 def _join_storage(plan: Section, storage: Section, result: StorageForecast) -> Section:
-    """Join the sections on *plan* and *storage*. The headline names a full disk if that comes first or fits."""
+    """Join the sections on the *plan* and on the *storage*. The headline names the first disk that is full."""
     if not result.levels.rows:
         return plan
     if result.plan is None and result.is_storage_first:
@@ -99,12 +98,9 @@ def _join_storage(plan: Section, storage: Section, result: StorageForecast) -> S
         joined = replace(joined, foot=joined.foot + Foot(assumed=[own_growth]))
     if result.plan and any(np.isinf(retention.full_days[P50]) for retention in result.retentions):
         joined = replace(joined, foot=joined.foot + Foot(assumed=[Essential(ALL_BACKUPS)]))
-    if not find_filling(result.levels) or result.is_trend_first:
-        return joined
-    headline = join_sentences([plan.headline, storage.headline])
-    if len(headline) <= MAX_TWO_LINES or result.is_storage_first:
-        return replace(joined, headline=headline)
-    return replace(joined, foot=Foot(checked=[Essential(storage.headline)]) + joined.foot)
+    if find_filling(result.levels) and not result.is_trend_first:
+        return replace(joined, headline=join_sentences([plan.headline, storage.headline]))
+    return joined
 
 
 def _join_trends(configured: Section, measured: Section, result: StorageForecast) -> Section:

@@ -195,14 +195,11 @@ def test_a_write_rate_that_the_dates_ignore_is_on_the_default_screen(rate, from_
     assert ("--traffic" in screen(render(result.answer))) == warns
 
 
-@pytest.mark.parametrize(("per_day", "is_in_headline"), [("2Gi", True), ("100Mi", False)])
-def test_a_later_full_disk_does_not_crowd_the_headline(tmp_path, monkeypatch, per_day, is_in_headline):
-    monkeypatch.setattr("gxsim.commands.capacity.forecast.report.screen.MAX_TWO_LINES", 80)
-    (tmp_path / "cluster.yaml").write_text(CLUSTER.replace("[2Gi, 2Gi]", f"[{per_day}, {per_day}]"))
+def test_a_disk_that_fills_after_the_first_order_stays_in_the_headline(tmp_path):
+    (tmp_path / "cluster.yaml").write_text(CLUSTER.replace("[2Gi, 2Gi]", "[100Mi, 100Mi]"))
     web = constrained_deployment("web", 6, cpu="1")
     answer = render(gxsim.forecast([tmp_path / "cluster.yaml", web], growth="3%/month", paths=100))
-    assert ("disk of box" in answer.headline) == is_in_headline
-    assert ("disk of box" in answer.foot.checked[0]) != is_in_headline
+    assert "disk of box" in answer.headline
 
 
 def test_the_ends_of_a_range_share_one_progress_bar(monkeypatch):
