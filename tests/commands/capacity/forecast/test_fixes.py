@@ -26,6 +26,14 @@ def data_growth(per_day):
     return b.document("Model", "growth", growth=[growth])
 
 
+def expandable_database():
+    objects = database("a1")
+    for obj in objects:
+        if obj["kind"] in ("PersistentVolume", "PersistentVolumeClaim"):
+            obj["spec"]["storageClassName"] = "gp3"
+    return [*objects, *b.snapshot(b.storage_class("gp3", "ebs.csi.aws.com", allowVolumeExpansion=True))]
+
+
 def ask(path, *options):
     """Return the rows of each table of a forecast."""
     run = CliRunner().invoke(app, ["forecast", "-f", str(path), "--paths", "100", "-o", "json", *options])
@@ -51,7 +59,7 @@ def measure(tables, fix):
         ([*NODES, WEB], DATED, ["plan_steps"]),
         ([*NODES, WEB], DATED[:4], ["plan_steps"]),
         ([*NODES, WEB, QUOTA], DATED, ["plan_steps", "plan_steps"]),
-        ([*NODES, *database("a1"), data_growth("2Gi")], ("--horizon", "90d"), ["disks.full_probability"]),
+        ([*NODES, *expandable_database(), data_growth("2Gi")], ("--horizon", "90d"), ["disks.full_probability"]),
     ],
     ids=["dated order", "order without a calendar", "quota and order", "resize"],
 )
