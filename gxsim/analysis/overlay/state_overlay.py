@@ -20,6 +20,7 @@ from gxsim.model.base.object_ref import ObjectRef
 from gxsim.model.k8s.cluster import Cluster, Workload, explain_held_back
 from gxsim.model.k8s.node import Node
 from gxsim.model.k8s.pod import OwnerReference, Pod
+from gxsim.simulation.storage.volume_expansion import expand_volume
 
 Key = tuple[str, str, str]  # kind, namespace, name
 
@@ -36,12 +37,14 @@ def overlay_on_state(state: ClusterState, cluster: Cluster, recreated: Container
     """
     deleted = {pvc.key for pvc in state.storage.claims.values() if (PVC_KIND, pvc.namespace, pvc.name) in recreated}
     pvcs = {pvc.key: pvc for pvc in cluster.claims}
+    volumes = {volume.name: volume for volume in cluster.volumes}
+    volumes |= {name: volume for name, volume in state.storage.volumes.items() if volume.claim not in deleted}
     for key, pvc in state.storage.claims.items():
         if key not in deleted:  # Of the spec of a PVC, only its request can be raised.
             is_raised = key in pvcs and pvcs[key].size_bytes > pvc.size_bytes
             pvcs[key] = replace(pvc, size_bytes=pvcs[key].size_bytes) if is_raised else pvc
-    volumes = {volume.name: volume for volume in cluster.volumes}
-    volumes |= {name: volume for name, volume in state.storage.volumes.items() if volume.claim not in deleted}
+            if is_raised and pvc.volume in volumes:
+                volumes[pvc.volume] = expand_volume(volumes[pvc.volume], pvcs[key].size_bytes, cluster)
     # nodeAffinity can be added to a PV, but not changed
     for volume in (volume for volume in cluster.volumes if volume.node_affinity):
         if volumes[volume.name].node_affinity is None:

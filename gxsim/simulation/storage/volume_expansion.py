@@ -1,13 +1,15 @@
-"""Decide whether a PVC can be resized in place.
+"""Decide whether a PVC can be resized in place, and grow its PV if so.
 
 The API server accepts a larger request only if the PVC's StorageClass has ``allowVolumeExpansion`` (allowResize in
 kubernetes plugin/pkg/admission/storage/persistentvolume/resize/admission.go).
 """
 
+from dataclasses import replace
 from enum import Enum, auto
 from typing import NamedTuple
 
-from gxsim.model.k8s.cluster import Cluster
+from gxsim.loader.operators.longhorn_disks import DRIVER as LONGHORN_DRIVER
+from gxsim.model.k8s.cluster import Cluster, Volume
 from gxsim.model.k8s.volume_drivers import LOCAL_PATH, STATIC_PROVISIONER
 
 
@@ -50,3 +52,12 @@ def find_expansion(cluster: Cluster, class_name: str | None) -> VolumeExpansion:
     return VolumeExpansion(
         ExpansionSupport.FORBIDDEN if has_driver else ExpansionSupport.IMPOSSIBLE, storage_class.name
     )
+
+
+def expand_volume(volume: Volume, size_bytes: int, cluster: Cluster) -> Volume:
+    """Return *volume* as the CSI resizer leaves it after its PVC has been raised to *size_bytes*.
+
+    A volume of Longhorn stays as it is, because the disks of its replicas may refuse the new size.
+    """
+    can_grow = find_expansion(cluster, volume.storage_class).is_allowed and volume.csi_driver != LONGHORN_DRIVER
+    return replace(volume, size_bytes=size_bytes) if can_grow and size_bytes > volume.size_bytes else volume

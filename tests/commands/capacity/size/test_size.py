@@ -374,7 +374,7 @@ def test_shapes_come_from_a_file_too(tmp_path):
             [constrained_deployment("web", 4, 1, "zones apart")],
             FOUR,
             1,
-            "web 1 no node fits (anti-affinity)",
+            "because of anti-affinity",
         ),
         ([constrained_deployment("web", 4, 1, "zone a")], FOUR, 1, f"label:{ZONE}=a"),
         ([constrained_deployment("web", 4, 1, "zone a")], f"{FOUR},label:{ZONE}=a", 0, "1 node of cpu=4"),
