@@ -72,6 +72,12 @@ def shares_data_with_siblings(template: PodTemplate) -> bool:
     return (has_quorum and not is_standalone_database(template)) or sets_up_replication(template)
 
 
+def name_shared_quorum(template: PodTemplate) -> str:
+    """Return the key of the quorum of *template* if each member is a workload of its own, as Ceph's monitors are."""
+    store = template.managed.component.datastore if template.managed else None
+    return f"{template.namespace}/{store.quorum_name}" if store and store.quorum_name else ""
+
+
 def is_read_replica(template: PodTemplate) -> bool:
     """Return True if every pod of *template* copies its data from another server, whatever its ordinal."""
     values = read_settings([REPLICA_OF, REPLICA_MODE], template, None)

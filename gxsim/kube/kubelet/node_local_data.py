@@ -9,7 +9,12 @@ from numpy.typing import NDArray
 
 from gxsim.kube.datastores.catalog import is_cache, keeps_data
 from gxsim.kube.datastores.data_directory import DirectoryCoverage, find_coverage
-from gxsim.kube.datastores.replication import holds_no_data, is_read_replica, shares_data_with_siblings
+from gxsim.kube.datastores.replication import (
+    holds_no_data,
+    is_read_replica,
+    name_shared_quorum,
+    shares_data_with_siblings,
+)
 from gxsim.kube.state import NO_OWNER, ClusterState, pod_top_owner
 from gxsim.kube.state.timeline import Timeline
 from gxsim.model.catalogue.lookup import find_software
@@ -138,6 +143,9 @@ def can_restore_data(state: ClusterState, pod: int, surviving: NDArray[np.bool_]
     template, owner = state.template_of(pod), state.pod_owner[pod]
     if is_cache(template, state.cluster.configurations) or is_read_replica(template):
         return True
+    if quorum := name_shared_quorum(template):
+        others = (other for other in np.flatnonzero(surviving).tolist() if other != pod)
+        return any(name_shared_quorum(state.template_of(other)) == quorum for other in others)
     if owner == NO_OWNER or not shares_data_with_siblings(template):
         return False
     siblings = np.flatnonzero((state.pod_owner == owner) & surviving)
