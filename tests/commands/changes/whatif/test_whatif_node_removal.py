@@ -106,7 +106,7 @@ def test_a_permanent_outage_is_the_first_finding(write):
 def test_removing_control_plane_nodes(write, ready, changes, verdict):
     control_plane = [node(f"cp{index}", control_plane=True, ready=status) for index, status in enumerate(ready)]
     result = gxsim.whatif(write(*control_plane, *NODES, *served("web", "ab")), **changes)
-    assert (result.verdict, result.fails_on()) == (verdict, verdict is Verdict.PERMANENT_OUTAGE)
+    assert (result.verdict, result.fails_on()) == (verdict, verdict is not Verdict.WARNING)
     codes = {note.code for note in (*result.notes, *result.review.notes)}
     assert (NoteCode.CONTROL_PLANE_CONTINUES in codes) == (verdict is not Verdict.PERMANENT_OUTAGE)
 

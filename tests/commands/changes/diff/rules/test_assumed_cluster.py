@@ -349,7 +349,7 @@ def test_replicas_with_their_own_pvcs_all_run():
 @pytest.mark.parametrize(
     ("new", "phrases"),
     [
-        ([mounting(image="app:2")], ["Multi-Attach", "strategy Recreate"]),
+        ([mounting(image="app:2")], ["Multi-Attach", "strategy: Recreate"]),
         (SECOND_WORKLOAD, ["UNKNOWN  shop/worker gets a Multi-Attach error unless", "its own PVC"]),
     ],
     ids=["surge-pod", "second-workload"],
