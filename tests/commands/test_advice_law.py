@@ -15,7 +15,7 @@ from gxsim.cli import app as cli
 from tests.support import builders as k8s
 
 NAMES = ("cart", "mail")
-NEW_NODES = re.compile(r"Add (a|\d+) nodes? like (\w+)")
+NEW_NODES = re.compile(r"(?:Add|and) (a|\d+) nodes? like (\w+)")
 HARM = re.compile(r"1[1-9]\d%|\d pods? (stay )?(Pending|missing|not replaced)|until (repair|uncordon)|blocks the drain")
 AFTER_FAILURE = ("lose a", "survive", "drain a", "headroom")
 
@@ -77,7 +77,7 @@ PLANTS = {
     ),
     "spread": Plant("topology spread", [*nodes(), *both(spread_out)], (*AFTER_FAILURE, "check")),
     "anti-affinity": Plant("anti-affinity", [*nodes(), *both(kept_apart)]),
-    "zonal volume": Plant("zone.*volume", [*nodes(), *both(on_zonal_volume)]),
+    "zonal volume": Plant("volume.*zone", [*nodes(), *both(on_zonal_volume)]),
     "PDB": Plant("PDB", [*nodes(), *both(protected)], ("drain a",)),
 }
 
@@ -89,7 +89,7 @@ def ask(command, objects, folder):
 
 
 def read_advice(screen):
-    return " ".join(" ".join(re.findall(r"^ *Fix: .*(?:\n +\S.*)*", screen, re.MULTILINE)).split())
+    return " ".join(" ".join(re.findall(r"^ *(?:Fix|To do): .*(?:\n +\S.*)*", screen, re.MULTILINE)).split())
 
 
 def follow(advice, objects):
