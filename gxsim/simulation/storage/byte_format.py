@@ -33,14 +33,14 @@ def format_bytes_like(amount: float, size_bytes: float) -> str:
 
 
 def format_byte_range(low: float, high: float, *, like: float = 0.0) -> str:
-    """Format a range of bytes, such as ``63.7–109 GB``, or as one amount if both ends are equal.
+    """Format a range of bytes, such as ``63.7–109 GB``, or as one amount if both ends round to it.
 
     The units are binary if the size *like* was written in them, as in ``60Gi–102Gi``.
     """
     if math.isnan(low + high):
         return "unknown"
     low, high = round(low), round(high)
-    if low == high:
+    if format_bytes_like(low, like) == format_bytes_like(high, like):
         return format_bytes_like(low, like)
     if is_binary_size(like):
         return f"{human_bytes(low)}–{human_bytes(high)}"

@@ -391,6 +391,7 @@ def test_amounts_are_written_in_decimal_units() -> None:
     ]
     assert format_byte_range(63.7e9, 109.2e9) == "63.7–109 GB"
     assert format_byte_range(5e6, 5e6) == "5 MB"
+    assert format_byte_range(167.1 * 2**30, 167.2 * 2**30, like=400 * 2**30) == "167Gi"
 
 
 def test_a_range_the_wrong_way_round_is_refused() -> None:

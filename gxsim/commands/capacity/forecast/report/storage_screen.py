@@ -179,16 +179,16 @@ def _list_storage_facts(result: StorageForecast, start: date | None) -> Iterator
     current = (item for item in result.exposures if item.store.in_force and item.loss == "disk lost")
     if names := list(dict.fromkeys(exposure.workload for exposure in current if exposure.is_total_loss)):
         yield Essential(f"A single failed disk can destroy all data of {join_names(names, 56)}.")
-    full = [result.levels.rows[index] for index in result.levels.first_full()]
-    outgrown = sum(disk.kind == "volume" and not has_hard_limit(disk) for disk in full)
-    if outgrown and find_filling(result.levels):
-        excess = plural(outgrown, "outgrows its PVC", "outgrow their PVCs")
-        yield f"{counted(outgrown, 'local volume')} {excess}, but can use all of the node's disk."
     if limit := result.image_limit:
         when = f"starts {describe_day(limit.days, start)}" if limit.days else "is due now"
         reclaimable = format_decimal_bytes(limit.unused.bytes)
         level = f"{'at' if limit.days else 'over'} {limit.unused.limit:.0%} full"
         yield f"Image garbage collection on {limit.node} {when} ({level}) and can free {reclaimable}."
+    full = [result.levels.rows[index] for index in result.levels.first_full()]
+    outgrown = sum(disk.kind == "volume" and not has_hard_limit(disk) for disk in full)
+    if outgrown and find_filling(result.levels):
+        excess = plural(outgrown, "outgrows its PVC", "outgrow their PVCs")
+        yield f"{counted(outgrown, 'local volume')} {excess}, but can use all of the node's disk."
     days = [
         (standby.disk_days[P50] if standby.node else standby.claim_days[P50], standby)
         for standby in result.lost_standbys
