@@ -11,6 +11,7 @@ from numpy.typing import NDArray
 
 from gxsim.kube.datastores.container_settings import SettingsReader, objects_in
 from gxsim.kube.demand.supply import CpuModel, build_cpu_model
+from gxsim.kube.state import ClusterState
 from gxsim.kube.state.degradation import change_times, links_at, write_delays
 from gxsim.kube.state.timeline import Timeline
 from gxsim.model.k8s.pod import Container, PodTemplate
@@ -18,7 +19,7 @@ from gxsim.model.spec.ledger import COUCHDB, Ledger
 from gxsim.model.spec.model import Model
 from gxsim.simulation.dependencies.references import ReferenceFinder
 from gxsim.traffic.topology.cpu_shares import CoreSchedule, fair_share_milli, replica_cores
-from gxsim.traffic.topology.endpoints import ReplicaLifetimes, service_endpoints
+from gxsim.traffic.topology.endpoints import ReplicaLifetimes, service_replicas
 from gxsim.util.kernels.intervals import at
 
 ASSUMED_CPUS = 8  # for a peer without a limit on a node of unknown size, as in most benchmarks
@@ -102,15 +103,13 @@ def resource_histories(
 
     *delays_s* holds the one-way delays between nodes, with shape (nodes, nodes).
     """
-    parties = {name: pods for name in ledger.peers if (pods := _peer_and_database(model, timeline, ledger, name))}
+    demand = build_cpu_model(timeline.state, model)
+    parties = {name: pods for name in ledger.peers if (pods := _peer_and_database(demand, timeline, ledger, name))}
     all_pods = [pods for pair in parties.values() for pods in pair]
     times_s = {time_s for pods in all_pods for cores in pods.cores for time_s, _ in cores}
     times_s |= {end_s for pods in all_pods for end_s in pods.replicas.end_s.tolist()}  # the next pod takes over
     times_s |= {0.0, *change_times(timeline.degradations).tolist()}
-    demand, histories = (
-        build_cpu_model(timeline.state, model),
-        {name: list[tuple[float, PeerResources]]() for name in parties},
-    )
+    histories = {name: list[tuple[float, PeerResources]]() for name in parties}
     for time_s in sorted(filter(math.isfinite, times_s)):
         hosts = _hosts(demand, timeline, all_pods, time_s)
         for name, (peer, *databases) in parties.items():
@@ -129,28 +128,30 @@ def resource_histories(
     return {name: tuple(history) for name, history in histories.items()}
 
 
-def _peer_and_database(model: Model, timeline: Timeline, ledger: Ledger, name: str) -> list[_ServicePods]:
+def _peer_and_database(demand: CpuModel, timeline: Timeline, ledger: Ledger, name: str) -> list[_ServicePods]:
     """Return the pods of the peer *name*, followed by those of its CouchDB if known. Empty if the peer has no pods.
 
     The CouchDB is the one that the Model names, a sidecar, or the one in the peer's configuration, in that order.
     """
-    peer = _service_pods(model, timeline, name, PEER_IMAGE)
+    peer = _service_pods(demand, timeline, name, PEER_IMAGE)
     if peer is None:
         return []
-    state = timeline.state
-    template = state.template_of(peer.replicas.pod[0])
-    references = ReferenceFinder(state.cluster.services, state.cluster.configurations).find(template)
-    named = [
-        f"{reference.namespace}/{reference.name}" for reference in references if reference.setting == COUCHDB_ADDRESS
-    ]
-    sidecar = [name] if _find_container(template, COUCHDB_IMAGE) else []
-    database = _service_pods(
-        model, timeline, ledger.state_databases.get(name) or [*sidecar, *named, ""][0], COUCHDB_IMAGE
-    )
+    database_name = ledger.state_databases.get(name) or _find_database(timeline.state, name, peer)
+    database = _service_pods(demand, timeline, database_name, COUCHDB_IMAGE)
     return [peer] if database is None else [peer, database]
 
 
-def _service_pods(model: Model, timeline: Timeline, name: str, image: str) -> _ServicePods | None:
+def _find_database(state: ClusterState, name: str, peer: _ServicePods) -> str:
+    """Return the Service of the CouchDB that the pods of the peer *name* have or name, or ""."""
+    template = state.template_of(peer.replicas.pod[0])
+    if _find_container(template, COUCHDB_IMAGE):
+        return name
+    references = ReferenceFinder(state.cluster.services, state.cluster.configurations).find(template)
+    addresses = (reference for reference in references if reference.setting == COUCHDB_ADDRESS)
+    return next((f"{address.namespace}/{address.name}" for address in addresses), "")
+
+
+def _service_pods(demand: CpuModel, timeline: Timeline, name: str, image: str) -> _ServicePods | None:
     """Return the pods of the Service *name*, or None if it has none.
 
     The container that counts is the one whose image matches *image*, or else the one with the Service's port.
@@ -162,8 +163,8 @@ def _service_pods(model: Model, timeline: Timeline, name: str, image: str) -> _S
     def container_in(template: PodTemplate) -> Container:
         return _find_container(template, image) or service.serving_container(template)
 
-    replicas = service_endpoints(timeline, service).replicas
-    cores = replica_cores(model, timeline, container_in, replicas=replicas, threads=ASSUMED_CPUS)
+    replicas = service_replicas(timeline, service)
+    cores = replica_cores(demand, timeline, container_in, replicas=replicas, threads=ASSUMED_CPUS)
     return _ServicePods(container_in, replicas, cores) if cores and all(cores) else None
 
 

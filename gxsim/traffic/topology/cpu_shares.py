@@ -6,11 +6,10 @@ import numpy as np
 from numpy.typing import NDArray
 
 from gxsim.kube.demand.containers import cpu_limit_milli
-from gxsim.kube.demand.supply import HOST_WEIGHT, CpuModel, build_cpu_model
+from gxsim.kube.demand.supply import HOST_WEIGHT, CpuModel
 from gxsim.kube.state.degradation import CPU_STRESS, Degradation, change_times
 from gxsim.kube.state.timeline import Timeline
 from gxsim.model.k8s.pod import Container, PodTemplate
-from gxsim.model.spec.model import Model
 from gxsim.traffic.topology.endpoints import ReplicaLifetimes
 from gxsim.util.kernels.shares import fair_shares, share_under_stress
 
@@ -18,7 +17,7 @@ CoreSchedule = list[tuple[float, float]]  # (time, cores from then on), sorted; 
 
 
 def replica_cores(
-    model: Model,
+    demand: CpuModel,
     timeline: Timeline,
     serving: Callable[[PodTemplate], Container],
     *,
@@ -28,11 +27,10 @@ def replica_cores(
     """Return, for each pod in *replicas*, the cores that its *threads* share over time. *serving* picks the container.
 
     A CPU-bound pod takes what it can get, up to the container's limit and its fair share of the node, weighted by
-    requests. Other pods and the host use what the Model says. CPU stress in a pod competes within that pod, thread by
+    requests. Other pods and the host use what *demand* says. CPU stress in a pod competes within that pod, thread by
     thread. CPU stress on a node is a host process.
     """
     state = timeline.state
-    demand = build_cpu_model(state, model)
     stressed_s = change_times([fault for fault in timeline.degradations if fault.action == CPU_STRESS])
     placements, starts = timeline.changes("pod_node"), timeline.changes("pod_running")
     schedules = []

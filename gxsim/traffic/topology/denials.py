@@ -33,7 +33,7 @@ from gxsim.simulation.dependencies.paths import is_lookup_certain
 from gxsim.simulation.dependencies.policy_denials import LOOKUP, PolicyPeriod, Port, lookup_ports, target_ports
 from gxsim.simulation.dependencies.propagation import FAILS, WORKS, StateSeries
 from gxsim.simulation.dependencies.proxies import EXPOSED
-from gxsim.traffic.topology.endpoints import ReplicaLifetimes, service_endpoints
+from gxsim.traffic.topology.endpoints import ReplicaLifetimes, service_replicas
 from gxsim.traffic.topology.kube_proxy import LOCAL
 from gxsim.traffic.topology.link_faults import ProcessLocations
 from gxsim.util.units import listed
@@ -396,7 +396,7 @@ class _HopEvaluator:
             for dependency in self.health.graph.direct_dependencies(DNS)
         )
         for service in filter(None, services):
-            replicas = service_endpoints(self.health.timeline, service).replicas
+            replicas = service_replicas(self.health.timeline, service)
             if len(replicas.pod):
                 pods, dns_services = replicas.pod.tolist(), [service]
                 servers = [self.refusals.get_end(pod) for pod in pods]

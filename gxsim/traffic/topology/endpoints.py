@@ -221,6 +221,12 @@ def service_endpoints(
     return replace(routed(inner), outside=None if outer == inner else routed(outer))
 
 
+def service_replicas(timeline: Timeline, service: Service) -> ReplicaLifetimes:
+    """Return only the ``replicas`` of ``service_endpoints``, which need no view of any caller."""
+    _, _, _, replicas, _ = _read_service_history(timeline, service)
+    return replicas
+
+
 def steady_endpoints(nodes: NDArray, zones: NDArray, policy: str = ANYWHERE) -> EndpointHistory:
     """Return endpoints that never change, with one ready replica on each of *nodes*. *zones* is by node."""
     count, rows = len(nodes), np.arange(len(nodes))

@@ -12,7 +12,7 @@ from gxsim.kube.state.selection import service_membership
 from gxsim.kube.state.timeline import Timeline
 from gxsim.model.spec.model import Model
 from gxsim.model.spec.request_paths import Station
-from gxsim.traffic.topology.endpoints import ReplicaLifetimes, edge_endpoints, service_endpoints
+from gxsim.traffic.topology.endpoints import ReplicaLifetimes, edge_endpoints, service_replicas
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -100,7 +100,7 @@ def _step_replicas(model: Model, timeline: Timeline, step: str) -> ReplicaLifeti
             return edge_endpoints(timeline, edge).replicas
     for service in timeline.state.cluster.services:
         if service.key == step:
-            return service_endpoints(timeline, service).replicas
+            return service_replicas(timeline, service)
     return None
 
 

@@ -11,6 +11,7 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from gxsim.analysis.scenario.simulate import simulate
+from gxsim.kube.demand.supply import build_cpu_model
 from gxsim.traffic.run import run_traffic
 from gxsim.traffic.topology.cpu_shares import replica_cores
 from gxsim.traffic.topology.routes import plan_traffic
@@ -98,8 +99,9 @@ def test_a_pod_without_a_limit_on_a_node_of_unknown_size_has_a_core_per_visit(tm
     result = simulate(case)
     result.state.nodes[:] = [dataclasses.replace(n, capacity={}, allocatable={}) for n in result.state.nodes]
     stop = plan_traffic(case.model, result.timeline).stops[1]
+    demand = build_cpu_model(result.state, case.model)
     cores = replica_cores(
-        case.model, result.timeline, stop.service.serving_container, replicas=stop.endpoints.replicas, threads=3
+        demand, result.timeline, stop.service.serving_container, replicas=stop.endpoints.replicas, threads=3
     )
     assert cores == ([(0.0, 3.0)], [(0.0, 3.0)])
 
