@@ -54,6 +54,8 @@ class Candidate:
         A sentence on the step that a trial would add by itself, for the case that there is none.
     spreads_pods
         Whether it helps only if the pods of its workloads get different nodes.
+    raises_quota
+        Whether it raises a ResourceQuota, which may also admit the pods of another candidate.
     adds_standby
         Whether it gives a store a standby. The switchover to that is the shortest outage that a drain can cause.
     needs_old_pods
@@ -76,6 +78,7 @@ class Candidate:
     obstacle: str = field(default="", kw_only=True)
     prerequisite: str = field(default="", kw_only=True)
     spreads_pods: bool = field(default=False, kw_only=True)
+    raises_quota: bool = field(default=False, kw_only=True)
     adds_standby: bool = field(default=False, kw_only=True)
     needs_old_pods: bool = field(default=False, kw_only=True)
 
@@ -111,6 +114,7 @@ class Candidate:
             prerequisite=proposal.missing_quota,
             obstacle=known.obstacle if known else "",
             spreads_pods=any(fix.kind in TOPOLOGY_KEYS for fix in fixes),
+            raises_quota=proposal.has_step(Remedy.RAISE_QUOTA),
             adds_standby=bool(known and known.entry.when.risk == NO_FAILOVER and not known.entry.is_migration),
             needs_old_pods=bool(known and known.entry.becomes and known.entry.becomes.replaces_pods),
         )

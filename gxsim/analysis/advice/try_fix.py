@@ -114,7 +114,7 @@ class _Search:
 
     def run(self) -> list[Fix]:
         while attempts := self._choose_attempts():
-            shared = [attempt for attempt in attempts if not _adds_nodes(attempt)]  # the others could lean on these
+            shared = [attempt for attempt in attempts if not _makes_room(attempt)]  # the others could lean on these
             alone = [[attempt] for attempt in attempts if attempt not in shared]
             for group in sorted(filter(None, [shared, *alone]), key=lambda group: attempts.index(group[0])):
                 self._try(group)
@@ -396,8 +396,9 @@ def _list_new_nodes(group: Sequence[Attempt]) -> list[str]:
     return list(filter(None, map(find_copied_node, _join_changes(group))))
 
 
-def _adds_nodes(attempt: Attempt) -> bool:
-    return any(change.option == "add_node" or find_copied_node(change) for change in attempt.changes)
+def _makes_room(attempt: Attempt) -> bool:
+    adds_nodes = any(change.option == "add_node" or find_copied_node(change) for change in attempt.changes)
+    return adds_nodes or attempt.candidate.raises_quota
 
 
 def _overlap(first: Candidate, second: Candidate) -> bool:

@@ -120,6 +120,12 @@ SITUATIONS = {
 TWO_HARMS = [("rollout", (anti_affinity, hard_spread), "check"), ("rollout", (host_port, hard_spread), "check")]
 # A second replica would lack nodeTaintsPolicy: Honor here. A test of its own checks that the fix is only the node.
 INCOMPLETE = ("single", (hard_spread, taint), "lose")
+# The fix for one blocker changes what the other needs, so the next answer has one more fix.
+TWO_ROUNDS = [
+    ("single", (node_selector, strict_pdb), "drain"),
+    ("single", (node_selector, overlapping_pdbs), "drain"),
+    ("single", (anti_affinity, quota), "check"),
+]
 
 
 def list_cases():
@@ -129,7 +135,7 @@ def list_cases():
         for pair in combinations(BLOCKERS, 2):
             names = "+".join(blocker.__name__ for blocker in pair)
             for command in commands:
-                if (situation, pair, command) != INCOMPLETE:
+                if (situation, pair, command) not in (INCOMPLETE, *TWO_ROUNDS):
                     cases.append(pytest.param(situation, pair, command, id=f"{situation}-{names}-{command}"))
     return sorted(cases, key=lambda case: zlib.crc32(case.id.encode()))
 
@@ -158,13 +164,15 @@ def follow_advice(situation, blockers, command):
 def is_cleared(before, after):
     """Return True if no error is left, and a mere warning is no longer the headline.
 
-    An outage may remain if the fix said that it leaves one of seconds. A second replica on a second node promises only
+    An outage may remain if the fix has promised it, or one of seconds. A second replica on a second node promises only
     to end the outage, so one of the two may be missing while its node is down.
     """
-    headline = screen(after).partition("\n\n")[0]
-    if re.search(r"(→|to) ~\d+s\)", read_advice(screen(before))) and re.search(r"for [\d~-]+s\.", headline):
+    headline, advice = screen(after).partition("\n\n")[0], read_advice(screen(before))
+    if re.search(r"(→|to) ~\d+s\)", advice) and re.search(r"for [\d~-]+s\.", headline):
         return True
-    adds_pair = re.search(r"can run on no other node.* replicas 1 → 2 .*to brief errors\)", read_advice(screen(before)))
+    if any(f"for {left}." in headline for left in re.findall(r"cuts the downtime to (~\d+m)\)", advice)):
+        return True
+    adds_pair = re.search(r"can run on no other node.* replicas 1 → 2 .*(to brief errors|ends the downtime)\)", advice)
     if adds_pair and before.verdict.is_error and after.verdict is Verdict.DEGRADED:
         return True
     return not after.verdict.is_error and (before.verdict.is_error or not HARMS.search(headline))
@@ -196,6 +204,24 @@ def test_a_spread_is_blamed_once_a_spare_node_makes_it_the_only_blocker(situatio
 
     fixed = edit_objects(read_advice(second), new)
     assert is_cleared(with_spare_node, COMMANDS[command](nodes, old, fixed))
+
+
+@pytest.mark.parametrize(("situation", "blockers", "command"), TWO_ROUNDS, ids=["PDB", "two PDBs", "quota"])
+def test_the_second_answer_ends_what_the_first_fixes_leave(situation, blockers, command):
+    nodes, old, new = build_sides(situation, blockers)
+    for _ in range(2):
+        before = COMMANDS[command](nodes, old, new)
+        advice = read_advice(screen(before))
+        nodes, new = add_nodes(advice, nodes), edit_objects(advice, new)
+    after = COMMANDS[command](nodes, old, new)
+    assert is_cleared(before, after), f"{screen(before)}\nAfter the fix:\n{screen(after)}"
+
+
+def test_a_second_replica_does_not_lean_on_the_quota_of_another_fix():
+    nodes, old, new = build_sides("single", (anti_affinity, quota))
+    options = COMMANDS["check"](nodes, old, new).fixes.columns["options"]
+    [with_replica] = {option for option in options if "replica=" in option}
+    assert "quota/cap" in with_replica
 
 
 def test_a_fix_whose_second_replica_stays_pending_gives_way_to_its_node():
