@@ -19,7 +19,7 @@ from gxsim.monitoring.promql.store import SeriesStore
 from gxsim.monitoring.scrape.reachability import Destination, EndpointRoute
 from gxsim.monitoring.scrape.relabel import relabel_metric_name, stored_labels
 from gxsim.monitoring.scrape.replicas import ReplicaLifetimes, replicas_to_simulate, workload_pods
-from gxsim.monitoring.scrape.sampling import ScrapeGrid, TargetScrapes, find_scrape_windows, merge_series
+from gxsim.monitoring.scrape.sampling import ScrapeGrid, ScrapeWindow, TargetScrapes, find_scrape_windows, merge_series
 from gxsim.monitoring.scrape.scrape_notes import TargetAssumption, duplicate_job_notes, scrape_notes
 from gxsim.monitoring.scrape.scraped import ScrapedReplica, ScrapeTarget
 from gxsim.monitoring.scrape.targets import (
@@ -56,15 +56,16 @@ class _MetricsPage:
     @cached_property
     def scrapes(self) -> TargetScrapes:
         """The successful scrapes of this page."""
-        return TargetScrapes(
-            self._grid, find_scrape_windows(self._grid, self._succeeds, self.target.listed, self._lives_s)
-        )
+        return _shared_scrapes(self._grid, self._windows, marks_stale=True)
 
     @cached_property
     def scrapes_without_staleness(self) -> TargetScrapes:
         """The same scrapes without staleness markers, for samples that carry their own timestamps."""
-        windows = find_scrape_windows(self._grid, self._succeeds, self.target.listed, self._lives_s)
-        return TargetScrapes(self._grid, windows, marks_stale=False)
+        return _shared_scrapes(self._grid, self._windows, marks_stale=False)
+
+    @cached_property
+    def _windows(self) -> tuple[ScrapeWindow, ...]:
+        return tuple(find_scrape_windows(self._grid, self._succeeds, self.target.listed, self._lives_s))
 
 
 class _MetricSource(NamedTuple):
@@ -229,6 +230,12 @@ class _Scraper:
                 scrapes = page.scrapes_without_staleness if lacks_markers else page.scrapes
                 if labels and (series := scrapes.sample(labels, signal)):
                     yield series
+
+
+@lru_cache(maxsize=1024)
+def _shared_scrapes(grid: ScrapeGrid, windows: tuple[ScrapeWindow, ...], *, marks_stale: bool) -> TargetScrapes:
+    """Share the samples of a target between runs. A failure leaves the scrapes of most targets as they were."""
+    return TargetScrapes(grid, windows, marks_stale=marks_stale)
 
 
 @lru_cache(maxsize=1024)
