@@ -233,8 +233,9 @@ class Proposal(TypedCell):
 
     def covers(self, other: "Proposal") -> bool:
         """Return True if *other* is the same change, or only adds nodes that these steps add too."""
-        only_adds_nodes = other.is_complete and all(step.like for step in other.steps)
-        return self.is_like(other) or (only_adds_nodes and Counter(other.new_nodes) <= Counter(self.new_nodes))
+        only_adds_nodes = all(step.like and not step.is_decision for step in other.steps)
+        says_nothing_new = other.remains in ("", self.remains) and Counter(other.new_nodes) <= Counter(self.new_nodes)
+        return self.is_like(other) or (only_adds_nodes and says_nothing_new)
 
     def is_like(self, other: "Proposal") -> bool:
         """Return True if *other* is the same change, whichever workload or PDB it is for."""
