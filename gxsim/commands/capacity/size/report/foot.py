@@ -85,7 +85,8 @@ def _list_checks(result: Sizing) -> Iterator[str]:
     if result.load_factors:
         before, after = result.load_factors
         change = "as it does now" if after == before else f"instead of {before:g} times"
-        carried = f"With this plan and all nodes up, the cluster carries {after:g} times today's load, {change}."
+        load = "this load" if result.is_changed else "today's load"  # The factors multiply a changed load.
+        carried = f"With this plan and all nodes up, the cluster carries {after:g} times {load}, {change}."
         yield Essential(carried) if after < before else carried  # the price of a saving
     idle = None if result.resilience or result.depends_on_order else result.idle
     withheld = [*describe_withheld(idle)] if idle and not result.lacks_n_minus_1 else []

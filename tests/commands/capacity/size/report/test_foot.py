@@ -54,6 +54,7 @@ def test_a_bound_that_reserves_capacity_says_nothing_about_the_optimum(purchase,
         ({"grown": (8, 16)}, "from 8 to 16"),
         ({"load_factors": (3.0, 2.0)}, "2 times today's load, instead of 3"),
         ({"load_factors": (2.0, 2.0)}, "2 times today's load, as it does now"),
+        ({"load_factors": (3.0, 2.0), "is_changed": True}, "2 times this load, instead of 3"),
     ],
 )
 def test_a_caveat_is_given_only_where_it_applies(purchase, fields, caveat):
