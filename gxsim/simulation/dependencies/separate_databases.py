@@ -4,6 +4,7 @@ Each pod with its own volume counts as one database, across all workloads behind
 that they do not replicate, or ``datastores.replication`` finds no sign of replication in their templates.
 """
 
+from collections import Counter
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from dataclasses import dataclass, field, replace
 from functools import cache
@@ -126,7 +127,7 @@ def find_database_candidates(state: ClusterState, model: Model) -> Iterator[Sepa
         return
     services = {service.key: service for service in state.cluster.services}
     for key, periods in sorted(long_running_services(state).items()):
-        separate = _distinct_databases([members[pod] for pod in periods[-1][1] if pod in members])
+        separate = _distinct_databases(_keep_one_revision([members[pod] for pod in periods[-1][1] if pod in members]))
         if len(separate) > 1:
             stores = [member.store for member in separate if member.store]
             with_data = tuple(member.name for member in separate if not member.lacks_data)
@@ -145,6 +146,7 @@ class _DatabasePod(Struct, frozen=True, kw_only=True):
 
     name: str
     workload: Vertex
+    controller: int  # the row of its direct owner, such as a ReplicaSet
     template: PodTemplate
     claims: frozenset[str]
     store: Store | None
@@ -189,6 +191,7 @@ def _find_database_pods(state: ClusterState, model: Model) -> dict[int, _Databas
         members[pod] = _DatabasePod(
             name=name,
             workload=workload,
+            controller=int(state.pod_owner[pod]),
             template=owner.template if owner else template,
             claims=frozenset(claims),
             store=store,
@@ -206,6 +209,19 @@ def _non_pvc_locations(state: ClusterState, pod: int) -> list[str]:
     if node != PENDING:
         locations += [f"node {node} {volume['hostPath'].get('path')}" for volume in volumes if volume.get("hostPath")]
     return locations or [f"pod {pod}"]
+
+
+def _keep_one_revision(members: Sequence[_DatabasePod]) -> list[_DatabasePod]:
+    """Return *members* with only the largest ReplicaSet of each Deployment.
+
+    The pod that a rollout adds replaces another. It is not one more database that the Service needs.
+    """
+    sizes = Counter((member.workload, member.controller) for member in members)
+    largest = dict[Vertex, int]()
+    for (workload, controller), _ in sizes.most_common():
+        if workload.kind == "Deployment":
+            largest.setdefault(workload, controller)
+    return [member for member in members if largest.get(member.workload, member.controller) == member.controller]
 
 
 def _distinct_databases(members: Sequence[_DatabasePod]) -> list[_DatabasePod]:

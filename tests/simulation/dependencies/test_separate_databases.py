@@ -178,3 +178,24 @@ def test_whatif_names_the_databases_that_are_separate_after_the_change(tmp_path,
     model = own(tmp_path, "Model", stores=[{"name": "own", "namespace": "default", "workload": "db", "source": "test"}])
     answer = gxsim.whatif([cluster(tmp_path, "replicas: 3", f"replicas: {before}"), model], scale=f"sts/db={after}")
     assert [len(one.pods) for one in answer.beginning.separate_databases] == [3] * (after == 3)
+
+
+def deployment_without_claims(folder: Path, replicas: int) -> list[Path]:
+    claims = DATABASE_CLUSTER[
+        DATABASE_CLUSTER.index("  volumeClaimT") : DATABASE_CLUSTER.index("---\napiVersion: stor")
+    ]
+    path = cluster(folder, claims, "")
+    text = path.read_text().replace("StatefulSet", "Deployment").replace("  serviceName: db\n", "")
+    path.write_text(text.replace("replicas: 3", f"replicas: {replicas}"))
+    return [path, stated(folder)]
+
+
+def test_the_pod_that_a_rollout_adds_is_no_second_database(tmp_path):
+    restart = "deploy/db:spec.template.metadata.annotations.restarted=now"
+    answer = gxsim.whatif(deployment_without_claims(tmp_path, replicas=1), set=restart)
+    assert "down" not in answer.tables["interrupted_services"].columns["effect"]
+
+
+def test_the_replicas_of_a_deployment_are_separate_databases(tmp_path):
+    beginning = gxsim.lose(deployment_without_claims(tmp_path, replicas=3), "c", duration_s="10m").beginning
+    assert [len(databases.pods) for databases in beginning.separate_databases] == [3]
