@@ -1,4 +1,4 @@
-# Each target sets up what it needs in a fresh clone; python3 >= 3.11 and make are enough.
+# Each target sets up what it needs in a fresh clone; python3 >= 3.15 and make are enough.
 PYTHON ?= python3
 VENV := .venv
 BIN := $(VENV)/bin
@@ -115,7 +115,7 @@ history: $(READY)  ## replay the recorded incidents, and write scenarios/gx/over
 	$(BIN)/python docs/incidents.py
 
 lock:  ## update the versions that CI installs, after a change to the dependencies; UPGRADE=1 takes the newest. Needs uv
-	uv pip compile --quiet --universal --python-version 3.11 --extra dev --no-header --no-annotate $(if $(UPGRADE),--upgrade) \
+	uv pip compile --quiet --universal --python-version 3.15 --extra dev --no-header --no-annotate $(if $(UPGRADE),--upgrade) \
 	  --output-file .ci/constraints.txt pyproject.toml
 
 # The demos use any gxsim in .venv, such as the one that the README installs.
@@ -123,7 +123,7 @@ $(BIN)/gxsim:
 	@$(MAKE) --no-print-directory $(RUNTIME)
 
 $(RUNTIME): pyproject.toml
-	@$(PYTHON) -c 'import sys; sys.exit(sys.version_info < (3, 11) and "gxsim needs Python 3.11 or newer; set PYTHON=")'
+	@$(PYTHON) -c 'import sys; sys.exit(sys.version_info < (3, 15) and "gxsim needs Python 3.15 or newer; set PYTHON=")'
 	@echo "Setting up $(VENV) (once) ..."
 	@$(PYTHON) -m venv $(VENV)
 	@$(INSTALL) .

@@ -62,8 +62,8 @@ inputs:
     description: File for the JUnit XML report of the suite.
     default: gxsim-placement.xml
   python-version:
-    description: Python version for gxsim, 3.11 or newer.
-    default: "3.13"
+    description: Python version for gxsim, 3.15 or newer.
+    default: "3.15"
 runs:
   using: composite
   steps:

@@ -16,7 +16,7 @@ import math
 import random
 from collections.abc import Iterator, Sequence
 from pathlib import Path
-from typing import NamedTuple, TypeVar
+from typing import NamedTuple
 
 from benchmarks.production_objects import CPU_MILLI, PRIORITIES, ClusterObjects, Object, digest
 
@@ -37,7 +37,6 @@ APP_CPU_MILLI = (50, 50, 100, 100, 100, 200, 250, 250, 500, 1000)
 LIVED_IN_PODS_PER_NODE, RELEASES_PER_NODE = 6, 0.8
 RELEASE_PARTS = ("controller", "server", "exporter")
 SERIES_START_UNIX_S = 1_767_571_200  # Monday, 2026-01-05
-Choice = TypeVar("Choice")
 
 
 class App(NamedTuple):
@@ -157,7 +156,7 @@ def _plan_team(rng: random.Random, namespace: str) -> Iterator[App]:
         )
 
 
-def _pick(rng: random.Random, choices: Sequence[Choice]) -> Choice:
+def _pick[Choice](rng: random.Random, choices: Sequence[Choice]) -> Choice:
     return choices[int(rng.random() * len(choices))]  # only random() is stable across Python versions
 
 

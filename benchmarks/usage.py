@@ -54,7 +54,7 @@ def _json_parts(pods: int) -> Iterator[str]:
     for namespace, pod, cores, memory in _histories(pods):
         for name, values in (("cpu", cores), ("memory", memory)):
             labels = json.dumps({"namespace": namespace, "pod": pod, "container": "main", "resource": name})
-            points = ",".join(map('[{},"{}"]'.format, TIMES_S.tolist(), values))
+            points = ",".join(map('[{},"{}"]'.format, TIMES_S.tolist(), values, strict=True))
             yield f'{before}{{"metric":{labels},"values":[{points}]}}'
             before = ","
     yield "]}}"

@@ -12,8 +12,6 @@ plots, ``write`` saves as a report and ``write_openmetrics`` exports for Prometh
 For notebooks, ``gxsim.cluster("cluster.json")`` returns an editable cluster with most commands as its methods.
 """
 
-from __future__ import annotations
-
 import importlib
 from typing import TYPE_CHECKING, Any
 

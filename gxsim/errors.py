@@ -86,7 +86,7 @@ class ScenarioError(GxsimError, BriefTraceback):
     """
 
     invalid_field: InvalidField | None = None
-    _errors: tuple["ScenarioError", ...] = ()
+    _errors: tuple[ScenarioError, ...] = ()
 
     def __init__(self, path: str | Argument, *problem: str | Argument):
         super().__init__(path, *problem)
@@ -94,7 +94,7 @@ class ScenarioError(GxsimError, BriefTraceback):
         self.problem = abbreviate_long_numbers("".join(map(str, problem)))
 
     @property
-    def errors(self) -> tuple["ScenarioError", ...]:
+    def errors(self) -> tuple[ScenarioError, ...]:
         return self._errors or (self,)
 
     def __str__(self) -> str:

@@ -1,6 +1,6 @@
 # Checks how a merge request affects placement, resilience and capacity.
 gxsim:
-  image: python:3.13
+  image: python:3.15
   rules:
     - if: $CI_PIPELINE_SOURCE == "merge_request_event"
   variables:

@@ -8,20 +8,16 @@ on:
 permissions: { contents: read }
 jobs:
   stage:
-    name: ${{ matrix.stage }} (${{ matrix.python }})
+    name: ${{ matrix.stage }}
     runs-on: ubuntu-latest
     strategy:
       fail-fast: false
       matrix:
-        stage: [check, docs, package, newest-python, hook, released, tests, e2e, bench]
-        python: ["3.11"]
-        include:
-          - { stage: released, python: "3.13" }
-          - { stage: tests, python: "3.13" }
+        stage: [check, docs, package, newest, hook, released, tests, e2e, bench]
     steps:
       - uses: actions/checkout@v7
       - uses: actions/setup-python@v7
-        with: { python-version: "${{ matrix.python }}", cache: pip, cache-dependency-path: .ci/constraints.txt }
+        with: { python-version: "3.15", cache: pip, cache-dependency-path: .ci/constraints.txt }
       - uses: mamba-org/setup-micromamba@v3
       - run: .ci/run ${{ matrix.stage }}
         env:
@@ -30,13 +26,11 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        include:
-          - { os: macos-latest, python: "3.13" }
-          - { os: windows-latest, python: "3.13" }
+        os: [macos-latest, windows-latest]
     runs-on: ${{ matrix.os }}
     steps:
       - uses: actions/checkout@v7
       - uses: actions/setup-python@v7
-        with: { python-version: "${{ matrix.python }}", cache: pip, cache-dependency-path: pyproject.toml }
+        with: { python-version: "3.15", cache: pip, cache-dependency-path: pyproject.toml }
       - run: python -m pip install .
       - run: python .ci/smoke.py

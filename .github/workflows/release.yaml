@@ -13,7 +13,7 @@ jobs:
     steps:
       - uses: actions/checkout@v7
       - uses: actions/setup-python@v7
-        with: { python-version: "3.13", cache: pip, cache-dependency-path: .ci/constraints.txt }
+        with: { python-version: "3.15", cache: pip, cache-dependency-path: .ci/constraints.txt }
       - run: .ci/release "$GITHUB_REF_NAME"
       - uses: actions/upload-artifact@v7
         with: { name: "gxsim-${{ github.ref_name }}", path: dist, if-no-files-found: error }

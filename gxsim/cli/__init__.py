@@ -241,7 +241,7 @@ def _install_signal_handlers() -> None:
     sys.unraisablehook = _resend_signal
 
 
-def _resend_signal(unraisable: "sys.UnraisableHookArgs") -> None:
+def _resend_signal(unraisable: sys.UnraisableHookArgs) -> None:
     """Repeat a signal whose exception Python dropped in a callback from C. Numba's compiler makes many of those."""
     interrupt = unraisable.exc_value
     if not isinstance(interrupt, KeyboardInterrupt):

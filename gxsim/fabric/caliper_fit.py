@@ -426,12 +426,12 @@ class _ScaledChannel:
     index: int
     model: Model
 
-    def with_change(self, change: Callable[[Channel], Channel]) -> "_ScaledChannel":
+    def with_change(self, change: Callable[[Channel], Channel]) -> _ScaledChannel:
         """Return a copy with *change* applied to the measured channel."""
         channels = tuple(change(channel) if i == self.index else channel for i, channel in enumerate(self.channels))
         return replace(self, channels=channels)
 
-    def with_ledger_fields(self, **fields: Any) -> "_ScaledChannel":
+    def with_ledger_fields(self, **fields: Any) -> _ScaledChannel:
         """Return a copy with these *fields* set on the measured channel's ledger."""
         return self.with_change(lambda channel: replace(channel, ledger=replace(channel.ledger, **fields)))
 

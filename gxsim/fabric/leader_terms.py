@@ -27,12 +27,12 @@ class LeaderTerms:
     commit_s: NDArray
 
     @classmethod
-    def unbroken(cls, commit_s: float) -> "LeaderTerms":
+    def unbroken(cls, commit_s: float) -> LeaderTerms:
         """Create a single term that never ends, in which each commit takes *commit_s*."""
         return cls.from_intervals([(-np.inf, np.inf, np.inf)], commit_s)
 
     @classmethod
-    def from_intervals(cls, leader_terms: list[tuple[float, float, float]], commit_s: float) -> "LeaderTerms":
+    def from_intervals(cls, leader_terms: list[tuple[float, float, float]], commit_s: float) -> LeaderTerms:
         """Create terms from (start, end, detection) times, each with a new leader. Every commit takes *commit_s*."""
         from_s, to_s, noticed_s = np.array(leader_terms, float).reshape(-1, 3).T
         return cls(

@@ -3,15 +3,13 @@
 import copy
 from bisect import bisect_right
 from collections.abc import Sequence
-from typing import Protocol, TypeVar
+from typing import Protocol
 
 import numpy as np
 from numpy.typing import NDArray
 
-Speed = TypeVar("Speed", contravariant=True)
 
-
-class FifoServer(Protocol[Speed]):
+class FifoServer[Speed](Protocol):
     """A FIFO server that is busy until ``done_s``."""
 
     done_s: float
@@ -20,10 +18,10 @@ class FifoServer(Protocol[Speed]):
         """Process jobs of these *amounts* at *speed*, and return their completion times."""
 
 
-Periods = tuple[list[float], list[Speed]]  # the end time of each period (inf for the last), and its speed
+type Periods[Speed] = tuple[list[float], list[Speed]]  # the end time of each period (inf for the last), and its speed
 
 
-def build_periods(times_s: NDArray, speeds: Sequence[Speed]) -> Periods[Speed]:
+def build_periods[Speed](times_s: NDArray, speeds: Sequence[Speed]) -> Periods[Speed]:
     """Return the end time and the speed of each period of constant speed, as two lists. The last end is inf.
 
     Each of *speeds* holds from the matching entry of *times_s* on.
@@ -32,7 +30,7 @@ def build_periods(times_s: NDArray, speeds: Sequence[Speed]) -> Periods[Speed]:
     return [*times_s[changes[1:]].tolist(), np.inf], [speeds[number] for number in changes]
 
 
-def process_in_periods(
+def process_in_periods[Speed](
     station: FifoServer[Speed], periods: Periods[Speed], arrival_s: NDArray, amounts: NDArray
 ) -> NDArray:
     """Return when the server *station* completes each job, given sorted arrivals and the job sizes *amounts*.

@@ -28,7 +28,7 @@ class Transactions:
     attempts: NDArray
 
     @classmethod
-    def from_created(cls, created_s: NDArray) -> "Transactions":
+    def from_created(cls, created_s: NDArray) -> Transactions:
         """Create new outbox entries, whose ``arrival_s`` is their creation time."""
         unset, never = np.full(len(created_s), np.nan), np.full(len(created_s), np.inf)
         columns = dict.fromkeys(cls.__slots__, unset) | {"created_s": created_s, "arrival_s": created_s}
@@ -37,24 +37,24 @@ class Transactions:
     def __len__(self) -> int:
         return len(self.created_s)
 
-    def pick(self, rows: NDArray | slice) -> "Transactions":
+    def pick(self, rows: NDArray | slice) -> Transactions:
         """Select *rows* by mask, indices or slice."""
         return Transactions(**{name: getattr(self, name)[rows] for name in self.__slots__})
 
-    def split(self, by: str, until_s: float) -> tuple["Transactions", "Transactions"]:
+    def split(self, by: str, until_s: float) -> tuple[Transactions, Transactions]:
         """Split into the transactions whose column *by* is at most *until_s*, and the rest.
 
         That column must be sorted.
         """
         return self.split_at(int(getattr(self, by).searchsorted(until_s, "right")))
 
-    def split_at(self, count: int) -> tuple["Transactions", "Transactions"]:
+    def split_at(self, count: int) -> tuple[Transactions, Transactions]:
         """Split into the first *count* transactions and the rest."""
         if count >= len(self):
             return self, NO_TRANSACTIONS
         return (self.pick(slice(0, count)), self.pick(slice(count, None))) if count else (NO_TRANSACTIONS, self)
 
-    def merged(self, other: "Transactions") -> "Transactions":
+    def merged(self, other: Transactions) -> Transactions:
         """Merge with *other* in order of ``arrival_s``. Both must be sorted by it."""
         if not len(self) or not len(other):
             return self if len(self) else other

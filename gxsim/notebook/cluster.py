@@ -1,6 +1,6 @@
 """A cluster as one object, with tables, and changes that return a new cluster."""
 
-from __future__ import annotations
+from __future__ import annotations  # so that users can read signatures without the imports for type checking
 
 import json
 from collections.abc import Mapping, Sequence

@@ -1,11 +1,11 @@
 """``cluster.explore()``: an interactive view built from stock ipywidgets, without custom scripts."""
 
-from __future__ import annotations
+from __future__ import annotations  # so that users can read signatures without the imports for type checking
 
 from collections import Counter
 from collections.abc import Callable, Iterable, Sequence
 from functools import lru_cache
-from typing import TYPE_CHECKING, Any, Generic, cast
+from typing import TYPE_CHECKING, Any, cast
 
 import ipywidgets
 
@@ -18,7 +18,8 @@ from gxsim.loader.node_pools.node_sets import PREFIXES, NodeSetKind, describe_no
 from gxsim.model.k8s.names import split_key
 from gxsim.model.k8s.node import zone_of
 from gxsim.model.k8s.node_names import shorten_node_names
-from gxsim.notebook.explorer_variants import MAX_CACHED, ClusterT, ExplorerQuestion, Settings, Variants
+from gxsim.notebook.commands import ClusterCommands
+from gxsim.notebook.explorer_variants import MAX_CACHED, ExplorerQuestion, Settings, Variants
 from gxsim.notebook.explorer_views import VIEWS, Screen, find_missing_inputs
 from gxsim.notebook.python_advice import advising_in_python
 from gxsim.report.html import cell_html, code, collapsed, paragraph
@@ -44,7 +45,7 @@ NO_COMMAND = "not available for this input or order of changes"
 Choice = tuple[str, str]  # the label and the value of an option
 
 
-class Explorer(Generic[ClusterT]):
+class Explorer[ClusterT: ClusterCommands]:
     """An answer with its picture, and widgets that change the cluster and its load. Only the visible view is computed.
 
     Attributes

@@ -3,7 +3,7 @@
 import shlex
 from collections.abc import Callable
 from functools import cached_property, lru_cache
-from typing import Any, Generic, NamedTuple, TypeVar
+from typing import Any, NamedTuple
 
 from gxsim.analysis.base.arguments import name_nodes
 from gxsim.commands.capacity.headroom.fullness import FullnessMeter
@@ -12,7 +12,6 @@ from gxsim.notebook.reply import Reply
 from gxsim.notebook.source import ClusterRecipe
 
 MAX_CACHED = 16  # changed clusters, and answers
-ClusterT = TypeVar("ClusterT", bound=ClusterCommands)
 Changes = tuple[tuple[Any, ...], ...]  # each is the name of a method of the cluster, followed by its arguments
 
 
@@ -51,7 +50,7 @@ class ExplorerQuestion(NamedTuple):
     growth: str = ""
 
 
-class Variants(Generic[ClusterT]):
+class Variants[ClusterT: ClusterCommands]:
     """Changes *cluster* and answers questions about it. A change is rolled out only when an answer needs it."""
 
     def __init__(self, cluster: ClusterT, source_of: Callable[[ClusterT], ClusterRecipe]):

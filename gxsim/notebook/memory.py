@@ -2,9 +2,7 @@
 
 from collections.abc import Callable, Hashable
 from functools import wraps
-from typing import Any, Concatenate, Protocol, Self, TypeVar, cast
-
-from gxsim.notebook.names import P, R
+from typing import Any, Concatenate, Protocol, Self, cast
 
 MAX_REPLIES = 4  # each holds its runs, which take about as much memory as the cluster
 PLAIN_TYPES = (str, int, float, type(None))
@@ -21,10 +19,7 @@ class _HasReplies(Protocol):
     _replies: RecentReplies
 
 
-C = TypeVar("C", bound=_HasReplies)
-
-
-def remembered(method: Callable[Concatenate[C, P], R]) -> Callable[Concatenate[C, P], R]:
+def remembered[C: _HasReplies, **P, R](method: Callable[Concatenate[C, P], R]) -> Callable[Concatenate[C, P], R]:
     """Answer a repeated question from memory, if its arguments are plain values.
 
     A callback must run each time, and a suite may name a file that has changed.

@@ -3,13 +3,10 @@
 import inspect
 from collections.abc import Callable, Iterable
 from functools import wraps
-from typing import ParamSpec, TypeVar
 
 from gxsim.errors import Argument, BriefTraceback, ScenarioError
 from gxsim.loader.files.fields import suggest_name
 
-P = ParamSpec("P")
-R = TypeVar("R")
 LOADING_KEYWORDS = ("node_shapes", "scheduler", "variables", "strict")  # gxsim.cluster takes these instead
 
 
@@ -28,7 +25,7 @@ def attribute_error(owner: str, name: str, attributes: Iterable[str]) -> Attribu
     return UnknownAttributeError(f"{owner} has no attribute {name!r}{hint}")
 
 
-def checks_keywords(method: Callable[P, R]) -> Callable[P, R]:
+def checks_keywords[**P, R](method: Callable[P, R]) -> Callable[P, R]:
     """Make the errors of *method* for an unknown keyword say what to write instead."""
 
     @wraps(method)

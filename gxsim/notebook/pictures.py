@@ -1,7 +1,5 @@
 """Choose the figure for a result. Drawing code is imported on use, to keep start-up fast."""
 
-from __future__ import annotations
-
 from base64 import b64encode
 from functools import partial
 from html import escape

@@ -1,6 +1,6 @@
 """A replay as a notebook shows it, and its comparison with others."""
 
-from __future__ import annotations
+from __future__ import annotations  # so that users can read signatures without the imports for type checking
 
 from typing import TYPE_CHECKING, Any
 

@@ -1,11 +1,11 @@
 """A result as a notebook shows it: verdict line, HTML, DataFrames and figure."""
 
-from __future__ import annotations
+from __future__ import annotations  # so that users can read signatures without the imports for type checking
 
 from collections.abc import Callable
 from dataclasses import fields, replace
 from functools import cached_property
-from typing import TYPE_CHECKING, Any, Generic, TypeVar, cast
+from typing import TYPE_CHECKING, Any, cast
 
 from gxsim.analysis.base.result import CommandResult as Result
 from gxsim.commands.report.render import render
@@ -34,10 +34,9 @@ if TYPE_CHECKING:
 VERDICT_ATTRIBUTES = ("verdict", "passed", "fails", "is_outage", "is_safe", "allowed")
 FORWARDED_ATTRIBUTES = (*VERDICT_ATTRIBUTES, "plan")
 AFTER_HINT = 'Afterwards: .after is the cluster, and .capacity("pool") compares it with today.'
-ResultT = TypeVar("ResultT", bound=Result, covariant=True)
 
 
-class Reply(TableAttributes, Generic[ResultT]):
+class Reply[ResultT: Result](TableAttributes):
     """The answer to one question about a cluster.
 
     ``repr()`` is the verdict line. Each result table is a DataFrame attribute, such as ``.services``.

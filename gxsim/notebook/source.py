@@ -32,7 +32,7 @@ class RecipeStep(NamedTuple):
     final_state: FinalState | None = None
 
     @classmethod
-    def of_changes(cls, changes: Mapping[str, Any]) -> "RecipeStep | None":
+    def of_changes(cls, changes: Mapping[str, Any]) -> RecipeStep | None:
         """Return the call of ``Cluster.change`` that makes *changes*, or None if there are none."""
         listed, values = list_changes(changes), dict[str, list[str]]()
         for change in listed:
@@ -139,13 +139,13 @@ class ClusterRecipe:
             return revision
         return Revision.first(step.final_state.restore(revision.checked_case), strict=self.strict)
 
-    def with_inputs(self, inputs: Any) -> tuple["ClusterRecipe", Any]:
+    def with_inputs(self, inputs: Any) -> tuple[ClusterRecipe, Any]:
         """Return a copy with the dicts among *inputs* as files in memory, and *inputs* with their names."""
         memory = InMemoryInputs(self.in_memory)
         paths = memory.to_paths(inputs)
         return replace(self, in_memory=memory.files), paths
 
-    def with_step(self, step: RecipeStep) -> "ClusterRecipe":
+    def with_step(self, step: RecipeStep) -> ClusterRecipe:
         """Return a copy that records *step* as the latest change to the cluster."""
         return replace(self, steps=(*self.steps, step))
 

@@ -150,7 +150,7 @@ def page_table_html(grid: Grid, max_rows: int | None = None) -> str:
         f'<th scope="col"{_class_attribute("number" if column.numeric else "")}>{_text(column.title)}</th>'
         for column in grid.columns
     )
-    body = "".join(f"<tr>{''.join(map(_page_cell, cells, grid.columns))}</tr>\n" for cells in shown)
+    body = "".join(f"<tr>{''.join(map(_page_cell, cells, grid.columns, strict=False))}</tr>\n" for cells in shown)
     region = f'class="box" tabindex="0" role="group" aria-label="{_escape(grid.title)}"'
     return f"<div {region}><table><thead><tr>{head}</tr></thead><tbody>\n{body}</tbody></table></div>"
 

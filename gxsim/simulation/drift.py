@@ -105,7 +105,7 @@ class DriftReplacement(RollingUpgrade):
         left = [pod for pod in turn.pods if state.pod_active[pod]]
         if left and grace_s is None:
             causes = (KeepCause.DO_NOT_DISRUPT if forbids_disruption(state, pod) else KeepCause.PDB for pod in left)
-            self.blockers[node] = tuple(map(Blocker, causes, left))
+            self.blockers[node] = tuple(map(Blocker, causes, left, strict=True))
             return False
         for pod in left:
             delete_pod(state, pod, self._now)

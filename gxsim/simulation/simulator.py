@@ -79,12 +79,12 @@ class Simulation:
         self._rejections = RejectionLoopGuard(state, faults, start_s, self.kubelet)
         self._wake = self.env.event()
         self._next_step: simpy.Event | None = None
-        self._loops: list[Generator[Any, Any, None]] = []
+        self._loops: list[Generator[Any, Any]] = []
         self._nodes = NodeLogCursor()
 
     # ---- actions of an operator or a test -----------------------------------------------------------------------
 
-    def at(self, time_s: float, act: Callable[["Simulation"], None]) -> None:
+    def at(self, time_s: float, act: Callable[[Simulation], None]) -> None:
         """Schedule the callback *act* to be called once, with this simulation as its argument, at *time_s*."""
         self.env.process(self._once(time_s, act))
 
@@ -111,7 +111,7 @@ class Simulation:
         """Create *workload* and return its owner row. Its controller creates the pods."""
         return self.state.add_owner(Owner.from_workload(workload, created_s=float(self.env.now)))
 
-    def _once(self, time_s: float, act: Callable[["Simulation"], None]) -> Generator[Any, Any, None]:
+    def _once(self, time_s: float, act: Callable[[Simulation], None]) -> Generator[Any, Any]:
         """Wait until *time_s*, run the callback *act*, and let the controllers react. This is a SimPy process."""
         yield self.env.timeout(time_s - self.env.now)
         act(self)
@@ -151,7 +151,7 @@ class Simulation:
             loop.close()
         del self.faults
 
-    def _wait_for_end(self, until_s: float, is_over: Callable[[float], bool]) -> Generator[Any, Any, None]:
+    def _wait_for_end(self, until_s: float, is_over: Callable[[float], bool]) -> Generator[Any, Any]:
         """Wait until *until_s*, or until *is_over* returns True (SimPy process)."""
         while self.env.now < until_s and not is_over(float(self.env.now)):
             yield PassiveTimeout(self.env, min(END_CHECK_INTERVAL_S, until_s - self.env.now))
@@ -224,7 +224,7 @@ class Simulation:
                     levels[key] = float(taint in state.taints[node])
         return levels
 
-    def _main_loop(self, until_s: float) -> Generator[Any, Any, None]:
+    def _main_loop(self, until_s: float) -> Generator[Any, Any]:
         """Sleep until the next controller is due, then settle or skip its idle retries (SimPy process)."""
         instant, rounds = -1.0, 0
         while True:
@@ -251,7 +251,7 @@ class Simulation:
                 self.settle(is_disturbed=component_due_s <= instant + TOLERANCE_S)
                 self._rejections.check(instant, until_s)
 
-    def _report_progress(self, until_s: float, progress: Callable[[float], None]) -> Generator[Any, Any, None]:
+    def _report_progress(self, until_s: float, progress: Callable[[float], None]) -> Generator[Any, Any]:
         """Call *progress* at each percent of the run (SimPy process)."""
         for time_s in np.linspace(float(self.env.now), until_s, 101)[1:-1]:
             yield PassiveTimeout(self.env, time_s - self.env.now)

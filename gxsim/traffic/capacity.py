@@ -172,7 +172,7 @@ def _build_conditions(plan: TrafficPlan, measured: MeasuredLoad, time_s: float =
     )
 
 
-def _with_queues(conditions: _Conditions, trees: Sequence["CallTree"] = ()) -> _Conditions:
+def _with_queues(conditions: _Conditions, trees: Sequence[CallTree] = ()) -> _Conditions:
     """Return *conditions* with the time that held workers wait in the queues of their backends at saturation.
 
     *trees* are those of its routes without queues, if they have been built.
@@ -387,19 +387,19 @@ def demand_by_route(
     return _demand_by_route(trees, _with_queues(conditions, trees).waits)
 
 
-def _build_trees(conditions: _Conditions) -> Iterator["CallTree"]:
+def _build_trees(conditions: _Conditions) -> Iterator[CallTree]:
     return (CallTree(conditions, route) for route in range(len(conditions.plan.routes)))
 
 
 def _demand_by_route(
-    trees: Iterable["CallTree"], waits: Waits | None = None
+    trees: Iterable[CallTree], waits: Waits | None = None
 ) -> Iterator[tuple[int, int, NDArray, NDArray]]:
     for tree in trees:
         for stop, (visits, work_s) in zip(tree.route.stops, tree.demand(waits), strict=True):
             yield tree.route_index, stop, visits, work_s
 
 
-def call_tree_factory(plan: TrafficPlan, time_s: float) -> Callable[[int], "CallTree"]:
+def call_tree_factory(plan: TrafficPlan, time_s: float) -> Callable[[int], CallTree]:
     """Return a function that builds the ``CallTree`` at *time_s* for a request path's index, from the Model alone."""
     rates = np.array([population.rate for population in plan.model.populations])
     return partial(CallTree, _build_conditions(plan, MeasuredLoad(rates=rates), time_s))

@@ -49,7 +49,7 @@ class Hop(NamedTuple):
     step: int
     calls: NDArray
     round_trip_s: NDArray | float
-    fallback: Sequence["Stage"]
+    fallback: Sequence[Stage]
 
 
 class Stage(NamedTuple):

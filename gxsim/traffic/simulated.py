@@ -35,7 +35,7 @@ class Traffic:
         sent = self.tally.sent.reshape(-1, len(self.simulated_share)).sum(axis=0)
         return round(float(sent @ self.simulated_share))
 
-    def select_routes(self, route_indices: Sequence[int]) -> "Traffic":
+    def select_routes(self, route_indices: Sequence[int]) -> Traffic:
         """Return a copy restricted to some request paths. Counts by Service or by population still cover all paths."""
         tally, plan = (
             copy(self.tally),

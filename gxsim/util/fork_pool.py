@@ -11,12 +11,9 @@ import warnings
 from collections.abc import Callable, Generator, Iterator, Sequence
 from contextlib import ExitStack, suppress
 from multiprocessing.connection import Connection, wait
-from typing import Any, NoReturn, TypeVar, cast
+from typing import Any, NoReturn, cast
 
 from gxsim.util.progress import PROGRESS_THREAD
-
-Item = TypeVar("Item")
-Result = TypeVar("Result")
 
 
 def can_fork() -> bool:
@@ -25,9 +22,9 @@ def can_fork() -> bool:
     return sys.platform == "linux" and all(thread.name == PROGRESS_THREAD for thread in others)
 
 
-def map_in_forks(
+def map_in_forks[Item, Result](
     function: Callable[[Item], Result], items: Sequence[Item], workers: int
-) -> Generator[Result, None, None]:
+) -> Generator[Result]:
     """Yield ``function(item)`` for each item in order, computed by copies of this process.
 
     This process takes over the item of a worker that is killed or meets an error, and so raises that error itself.

@@ -2,12 +2,9 @@
 
 import math
 from collections.abc import Callable, Hashable, Iterable, Iterator
-from typing import TypeVar
-
-V = TypeVar("V", bound=Hashable)
 
 
-def reachable(sources: Iterable[V], successors: Callable[[V], Iterable[V]]) -> list[V]:
+def reachable[V: Hashable](sources: Iterable[V], successors: Callable[[V], Iterable[V]]) -> list[V]:
     """Return *sources* and every vertex reachable from them, each once, in breadth-first order."""
     queue = list(dict.fromkeys(sources))
     seen = set(queue)
@@ -19,7 +16,7 @@ def reachable(sources: Iterable[V], successors: Callable[[V], Iterable[V]]) -> l
     return queue
 
 
-def strong_components(sources: Iterable[V], successors: Callable[[V], Iterable[V]]) -> Iterator[list[V]]:
+def strong_components[V: Hashable](sources: Iterable[V], successors: Callable[[V], Iterable[V]]) -> Iterator[list[V]]:
     """Yield the strongly connected components that *sources* reach, each after those that it reaches.
 
     This is Tarjan's algorithm without recursion. networkx has it too, but takes longer to import than most runs last.

@@ -3,17 +3,16 @@
 from collections.abc import Callable
 from functools import wraps
 from sys import intern
-from typing import Any, TypeVar, cast
+from typing import Any, cast
 
 from msgspec.json import encode
 
-Reader = TypeVar("Reader", bound=Callable[..., Any])
 MAX_CACHED = 1 << 12  # cached results per function; a few suffice, as the objects of one workload are adjacent
 # Fields with few distinct values in a whole cluster, which are shared between any objects.
 RECURRING = frozenset({"projected", "resources", "tolerations", "readinessProbe", "livenessProbe", "securityContext"})
 
 
-def cache_by_content(read: Reader) -> Reader:
+def cache_by_content[Reader: Callable[..., Any]](read: Reader) -> Reader:
     """Wrap *read* so that arguments with equal content return the identical result.
 
     Arguments need not be hashable, but must be encodable by msgspec.

@@ -11,19 +11,16 @@ import time
 from collections.abc import Callable, Generator, Iterator, Sequence
 from contextlib import contextmanager, suppress
 from multiprocessing import resource_tracker
-from typing import Any, TypeVar
+from typing import Any
 
 from joblib import Parallel, delayed
 from joblib.externals.loky.backend import resource_tracker as joblib_tracker
 from joblib.externals.loky.backend.reduction import dumps
 
-Item = TypeVar("Item")
-Result = TypeVar("Result")
 
-
-def map_in_workers(
+def map_in_workers[Item, Result](
     function: Callable[[Item], Result], items: Sequence[Item], workers: int
-) -> Generator[Result, None, None]:
+) -> Generator[Result]:
     """Start *workers* processes and yield ``function(item)`` for each item in order.
 
     Each worker unpickles *function* once, so the objects bound to it keep their caches between items.

@@ -99,10 +99,10 @@ class Sentence(str):
         sentence.parts = tuple(piece for part in parts for piece in list_parts(part))
         return sentence
 
-    def __add__(self, other: str) -> "Sentence":
+    def __add__(self, other: str) -> Sentence:
         return Sentence(self, other)
 
-    def __radd__(self, other: str) -> "Sentence":
+    def __radd__(self, other: str) -> Sentence:
         return Sentence(other, self)
 
     def __reduce__(self) -> tuple[type[Self], tuple[Part, ...]]:

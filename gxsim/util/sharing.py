@@ -9,16 +9,11 @@ must read nothing else that can change. Its result must not be modified, and mus
 """
 
 from collections.abc import Callable, Hashable, Iterator, Mapping, Sequence
-from typing import Any, Generic, NamedTuple, TypeVar
+from typing import Any, NamedTuple
 from weakref import WeakKeyDictionary
 
-Key = TypeVar("Key", bound=Hashable)
-Value = TypeVar("Value")
-Subject = TypeVar("Subject")
-Result = TypeVar("Result")
 
-
-class TrackedTable(Mapping[Key, Value]):
+class TrackedTable[Key: Hashable, Value](Mapping[Key, Value]):
     """A view of *entries* that logs each lookup in ``lookups``, with None for an absent key. It cannot be iterated."""
 
     def __init__(self, entries: Mapping[Key, Value]):
@@ -60,7 +55,7 @@ class _Entry(NamedTuple):
         return True
 
 
-class SharedResults(Generic[Subject, Result]):
+class SharedResults[Subject, Result]:
     """The latest result of one computation for each subject. Subjects must be compared by identity."""
 
     def __init__(self) -> None:

@@ -77,11 +77,11 @@ class Quantity:
     value: Fraction
     family: Family = "decimal"
 
-    def __add__(self, other: "Quantity") -> "Quantity":
+    def __add__(self, other: Quantity) -> Quantity:
         """Return the sum; like the API server's, it keeps the left family unless the left amount is zero."""
         return Quantity(self.value + other.value, self.family if self.value else other.family)
 
-    def __sub__(self, other: "Quantity") -> "Quantity":
+    def __sub__(self, other: Quantity) -> Quantity:
         return Quantity(self.value - other.value, self.family if self.value else other.family)
 
     def __str__(self) -> str:

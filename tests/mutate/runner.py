@@ -22,7 +22,6 @@ from dataclasses import dataclass, field
 from functools import partial
 from pathlib import Path
 from types import CodeType, FunctionType
-from typing import TypeVar
 
 import coverage
 import pytest
@@ -34,8 +33,6 @@ MAX_UNCHANGED_S = 600.0  # CPU time of one test file
 MAX_SLOWDOWN, SLACK_S = 2, 3.0  # a mutant that needs more CPU time than this is taken to hang
 WALL_TIME_FACTOR = 10  # ends a run that waits, yet allows for a busy machine
 WHOLE_FILE = "setup"  # the coverage context of fixtures, whose results several tests may share
-
-Result = TypeVar("Result")
 
 
 class MutationError(Exception):
@@ -135,7 +132,7 @@ class MutationPlugin:
     def _run_unchanged(self, tests: Sequence[pytest.Item], paths: set[str]) -> UnchangedRun:
         imported = set(sys.modules)
         self._coverage = coverage.Coverage(data_file=None, config_file=False, include=list(paths))
-        self._coverage.set_option("run:core", "ctrace")  # the default of Python 3.14 has no contexts
+        self._coverage.set_option("run:core", "ctrace")  # the default core has no contexts
         self._coverage.set_option("run:disable_warnings", ["no-data-collected"])
         with self._coverage.collect():
             cpu_s = self._run_until_failure(tests)
@@ -182,7 +179,7 @@ def replace_code(functions: Sequence[FunctionType], module: CodeType) -> None:
         function.__code__ = codes.get(identify(function.__code__), function.__code__)
 
 
-def run_forked(function: Callable[[], Result], limit_s: float) -> Result | None:
+def run_forked[Result](function: Callable[[], Result], limit_s: float) -> Result | None:
     """Call *function* in a fork. Return None if the process dies, or needs more than *limit_s* of CPU time."""
     with tempfile.TemporaryFile() as result_file:
         child = os.fork()

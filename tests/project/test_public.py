@@ -1,5 +1,6 @@
 """The public names: what ``import gxsim`` offers, and that asking for it is cheap."""
 
+import inspect
 from pathlib import Path
 
 import matplotlib.figure
@@ -14,6 +15,15 @@ def test_every_public_name_is_there_and_documented() -> None:
     for name in gxsim.__all__:
         assert name in dir(gxsim)
         assert name == "__version__" or getattr(gxsim, name).__doc__
+
+
+def test_the_signatures_of_public_functions_and_methods_can_be_read() -> None:
+    """Editors and notebooks ask for them, which fails if an annotation needs an import that only mypy makes."""
+    members = [getattr(gxsim, name) for name in gxsim.__all__]
+    for cls in list(filter(inspect.isclass, members)):
+        members += [method for name, method in inspect.getmembers(cls) if not name.startswith("_")]
+    signatures = {function: inspect.signature(function) for function in filter(inspect.isfunction, members)}
+    assert "self" in signatures[gxsim.Cluster.lose].parameters
 
 
 def test_an_unknown_name_is_an_attribute_error() -> None:

@@ -82,7 +82,7 @@ def outcome(command: Command) -> tuple[str, BaseException | None]:
     try:
         with _limited_time():
             _gxsim(command.arguments)
-    except (typer.Exit, typer.Abort):
+    except typer.Exit, typer.Abort:
         return "answer", None
     except BaseException as error:
         if isinstance(error, KeyboardInterrupt) or not _is_fault(error):

@@ -62,7 +62,7 @@ class Manifests:
     beside: dict[str, str] = field(default_factory=dict)
     text: Callable[[list[Object]], str] = as_yaml
 
-    def copy(self) -> "Manifests":
+    def copy(self) -> Manifests:
         return Manifests(pickle.loads(pickle.dumps(self.files)), dict(self.beside), self.text)  # quicker than deepcopy
 
     def of_kind(self, *kinds: str) -> list[Object]:

@@ -42,7 +42,7 @@ class Shop:
         }
 
     @classmethod
-    def on(cls, nodes: str) -> "Shop":
+    def on(cls, nodes: str) -> Shop:
         env = [{"name": "API_URL", "value": "http://api"}]
         mounts = [{"name": "data", "mountPath": "/data"}]
         cache = served("cache", 1, image="redis:7.2", args=["--save", "", "--appendonly", "no"], volumeMounts=mounts)

@@ -1,7 +1,5 @@
 """The tables ``advice`` and ``recovery_actions`` of one run, and its patches. Each is computed when first read."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from functools import cached_property

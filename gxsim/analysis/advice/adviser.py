@@ -176,7 +176,7 @@ class Adviser:
     def _join_proposals(self, troubles: Sequence[Trouble], proposals: Sequence[Proposal]) -> Candidate:
         """Word the first of *proposals* for all of them. Each is for one of *troubles*."""
         first, cluster, keys = proposals[0], self._case.cluster, self._judge.applications.deployment_keys
-        places = tuple(dict.fromkeys(filter(None, map(self._find_place, troubles, proposals))))
+        places = tuple(dict.fromkeys(filter(None, map(self._find_place, troubles, proposals, strict=True))))
         names = list(dict.fromkeys(proposal.name for proposal in proposals))
         if len(first.workloads) > 1 and first.workloads.issuperset(names[1:]):  # it is for all of them already
             proposals, names = [first], names[:1]

@@ -83,7 +83,7 @@ class Candidate:
     needs_old_pods: bool = field(default=False, kw_only=True)
 
     @classmethod
-    def from_proposal(cls, proposal: Proposal, cluster: Cluster, places: Sequence[FixLocation] = ()) -> "Candidate":
+    def from_proposal(cls, proposal: Proposal, cluster: Cluster, places: Sequence[FixLocation] = ()) -> Candidate:
         """Return the candidate that carries out all steps of *proposal* in *cluster*."""
         steps, known = proposal.steps, proposal.known
         fixes = [fix for step in steps for fix in step.fixes]
@@ -146,7 +146,7 @@ class TrialFinding:
     measures: tuple[Measure, ...]
     candidates: Sequence[Candidate]
     describe_gain: Callable[[float, float], str] | None = None
-    describe_shared_gain: Callable[[Mapping["TrialFinding", MeasuredFinding]], str] | None = None
+    describe_shared_gain: Callable[[Mapping[TrialFinding, MeasuredFinding]], str] | None = None
 
 
 def choose_label(proposal: Proposal) -> Label:

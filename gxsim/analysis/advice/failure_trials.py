@@ -89,7 +89,7 @@ class _Watch(NamedTuple):
     hits_victims: bool  # False if they only depend on something on those nodes, such as a copy of their volume
     bystanders: frozenset[str] = frozenset()  # victims only because a migration has created them
 
-    def including(self, others: frozenset[str]) -> "_Watch":
+    def including(self, others: frozenset[str]) -> _Watch:
         return self._replace(victims=self.victims | others, roots=self.roots | others, bystanders=others)
 
 

@@ -25,5 +25,5 @@ class LazyFixes:
         budgets = {True: TrialBudget.unlimited(), False: TrialBudget(0, 0), None: None}
         return defer_fixes(lambda: self.find(budgets[self.advise]) if self.find else ())
 
-    def __reduce__(self) -> tuple[type["LazyFixes"], tuple[object, ...]]:
+    def __reduce__(self) -> tuple[type[LazyFixes], tuple[object, ...]]:
         return LazyFixes, (self.find, self.advise)  # a deferred table would run the search in order to be pickled

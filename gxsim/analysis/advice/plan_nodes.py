@@ -78,7 +78,7 @@ def propose_relief_nodes(trial: Trial, targets: Sequence[ObjectTarget]) -> Itera
     nodes = [state.nodes[row] for row in sorted(rows)]
     while like := CopyMarket(state, nodes, trial.case.profile).buy_one():
         yield _find_originals(trial, [like.name])
-        nodes = [node for node in nodes if any(map(gt, round_shape(node), round_shape(like)))]
+        nodes = [node for node in nodes if any(map(gt, round_shape(node), round_shape(like), strict=True))]
 
 
 def _list_originals(trial: Trial, proposal: Proposal | None) -> list[str]:

@@ -8,8 +8,6 @@ number of workloads.
 If the trials exceed the work budget, as after a zone failure in a large cluster, the plan has no patches.
 """
 
-from __future__ import annotations
-
 from bisect import bisect_left
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace

@@ -49,7 +49,7 @@ class TrialReply:
 class ChangedCluster:
     """The *revision* with the user's changes and the *changes* of some candidates, which are for the *findings*."""
 
-    question: "Question" = field(repr=False)
+    question: Question = field(repr=False)
     revision: Revision
     changes: tuple[Change, ...]
     findings: Sequence[TrialFinding]

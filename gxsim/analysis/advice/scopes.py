@@ -5,8 +5,6 @@ nodes. With ``--out`` or ``--advise``, ``lose``, ``drain`` and ``survive`` also 
 drain.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection, Iterator, Sequence
 from functools import cache, cached_property, lru_cache
 from math import inf

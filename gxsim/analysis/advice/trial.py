@@ -35,7 +35,7 @@ class Trial:
         start: SimulationStart | None = None,
         *,
         origin: Revision | None = None,
-        twin: "Trial | None" = None,
+        twin: Trial | None = None,
     ):
         self.case, self.fixes, self._start, self._twin = case, fixes, start, twin
         known_state = start.state if start and not fixes else None
@@ -76,7 +76,7 @@ class Trial:
         fatal = (len(nodes) + 1) // 2 if needs_majority else len(nodes)
         return max(domains.values(), default=0) >= fatal
 
-    def list_displaced(self, before: "Trial") -> list[str]:
+    def list_displaced(self, before: Trial) -> list[str]:
         """Return the keys of the Deployments and StatefulSets with a pod that is no longer where it was *before*."""
         return sorted({key for key, _ in before.placement - self.placement})
 

@@ -4,7 +4,6 @@ from collections import Counter, defaultdict
 from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from dataclasses import replace
 from functools import cached_property, partial
-from types import MappingProxyType
 from typing import NamedTuple
 
 from gxsim.analysis.advice.candidate import Candidate
@@ -48,8 +47,8 @@ class Setback(NamedTuple):
     objection: Objection
     workloads: frozenset[str] = frozenset()
     find_nodes: Callable[[], Sequence[str]] = tuple
-    quotas: RequiredQuotas = MappingProxyType({})
-    quotas_by_candidate: Mapping[Candidate, RequiredQuotas] = MappingProxyType({})
+    quotas: RequiredQuotas = frozendict()
+    quotas_by_candidate: Mapping[Candidate, RequiredQuotas] = frozendict()
     is_independent: bool = False
 
 

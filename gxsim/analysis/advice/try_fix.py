@@ -59,7 +59,7 @@ class TrialBudget:
     questions: float = inf
 
     @classmethod
-    def unlimited(cls) -> "TrialBudget":
+    def unlimited(cls) -> TrialBudget:
         return cls(inf, inf)
 
     @property

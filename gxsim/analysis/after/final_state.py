@@ -26,7 +26,7 @@ class HasFinalState(Protocol):
     """The result of a command that simulates a failure or a change."""
 
     @property
-    def final_state(self) -> "FinalState": ...
+    def final_state(self) -> FinalState: ...
 
 
 @dataclass(frozen=True, kw_only=True, eq=False)
@@ -58,7 +58,7 @@ class FinalState:
     is_initial: bool = False
 
     @classmethod
-    def of_change(cls, before: Placed, after: Placed) -> "FinalState":
+    def of_change(cls, before: Placed, after: Placed) -> FinalState:
         """Return the end of the change from *before* to *after*."""
         return cls(
             case=after.case,
@@ -72,7 +72,7 @@ class FinalState:
     @classmethod
     def of_run(
         cls, case: Case, timeline: Timeline, when: str, notes: Sequence[Note] = (), start: ClusterState | None = None
-    ) -> "FinalState":
+    ) -> FinalState:
         """Return the end of the run of *case* that *timeline* has recorded. *start* is its initial state."""
         return cls(
             case=case,
@@ -94,7 +94,7 @@ class FinalState:
         """The placement at the end."""
         return place_case(self.case, self.state) if self.is_initial else place_case(self.restore(self.case))
 
-    def compare(self, by: str, *, namespace: str = "", sort_by: str = "") -> "CapacityTotals":
+    def compare(self, by: str, *, namespace: str = "", sort_by: str = "") -> CapacityTotals:
         """Return the totals before and after, by the keys in *by*. Raises ScenarioError."""
         from gxsim.analysis.placement.totals_change import compare_capacity  # start-up time
 

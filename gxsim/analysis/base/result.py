@@ -1,10 +1,10 @@
 """The base class of every command's result."""
 
-from __future__ import annotations
+from __future__ import annotations  # so that users can read signatures without the imports for type checking
 
 from collections.abc import Mapping
 from dataclasses import dataclass, fields
-from typing import TYPE_CHECKING, Literal, Protocol, TypeVar, cast, final
+from typing import TYPE_CHECKING, Literal, Protocol, cast, final
 
 from gxsim.analysis.base.verdict import Verdict, qualify_verdict
 from gxsim.errors import ScenarioError
@@ -14,7 +14,6 @@ from gxsim.model.base.table import Table
 from gxsim.util.display import render
 
 Size = Literal["notebook", "slide"]
-V_co = TypeVar("V_co", bound=Verdict | None, covariant=True)
 
 if TYPE_CHECKING:
     import pandas
@@ -22,11 +21,11 @@ if TYPE_CHECKING:
     from matplotlib.figure import Figure
 
 
-class _Judged(Protocol[V_co]):
+class _Judged[V: Verdict | None](Protocol):
     """Tells type checkers that a verdict can be None only if the harm can."""
 
     @property
-    def harm(self) -> V_co: ...
+    def harm(self) -> V: ...
 
     @property
     def gaps(self) -> tuple[Gap, ...]: ...
@@ -53,10 +52,10 @@ class CommandResult:
 
     @final
     @property
-    def verdict(self: _Judged[V_co]) -> V_co:
+    def verdict[V: Verdict | None](self: _Judged[V]) -> V:
         """The ``harm``, but at least UNKNOWN if the answer rests on a gap. None for a mere listing."""
         harm = self.harm
-        return harm if harm is None else cast(V_co, qualify_verdict(harm, self.gaps))
+        return harm if harm is None else cast(V, qualify_verdict(harm, self.gaps))
 
     @final
     def _judge_part(self, harm: Verdict) -> Verdict:

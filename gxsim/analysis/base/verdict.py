@@ -43,7 +43,7 @@ class Verdict(IntEnum):
     __hash__ = int.__hash__
 
     @classmethod
-    def _missing_(cls, value: object) -> "Verdict | None":
+    def _missing_(cls, value: object) -> Verdict | None:
         return next((verdict for verdict in cls if verdict == value), None)
 
     @property

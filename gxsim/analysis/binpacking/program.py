@@ -100,7 +100,7 @@ class LinearProgram:
             return Solution(Status.INCONCLUSIVE, values, info.mip_dual_bound, np.zeros(0))
         return Solution(Status.INCONCLUSIVE, None, -np.inf, np.zeros(0))
 
-    def _run(self) -> "highspy.HighsModelStatus":
+    def _run(self) -> highspy.HighsModelStatus:
         """Run HiGHS and return the model status. After an error, retry once with the existing thread pool."""
         import highspy
 

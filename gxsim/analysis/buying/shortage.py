@@ -41,7 +41,7 @@ class PendingPods(NamedTuple):
         reason = self.reason
         return reason.fit_error.constraints if reason and reason.fit_error else frozenset()
 
-    def without(self, ignored: Collection[str]) -> "PendingPods | None":
+    def without(self, ignored: Collection[str]) -> PendingPods | None:
         """Return the shortage without the pods *ignored* (``namespace/name``), or None if it has no others."""
         pods = [pod for pod in self.pods if self.state.pod_key(pod) not in ignored]
         return self._replace(pods=pods) if pods else None

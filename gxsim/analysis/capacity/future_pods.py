@@ -1,7 +1,5 @@
 """Check capacity for pods that do not run now, such as those of CronJobs and HPAs, before and after a change."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping
 from dataclasses import replace
 from functools import cached_property

@@ -205,7 +205,7 @@ class LoadReliever:
         self._must_request: dict[str, bool] = {}  # its usage, by workload; False once that has proved impossible
         self._raised: set[tuple[str, str, str]] = set()  # the workloads that get new pods
 
-    def keep_objective(self, placer: LoadPlacer, limit: "ObjectiveLimit") -> None:
+    def keep_objective(self, placer: LoadPlacer, limit: ObjectiveLimit) -> None:
         """Keep the limit that binds an objective as busy as it is at the highest load that meets it, and no busier."""
         if not (limit.factor and limit.cause):
             return
@@ -269,7 +269,7 @@ class LoadReliever:
         chooser = _Chooser(placer, placement, factor, max(lead, MARGIN), self._largest_milli)
         return self._choose(chooser, excesses, may_raise=True)
 
-    def _choose(self, chooser: "_Chooser", excesses: Mapping[LimitKey, _Excess], *, may_raise: bool) -> list[Relief]:
+    def _choose(self, chooser: _Chooser, excesses: Mapping[LimitKey, _Excess], *, may_raise: bool) -> list[Relief]:
         reliefs: dict[object, Relief] = {}
         for key, excess in sorted(excesses.items(), key=lambda entry: -entry[1].ratio):
             cause = excess.cause

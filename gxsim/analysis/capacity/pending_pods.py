@@ -41,7 +41,7 @@ class PendingCounts(NamedTuple):
     by_workload: Counter[str]
 
     @classmethod
-    def of(cls, pending: PendingPods) -> "PendingCounts":
+    def of(cls, pending: PendingPods) -> PendingCounts:
         return cls(pending.lost, Counter(name_workload(pending.state, pod) for pod in pending.pods))
 
 

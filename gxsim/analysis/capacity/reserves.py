@@ -20,13 +20,13 @@ class Reserves:
     exceptions: ExceptionTracker | None = None
 
     @classmethod
-    def from_suite(cls, suite: Suite) -> "Reserves":
+    def from_suite(cls, suite: Suite) -> Reserves:
         return cls(suite.reserves, ExceptionTracker(suite))
 
     def __bool__(self) -> bool:
         return bool(self.expectations)
 
-    def for_any_pool(self) -> "Reserves":
+    def for_any_pool(self) -> Reserves:
         """Return the reserves with each pool's name replaced by ``*``, for nodes that replace all pools."""
         widened = [replace(reserve, argument="*") if reserve.argument else reserve for reserve in self.expectations]
         return replace(self, expectations=widened)

@@ -54,7 +54,7 @@ class DowntimeRange:
         """True if there is an outage with any simulated pod timing or seed."""
         return self.runs > 0 or self.slowest_s > 0
 
-    def widen(self, other: "DowntimeRange", *, is_run: bool) -> "DowntimeRange":
+    def widen(self, other: DowntimeRange, *, is_run: bool) -> DowntimeRange:
         """Extend the range to *other*, which used another seed if *is_run* is set, and otherwise other pod timings."""
         return replace(
             self,
@@ -81,7 +81,7 @@ class ServiceDowntime:
     why: str = ""
     first_cause: str = ""
 
-    def without_outage(self, at_risk_s: float = 0.0) -> "ServiceDowntime":
+    def without_outage(self, at_risk_s: float = 0.0) -> ServiceDowntime:
         return replace(self, downtime=DowntimeRange(), at_risk_s=at_risk_s)
 
 

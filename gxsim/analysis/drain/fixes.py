@@ -3,7 +3,6 @@
 from collections.abc import Callable, Sequence
 from dataclasses import replace
 from functools import partial
-from typing import TypeVar
 
 from gxsim.analysis.advice.advice_tables import AdviceTables, with_fixes
 from gxsim.analysis.advice.adviser import Adviser
@@ -37,7 +36,6 @@ from gxsim.simulation.dependencies.graph import ENTRY
 MIN_UPGRADE_RUNS = 4  # assumed: its other timings and scheduling orders cost at least as much as this many runs
 
 Plan = DrainPlan | UpgradePlan
-AnyPlan = TypeVar("AnyPlan", DrainPlan, UpgradePlan)
 DrainAgain = Callable[..., Plan]  # takes the start of a cluster, and for a drain optionally other ``nodes``
 
 
@@ -76,7 +74,9 @@ def list_notable_impacts(plan: Plan) -> list[Impact]:
     return impacts
 
 
-def with_drain_fixes(plan: AnyPlan, drain_again: DrainAgain, pod_order: int) -> AnyPlan:
+def with_drain_fixes[AnyPlan: (DrainPlan, UpgradePlan)](
+    plan: AnyPlan, drain_again: DrainAgain, pod_order: int
+) -> AnyPlan:
     """Return *plan* with its fixes, which are tried on first access. Its input has this *pod_order*."""
     advice = plan.advice
     assert isinstance(advice, AdviceTables)

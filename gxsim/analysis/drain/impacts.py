@@ -80,7 +80,7 @@ class Observations:
     kept_dns: KeptDns | None = None
     classifier: ImpactClassifier | None = field(default=None, compare=False)  # kept for the first run only
 
-    def hide_from_targets(self) -> "Observations":
+    def hide_from_targets(self) -> Observations:
         """Return a copy whose downtime does not count against recovery targets."""
         return replace(
             self,
@@ -89,7 +89,7 @@ class Observations:
             quorums=tuple(replace(item, downtime=replace(item.downtime, targeted_s=0.0)) for item in self.quorums),
         )
 
-    def merge(self, other: "Observations", *, is_run: bool) -> "Observations":
+    def merge(self, other: Observations, *, is_run: bool) -> Observations:
         """Add what only *other* shows, which used another seed if *is_run* is set, and otherwise other pod timings."""
         down = {impact.object for impact in self.outages}
         known = {(impact.object, impact.effect) for impact in self.pods}

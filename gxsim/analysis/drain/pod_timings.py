@@ -54,7 +54,7 @@ class ExtremeTimings:
         """The timings that are assumed: ``stop``, ``start``, ``stop and start``, or empty."""
         return " and ".join(word for word, names in (("stop", self.stopping), ("start", self.starting)) if names)
 
-    def limit_to(self, budget: WorkBudget, run_work: int, *, is_required: bool) -> "ExtremeTimings":
+    def limit_to(self, budget: WorkBudget, run_work: int, *, is_required: bool) -> ExtremeTimings:
         """Charge a run of each variant to *budget*. If they are optional and do not all fit, return none of them."""
         work = len(self.variants) * run_work
         if is_required or budget.can_afford(work):

@@ -94,5 +94,5 @@ def _is_same(old: Any, new: Any) -> bool:
     if isinstance(old, Mapping):
         return old.keys() == new.keys() and all(_is_same(old[key], new[key]) for key in old)
     if isinstance(old, Sequence) and not isinstance(old, str | bytes):
-        return len(old) == len(new) and all(map(_is_same, old, new))
+        return len(old) == len(new) and all(map(_is_same, old, new, strict=True))
     return bool(old == new)

@@ -7,7 +7,6 @@ preemption and outages therefore follow from the normal controllers and schedule
 from collections.abc import Callable, Container, Iterable, Mapping, Sequence
 from dataclasses import replace
 from functools import partial
-from typing import TypeVar
 
 from gxsim.analysis.edits.documents import nodes_as_documents
 from gxsim.analysis.edits.rollout_result import NodeRemoval, RolloutResult
@@ -30,8 +29,6 @@ from gxsim.model.k8s.cluster import Cluster
 from gxsim.model.k8s.pod import Pod, PodTemplate
 from gxsim.model.spec.model import Model
 from gxsim.simulation.dependencies.build import get_graph
-
-Kept = TypeVar("Kept")
 
 
 def roll_out_change(
@@ -123,7 +120,7 @@ def roll_out_templates(
 def _revert_rejected(rejected: Container[Key], old: Cluster, new: Cluster) -> Cluster:
     """Return *new* with the *rejected* workloads, pods and Services restored from *old*."""
 
-    def revert(before: Iterable[Kept], after: Iterable[Kept], key: Callable[[Kept], Key]) -> tuple[Kept, ...]:
+    def revert[Kept](before: Iterable[Kept], after: Iterable[Kept], key: Callable[[Kept], Key]) -> tuple[Kept, ...]:
         restored = {key(obj): obj for obj in before if key(obj) in rejected}
         return tuple(({key(obj): obj for obj in after} | restored).values())
 

@@ -47,7 +47,7 @@ class GrowthBasis:
         self.state, self.cluster = state, state.cluster
 
     @cached_property
-    def uncopyable(self) -> "dict[Key, Objection]":
+    def uncopyable(self) -> dict[Key, Objection]:
         """The Deployments that must not get more replicas, with the reason."""
         from gxsim.analysis.remediation.safety import check_growth  # imported lazily to keep start-up fast
 

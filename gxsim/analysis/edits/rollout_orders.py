@@ -31,7 +31,7 @@ class RolloutOrders:
 
         return try_orders(self.start, self._timeline, rerun, from_s=APPLY_AT_S, draining=self._removed_nodes)
 
-    def with_runs(self, runs: OrderRuns) -> "RolloutOrders":
+    def with_runs(self, runs: OrderRuns) -> RolloutOrders:
         """Return a copy that takes over *runs*, which include the order of this rollout."""
         clone = copy(self)
         clone.runs = replace(runs, shown=self.start.case.pod_order)

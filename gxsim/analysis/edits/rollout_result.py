@@ -1,7 +1,5 @@
 """The result of a change. This module holds data only, so that an unchanged cluster does not import the simulator."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection, Sequence
 from dataclasses import dataclass
 from math import inf

@@ -66,7 +66,7 @@ class Edit:
 
     name: str
     apply: Callable[..., Documents] = list
-    expand: "Callable[[SimulationStart, Sequence[str]], Sequence[Edit]] | None" = None
+    expand: Callable[[SimulationStart, Sequence[str]], Sequence[Edit]] | None = None
     edit_model: Callable[[Model], Model] | None = None
     amend: Callable[[Case], Case] | None = None
     is_in_place: bool = False
@@ -91,7 +91,7 @@ class Edit:
         return self.node_set.node_names if self.node_set else (self.nodes,)
 
     @classmethod
-    def from_patches(cls, name: str, patches: Sequence[Patch]) -> "Edit":
+    def from_patches(cls, name: str, patches: Sequence[Patch]) -> Edit:
         """Return the edit that applies *patches* in the same way as the ``patches`` of a Scenario."""
         updates = [Document(patch.manifest, name) for patch in patches if not patch.is_new]
         additions = [Document(patch.manifest, name) for patch in patches if patch.is_new]

@@ -9,7 +9,6 @@ import math
 from collections import Counter
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace
-from typing import TypeVar
 
 import numpy as np
 from numpy.typing import NDArray
@@ -40,8 +39,6 @@ from gxsim.model.k8s.cluster import Claim, Cluster, Volume, Workload
 from gxsim.model.k8s.pod import OwnerReference, Pod, PodTemplate
 from gxsim.simulation.bootstrap.initial_state import has_same_initial_state
 from gxsim.simulation.dependencies.build import get_graph
-
-Stored = TypeVar("Stored")  # Claim or Volume
 
 
 def roll_out(case: Case, earlier: ClusterState | None = None) -> Case:
@@ -328,7 +325,7 @@ class _CaseBuilder:
         return None if taken_s is None or math.isnan(time_s) else taken_s + time_s - self.rollout.end_s
 
 
-def _merge_storage_changes(
+def _merge_storage_changes[Stored](
     original: Mapping[str, Stored], before: Mapping[str, Stored], after: Mapping[str, Stored]
 ) -> list[Stored]:
     """Apply the run's changes, from *before* to *after*, to the *original* PVCs or PVs.

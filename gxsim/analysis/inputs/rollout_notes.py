@@ -20,7 +20,7 @@ STALLED = "the rollout stalls"  # the cause of a gap that a later edit may close
 
 
 def describe_rollout(
-    rollout: "ManifestRollout", created: Sequence[int], deleted: Sequence[int], preempted: Mapping[int, int]
+    rollout: ManifestRollout, created: Sequence[int], deleted: Sequence[int], preempted: Mapping[int, int]
 ) -> list[Note]:
     """Return a note on each workload, Service and node that *rollout* changed.
 
@@ -45,7 +45,7 @@ def unsettled_note(key: tuple[str, str, str], reason: GapReason, cause: str) -> 
 
 
 def _workload_note(
-    rollout: "ManifestRollout", row: int, root: NDArray[np.int64], created: Sequence[int], deleted: Sequence[int]
+    rollout: ManifestRollout, row: int, root: NDArray[np.int64], created: Sequence[int], deleted: Sequence[int]
 ) -> Note:
     """Describe what a manifest changed in the workload in *row*, and how far its rollout got.
 
@@ -85,7 +85,7 @@ def _workload_note(
     )
 
 
-def _explain_no_new_pods(rollout: "ManifestRollout", row: int, root: NDArray[np.int64], deleted: Sequence[int]) -> str:
+def _explain_no_new_pods(rollout: ManifestRollout, row: int, root: NDArray[np.int64], deleted: Sequence[int]) -> str:
     """Return a clause on why the changed template of the workload in *row* produced no new pod.
 
     The clause is empty if the workload is scaled to 0. *deleted* are the rows of its removed pods, and *root* holds
@@ -108,7 +108,7 @@ def _is_updated(state: ClusterState, pod: int) -> bool:
     return owner.parent != NO_OWNER and owner.template.matches_running_pod(state.owners[owner.parent].template)
 
 
-def _taint_note(rollout: "ManifestRollout", node: int) -> Note:
+def _taint_note(rollout: ManifestRollout, node: int) -> Note:
     """Describe how many pods the new NoExecute taint on *node* evicts."""
     name = rollout.state.nodes[node].name
     pods = sum(
@@ -125,7 +125,7 @@ def _taint_note(rollout: "ManifestRollout", node: int) -> Note:
     )
 
 
-def _preemption_note(rollout: "ManifestRollout", row: int, pods: int) -> Note:
+def _preemption_note(rollout: ManifestRollout, row: int, pods: int) -> Note:
     owner = rollout.state.owners[row]
     preemptors = "the pods of removed nodes" if rollout.removed_rows else "the manifests beside the snapshot"
     reason = f"{counted(pods, 'pod')} preempted by {preemptors}"

@@ -292,7 +292,11 @@ class ManifestRollout:
     def unblocked(self) -> list[int]:
         """The rows of unchanged, incomplete workloads that progressed because the change freed capacity or quota."""
         progress = self._measure_progress()
-        advanced = (row for row in sorted(self.incomplete) if any(map(gt, progress[row], self.progress_before[row])))
+        advanced = (
+            row
+            for row in sorted(self.incomplete)
+            if any(map(gt, progress[row], self.progress_before[row], strict=True))
+        )
         return [row for row in advanced if row not in self.changed]
 
     def count_preempted(self) -> Counter[KindAndName]:

@@ -70,7 +70,7 @@ class Estimate(NamedTuple):
     low: float
     high: float
 
-    def exceeds(self, other: "Estimate") -> bool:
+    def exceeds(self, other: Estimate) -> bool:
         """Return True if this is higher than *other* by more than the sampling error of both."""
         return self.low > other.high
 
@@ -165,7 +165,7 @@ class ObjectiveMeter:
         *,
         rate: Rate = None,
         exceptions: ExceptionTracker | None = None,
-        today: "ObjectiveMeter | None" = None,
+        today: ObjectiveMeter | None = None,
     ):
         self.case, self.exceptions, self._state, self._rate = case, exceptions, state, rate
         if today is None and case.as_traced and (rate or not is_as_traced(case)):

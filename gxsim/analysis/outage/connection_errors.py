@@ -73,7 +73,7 @@ class ErrorTolerance(NamedTuple):
 NO_TARGETS = ErrorTolerance()
 
 
-def may_hide_errors(screen: "FailureScreen", nodes: Nodes, tolerance: ErrorTolerance) -> bool:
+def may_hide_errors(screen: FailureScreen, nodes: Nodes, tolerance: ErrorTolerance) -> bool:
     """Return False if the failure of *nodes* certainly gives no error impact on an object that stays up."""
     exposure = screen.error_exposure
     if not exposure.entry_nodes.isdisjoint(nodes):

@@ -147,7 +147,7 @@ class Damage:
         """Return True if an object of a *kind* goes down. A leader election does not count."""
         return any(impact.object.kind == kind and not is_election(impact) for impact in self.felt)
 
-    def added_impacts(self, singles: Mapping[str, "Damage"]) -> tuple[Impact, ...]:
+    def added_impacts(self, singles: Mapping[str, Damage]) -> tuple[Impact, ...]:
         """Return what this failure takes down, overloads or puts at risk, and that of just one of its nodes does not.
 
         A permanent outage is also returned if single nodes cause it only temporarily. *singles* holds the damage of

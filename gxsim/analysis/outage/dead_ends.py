@@ -60,7 +60,7 @@ def _broken_route_impacts(classifier: ImpactClassifier, *, is_certain: bool) -> 
             yield from _route_impacts(classifier, backend, reason)
 
 
-def _denied_traffic_impacts(classifier: ImpactClassifier, denied: "DeniedTraffic") -> Iterator[Impact]:
+def _denied_traffic_impacts(classifier: ImpactClassifier, denied: DeniedTraffic) -> Iterator[Impact]:
     vertex = denied.party.vertex
     if denied.route:
         for backend in find_routes(classifier.case.objects):

@@ -27,8 +27,6 @@ clusters slow or UNKNOWN. Write that function beside the detector. It takes a ``
 and returns False only if the effect is impossible.
 """
 
-from __future__ import annotations
-
 import math
 from dataclasses import KW_ONLY, dataclass
 from enum import Enum, IntEnum, StrEnum, auto

@@ -393,7 +393,7 @@ class FailureScreen:
         return OverloadScreen(self._state, self._case)
 
     @cached_property
-    def _capacity(self) -> "_CapacityBounds":
+    def _capacity(self) -> _CapacityBounds:
         return _CapacityBounds(self._state, self._case)
 
     @cached_property

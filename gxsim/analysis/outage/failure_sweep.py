@@ -9,7 +9,7 @@ from collections.abc import Callable, Generator, Hashable, Iterable, Mapping, Se
 from contextlib import closing
 from dataclasses import replace
 from functools import cached_property, partial
-from typing import Any, TypeVar
+from typing import Any
 
 import numpy as np
 
@@ -48,7 +48,6 @@ from gxsim.simulation.engine.components import ETCD
 from gxsim.util.progress import SIMULATE, step
 from gxsim.util.sharing import SharedResults
 
-Result = TypeVar("Result")
 Executor = Callable[[Sequence[Failure], Callable[[Damage], None]], None]  # reports each outcome, in any order
 MAX_EXHAUSTIVE = 64  # up to this many failures of one kind are simulated even if the screen shows no harm
 MAX_ENUMERATED = 5_000  # sets of nodes that are screened one by one: all pairs of 100 nodes
@@ -126,7 +125,7 @@ class FailureSweep:
             self._runs[key] = self._borrowed[key]() if key in self._borrowed else self._simulate_damage(failure)
         return self._runs[key]
 
-    def borrow_runs(self, other: "FailureSweep", failures: Iterable[Failure]) -> None:
+    def borrow_runs(self, other: FailureSweep, failures: Iterable[Failure]) -> None:
         """Leave the runs of *failures* to the *other* sweep, which needs them too, unless its runs would differ.
 
         Its ``measure`` must return all that this one's does. Borrowing changes no outcome, and no charge to a budget.
@@ -405,11 +404,11 @@ class FailureSweep:
         faults = simulated_failure.build_target_faults(self.start.state, targets, self.begin_s, self.duration_s)
         return self._observe(targets, self._complete(faults, self._end_s(self.begin_s), self._routine_jobs_s))
 
-    def in_order(self, pod_order: int) -> "FailureSweep":
+    def in_order(self, pod_order: int) -> FailureSweep:
         """Return a sweep like this one, without its outcomes, whose runs handle pods in another order."""
         return self.with_start(self.start.in_order(pod_order))
 
-    def with_start(self, start: SimulationStart) -> "FailureSweep":
+    def with_start(self, start: SimulationStart) -> FailureSweep:
         """Return a sweep like this one, without its outcomes, of the cluster at *start*."""
         return FailureSweep(
             start,
@@ -458,9 +457,9 @@ class FailureSweep:
         """Call ``find_outages`` on a run of this sweep, with its baseline and start time."""
         return find_outages(health, lambda: self.baseline, from_s=self.begin_s, **options)
 
-    def map(
-        self, measure: Callable[["FailureSweep", Failure], Result], failures: Sequence[Failure]
-    ) -> Generator[Result, None, None]:
+    def map[Result](
+        self, measure: Callable[[FailureSweep, Failure], Result], failures: Sequence[Failure]
+    ) -> Generator[Result]:
         """Yield ``measure(self, failure)`` for each failure in order. Failures of the same nodes share one call."""
         distinct = list({self.run_key(failure): failure for failure in failures}.values())
         if self.jobs == 1 or len(distinct) < 2:

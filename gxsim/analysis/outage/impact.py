@@ -5,7 +5,7 @@ from collections import Counter
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field, replace
 from enum import IntEnum
-from typing import Any, TypeVar
+from typing import Any
 
 from gxsim.analysis.base.verdict import Verdict
 from gxsim.analysis.outage.effects import Effect, Meaning, MissingPods, Pauses, Payload, PodObstacle, StoreLoss
@@ -38,7 +38,6 @@ class ImpactClass(TypedCell, IntEnum):
 
 _POSITIONS = {effect: position for position, effect in enumerate(Effect)}
 _NEVER_SOFTENED = (Verdict.BLOCKED, Verdict.DATA_LOSS)
-PayloadType = TypeVar("PayloadType")
 
 
 @dataclass(frozen=True, slots=True)
@@ -114,12 +113,12 @@ class Impact:
     outage: Outage | None = field(default=None, kw_only=True, repr=False, compare=False)
     root_cause: CausalStep | None = field(default=None, kw_only=True, repr=False, compare=False)
     stalls_s: tuple[tuple[float, float], ...] = field(default=(), kw_only=True, repr=False, compare=False)
-    extensions: tuple["Impact", ...] = field(default=(), kw_only=True, repr=False, compare=False)
+    extensions: tuple[Impact, ...] = field(default=(), kw_only=True, repr=False, compare=False)
     impact_class: ImpactClass = field(default=ImpactClass.ORDINARY, kw_only=True)
     is_entry_point: bool = field(default=False, kw_only=True)
     order_share: OrderShare | None = field(default=None, kw_only=True)
 
-    def payload_as(self, payload_type: type[PayloadType]) -> PayloadType:
+    def payload_as[PayloadType](self, payload_type: type[PayloadType]) -> PayloadType:
         """Return the payload, which must be of *payload_type*."""
         assert isinstance(self.payload, payload_type), f"{self.effect} has no {payload_type.__name__}"
         return self.payload
@@ -143,7 +142,7 @@ class Impact:
         return self.origin or self.dependency or self.object
 
     @property
-    def own_part(self) -> "Impact | None":
+    def own_part(self) -> Impact | None:
         """The outage as it would be without the dependency that prolongs it; None if there is no such dependency."""
         if self.own_outage is None:
             return None

@@ -281,7 +281,7 @@ class ImpactClassifier:
 _CLASSIFIERS = SharedResults["SimulationStart", ImpactClassifier]()
 
 
-def get_classifier(start: "SimulationStart") -> ImpactClassifier:
+def get_classifier(start: SimulationStart) -> ImpactClassifier:
     """Return the classifier that all questions about *start* share."""
     return _CLASSIFIERS.get(start, (), lambda: ImpactClassifier(start.case, start.state))
 

@@ -1,7 +1,5 @@
 """Find the data that a node failure puts at risk: local volumes, hostPaths, emptyDirs and etcd."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from functools import cached_property
 from typing import Any

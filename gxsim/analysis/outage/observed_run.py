@@ -1,10 +1,8 @@
 """A finished run together with its baseline. This is what a detector reads."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable
 from functools import cached_property
-from typing import TYPE_CHECKING, Any, TypeVar
+from typing import TYPE_CHECKING, Any
 
 import numpy as np
 
@@ -18,8 +16,6 @@ from gxsim.simulation.results.unrecovered import unrecovered_table
 
 if TYPE_CHECKING:
     from gxsim.analysis.runs.runner import SimulationStart
-
-Derived = TypeVar("Derived")
 
 
 class ObservedRun:
@@ -49,7 +45,7 @@ class ObservedRun:
     def baseline(self) -> ObservedRun | None:
         return self._simulate_baseline() if self._simulate_baseline else None
 
-    def derive(self, analyse: Callable[[Any], Derived]) -> Derived:
+    def derive[Derived](self, analyse: Callable[[Any], Derived]) -> Derived:
         """Return ``analyse(self)``, computed once. A detector and a result table thereby show the same facts."""
         if analyse not in self._derived:
             self._derived[analyse] = analyse(self)

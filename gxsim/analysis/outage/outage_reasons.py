@@ -1,7 +1,5 @@
 """Explain why a Service or workload is down after a failure, as ``Reason`` values."""
 
-from __future__ import annotations
-
 from collections import Counter, defaultdict
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """Index the outages that the evaluator found in a run by Service, workload or quorum, with the pods behind each."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import replace

@@ -5,8 +5,6 @@ harm only their dependents, so pod failures that reach no common Service share o
 gets a full run, including a pod failure with delayed effects, such as a failing probe.
 """
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from functools import cached_property, partial

@@ -1,7 +1,5 @@
 """Simulate one failure and track what happens to the affected pods. All explanations of a failure build on this."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import replace

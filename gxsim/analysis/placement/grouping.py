@@ -41,10 +41,10 @@ class Grouping:
 
     kind: GroupKind = GroupKind.POOL
     label: str = ""
-    then: "Grouping | None" = None
+    then: Grouping | None = None
 
     @property
-    def keys(self) -> tuple["Grouping", ...]:
+    def keys(self) -> tuple[Grouping, ...]:
         """The grouping by each key alone."""
         return (replace(self, then=None), self.then) if self.then else (self,)
 
@@ -54,7 +54,7 @@ class Grouping:
         return all(key.kind in NODE_KINDS for key in self.keys)
 
     @property
-    def node_key(self) -> "Grouping | None":
+    def node_key(self) -> Grouping | None:
         """The first key that is of nodes, if any."""
         return next((key for key in self.keys if key.is_of_nodes), None)
 

@@ -164,7 +164,7 @@ class Tenant:
             reason = "each copy has a new namespace with the same LimitRanges and unused quotas"
             yield Note(category=ASSUMED, subject=f"Namespace {name}", reason=reason)
 
-    def at_peak(self) -> "Tenant":
+    def at_peak(self) -> Tenant:
         """Return the tenant with every autoscaled workload at its HPA's maxReplicas."""
         max_replicas = {hpa.target: hpa.max_replicas for hpa in self.cluster.autoscalers}
         workloads = tuple(

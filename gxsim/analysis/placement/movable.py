@@ -54,7 +54,7 @@ class MovablePods(NamedTuple):
 
 
 def find_movable_pods(
-    start: "SimulationStart", held: Mapping[str, str] | None = None, pinned: Mapping[int, Reason] | None = None
+    start: SimulationStart, held: Mapping[str, str] | None = None, pinned: Mapping[int, Reason] | None = None
 ) -> MovablePods:
     """Split the pods of *start* into movable and immovable ones. Terminating pods are treated as deleted.
 
@@ -85,7 +85,7 @@ def list_evictable_pods(state: ClusterState, node: int) -> list[int]:
     return [pod for pod in pods_on_nodes(state, [node]) if not (belongs_to_node(state, pod) or blockers.find(pod))]
 
 
-def _find_immovable_pods(state: ClusterState, blockers: "_MoveBlockers") -> dict[int, Reason]:
+def _find_immovable_pods(state: ClusterState, blockers: _MoveBlockers) -> dict[int, Reason]:
     """Return why each immovable pod must stay, by pod index.
 
     A pod also stays if the required pod affinity of a staying pod depends on it.

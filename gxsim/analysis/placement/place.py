@@ -1,5 +1,7 @@
 """Schedule the pods of manifests or a Scenario onto nodes, before any failure."""
 
+from __future__ import annotations  # so that users can read signatures without the imports for type checking
+
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING
@@ -208,7 +210,7 @@ class Placed(CommandResult):
         hooks = find_blocked_hooks(self.state, self.framework.profile)
         return [*jobs, *(fit for fit in hooks if namespace in ("", fit.job.namespace))]
 
-    def find_pod_moves(self, namespace: str = "") -> "ClearingMoves | None":
+    def find_pod_moves(self, namespace: str = "") -> ClearingMoves | None:
         """Return moves of running pods after which the Pending pods of *namespace*, or of all namespaces, fit."""
         state = self.state
         pending = [pod for pod in state.pending_pods() if namespace in ("", state.template_of(pod).namespace)]

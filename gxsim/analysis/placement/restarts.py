@@ -88,7 +88,7 @@ class RestartChecks:
     obstacles: dict[int, RestartObstacle] = field(default_factory=dict)
     unknown: dict[int, Sequence[UnknownRequirement]] = field(default_factory=dict)
 
-    def limit_to(self, pods: Container[int]) -> "RestartChecks":
+    def limit_to(self, pods: Container[int]) -> RestartChecks:
         """Return the results for *pods* alone."""
         return RestartChecks(
             [pod for pod in self.running if pod in pods],

@@ -119,7 +119,7 @@ class CapacityTotals(CommandResult):
     storage_supply: Table
     totals_change: Table | None = None
     moves_by_group: Table | None = None
-    before: "CapacityTotals | None" = field(default=None, repr=False)
+    before: CapacityTotals | None = field(default=None, repr=False)
     when: str = ""
     grouping: Grouping = Grouping()
     sort_by: str = ""

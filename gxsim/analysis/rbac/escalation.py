@@ -83,10 +83,10 @@ class EscalationStep(NamedTuple):
     places: tuple[ObjectField, ...] = ()
     fixes: tuple[EscalationFix, ...] = ()
     by_placement: bool = False
-    before: tuple["EscalationStep", ...] = ()
+    before: tuple[EscalationStep, ...] = ()
 
     @property
-    def in_order(self) -> tuple["EscalationStep", ...]:
+    def in_order(self) -> tuple[EscalationStep, ...]:
         """The preparatory steps, followed by this one."""
         return *self.before, self._replace(before=())
 

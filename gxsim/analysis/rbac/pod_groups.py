@@ -92,7 +92,7 @@ class WorkloadPods:
         selector = tuple(sorted(template.node_selector.items()))
         return template.node_name, selector, template.node_affinity, template.tolerations, template.pod_affinity
 
-    def is_like(self, other: "WorkloadPods") -> bool:
+    def is_like(self, other: WorkloadPods) -> bool:
         """Return True if *other* has the same traits and container names."""
         mine, others = (
             [container.name for container in (*template.init_containers, *template.containers)]

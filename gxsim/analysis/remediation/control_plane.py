@@ -19,7 +19,7 @@ class ControlPlaneLayout(NamedTuple):
     etcd: tuple[str, ...]
 
     @classmethod
-    def from_start(cls, start: SimulationStart) -> "ControlPlaneLayout":
+    def from_start(cls, start: SimulationStart) -> ControlPlaneLayout:
         return cls(tuple(start.control_plane_nodes), tuple(start.etcd_nodes))
 
     @property

@@ -141,16 +141,16 @@ class Shorthand(NamedTuple):
     size: int = 0
 
     @classmethod
-    def for_remedy(cls, argument: str) -> "Shorthand":
+    def for_remedy(cls, argument: str) -> Shorthand:
         """Return the fix for ``--with remedy=`` *argument*."""
         return cls(Remedy.KNOWN, ObjectTarget(kind="Remedy", name=argument))
 
     @classmethod
-    def for_node(cls, kind: Remedy, name: str) -> "Shorthand":
+    def for_node(cls, kind: Remedy, name: str) -> Shorthand:
         return cls(kind, ObjectTarget(kind="Node", name=name))
 
     @classmethod
-    def for_quota(cls, key: str, resource: str, limit: Quantity) -> "Shorthand":
+    def for_quota(cls, key: str, resource: str, limit: Quantity) -> Shorthand:
         """Return the fix that sets the *limit* of *resource* in the ResourceQuota with the ``namespace/name`` *key*."""
         namespace, name = split_key(key)
         target = ObjectTarget(kind=QUOTA, name=name, namespace=namespace)

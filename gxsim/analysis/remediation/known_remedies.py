@@ -50,7 +50,7 @@ class KnownRemedy:
     release: str = field(default="", compare=False)
     is_dependency: bool = field(default=False, compare=False)
     alias: str = field(default="", compare=False)
-    requires: "KnownRemedy | None" = field(default=None, compare=False)
+    requires: KnownRemedy | None = field(default=None, compare=False)
     first_steps: tuple[str, ...] = field(default=(), compare=False)
     conditions: tuple[str, ...] = field(default=(), compare=False)
     checked_with: str = field(default="", compare=False)

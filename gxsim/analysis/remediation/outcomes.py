@@ -1,7 +1,5 @@
 """Ask the evaluator about the node and zone failures that test a plan, and compare its answers."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
 from dataclasses import replace

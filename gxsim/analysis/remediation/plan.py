@@ -128,7 +128,7 @@ class PlannedSetting(NamedTuple):
     *values* are those of its chart. It has at least one of them.
     """
 
-    known: "KnownRemedy"
+    known: KnownRemedy
     fix: Fix
     shorthands: Shorthands
     manifest: Mapping[str, Any] | None
@@ -215,7 +215,7 @@ class Standing(NamedTuple):
     down_until_repair: tuple[str, ...] = ()  # the applications proper that a node failure takes down permanently
     totals: ClusterFigures | None = None
 
-    def without_users(self) -> "Standing":
+    def without_users(self) -> Standing:
         """Return the standing of the applications proper."""
         return self._replace(
             failing_applications=tuple(name for name in self.failing_applications if name not in self.users),

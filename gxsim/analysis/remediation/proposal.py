@@ -75,30 +75,30 @@ class Proposal(TypedCell):
     alternative: str = ""
     purpose: str = ""
     patches: tuple[Patch, ...] = field(default=(), compare=False)
-    then: tuple["Proposal", ...] = ()
+    then: tuple[Proposal, ...] = ()
     remains: str = ""
     workloads: frozenset[str] = frozenset()
-    quota_limits: "RequiredQuotas" = field(default_factory=dict, compare=False)  # the values of RAISE_QUOTA
+    quota_limits: RequiredQuotas = field(default_factory=dict, compare=False)  # the values of RAISE_QUOTA
     replicas: int = field(default=0, compare=False)
     taints: tuple[str, ...] = field(default=(), compare=False)
     edited: frozenset[str] = field(default=frozenset(), compare=False)
     subject: ObjectRef | None = field(default=None, compare=False)
-    known: "KnownRemedy | None" = None
-    moves: "ClearingMoves | None" = None
+    known: KnownRemedy | None = None
+    moves: ClearingMoves | None = None
     hint: str = ""
     accepts_harm: bool = False
     edits: tuple[Change, ...] = field(default=(), compare=False)
     commands: tuple[Command, ...] = field(default=(), compare=False)  # those that carry out this step
-    fallbacks: tuple["Proposal", ...] = field(default=(), compare=False)
+    fallbacks: tuple[Proposal, ...] = field(default=(), compare=False)
 
     @classmethod
-    def from_text(cls, action: str, subject: ObjectRef | None = None) -> "Proposal":
+    def from_text(cls, action: str, subject: ObjectRef | None = None) -> Proposal:
         """Wrap the imperative *action* that a reason or a finding has recorded for *subject*."""
         sentence = _as_sentence(action)
         return cls(Remedy.AS_RECORDED, str(subject or ""), {"text": sentence}, subject=subject)
 
     @classmethod
-    def from_known(cls, known: "KnownRemedy", name: str) -> "Proposal":
+    def from_known(cls, known: KnownRemedy, name: str) -> Proposal:
         """Propose the remedy *known* for the workload *name*."""
         action = known.action[0].upper() + known.action[1:]
         fixes = () if known.obstacle else (Shorthand.for_remedy(known.argument),)
@@ -108,11 +108,11 @@ class Proposal(TypedCell):
         return join_sentences([*(step.sentence for step in self.joined_steps), self.missing_quota, self.remains], ". ")
 
     @property
-    def candidates(self) -> tuple["Proposal", ...]:
+    def candidates(self) -> tuple[Proposal, ...]:
         """This proposal and its fallbacks, in the order in which to try them."""
         return (self, *self.fallbacks)[:MAX_CANDIDATES]
 
-    def or_else(self, *others: "Proposal | None") -> "Proposal":
+    def or_else(self, *others: Proposal | None) -> Proposal:
         """Return this proposal with the candidates of the dearer *others* as further fallbacks."""
         fallbacks = (candidate for other in others if other for candidate in other.candidates)
         return replace(self, fallbacks=(*self.fallbacks, *fallbacks))
@@ -126,12 +126,12 @@ class Proposal(TypedCell):
         return (*edits, *list_fix_changes((*list_new_nodes(self.new_nodes), *shorthands), cluster))
 
     @property
-    def steps(self) -> tuple["Proposal", ...]:
+    def steps(self) -> tuple[Proposal, ...]:
         """This step and the further ones."""
         return (self, *self.then)
 
     @property
-    def joined_steps(self) -> list["Proposal"]:
+    def joined_steps(self) -> list[Proposal]:
         """The ``steps``, with one step for all the nodes that are added for the same reason."""
         return _join_new_nodes(self.steps)
 
@@ -192,7 +192,7 @@ class Proposal(TypedCell):
         """True if an objection rules out the routine change, so that a person has to weigh the action."""
         return bool(self.remedy.objection)
 
-    def followed_by(self, other: "Proposal | None") -> "Proposal":
+    def followed_by(self, other: Proposal | None) -> Proposal:
         """Return these steps and then those of *other*, with what remains of both."""
         if other is None:
             return self
@@ -201,13 +201,13 @@ class Proposal(TypedCell):
         steps = (*self.then, first, *other.then)
         return replace(self, then=steps, remains=remains, workloads=self.workloads | other.workloads)
 
-    def rename(self, names: Mapping[str, str]) -> "Proposal":
+    def rename(self, names: Mapping[str, str]) -> Proposal:
         """Return these steps with each name that is in *names* replaced by its value."""
         then = tuple(step.rename(names) for step in self.then)
         fallbacks = tuple(fallback.rename(names) for fallback in self.fallbacks)
         return replace(self, name=names.get(self.name, self.name), then=then, fallbacks=fallbacks)
 
-    def without_setting(self) -> "Proposal":
+    def without_setting(self) -> Proposal:
         """Return the steps for the workloads that the leading setting does not edit, or all if there are no others."""
         if not (self.edited and self.then):
             return self
@@ -231,17 +231,17 @@ class Proposal(TypedCell):
         """Return True if an objection in one of the steps has *code*."""
         return any(objection.code is code for step in self.steps for objection in step.objections)
 
-    def covers(self, other: "Proposal") -> bool:
+    def covers(self, other: Proposal) -> bool:
         """Return True if *other* is the same change, or only adds nodes that these steps add too."""
         only_adds_nodes = all(step.like and not step.is_decision for step in other.steps)
         says_nothing_new = other.remains in ("", self.remains) and Counter(other.new_nodes) <= Counter(self.new_nodes)
         return self.is_like(other) or (only_adds_nodes and says_nothing_new)
 
-    def is_like(self, other: "Proposal") -> bool:
+    def is_like(self, other: Proposal) -> bool:
         """Return True if *other* is the same change, whichever workload or PDB it is for."""
         is_same = self.remedy is other.remedy and {**self.details, "pdb": ""} == {**other.details, "pdb": ""}
         is_same &= bool(self.remains) == bool(other.remains)
-        is_same &= len(self.then) == len(other.then) and all(map(Proposal.is_like, self.then, other.then))
+        is_same &= len(self.then) == len(other.then) and all(map(Proposal.is_like, self.then, other.then, strict=True))
         return is_same and [change[1:] for change in self.changes] == [change[1:] for change in other.changes]
 
 

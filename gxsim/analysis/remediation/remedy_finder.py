@@ -3,8 +3,6 @@
 Nothing is simulated here. ``remedy_edits`` applies the remedies to a cluster.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace
 from fnmatch import fnmatchcase

@@ -241,7 +241,7 @@ def check_growth(state: ClusterState, pod: int) -> Objection | None:
     return None
 
 
-def check_recovery(run: "RunSubjects", pods: Mapping[int, int], at_s: float, *, deletes_data: bool) -> Objection | None:
+def check_recovery(run: RunSubjects, pods: Mapping[int, int], at_s: float, *, deletes_data: bool) -> Objection | None:
     """Reject forcing *pods* off their nodes at *at_s* if that risks two writers, or data that no backup holds."""
     state, timeline = run.state, run.timeline
     for node in sorted(run.faulted_nodes(FaultEffect.CUTS_OFF, FaultEffect.STOPS_COMPONENTS) & set(pods.values())):

@@ -122,7 +122,7 @@ class Unblocker:
         """
         return _StepSearch(self, _count_affordable_trials(self.state), added).run(failures)
 
-    def without_preemption(self) -> "Unblocker":
+    def without_preemption(self) -> Unblocker:
         """Return the same loop, in which a pod that would have to preempt others needs a fix too."""
         return replace(self, profile=replace(self.profile, preemption=False))
 

@@ -1,7 +1,5 @@
 """Tell from one run how hard the pods that it creates compete for room on the nodes."""
 
-from __future__ import annotations
-
 from functools import cached_property
 from typing import TYPE_CHECKING
 

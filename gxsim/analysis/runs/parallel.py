@@ -6,13 +6,10 @@ from collections.abc import Callable, Generator, Iterator, Sequence
 from contextlib import contextmanager
 from contextvars import ContextVar
 from functools import partial
-from typing import TypeVar
 
 from gxsim.analysis.runs.work_budget import NOTICEABLE_WORK
 from gxsim.util.progress import SIMULATE, step
 
-Item = TypeVar("Item")
-Result = TypeVar("Result")
 Nodes = tuple[int, ...]
 SAMPLE_S = 1.0  # CPU time spent in this process to estimate the remaining work
 BATCH_S = 5.0  # minimum work that justifies starting a worker and sending it the state
@@ -30,9 +27,9 @@ def without_workers() -> Iterator[None]:
         _HAS_WORKERS.reset(token)
 
 
-def parallel_map(
+def parallel_map[Item, Result](
     function: Callable[[Item], Result], items: Sequence[Item], jobs: int = 0
-) -> Generator[Result, None, None]:
+) -> Generator[Result]:
     """Yield ``function(item)`` for each item in order. A result must not depend on earlier calls.
 
     With *jobs* 1 everything runs lazily in this process. More workers start at once. With 0, workers start only if
@@ -47,9 +44,9 @@ def parallel_map(
     return map_in_workers(function, items, jobs)
 
 
-def map_runs(
+def map_runs[Item, Result](
     function: Callable[[Item], Result], items: Sequence[Item], jobs: int, work: int
-) -> Generator[Result, None, None]:
+) -> Generator[Result]:
     """Like ``parallel_map``, for runs on a large shared state that take an estimated *work* in all.
 
     Workers are forked where that is safe, and otherwise get a pickled *function*. If one dies, this process takes over.
@@ -83,7 +80,7 @@ def cpu_count() -> int:
     return joblib.cpu_count()
 
 
-def map_failures(
+def map_failures[Item, Result](
     function: Callable[[Item], Result], failures: Sequence[Item], subject: str = "node failures"
 ) -> list[Result]:
     """Return ``function(failure)`` for each of *failures*, in parallel if that pays. Report progress as *subject*."""
@@ -94,7 +91,7 @@ def map_failures(
     return results
 
 
-def _map_adaptively(function: Callable[[Item], Result], items: Sequence[Item]) -> Generator[Result, None, None]:
+def _map_adaptively[Item, Result](function: Callable[[Item], Result], items: Sequence[Item]) -> Generator[Result]:
     """Time the first calls in this process, then hand the rest to workers if enough work remains."""
     yield from map(function, items[:1])  # not timed, since it fills the shared caches
     began_s = time.thread_time()
@@ -111,5 +108,5 @@ def _map_adaptively(function: Callable[[Item], Result], items: Sequence[Item]) -
             return
 
 
-def _map_batch(function: Callable[[Item], Result], items: Sequence[Item]) -> list[Result]:
+def _map_batch[Item, Result](function: Callable[[Item], Result], items: Sequence[Item]) -> list[Result]:
     return [function(item) for item in items]

@@ -73,7 +73,7 @@ class RunSpec:
     awaits_restore: bool = False
 
     @classmethod
-    def from_scenario(cls, scenario: Scenario, *, awaits_restore: bool = True) -> "RunSpec":
+    def from_scenario(cls, scenario: Scenario, *, awaits_restore: bool = True) -> RunSpec:
         """Return the run that *scenario* describes."""
         return cls(faults=scenario.faults, horizon_s=scenario.horizon_s, awaits_restore=awaits_restore)
 
@@ -117,7 +117,7 @@ class SimulationStart:
         self.seed = placement_seed + case.pod_order
         self._ties = tie_breaker(case.with_seed(self.seed) if case.pod_order else case, Streams(self.seed))
 
-    def in_order(self, pod_order: int) -> "SimulationStart":
+    def in_order(self, pod_order: int) -> SimulationStart:
         """Return a start with the same initial state, whose runs handle pods in another order. See ``Case``."""
         if pod_order == self.case.pod_order:
             return self
@@ -127,13 +127,13 @@ class SimulationStart:
         """Create a scheduler for *state*, a copy of the initial state. It breaks ties alike in every run."""
         return Framework(state, self.case.profile, ties=self._ties, budgets=CurrentPDBs(state))
 
-    def with_endless_jobs(self) -> "SimulationStart":
+    def with_endless_jobs(self) -> SimulationStart:
         """Return a copy in which Jobs with an unknown run time never finish."""
         model, clone = self.case.model, self._clone()
         clone.case = replace(self.case, model=replace(model, kubelet=replace(model.kubelet, run_s=math.inf)))
         return clone
 
-    def with_seed(self, seed: int) -> "SimulationStart":
+    def with_seed(self, seed: int) -> SimulationStart:
         """Return a copy with the same initial placement that uses *seed* for all later random draws."""
         clone = self._clone()
         clone.case = replace(self.case, scenario=replace(self.case.scenario, seed=seed), pod_order=0)
@@ -141,7 +141,7 @@ class SimulationStart:
         clone._ties = tie_breaker(clone.case, Streams(seed))
         return clone
 
-    def with_faults_of(self, case: Case) -> "SimulationStart":
+    def with_faults_of(self, case: Case) -> SimulationStart:
         """Return the initial state for *case*, which differs from this Case only in its faults and horizon.
 
         The cluster state is reused, unless the faults apply manifests or change the Model or what is simulated.
@@ -154,7 +154,7 @@ class SimulationStart:
         clone.case = replace(case, cluster=cluster, model=model)
         return clone
 
-    def _clone(self) -> "SimulationStart":
+    def _clone(self) -> SimulationStart:
         """Return a shallow copy without the cached ``synced`` state."""
         clone = copy(self)
         vars(clone).pop("synced", None)

@@ -4,14 +4,12 @@ import warnings
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from functools import partial
-from typing import TypeVar
 
 from gxsim.analysis.runs.parallel import cpu_count, parallel_map
 from gxsim.errors import Argument, ScenarioError
 from gxsim.model.base.table import Table
 from gxsim.simulation.results.ranges import RunMetrics, range_table
 
-T = TypeVar("T")
 Progress = Callable[[float], None]
 MAX_RUNS = 10_000
 
@@ -23,7 +21,7 @@ def check_runs(runs: int) -> None:
 
 
 @contextmanager
-def start_extra_runs(measure: Callable[[int], T], seed: int, runs: int) -> Iterator[Iterator[tuple[int, T]]]:
+def start_extra_runs[T](measure: Callable[[int], T], seed: int, runs: int) -> Iterator[Iterator[tuple[int, T]]]:
     """Start ``measure`` for the ``runs - 1`` seeds after *seed*, and yield an iterator of (seed, result).
 
     Workers start at once, so the caller can simulate the first run in the meantime.
@@ -37,7 +35,7 @@ def start_extra_runs(measure: Callable[[int], T], seed: int, runs: int) -> Itera
             results.close()
 
 
-def simulate_with_ranges(
+def simulate_with_ranges[T](
     simulate: Callable[..., T],
     measure: Callable[[T], RunMetrics],
     *,
@@ -61,5 +59,5 @@ def simulate_with_ranges(
     return first, range_table(by_seed) if by_seed else None
 
 
-def _measure_seed(simulate: Callable[..., T], measure: Callable[[T], RunMetrics], seed: int) -> RunMetrics:
+def _measure_seed[T](simulate: Callable[..., T], measure: Callable[[T], RunMetrics], seed: int) -> RunMetrics:
     return measure(simulate(seed, progress=None))

@@ -83,7 +83,7 @@ class WorkBudget:
         """Leave at most *work* for the optional runs that are still to come."""
         self.limit = min(self.limit, self.spent + work)
 
-    def reserve(self, work: float) -> "WorkBudget":
+    def reserve(self, work: float) -> WorkBudget:
         """Set aside up to *work* as a budget of its own.
 
         A table that is computed on first access needs one, or its content would depend on the order of access.

@@ -3,8 +3,6 @@
 None of these feed back into the cluster. Requests and ledgers are costly, so they run only if the Scenario asks.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from typing import TYPE_CHECKING
 

@@ -288,7 +288,7 @@ def _try_measure(tables: Tables, expectation: Expectation) -> float | None:
     """Measure the single object that *expectation* names, or return None if that is not possible."""
     try:
         return float(MEASURERS[expectation.measure](tables, expectation))
-    except (LookupError, NotMeasurable):
+    except LookupError, NotMeasurable:
         return None
 
 

@@ -5,8 +5,6 @@ HPAs see only the mean of the memory. Nodes cost their on-demand price from laun
 Removals obey the autoscalers' timers and budgets, but can come later than real ones.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, field, replace
 from typing import Any

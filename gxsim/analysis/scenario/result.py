@@ -1,6 +1,6 @@
 """The result of simulating a Scenario."""
 
-from __future__ import annotations
+from __future__ import annotations  # so that users can read signatures without the imports for type checking
 
 from collections.abc import Mapping
 from dataclasses import dataclass, field, replace

@@ -154,7 +154,7 @@ class _RunSummary(NamedTuple):
     @classmethod
     def from_run(
         cls, tables: Mapping[str, Table], verdicts: Sequence[ExpectationResult], timeline: Timeline
-    ) -> "_RunSummary":
+    ) -> _RunSummary:
         """Reduce a run to its metrics, including the values that expectations observed, and its failed expectations."""
         metrics = extract_metrics(tables) | event_flags(timeline)
         for verdict in verdicts:

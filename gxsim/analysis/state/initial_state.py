@@ -102,7 +102,7 @@ def _can_copy(earlier: ClusterState, cluster: Cluster, inputs: tuple[object, ...
     # Equality ignores some fields of nodes, devices and measurements.
     old = (*origin.inputs, built.measured, *built.nodes, *built.resource_slices)
     new = (*inputs, cluster.measured, *cluster.nodes, *cluster.resource_slices)
-    if len(old) != len(new) or not all(map(is_, old, new)):
+    if len(old) != len(new) or not all(map(is_, old, new, strict=True)):
         return False
     unread = {name: getattr(built, name) for name in UNREAD_CLUSTER_FIELDS}
     return has_same_initial_state(earlier, replace(cluster, **unread))

@@ -129,7 +129,7 @@ class Assessment:
     lucky: tuple[Luck, ...] = ()
     counts_capacity: bool = True
 
-    def with_gaps(self, summary: InputSummary) -> tuple["Assessment", InputSummary]:
+    def with_gaps(self, summary: InputSummary) -> tuple[Assessment, InputSummary]:
         """Return this assessment with the open gaps of *summary*, and *summary* without the accepted ones."""
         if not self.judge.suite:
             return self, replace(summary, accepted=AcceptedGaps())

@@ -62,7 +62,7 @@ class ExceptionTracker:
         # The patterns of a BenchSuite match every rule of a finding, including those for gaps.
         self._lenient = {exception for file in suite.files if not file.relaxes for exception in file.suite.exceptions}
 
-    def without_tracking(self) -> "ExceptionTracker":
+    def without_tracking(self) -> ExceptionTracker:
         """Return a copy whose matches do not count as used here."""
         other = copy(self)
         other.used = set()

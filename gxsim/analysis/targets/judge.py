@@ -71,7 +71,7 @@ class Judgement:
     downtime_s: float | None = 0.0
     loses_data: bool = False
     is_extended: bool = False
-    parts: tuple["Judgement", ...] = field(default=(), repr=False, compare=False)
+    parts: tuple[Judgement, ...] = field(default=(), repr=False, compare=False)
     unknown_start: UnknownStart | None = None
 
     @property
@@ -163,7 +163,7 @@ class Judge:
         targeted = [ref for ref in objects if any(self._matches(target, ref) for target in targets)]
         return Importance(self.classifier, self.applications, targeted)
 
-    def without_tracking(self) -> "Judge":
+    def without_tracking(self) -> Judge:
         """Return a judge whose judgements mark no exception as used."""
         untracked = copy(self)
         untracked.exceptions = self.exceptions.without_tracking()

@@ -85,7 +85,7 @@ class Consequence(IntEnum):
     DOWN = 2
 
     @classmethod
-    def of(cls, judgement: Judgement) -> "Consequence":
+    def of(cls, judgement: Judgement) -> Consequence:
         impact = judgement.impact
         if not impact.is_downtime or impact.counts_as is Meaning.DEGRADATION:
             return cls.DEGRADED

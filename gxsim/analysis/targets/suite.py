@@ -129,11 +129,11 @@ class Suite:
         is_stated = self.default or self.exceptions or any(file.suite.expect for file in self.files)
         return bool(is_stated or self.awaits_exceptions)
 
-    def awaiting_exceptions(self) -> "Suite":
+    def awaiting_exceptions(self) -> Suite:
         """Return this suite, judged as it will be with exceptions: on simulated downtimes and the slowest detection."""
         return replace(self, awaits_exceptions=True)
 
-    def with_exceptions(self, exceptions: Iterable[Accepted]) -> "Suite":
+    def with_exceptions(self, exceptions: Iterable[Accepted]) -> Suite:
         """Return the suite of a team that adopts *exceptions* too."""
         return replace(self, exceptions=(*self.exceptions, *exceptions))
 
@@ -185,7 +185,7 @@ class Suite:
         targets = (*self.targets, *filter(None, [self.default]))
         return any(target.measure == UNAVAILABLE and target.failure is failure for target in targets)
 
-    def without(self, dropped: Sequence[Target]) -> "Suite":
+    def without(self, dropped: Sequence[Target]) -> Suite:
         """Return this suite without the targets in *dropped*."""
         return replace(
             self,
@@ -193,7 +193,7 @@ class Suite:
             rollout_targets=tuple(target for target in self.rollout_targets if target not in dropped),
         )
 
-    def for_rollouts(self) -> "Suite":
+    def for_rollouts(self) -> Suite:
         """Return the suite that judges a rollout. ``--max-downtime`` does not apply to one."""
         return replace(self, targets=self.rollout_targets, default=None, rollout_targets=())
 

@@ -96,7 +96,7 @@ class NodeMemory:
     @cached_property
     def _usable_bytes(self) -> list[float]:
         host_bytes = host_usage(self._state, self._model.host_usage)[:, 1].tolist()
-        return list(map(usable_memory_bytes, self._state.nodes, host_bytes))
+        return list(map(usable_memory_bytes, self._state.nodes, host_bytes, strict=True))
 
     def measure(self, pods: Pods, new_nodes: Sequence[Node], wanted_milli: NDArray) -> list[LimitReading]:
         """Return the fullest node of each workload. Series are summed only where the pods' own peaks are too much."""

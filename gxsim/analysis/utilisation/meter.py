@@ -4,8 +4,6 @@ The meter builds a traffic plan for one instant and uses the closed form of ``pa
 passes on its calls, because dropping them would hide load.
 """
 
-from __future__ import annotations
-
 import copy
 from collections.abc import Iterator, Sequence
 from dataclasses import replace

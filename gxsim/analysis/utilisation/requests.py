@@ -72,7 +72,7 @@ class RequestMeter:
     *earlier* is the meter of the state that this one is a copy of. Its endpoints are those whose usage was measured.
     """
 
-    def __init__(self, model: Model, usage: CpuModel, began_unix_s: float, earlier: "RequestMeter | None" = None):
+    def __init__(self, model: Model, usage: CpuModel, began_unix_s: float, earlier: RequestMeter | None = None):
         self._model, self._usage, self._state = model, usage, usage.state
         if earlier and earlier.topology.services is not self._state.cluster.services:
             earlier = None
@@ -325,7 +325,7 @@ class RequestMeter:
                 work_s[index][..., route] += step_work_s
             if len(self._work) == MAX_CACHED_WORK:
                 self._work.clear()
-            self._work[key] = list(map(_StopWork, plan.stops, work_s))
+            self._work[key] = list(map(_StopWork, plan.stops, work_s, strict=False))
         return self._work[key]
 
 

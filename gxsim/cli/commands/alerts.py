@@ -1,7 +1,5 @@
 """``gxsim alerts``: simulate alerts and notifications, or run rule unit tests."""
 
-from __future__ import annotations
-
 from pathlib import Path
 from typing import TYPE_CHECKING, Annotated
 

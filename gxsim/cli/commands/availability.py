@@ -85,7 +85,7 @@ def availability(
     _show(result, out, view)
 
 
-def _show(result: "Availability", out: Path | None, view: View) -> None:
+def _show(result: Availability, out: Path | None, view: View) -> None:
     """Print *result*, and write its files into the folder *out* if one is given."""
     from gxsim.cli.common.answers import show_answer
     from gxsim.commands.report.render import render

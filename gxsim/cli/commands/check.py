@@ -81,7 +81,7 @@ def check(
     raise typer.Exit(exit_code(checked.all_findings, fail_on) or int(checked.fails))
 
 
-def _write_exceptions(proposed: "ProposedExceptions", folder: Path, case: "Case") -> None:
+def _write_exceptions(proposed: ProposedExceptions, folder: Path, case: Case) -> None:
     """Write the exceptions, and leave the rest of *folder* alone, since it may hold the patches of ``survive``."""
     from gxsim.report.common.answer import STATUS_WORDS
     from gxsim.report.common.patch_files import EXCEPTIONS, format_proposed_suite

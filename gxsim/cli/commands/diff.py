@@ -1,7 +1,5 @@
 """``gxsim diff``: check whether a change is safe."""
 
-from __future__ import annotations
-
 import gc
 from pathlib import Path
 from typing import TYPE_CHECKING, Annotated, Any

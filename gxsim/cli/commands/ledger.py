@@ -1,7 +1,5 @@
 """``gxsim ledger``: simulate the Hyperledger Fabric channels of a scenario."""
 
-from __future__ import annotations
-
 from pathlib import Path
 from typing import Annotated
 

@@ -155,7 +155,7 @@ def lose(
     raise typer.Exit(_exit_code(result, fail_on))
 
 
-def _exit_code(result: "LossAnswer | ImmediateImpact", fail_on: VerdictLevel | None) -> int:
+def _exit_code(result: LossAnswer | ImmediateImpact, fail_on: VerdictLevel | None) -> int:
     from gxsim.commands.failures.lose.result import LossAnswer
 
     assessment = result.assessment
@@ -166,7 +166,7 @@ def _exit_code(result: "LossAnswer | ImmediateImpact", fail_on: VerdictLevel | N
     return exit_code(result.verdict, fail_on, misses_target=misses_target, fails_by_default=is_outage)
 
 
-def _write_report(result: "LossAnswer", folder: Path, snapshots: list[Path]) -> None:
+def _write_report(result: LossAnswer, folder: Path, snapshots: list[Path]) -> None:
     """Write the page, tables and patches that ``gxsim run`` would write for the same failure."""
     from gxsim.commands.report import write as writing
     from gxsim.report.page import files

@@ -1,7 +1,5 @@
 """``gxsim paths``: simulate the requests of a scenario."""
 
-from __future__ import annotations
-
 from pathlib import Path
 from typing import Annotated
 

@@ -1,7 +1,5 @@
 """``gxsim run``: simulate one scenario from start to end."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import replace
 from functools import partial

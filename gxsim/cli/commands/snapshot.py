@@ -1,7 +1,5 @@
 """``gxsim snapshot``: save a live cluster to one file."""
 
-from __future__ import annotations
-
 import math
 import os
 import sys

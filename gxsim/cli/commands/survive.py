@@ -113,7 +113,7 @@ def survive(
     if view.output == Format.csv and "score" not in view.table and len(names) <= 1 and not out:
         score = False
 
-    def load(*names: str) -> "Case":
+    def load(*names: str) -> Case:
         variables, files = variables_of(set_var), [*map(Path, names), *(filename or ())]
         case = resolve_case(
             files,
@@ -182,7 +182,7 @@ def survive(
     raise typer.Exit(_exit_code(result, fail_on))
 
 
-def _exit_code(result: "Survival", fail_on: VerdictLevel | None) -> int:
+def _exit_code(result: Survival, fail_on: VerdictLevel | None) -> int:
     # A gate that could test nothing fails, like one with an undecided target.
     misses_target = result.assessment.fails or result.has_only_unread_workloads
     return exit_code(result.verdict, fail_on, misses_target=misses_target, fails_by_default=result.is_unsafe)
@@ -197,7 +197,7 @@ def _check_badge(badge: Path, *, has_score: bool) -> None:
     check_folder(badge.parent, badge)
 
 
-def _simulate_with_preview(simulate: Callable[..., "Survival"], view: View) -> "Survival":
+def _simulate_with_preview(simulate: Callable[..., Survival], view: View) -> Survival:
     """Call *simulate*, and show its verdict before the search for fixes. An earlier one may have another subject."""
     from gxsim.cli.common.answers import preview_verdict, wants_preview
     from gxsim.commands.failures.survive.report.screen import survive_headline
@@ -210,13 +210,13 @@ def _simulate_with_preview(simulate: Callable[..., "Survival"], view: View) -> "
 
 
 def _show_cluster(
-    result: "Survival",
+    result: Survival,
     view: View,
     *,
     options: Sequence[str],
     out: Path | None,
-    whole: "WholePlan | None",
-    written: "WrittenPlan | None",
+    whole: WholePlan | None,
+    written: WrittenPlan | None,
 ) -> None:
     """Print the report on one cluster. With quiet or machine-readable output, warnings go to standard error."""
     from gxsim.cli.common.answers import show_answer
@@ -244,7 +244,7 @@ def _show_cluster(
             echo(f"warning: {warning}", err=True)
 
 
-def _write_report(result: "Survival", written: "WrittenPlan | None", folder: Path, case: "Case") -> None:
+def _write_report(result: Survival, written: WrittenPlan | None, folder: Path, case: Case) -> None:
     from gxsim.commands.failures.survive.report.page import survive_files
     from gxsim.commands.failures.survive.report.written_plan import plan_files
     from gxsim.loader.files.reader import PLAN
@@ -261,7 +261,7 @@ def _shows_instructions(view: View) -> bool:
     return not (view.quiet or view.is_data or view.table or view.output == Format.markdown)
 
 
-def _echo_instructions(written: "WrittenPlan", folder: Path) -> None:
+def _echo_instructions(written: WrittenPlan, folder: Path) -> None:
     from gxsim.commands.failures.survive.report.written_plan import exception_instructions
 
     echo_source_instructions(written.change, folder)
@@ -271,12 +271,12 @@ def _echo_instructions(written: "WrittenPlan", folder: Path) -> None:
 
 def _show_fleet(
     names: Sequence[str],
-    load: Callable[[str], "Case"],
-    simulate: Callable[..., "Survival"],
+    load: Callable[[str], Case],
+    simulate: Callable[..., Survival],
     view: View,
     *,
     max_failures: int,
-) -> list["Survival"]:
+) -> list[Survival]:
     """Print one row per cluster, and return their results. Raises ScenarioError if any cannot be analysed."""
     from gxsim.cli.common.answers import show_answer
     from gxsim.commands.studies.fleet.fleet import analyse_fleet

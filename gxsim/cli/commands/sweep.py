@@ -1,7 +1,5 @@
 """``gxsim sweep``: simulate a scenario over ranges of input values."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from functools import partial
 from pathlib import Path

@@ -1,7 +1,5 @@
 """``gxsim validate``: compare gxsim's predictions with a later snapshot or with recordings."""
 
-from __future__ import annotations
-
 from pathlib import Path
 from typing import Annotated
 

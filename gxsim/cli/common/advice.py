@@ -36,7 +36,7 @@ Advise = Annotated[
 ]
 
 
-def with_confirmed_replicas(case: "Case", names: Sequence[str] | None, namespace: str) -> "Case":
+def with_confirmed_replicas(case: Case, names: Sequence[str] | None, namespace: str) -> Case:
     """Return *case* with the values of ``--confirm-replica``. Raises ScenarioError."""
     if not names:
         return case
@@ -64,14 +64,14 @@ PatchFolder = Annotated[
 
 
 def write_patches(
-    patches: "Sequence[Patch]",
+    patches: Sequence[Patch],
     folder: Path,
-    case: "Case",
-    plan: "PatchPlan | None" = None,
+    case: Case,
+    plan: PatchPlan | None = None,
     *,
     beside: Sequence[Path] = (),
-    risks: "Sequence[Risk]" = (),
-    fixes: "Sequence[Fix]" = (),
+    risks: Sequence[Risk] = (),
+    fixes: Sequence[Fix] = (),
 ) -> list[str]:
     """Write *patches* and their edits of the source in place of those of an earlier run.
 
@@ -100,7 +100,7 @@ def write_patches(
     return [*instructions, *describe_written_plan(collected.whole, folder)]
 
 
-def write_plan(result: "CommandResult", case: "Case", folder: Path, *, holds_together: bool = False) -> list[str]:
+def write_plan(result: CommandResult, case: Case, folder: Path, *, holds_together: bool = False) -> list[str]:
     """Write the tried fixes of *result*, which is about *case*, to ``plan.yaml``. Return lines on how to use it.
 
     They are checked against all failures first, unless the command has shown that its plan *holds_together*.
@@ -119,7 +119,7 @@ def write_plan(result: "CommandResult", case: "Case", folder: Path, *, holds_tog
     return describe_written_plan(plan, folder)
 
 
-def echo_source_instructions(change: "SourceChange", folder: Path) -> None:
+def echo_source_instructions(change: SourceChange, folder: Path) -> None:
     from gxsim.report.failures.source import source_instructions
 
     for sentence in source_instructions(change, folder):

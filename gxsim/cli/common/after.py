@@ -46,7 +46,7 @@ class AfterOptions(NamedTuple):
     def __bool__(self) -> bool:
         return self.wants_totals or self.out is not None
 
-    def apply(self, answer: "Answer", result: "HasFinalState", view: View) -> tuple["Answer", list[Path]]:
+    def apply(self, answer: Answer, result: HasFinalState, view: View) -> tuple[Answer, list[Path]]:
         """Add the totals to *answer*, and write the snapshot. Return the answer and the files. Raises ScenarioError."""
         if not self:
             return answer, []

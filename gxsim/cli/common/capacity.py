@@ -31,9 +31,9 @@ PageFolder = Annotated[
 
 
 def show_capacity(
-    result: "CapacityResult",
-    answer: "Answer",
-    case: "Case",
+    result: CapacityResult,
+    answer: Answer,
+    case: Case,
     out: Path | None,
     view: View,
     write_more: Callable[[Path, list[Path]], Sequence[str]] | None = None,

@@ -65,7 +65,7 @@ class Edits(NamedTuple):
         }
         return self.given | {"set": sets, "scale": [*map(in_namespace, self.given["scale"])], **factors}
 
-    def made_to(self, case: "Case", view: View, variables: Mapping[str, str], *, strict: bool) -> "Case":
+    def made_to(self, case: Case, view: View, variables: Mapping[str, str], *, strict: bool) -> Case:
         """Return *case* with the changes applied and rolled out."""
         if not self.flags:
             return case

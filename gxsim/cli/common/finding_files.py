@@ -1,7 +1,5 @@
 """Write the findings of ``diff`` and ``check`` for CI systems, and choose the exit code."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping
 from pathlib import Path
 from typing import TYPE_CHECKING, Annotated, NamedTuple

@@ -1,7 +1,5 @@
 """The input options and printing helpers that commands share."""
 
-from __future__ import annotations
-
 import os
 import signal
 import sys

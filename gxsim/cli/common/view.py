@@ -57,7 +57,7 @@ class View(NamedTuple):
             return name
         return f"{self.namespace}/{name}"
 
-    def with_changes(self, changes: Mapping[str, Sequence[object]]) -> "View":
+    def with_changes(self, changes: Mapping[str, Sequence[object]]) -> View:
         """Add the options in *changes* to ``input_options``, with the ``-n`` that their names are resolved in."""
         if not any(changes.values()):
             return self
@@ -141,7 +141,7 @@ def with_options(
 
 def parameters_of(command: Command) -> dict[str, inspect.Parameter]:
     """Return the parameters of *command* as keywords, with their annotations resolved."""
-    # A wrapper inherits the signature. Since Python 3.14, it does not inherit annotations that were assigned.
+    # A wrapper inherits the signature, but not annotations that were assigned.
     parameters = inspect.signature(command, eval_str=True).parameters
     return {name: parameter.replace(kind=parameter.KEYWORD_ONLY) for name, parameter in parameters.items()}
 

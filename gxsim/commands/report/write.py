@@ -1,6 +1,6 @@
 """Write a run or a failure to a folder."""
 
-from __future__ import annotations
+from __future__ import annotations  # so that users can read signatures without the imports for type checking
 
 from collections import ChainMap
 from dataclasses import replace

@@ -120,6 +120,6 @@ def _mask_value(name: str, text: str) -> str:
     try:
         document = json.loads(text)
         masked = _Masker().mask("", document, is_settings=True)
-    except (ValueError, RecursionError):
+    except ValueError, RecursionError:
         return mask_text(text)
     return text if masked == document else json.dumps(masked, separators=(",", ":"))

@@ -55,7 +55,7 @@ class StoreRules:
 
     replication: Replication
     values: Mapping[str, Value]
-    sentinels: "StoreRules | None" = None
+    sentinels: StoreRules | None = None
     drives: int = 1
 
     def number(self, setting: Setting) -> float:

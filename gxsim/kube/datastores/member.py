@@ -32,7 +32,7 @@ class Declarations(NamedTuple):
     samples: SampleStore | None = None
 
     @classmethod
-    def from_model(cls, model: Model) -> "Declarations":
+    def from_model(cls, model: Model) -> Declarations:
         groups = tuple(group for group in model.consensus_groups if group.namespace)
         return cls(model.stores, groups, model.monitoring.store if model.monitoring else None)
 

@@ -80,7 +80,7 @@ def find_yaml_values(setting: Setting, text: str) -> Sequence[float | None]:
 
     try:
         field = field_at(yaml.safe_load(text), *setting.yaml_path)
-    except (yaml.YAMLError, ValueError, RecursionError):
+    except yaml.YAMLError, ValueError, RecursionError:
         return [None]
     value = parse_value(setting, [str(field)]) if isinstance(field, str | int) else 0
     return [] if value == 0 else [value]

@@ -5,7 +5,7 @@ may be absent or null, and their readers decide what that means. Quantities stay
 also read them from the plain object.
 """
 
-from typing import Any, Literal, TypeVar
+from typing import Any, Literal
 
 from msgspec import Struct, ValidationError, convert, field
 
@@ -15,14 +15,13 @@ from gxsim.kube.apiserver.defaulting import without_nulls
 Labels = dict[str, Any] | None
 Quantities = dict[str, Any] | None
 IntOrText = int | str | None
-T = TypeVar("T")
 
 
 class Fields(Struct, rename="camel", gc=False):
     """Base class of the API structs. It maps snake_case attributes to camelCase fields."""
 
 
-def decode_struct(cls: type[T], obj: Any) -> T:
+def decode_struct[T](cls: type[T], obj: Any) -> T:
     """Decode the plain *obj* into the struct *cls*. Raise ValueError with the path of a wrongly typed field."""
     try:
         return convert(obj, cls, strict=False)

@@ -149,7 +149,7 @@ class CpuModel:
         own = pod_usage(self.state, self.demand.configured)[:, 0]
         return np.minimum(own * np.append(scales, 1.0)[self.rows], self.usable)
 
-    def with_nodes(self, nodes: Sequence[Node]) -> "CpuModel":
+    def with_nodes(self, nodes: Sequence[Node]) -> CpuModel:
         """Return a copy with further *nodes*, which get the next rows and have no usage outside pods."""
         extended = copy.copy(self)
         extended.capacity = np.append(self.capacity, [_capacity_milli(node) for node in nodes])

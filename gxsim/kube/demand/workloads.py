@@ -243,11 +243,11 @@ class CpuDemand:
     def has_hot_pods(self) -> NDArray[np.bool_]:
         return np.array([entry.has_hot_pods for entry in self.entries], bool)
 
-    def with_load(self, load: LoadFactors) -> "CpuDemand":
+    def with_load(self, load: LoadFactors) -> CpuDemand:
         """Return the demand with its load factors multiplied by *load*."""
         return replace(self, load=self.load.times(load))
 
-    def at(self, unix_s: float) -> "CpuDemand":
+    def at(self, unix_s: float) -> CpuDemand:
         """Return the demand at *unix_s* instead of each workload's busy time. Those without a series keep theirs."""
         entries = (
             _at_time(entry, entry.series, unix_s, entry.series.at(unix_s)) if entry.series else entry
@@ -255,7 +255,7 @@ class CpuDemand:
         )
         return replace(self, entries=tuple(entries))
 
-    def averaged(self) -> "CpuDemand":
+    def averaged(self) -> CpuDemand:
         """Return the demand with the mean of each series."""
         entries = (
             entry._replace(total_milli=float(entry.series.total_milli.mean()), pod_scale=1.0) if entry.series else entry

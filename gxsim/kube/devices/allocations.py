@@ -47,7 +47,7 @@ class DeviceAllocations:
     label_revision: int = 0
 
     @classmethod
-    def initial(cls, state: ClusterState) -> "DeviceAllocations":
+    def initial(cls, state: ClusterState) -> DeviceAllocations:
         """Return the allocations before any pod of *state* is bound."""
         allocations = cls(DeviceInventory(state.cluster, state.nodes), label_revision=state.label_revision)
         for claim in state.cluster.resource_claims:
@@ -56,7 +56,7 @@ class DeviceAllocations:
                 allocations.users[claim.key] = frozenset([OTHER_USER] if claim.has_other_users else [])
         return allocations
 
-    def copy(self) -> "DeviceAllocations":
+    def copy(self) -> DeviceAllocations:
         return replace(
             self,
             allocated=self.allocated.copy(),

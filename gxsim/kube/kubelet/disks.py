@@ -101,7 +101,7 @@ class DiskContents:
     quota_reached_s: Mapping[str, float] = field(default_factory=dict)
 
     @classmethod
-    def nothing(cls, state: ClusterState) -> "DiskContents":
+    def nothing(cls, state: ClusterState) -> DiskContents:
         """Create the contents of empty disks that nothing writes to."""
         sizes, none = unknown_size_to_inf(disk_bytes(state)), np.zeros(len(state.nodes))
         return cls(disk_bytes=sizes, used_bytes=none, host_rate_bytes=none, unused_image_bytes=none)

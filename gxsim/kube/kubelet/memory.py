@@ -100,7 +100,7 @@ class MemoryUse:
     nodes: LogCursor = field(default_factory=LogCursor)  # Position in ``revised``.
 
     @classmethod
-    def from_hosts(cls, state: ClusterState, hosts: Sequence[HostUsage] = ()) -> "MemoryUse":
+    def from_hosts(cls, state: ClusterState, hosts: Sequence[HostUsage] = ()) -> MemoryUse:
         """Create the record with only the hosts' own usage, before any pod is counted."""
         amounts = (node.capacity.get("memory", node.allocatable.get("memory", 0)) for node in state.nodes)
         return cls(
@@ -111,7 +111,7 @@ class MemoryUse:
             growing=[{} for _ in state.nodes],
         )
 
-    def copy(self) -> "MemoryUse":
+    def copy(self) -> MemoryUse:
         return replace(
             self,
             constant_bytes=self.constant_bytes.copy(),

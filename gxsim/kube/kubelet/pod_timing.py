@@ -79,7 +79,7 @@ class ObservedStartups(Struct):
 
     by_owner: dict[int, ObservedStartup] = {}
 
-    def copy(self) -> "ObservedStartups":
+    def copy(self) -> ObservedStartups:
         return ObservedStartups(self.by_owner.copy())
 
     def usual_s(self, owner: int) -> float:

@@ -69,7 +69,7 @@ def template_peer(template: PodTemplate) -> NetworkPeer:
     )
 
 
-def pod_peer(state: "ClusterState", pod: int) -> NetworkPeer:
+def pod_peer(state: ClusterState, pod: int) -> NetworkPeer:
     """Return the endpoint of the pod row *pod*, with its node if it is bound and its IP if the input has one."""
     node, pods = int(state.pod_node[pod]), state.cluster.pods
     return replace(

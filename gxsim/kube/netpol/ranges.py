@@ -73,7 +73,7 @@ class PortSet(RangeSet):
     __slots__ = ()
 
     @classmethod
-    def of(cls, protocol: str, first: int | None = None, last: int | None = None) -> "PortSet":
+    def of(cls, protocol: str, first: int | None = None, last: int | None = None) -> PortSet:
         """Create the set of ports from *first* to *last*, of only *first*, or of all ports by default.
 
         An empty *protocol* means all three protocols.
@@ -114,7 +114,7 @@ class Addresses(RangeSet):
     __slots__ = ()
 
     @classmethod
-    def parse(cls, written: str) -> "Addresses":
+    def parse(cls, written: str) -> Addresses:
         """Parse an IP, a CIDR or a ``first-last`` range. Any other text, such as a host name, gives an empty set."""
         with suppress(OSError, ValueError):  # A fast path for single IPv4 addresses, ten times quicker than ipaddress.
             number = int.from_bytes(socket.inet_pton(socket.AF_INET, written))
@@ -128,7 +128,7 @@ class Addresses(RangeSet):
         edges = base + int(low.network_address), base + int(high.broadcast_address) + 1
         return cls(edges if low.version == high.version and edges[0] < edges[1] else ())
 
-    def widened(self, cuts: Sequence[int]) -> "Addresses":
+    def widened(self, cuts: Sequence[int]) -> Addresses:
         """Extend each range outward to the nearest of the sorted *cuts*, which must enclose all ranges."""
         spans = ((cuts[bisect_right(cuts, start) - 1], cuts[bisect_left(cuts, stop)]) for start, stop in self.spans())
         return Addresses.union(map(Addresses, spans))

@@ -38,7 +38,7 @@ class OpenPorts(NamedTuple):
             return True
         return None if self.possible.has(port, protocol) else False
 
-    def intersect(self, other: "OpenPorts") -> "OpenPorts":
+    def intersect(self, other: OpenPorts) -> OpenPorts:
         """Return the intersection with *other*."""
         return OpenPorts(self.certain & other.certain, self.possible & other.possible)
 

@@ -97,11 +97,11 @@ def _can_pack(requests: list[Amounts], free: list[Amounts], new_node: _NewNode) 
     left = [0] * len(new_node.daemons)
     for request in sorted(requests, key=itemgetter(CPU, MEMORY), reverse=True):
         for host in free:
-            if host[CPU] >= request[CPU] and all(map(ge, host, request)):
-                host[:] = map(sub, host, request)
+            if host[CPU] >= request[CPU] and all(map(ge, host, request, strict=False)):
+                host[:] = map(sub, host, request, strict=False)
                 break
         else:
-            left = list(map(add, left, request))
+            left = list(map(add, left, request, strict=False))
             if not new_node.can_hold(left):
                 return False
     return True

@@ -79,11 +79,11 @@ class ClusterTotals:
             self.add(node)
 
     @classmethod
-    def from_state(cls, state: ClusterState) -> "ClusterTotals":
+    def from_state(cls, state: ClusterState) -> ClusterTotals:
         """Sum the existing nodes of *state*."""
         return cls(state.nodes[row] for row in state.node_exists.nonzero()[0].tolist())
 
-    def copy(self) -> "ClusterTotals":
+    def copy(self) -> ClusterTotals:
         other = ClusterTotals()
         other.total = self.total.copy()
         return other

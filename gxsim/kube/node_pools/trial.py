@@ -82,7 +82,7 @@ class KnownProbes:
             self.nodes[number] = offering, offering.build_node(f"probe {number}")
         return self.nodes[number][1]
 
-    def copy(self) -> "KnownProbes":
+    def copy(self) -> KnownProbes:
         return self
 
 
@@ -136,7 +136,7 @@ class Trial:
             self.state.cordon(row)
             self.state.allocatable[row] = 0  # or pods that tolerate everything would go there
 
-    def fork(self) -> "Trial":
+    def fork(self) -> Trial:
         """Return an independent copy in which to try an option."""
         clone = copy.copy(self)
         clone.state = trial_state(self.state)

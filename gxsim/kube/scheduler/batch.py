@@ -39,7 +39,7 @@ class Normalization(NamedTuple):
     at_high: int
 
     @classmethod
-    def of(cls, outlook: BatchScore, weight: int) -> "Normalization":
+    def of(cls, outlook: BatchScore, weight: int) -> Normalization:
         """Record the lowest and highest raw score before the batch, and count the nodes at each.
 
         *outlook* gives one plugin's score as a function of the pods added, and *weight* is that plugin's weight.
@@ -61,7 +61,7 @@ class NodeSlots(NamedTuple):
 
 def prepare_batch(
     plugins: ActivePlugins, demand: Demand, cached: CachedScores, feasible: NDArray[np.bool_]
-) -> "PodBatch | None":
+) -> PodBatch | None:
     """Prepare to schedule identical pods of *demand* in one step, or return None if they must go one by one.
 
     *feasible* masks the nodes on which the first pod fits.

@@ -54,7 +54,7 @@ class Diagnosis:
         code = int(self.codes[node])
         return self.rejections[code - 1] if code > 0 else None
 
-    def with_rejections(self, rejected: Mapping[int, Rejection]) -> "Diagnosis":
+    def with_rejections(self, rejected: Mapping[int, Rejection]) -> Diagnosis:
         """Return a copy of the diagnosis with the additional rejections in *rejected*, keyed by node row."""
         codes, rejections = self.codes.copy(), list(self.rejections)
         for node, rejection in rejected.items():
@@ -63,7 +63,7 @@ class Diagnosis:
         return replace(self, codes=codes, rejections=tuple(rejections))
 
     @cached_property
-    def blocking(self) -> "Diagnosis":
+    def blocking(self) -> Diagnosis:
         """The diagnosis in which a full node instead reports any rule that would reject the pod even with capacity.
 
         A request that exceeds the node's allocatable resources is reported as well.

@@ -48,7 +48,7 @@ class ImageSummary(NamedTuple):
 class NodeIndex:
     """Cached lookups of the names, labels and images of *nodes*. The images of an *earlier* index are reused."""
 
-    def __init__(self, nodes: Sequence[Node], earlier: "NodeIndex | None" = None):
+    def __init__(self, nodes: Sequence[Node], earlier: NodeIndex | None = None):
         self.nodes = list(nodes)
         self._listed_nodes, self._listed_images = 0, dict[str, ImageSummary]()
         if earlier and "images" in vars(earlier) and earlier.nodes == self.nodes[: len(earlier.nodes)]:

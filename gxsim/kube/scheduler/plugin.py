@@ -78,9 +78,9 @@ class Demand(Struct, kw_only=True):
     mask: NDArray[np.bool_]  # (nodes,) passes all of those verdicts
     rejection: Rejection | None
     prepared: dict[str, Any] = {}
-    filters: tuple["PodFilter", ...] = ()  # Pod filters that may reject it, except NodeResourcesFit.
-    node_scores: tuple[tuple["NodeScore", int], ...] = ()  # (plugin, weight) for the plugins that score this pod
-    pod_scores: tuple[tuple["PodScore", int], ...] = ()
+    filters: tuple[PodFilter, ...] = ()  # Pod filters that may reject it, except NodeResourcesFit.
+    node_scores: tuple[tuple[NodeScore, int], ...] = ()  # (plugin, weight) for the plugins that score this pod
+    pod_scores: tuple[tuple[PodScore, int], ...] = ()
     counts: tuple[PodCounts, ...] = ()  # Prepared data that tracks bindings.
 
 
@@ -92,12 +92,12 @@ class NodeLoad(NamedTuple):
     scored_requested: NDArray[np.int64]  # (rows, 2)
 
     @classmethod
-    def with_pod(cls, state: ClusterState, demand: Demand, rows: Rows) -> "NodeLoad":
+    def with_pod(cls, state: ClusterState, demand: Demand, rows: Rows) -> NodeLoad:
         """Return the load of the node *rows* with one pod of *demand* added."""
         requested, scored = take_rows(state.requested, rows), take_rows(state.scored_requested, rows)
         return cls(rows, requested + demand.requests, scored + demand.scored_requests)
 
-    def after(self, demand: Demand, extra_pods: NDArray[np.int64]) -> "NodeLoad":
+    def after(self, demand: Demand, extra_pods: NDArray[np.int64]) -> NodeLoad:
         """Return the load with *extra_pods* more pods of *demand* on each row."""
         requested = self.requested + np.outer(demand.requests, extra_pods).T
         return NodeLoad(

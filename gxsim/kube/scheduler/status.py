@@ -23,7 +23,7 @@ class Rejection(NamedTuple):
     violations: tuple[Violation, ...]
 
     @classmethod
-    def of(cls, plugin: str, code: str, constraint: Constraint, *names: str) -> "Rejection":
+    def of(cls, plugin: str, code: str, constraint: Constraint, *names: str) -> Rejection:
         """Create a rejection by *plugin* with a single violation of *constraint*.
 
         *code* is UNSCHEDULABLE or UNRESOLVABLE. *names* are the details for the message, such as a PVC's name.

@@ -5,7 +5,6 @@ from collections.abc import Callable, Hashable, Iterable, Mapping
 from dataclasses import replace
 from itertools import pairwise
 from operator import attrgetter
-from typing import TypeVar
 
 from msgspec import Struct
 
@@ -14,7 +13,6 @@ from gxsim.kube.state.cluster_state import ClusterState
 from gxsim.model.k8s.cluster import Cluster, Service
 from gxsim.model.k8s.network_policy import NetworkPolicy
 
-Stored = TypeVar("Stored")
 TITLE = attrgetter("title")  # Uniquely identifies a network policy.
 
 
@@ -118,7 +116,9 @@ def store_objects(state: ClusterState, objects: Cluster) -> None:
     )
 
 
-def _upsert(old: Iterable[Stored], new: Iterable[Stored], key: Callable[[Stored], Hashable]) -> tuple[Stored, ...]:
+def _upsert[Stored](
+    old: Iterable[Stored], new: Iterable[Stored], key: Callable[[Stored], Hashable]
+) -> tuple[Stored, ...]:
     """Return the *old* objects plus the *new* ones, each of which replaces the old one with the same *key*."""
     return tuple({key(obj): obj for obj in (*old, *new)}.values())
 

@@ -84,7 +84,7 @@ class SyncHistories(Struct):
     due_s: float = -math.inf  # The next sync of any HPA. A past time means that it must be computed again.
 
 
-def replica_changes(state: "ClusterState") -> list[ScalingDecision | Resize]:
+def replica_changes(state: ClusterState) -> list[ScalingDecision | Resize]:
     """Return all replica count changes made by HPAs and operators, oldest first."""
     changes: list[ScalingDecision | Resize] = [
         *state.records.get_or_create(HPAStatus).scalings,
@@ -93,7 +93,7 @@ def replica_changes(state: "ClusterState") -> list[ScalingDecision | Resize]:
     return sorted(changes, key=lambda change: change.time_s)
 
 
-def replicas_at(state: "ClusterState", owner: int, times_s: NDArray[np.float64]) -> NDArray[np.int64]:
+def replicas_at(state: ClusterState, owner: int, times_s: NDArray[np.float64]) -> NDArray[np.int64]:
     """Return the desired replicas of the workload *owner* at each of *times_s*, from the final *state* of a run."""
     changes = [change for change in replica_changes(state) if change.owner == owner]
     counts = [changes[0].before if changes else state.owners[owner].replicas, *(change.after for change in changes)]

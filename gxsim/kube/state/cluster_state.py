@@ -202,7 +202,7 @@ class ClusterState(PodColumns):
         self.touched.append(pod)
         return pod
 
-    def copy_pods_from(self, other: "ClusterState", pods: NDArray[np.intp], templates: Sequence[int]) -> None:
+    def copy_pods_from(self, other: ClusterState, pods: NDArray[np.intp], templates: Sequence[int]) -> None:
         """Create and bind pods with the same names, owners and nodes as *pods* in the state *other*.
 
         Both states must have the same owners and nodes in the same rows. *templates* holds each pod's template row in
@@ -666,7 +666,7 @@ class ClusterState(PodColumns):
         append_event(self.events, self._tries, event)
         self.last_event = event
 
-    def copy(self, *, with_history: bool = True) -> "ClusterState":
+    def copy(self, *, with_history: bool = True) -> ClusterState:
         """Return an independent copy with the same rows. Immutable objects are shared, and so are the Owners.
 
         A copy that is not *with_history* lacks the Events and the records of controllers that grow during a run. It
@@ -686,7 +686,7 @@ class ClusterState(PodColumns):
         clone._resize_views(len(self.pod_names))
         return clone
 
-    def restore(self, earlier: "ClusterState") -> None:
+    def restore(self, earlier: ClusterState) -> None:
         """Take over the contents of *earlier*, a copy of this state that nobody uses any more.
 
         The change logs become shorter, which breaks caches outside ``records``. See ``Framework.temporary_pods``.

@@ -285,7 +285,7 @@ class Owner(NamespacedName):
     role_labels: Mapping[int, Mapping[str, str]] = field(default_factory=dict)
     role_templates: Mapping[PodTemplate, int] = field(default_factory=dict)
 
-    def copy(self) -> "Owner":
+    def copy(self) -> Owner:
         """Return a shallow copy. This is ten times faster than ``dataclasses.replace``."""
         clone = object.__new__(Owner)
         clone.__dict__ = self.__dict__.copy()
@@ -339,7 +339,7 @@ class Owner(NamespacedName):
         self.revision_name, self.named_template = name, self.template
 
     @classmethod
-    def from_workload(cls, workload: Workload, *, parent: int = NO_OWNER, created_s: float = 0.0) -> "Owner":
+    def from_workload(cls, workload: Workload, *, parent: int = NO_OWNER, created_s: float = 0.0) -> Owner:
         """Create the controller object for *workload*. If an operator assigns roles, the first pod starts as leader."""
         role = workload.template.managed and workload.template.managed.component.role
         return cls(

@@ -154,7 +154,7 @@ class Degradations:
         """The finished and active degradations, sorted by start time."""
         return tuple(sorted((*self.over, *self.open), key=lambda degradation: degradation.begin_s))
 
-    def copy(self) -> "Degradations":
+    def copy(self) -> Degradations:
         clone = Degradations(len(self.silent))
         clone.open, clone.over = self.open.copy(), self.over.copy()
         clone.silent, clone.revision = self.silent.copy(), self.revision

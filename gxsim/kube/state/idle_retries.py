@@ -18,7 +18,7 @@ class SkippedRetries(NamedTuple):
     last_s: float
 
     @classmethod
-    def before(cls, until_s: float, first_s: float, period_s: float) -> "SkippedRetries":
+    def before(cls, until_s: float, first_s: float, period_s: float) -> SkippedRetries:
         """Return the retries that start at *first_s*, repeat every *period_s* and precede *until_s*.
 
         There may be none.

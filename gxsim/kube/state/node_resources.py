@@ -20,7 +20,7 @@ class DiskWriter:
     clock_s: float
     max_bytes: float = math.inf
 
-    def copy(self) -> "DiskWriter":
+    def copy(self) -> DiskWriter:
         return DiskWriter(self.node, self.amount_bytes, self.rate_bytes, self.clock_s, self.max_bytes)
 
 
@@ -65,7 +65,7 @@ class PressureState:
     )  # Pod that the kubelet will reject -> time of the rejection
 
     @classmethod
-    def none(cls, nodes: int) -> "PressureState":
+    def none(cls, nodes: int) -> PressureState:
         """Create the state of *nodes* nodes that have never been under pressure."""
         starved, says, reported = np.zeros((3, nodes), bool)
         starved_s, said_s, next_s, next_gc_s = np.full((4, nodes), -math.inf)

@@ -40,7 +40,7 @@ class OwnerIndex:
     top_level_by_key: SharedGroups[str, list[int]] = field(default_factory=lambda: SharedGroups(list))
     seen: int = 0
 
-    def copy(self) -> "OwnerIndex":
+    def copy(self) -> OwnerIndex:
         return OwnerIndex(self.by_parent.copy(), self.by_kind.copy(), self.top_level_by_key.copy(), self.seen)
 
 

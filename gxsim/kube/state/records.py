@@ -11,7 +11,7 @@ import copy
 from collections.abc import Callable, Collection, Mapping, Sequence
 from dataclasses import dataclass, field, fields, is_dataclass
 from functools import cache
-from typing import Any, ClassVar, TypeVar
+from typing import Any, ClassVar
 
 from msgspec import Struct
 
@@ -19,10 +19,6 @@ from gxsim.kube.state.columns import Event
 
 TOLERANCE_S = 1e-6  # Tolerance for floating-point rounding when comparing times.
 CONTROLLERS, SCHEDULER = "kube-controller-manager", "kube-scheduler"  # Processes that can restart.
-Record = TypeVar("Record")
-Entry = TypeVar("Entry")
-Key = TypeVar("Key")
-Group = TypeVar("Group", bound=list[Any] | dict[Any, Any])
 IMMUTABLE_TYPES = frozenset({int, float, bool, str, tuple, type(None)})
 
 
@@ -37,14 +33,16 @@ class Records:
         """The classes of the stored records."""
         return frozenset(kind for kind, _ in self._records)
 
-    def get_or_create(self, kind: type[Record], make: Callable[[], Record] | None = None, *, name: str = "") -> Record:
+    def get_or_create[Record](
+        self, kind: type[Record], make: Callable[[], Record] | None = None, *, name: str = ""
+    ) -> Record:
         """Return the record of class *kind*, creating it on first use with *make* or the class's constructor."""
         record = self._records.get((kind, name))
         if record is None:
             record = self._records[kind, name] = (make or kind)()
         return record
 
-    def read(self, kind: type[Record]) -> Record:
+    def read[Record](self, kind: type[Record]) -> Record:
         """Return the record of class *kind*, or a default instance without storing it if there is none."""
         return self._records.get((kind, "")) or kind()
 
@@ -66,7 +64,7 @@ class Records:
             key: record for key, record in self._records.items() if getattr(record, "process", "") != process
         }
 
-    def copy(self, *, with_history: bool = True) -> "Records":
+    def copy(self, *, with_history: bool = True) -> Records:
         clone = Records()
         clone._records = {
             key: copy_record(record)
@@ -109,7 +107,7 @@ def _mutable_fields(kind: type) -> tuple[str, ...]:
     return tuple(attribute.name for attribute in fields(kind)) if is_dataclass(kind) and kind.__hash__ is None else ()
 
 
-class SharedGroups(dict[Key, Group]):
+class SharedGroups[Key, Group: list[Any] | dict[Any, Any]](dict[Key, Group]):
     """A dictionary of lists or dictionaries that its copies share. Change a group only through ``edit``."""
 
     def __init__(self, create_group: Callable[..., Group]):
@@ -123,7 +121,7 @@ class SharedGroups(dict[Key, Group]):
             self._unshared.add(key)
         return self[key]
 
-    def copy(self) -> "SharedGroups[Key, Group]":
+    def copy(self) -> SharedGroups[Key, Group]:
         clone: SharedGroups[Key, Group] = SharedGroups(self._create_group)
         clone.update(self)
         self._unshared.clear()
@@ -136,7 +134,7 @@ class LogCursor:
 
     seen: int = 0
 
-    def read_new(self, entries: list[Entry]) -> list[Entry]:
+    def read_new[Entry](self, entries: list[Entry]) -> list[Entry]:
         """Return the distinct entries added since the last call, in order."""
         if self.seen == len(entries):
             return []
@@ -151,7 +149,7 @@ class NodeLogCursor:
 
     seen: int = -1
 
-    def read_new(self, entries: list[int], node_count: int) -> Sequence[int]:
+    def read_new[Entry](self, entries: list[int], node_count: int) -> Sequence[int]:
         """Return the sorted rows of the nodes changed since the last call.
 
         The first call returns all *node_count* rows.

@@ -38,7 +38,7 @@ class ServiceIndex:
     services_by_template: list[tuple[str, ...]] = field(default_factory=list)  # template row -> Service keys
     templates_by_service: dict[str, tuple[int, ...]] = field(default_factory=dict)  # Service key -> template rows
 
-    def copy(self) -> "ServiceIndex":
+    def copy(self) -> ServiceIndex:
         return replace(
             self,
             services_by_template=self.services_by_template.copy(),
@@ -54,7 +54,7 @@ class SelectedPods:
     by_service: Mapping[str, MemberPeriods] = field(default_factory=dict)  # by Service key, in input order
     templates: bytes = b""  # The column ``pod_template``, as far as it has been read.
 
-    def copy(self) -> "SelectedPods":
+    def copy(self) -> SelectedPods:
         return replace(self)
 
 

@@ -71,7 +71,7 @@ class Storage:
         else:
             del self.unclaimed[volume.name]
 
-    def copy(self) -> "Storage":
+    def copy(self) -> Storage:
         """Return an independent copy that shares the immutable PVC and PV objects."""
         clone = Storage((), ())
         clone.claims, clone.volumes = self.claims.copy(), self.volumes.copy()

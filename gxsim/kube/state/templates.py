@@ -41,7 +41,7 @@ class TemplateRegistry:
         self.limits[row] = template.limits.get("cpu", 0), template.limits.get("memory", 0)
         return row
 
-    def copy(self) -> "TemplateRegistry":
+    def copy(self) -> TemplateRegistry:
         """Return an independent copy that shares the immutable templates."""
         clone = TemplateRegistry(self.requests.shape[1])
         clone.templates, clone._index = self.templates.copy(), self._index.copy()

@@ -14,7 +14,6 @@ from collections import Counter, defaultdict
 from collections.abc import Collection, Iterable, Mapping
 from dataclasses import replace
 from functools import cache
-from typing import TypeVar
 
 from gxsim.kube.apiserver.admission_context import object_name, object_namespace
 from gxsim.kube.apiserver.pod_references import (
@@ -38,7 +37,6 @@ from gxsim.model.k8s.denial import SERVICE_ACCOUNT_NAME, Denial
 from gxsim.model.k8s.pod import Pod, PodTemplate
 
 Key = tuple[str, str, str]  # kind, namespace, name
-User = TypeVar("User", Workload, Pod)
 
 
 def find_complete_lists(objects: Iterable[tuple[Document, Object]]) -> frozenset[tuple[str, str]]:
@@ -120,7 +118,9 @@ def with_required_objects(
     return cluster, [*map(_left_out_note, rejected), *notes.values()]
 
 
-def _with_templates(users: Iterable[User], changed: Mapping[PodTemplate, PodTemplate]) -> tuple[User, ...]:
+def _with_templates[User: (Workload, Pod)](
+    users: Iterable[User], changed: Mapping[PodTemplate, PodTemplate]
+) -> tuple[User, ...]:
     return tuple(replace(user, template=changed[user.template]) if user.template in changed else user for user in users)
 
 

@@ -21,10 +21,10 @@ class WrittenValue(NamedTuple):
     document: Document
     path: FieldPath = ()
 
-    def child(self, step: str | int) -> "WrittenValue":
+    def child(self, step: str | int) -> WrittenValue:
         return WrittenValue(self.value[step], self.document, (*self.path, step))
 
-    def items(self) -> list["WrittenValue"]:
+    def items(self) -> list[WrittenValue]:
         """Return the items of a list, and nothing for another value."""
         return [self.child(index) for index in range(len(self.value))] if isinstance(self.value, list) else []
 
@@ -35,7 +35,7 @@ class TemplateFiller:
     def __init__(self, roots: Mapping[str, WrittenValue]):
         self.roots = roots
 
-    def with_root(self, alias: str, root: WrittenValue) -> "TemplateFiller":
+    def with_root(self, alias: str, root: WrittenValue) -> TemplateFiller:
         return TemplateFiller({**self.roots, alias: root})
 
     def find(self, path: str) -> WrittenValue | None:

@@ -59,7 +59,7 @@ def unpack_head(head: bytes, size_bytes: int) -> bytes:
     return b""
 
 
-def read_lines(file: Path, max_line_bytes: int) -> Generator[bytes, None, None]:
+def read_lines(file: Path, max_line_bytes: int) -> Generator[bytes]:
     """Yield the lines of *file*, which may be compressed. Longer lines are split. Raises ScenarioError."""
     name, unpacked_bytes, pieces = str(file), 0, list[bytes]()
     try:

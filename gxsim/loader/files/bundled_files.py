@@ -7,11 +7,10 @@ from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from contextvars import ContextVar
 from pathlib import Path
-from typing import Any, TypeVar
+from typing import Any
 
 from gxsim.errors import ScenarioError
 
-T = TypeVar("T")
 FileBundle = dict[tuple[str, str], Any]  # (purpose, path) -> the result of reading, or its error
 
 _BUNDLE: ContextVar[tuple[FileBundle, bool] | None] = ContextVar("carried", default=None)
@@ -30,7 +29,7 @@ def use_bundle(files: FileBundle, *, has_disk: bool) -> Iterator[None]:
         _BUNDLE.reset(token)
 
 
-def read_bundled(purpose: str, path: Path, read: Callable[[], T]) -> T:
+def read_bundled[T](purpose: str, path: Path, read: Callable[[], T]) -> T:
     """Return the result of *read*, which loads *path*. Raises ScenarioError.
 
     Within ``use_bundle``, the result or error is recorded under *purpose* and *path*, and worker processes that cannot

@@ -82,11 +82,11 @@ class Document:
     def __repr__(self) -> str:
         return f"<Document {self.source}>"
 
-    def with_value(self, value: Any) -> "Document":
+    def with_value(self, value: Any) -> Document:
         """Return a document with a new *value* and the same source location."""
         return Document(value, self.file, self._node, self.line, raw=self._raw, named=self.named, origin=self.origin)
 
-    def in_file(self, text: InputText) -> "Document":
+    def in_file(self, text: InputText) -> Document:
         """Return this document attributed to *text*, a file with identical content."""
         if (text.name, text.named) == (self.file, self.named):
             return self
@@ -132,11 +132,11 @@ class Document:
         return ""
 
     @property
-    def written_in(self) -> Sequence["Document"]:
+    def written_in(self) -> Sequence[Document]:
         """The documents in which the user may have written its fields. A rendered document has several."""
         return (self,)
 
-    def written_at(self, path: Sequence[str | int]) -> tuple["Document", tuple[str | int, ...]]:
+    def written_at(self, path: Sequence[str | int]) -> tuple[Document, tuple[str | int, ...]]:
         """Return the document that defines the field at *path*, and the path there. Only patched documents redirect."""
         return self, tuple(path)
 

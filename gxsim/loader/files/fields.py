@@ -318,7 +318,7 @@ def _read_scalar(hint: Any, value: Any, field: dataclasses.Field, document: Docu
             raise ValueError
     except AmbiguousValueError as error:
         raise document.error(path, str(error)) from None
-    except (ValueError, TypeError, OverflowError):
+    except ValueError, TypeError, OverflowError:
         raise document.error(path, f"expected {expected}, got {_as_written(value, document, path)}") from None
     _check_bounds(result, field, document, path)
     return result

@@ -7,7 +7,7 @@ from collections.abc import Callable, Mapping, Sequence
 from datetime import date
 from functools import wraps
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, ParamSpec, Protocol, TypeGuard, TypeVar
+from typing import TYPE_CHECKING, Any, Protocol, TypeGuard
 
 from gxsim.errors import ScenarioError
 from gxsim.loader.usage_formats.detect import is_usage
@@ -16,8 +16,6 @@ from gxsim.util.memory_files import DICT_PREFIX, MemoryFile, count_mounted, moun
 if TYPE_CHECKING:
     import pandas
 
-P = ParamSpec("P")
-R = TypeVar("R")
 File = str | Path
 Document = File | Mapping[str, Any]
 OneOrMoreDocuments = Document | Sequence[Document]
@@ -30,7 +28,7 @@ class Frame(Protocol):
     def iterrows(self) -> Any: ...
 
 
-def is_frame(value: object) -> "TypeGuard[pandas.DataFrame]":
+def is_frame(value: object) -> TypeGuard[pandas.DataFrame]:
     """Return True for a DataFrame, without importing pandas, which is slow."""
     return "pandas" in sys.modules and isinstance(value, sys.modules["pandas"].DataFrame)
 
@@ -78,7 +76,9 @@ class InMemoryInputs:
         return name
 
 
-def accepts_in_memory(*documents: str, tables: tuple[str, ...] = ()) -> Callable[[Callable[P, R]], Callable[P, R]]:
+def accepts_in_memory[**P, R](
+    *documents: str, tables: tuple[str, ...] = ()
+) -> Callable[[Callable[P, R]], Callable[P, R]]:
     """Let a function take dicts for its file arguments *documents*, and DataFrames for the CSV files *tables*.
 
     The function itself receives only file names, so it may cast these arguments to ``File``.
@@ -95,7 +95,7 @@ def accepts_in_memory(*documents: str, tables: tuple[str, ...] = ()) -> Callable
                 return memory.to_paths(value) if name in documents else value
 
             names = [*inspect.signature(function).parameters]
-            positional: Any = [*map(convert, names, args), *args[len(names) :]]
+            positional: Any = [*map(convert, names, args, strict=False), *args[len(names) :]]
             keywords: Any = {name: convert(name, value) for name, value in kwargs.items()}
             with mounted(*memory.files):
                 return function(*positional, **keywords)
@@ -105,14 +105,14 @@ def accepts_in_memory(*documents: str, tables: tuple[str, ...] = ()) -> Callable
     return decorate
 
 
-def _csv(frame: "pandas.DataFrame") -> bytes:
+def _csv(frame: pandas.DataFrame) -> bytes:
     """Write *frame* as CSV. Named index levels count as columns."""
     if levels := [level for level in frame.index.names if level is not None and level not in frame.columns]:
         frame = frame.reset_index(levels)
     return frame.to_csv(index=False, lineterminator="\n").encode()
 
 
-def _usage_csv(name: str, frame: "pandas.DataFrame") -> bytes:
+def _usage_csv(name: str, frame: pandas.DataFrame) -> bytes:
     """Write *frame* as usage CSV. An unnamed DatetimeIndex is the time."""
     if frame.index.name is None and frame.index.inferred_type == "datetime64":
         frame = frame.rename_axis("time")

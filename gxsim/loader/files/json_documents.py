@@ -77,7 +77,7 @@ def try_json_values(data: bytes) -> list[JsonValue]:
     """Return the top-level values of *data*, or [] unless all of it is JSON."""
     try:
         return list(scan_json_values(data)) if looks_like_json(data) else []
-    except (JsonError, RecursionError):
+    except JsonError, RecursionError:
         return []
 
 

@@ -93,7 +93,7 @@ class PodDecoder:
             item = _ITEM.decode(raw)
             is_pod = (item.apiVersion or header.get("apiVersion"), item.kind or header.get("kind")) == ("v1", "Pod")
             return self._decode(item, source) if is_pod else None
-        except (msgspec.DecodeError, AttributeError, KeyError, TypeError, ValueError):
+        except msgspec.DecodeError, AttributeError, KeyError, TypeError, ValueError:
             return None
 
     def _decode(self, item: _Item, source: str) -> DecodedPod | None:

@@ -9,7 +9,7 @@ from collections.abc import Iterator
 from difflib import get_close_matches
 from functools import cache
 from itertools import repeat
-from typing import Annotated, Any, Literal, TypeVar, Union, get_args, get_origin
+from typing import Annotated, Any, Literal, Union, get_args, get_origin
 
 from msgspec import Meta, Struct, ValidationError, convert
 from msgspec.structs import FieldInfo, fields
@@ -18,7 +18,6 @@ from gxsim.errors import ScenarioError
 from gxsim.loader.files.documents import Document, dotted_path
 from gxsim.loader.files.fields import suggest_name
 
-T = TypeVar("T")
 Path = tuple[str | int, ...]
 _PLAIN = {
     str: "a string",
@@ -47,7 +46,7 @@ def check_kind(document: Document, kind: str, api_version: str) -> None:
         raise document.error((), f"expected a {kind} of {api_version}, got {actual}")
 
 
-def read_typed(cls: type[T], document: Document, value: Any, path: Path = ()) -> T:
+def read_typed[T](cls: type[T], document: Document, value: Any, path: Path = ()) -> T:
     """Convert *value*, found at *path* of *document*, to *cls*.
 
     Raises ScenarioError with file, line and path for an unknown, missing or wrongly typed field.
@@ -58,7 +57,7 @@ def read_typed(cls: type[T], document: Document, value: Any, path: Path = ()) ->
         raise document.error(error.steps, error.problem) from None
 
 
-def convert_exact(cls: type[T], value: Any, path: Path = ()) -> T:
+def convert_exact[T](cls: type[T], value: Any, path: Path = ()) -> T:
     """Convert *value*, found at *path*, to *cls*. Raises InvalidFieldError, also for unknown fields."""
     try:
         result = convert_typed(cls, value)
@@ -69,7 +68,7 @@ def convert_exact(cls: type[T], value: Any, path: Path = ()) -> T:
     return result
 
 
-def convert_typed(cls: type[T], value: Any, *, strict: bool = True) -> T:
+def convert_typed[T](cls: type[T], value: Any, *, strict: bool = True) -> T:
     """Convert *value* to *cls*, ignoring unknown fields. Raises InvalidFieldError.
 
     Unless *strict*, strings are accepted as numbers, as in CSV.

@@ -47,8 +47,8 @@ class Release:
     """A release in the repository ``checkout``. ``parents`` deploy it, the outermost first, to ``cluster``."""
 
     document: Document
-    checkout: "Checkout"
-    parents: tuple["Release", ...] = ()
+    checkout: Checkout
+    parents: tuple[Release, ...] = ()
     cluster: str = IN_CLUSTER
 
     @property

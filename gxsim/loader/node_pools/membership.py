@@ -62,7 +62,7 @@ class Pool:
     is_control_plane: bool
     taints: tuple[Taint, ...]
     groups: tuple[NodePool, ...]
-    parts: tuple["Pool", ...] = ()
+    parts: tuple[Pool, ...] = ()
     is_part: bool = False
 
     @property

@@ -34,12 +34,12 @@ class ExistingNode(NamedTuple):
     is_in_zone_outage: bool = False
 
     @classmethod
-    def from_node(cls, node: Node) -> "ExistingNode":
+    def from_node(cls, node: Node) -> ExistingNode:
         is_plain = node.ready and not (node.taints or node.unschedulable)
         return cls(node.name, node.labels, is_plain, node.source == SOURCE, is_in_zone_outage(node))
 
     @classmethod
-    def from_document(cls, name: str, document: Document) -> "ExistingNode":
+    def from_document(cls, name: str, document: Document) -> ExistingNode:
         labels = document.value["metadata"].get("labels")
         is_barred = any(value_at(document.value, ("spec", field)) for field in ("taints", "unschedulable"))
         has_outage = bool(value_at(document.value, ("metadata", "annotations", ZONE_OUTAGE)))

@@ -44,7 +44,7 @@ class ApplyStep(NamedTuple):
     name: str = ""
     event: str = ""
 
-    def is_before(self, other: "ApplyStep") -> bool:
+    def is_before(self, other: ApplyStep) -> bool:
         return (self.phase, self.wave, self.name) < (other.phase, other.wave, other.name)
 
 

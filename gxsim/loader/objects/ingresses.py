@@ -40,7 +40,7 @@ class TraefikRule(NamedTuple):
     url_path: str
 
     @classmethod
-    def parse(cls, match: Any) -> "TraefikRule":
+    def parse(cls, match: Any) -> TraefikRule:
         """Parse *match*. Negated matchers, regular expressions and the host ``*`` name nothing."""
         hosts, paths = list[str](), list[str]()
         for negation, matcher, arguments in _MATCHER.findall(str(match)):

@@ -195,5 +195,5 @@ def _parse_selector(written: Any) -> LabelSelector:
         return LabelSelector()
     try:
         return selector_from_dict(written)
-    except (AttributeError, KeyError, TypeError, ValueError):
+    except AttributeError, KeyError, TypeError, ValueError:
         return LabelSelector()

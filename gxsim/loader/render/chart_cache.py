@@ -73,7 +73,7 @@ def exported_revision(clone: Path, revision: str) -> Path | None:
         with _DOWNLOADS:
             if not _is_intact(entry):
                 _store(entry, lambda folder: _export(clone, commit, folder))
-    except (ScenarioError, OSError):
+    except ScenarioError, OSError:
         return None
     return entry
 

@@ -87,7 +87,7 @@ class KustomizationTree:
     gaps: list[UnrenderedPart] = field(default_factory=list)
     notes: list[Note] = field(default_factory=list)
     uses_cache: bool = False
-    remote: dict[Path, "KustomizationTree"] = field(default_factory=dict)
+    remote: dict[Path, KustomizationTree] = field(default_factory=dict)
     references: dict[Path, list[Path]] = field(default_factory=dict)
     repeated: list[Path] = field(default_factory=list)  # resources that are listed a second time
     incomplete: set[Path] = field(default_factory=set)

@@ -185,7 +185,7 @@ class RenderedDocument(Document):
         reference = re.compile(rf"\$\{{{re.escape(leaf.variable)}\b")
         return any(reference.search(text) for source in sources_of(self) for text in source.leaves)
 
-    def anchored_at_name(self) -> "RenderedDocument":
+    def anchored_at_name(self) -> RenderedDocument:
         """Return this document located where the sources give its name, as the values of an app-of-apps chart do."""
         leaf = self._find(("metadata", "name"))
         if leaf is None:

@@ -143,5 +143,5 @@ def mask_differences(first: Any, second: Any, new: Any) -> Any:
     if isinstance(new, dict):
         return {key: mask_differences(first.get(key), second.get(key), value) for key, value in new.items()}
     if isinstance(new, list):
-        return [*map(mask_differences, first, second, new), *new[min(len(first), len(second)) :]]
+        return [*map(mask_differences, first, second, new, strict=False), *new[min(len(first), len(second)) :]]
     return first

@@ -20,7 +20,7 @@ if TYPE_CHECKING:
 
 ANYWHERE = "*"  # the pattern of a release whose path is unknown
 PULL_REQUEST_GENERATOR = "generator pullRequest"  # the detail of an ApplicationSet that deploys open pull requests
-_FETCHABLE: ContextVar[list["Unrendered"]] = ContextVar("fetchable")
+_FETCHABLE: ContextVar[list[Unrendered]] = ContextVar("fetchable")
 _URL = re.compile(r"\S*(?:://|@)\S+")
 _RENDER_IT = "pass its output with -f or diff --render-command"
 _CONTENT_HASH = re.compile(r"-[2456789bcdfghkmt]{10}$")  # encode in kustomize api/hasher/hasher.go
@@ -78,7 +78,7 @@ class Reach(NamedTuple):
     These start at the root, and ``*`` matches any text.
     """
 
-    checkout: "Checkout"
+    checkout: Checkout
     files: frozenset[Path] = frozenset()
     patterns: tuple[str, ...] = ()
 

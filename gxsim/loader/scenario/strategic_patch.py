@@ -87,7 +87,7 @@ class _MergePaths(Struct, frozen=True):
     original: Path = ()
     patch: Path = ()
 
-    def into(self, result: str | int, original: str | int, patch: str | int) -> "_MergePaths":
+    def into(self, result: str | int, original: str | int, patch: str | int) -> _MergePaths:
         return _MergePaths((*self.result, result), (*self.original, original), (*self.patch, patch))
 
 

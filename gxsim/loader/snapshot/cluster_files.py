@@ -116,7 +116,7 @@ class ClusterFile(Struct):
             if claim := volume.get("persistentVolumeClaim"):
                 self.claim_nodes[f"PersistentVolumeClaim {object_namespace(pod)}/{claim['claimName']}"] = node
 
-    def is_same_cluster(self, other: "ClusterFile") -> bool:
+    def is_same_cluster(self, other: ClusterFile) -> bool:
         """Return True if both files provably show one cluster: by kube-system, a shared uid or a shared node."""
         if self.cluster and other.cluster:
             return self.cluster == other.cluster

@@ -60,10 +60,10 @@ class _Message(Struct, rename="camel"):
     resource: _Resource | None = None
     scope_spans: list[_ScopeSpans] | None = None
     instrumentation_library_spans: list[_ScopeSpans] | None = None  # the former name
-    resource_spans: "list[_Message] | None" = None
-    batches: "list[_Message] | None" = None  # Tempo's /api/traces
-    trace: "_Message | None" = None  # Tempo's /api/v2/traces
-    result: "_Message | None" = None  # Jaeger's /api/v3/traces
+    resource_spans: list[_Message] | None = None
+    batches: list[_Message] | None = None  # Tempo's /api/traces
+    trace: _Message | None = None  # Tempo's /api/v2/traces
+    result: _Message | None = None  # Jaeger's /api/v3/traces
 
 
 _MESSAGE = Decoder(_Message | list[_Message])

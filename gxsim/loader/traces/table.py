@@ -1,7 +1,6 @@
 """Join the spans of all files into traces. The spans of one trace may be in any order, in any file, and repeated."""
 
 from collections.abc import Hashable, Iterable, Iterator, Sequence
-from typing import TypeVar
 
 import numpy as np
 from numpy.typing import NDArray
@@ -31,7 +30,6 @@ MINOR_BROKEN_SHARE = 0.01  # any export cuts through the traces at both of its e
 Spans = NDArray[np.void]  # rows as in SpanBatch
 Indexes = NDArray[np.int64]
 Mask = NDArray[np.bool_]
-Value = TypeVar("Value", bound=Hashable)
 
 
 def build_traces(batches: Sequence[SpanBatch]) -> Traces:
@@ -121,7 +119,7 @@ def _concatenate(
     return spans, tuple(names), tuple(resources), tuple(peers), tuple(targets)
 
 
-def _number(values: Iterable[Value]) -> dict[Value, int]:
+def _number[Value: Hashable](values: Iterable[Value]) -> dict[Value, int]:
     return {value: index for index, value in enumerate(values)}
 
 

@@ -63,5 +63,5 @@ def _parse_status(status: Mapping[str, Any], template: PodTemplate, resource: st
         if average := value_at(entry, ("resource", "current", "averageValue")):
             return float((1000 if resource == "cpu" else 1) * parse_quantity(average))
         return float(parse_quantity(percent or 0) * total_request(template, resource, "") / 100)
-    except (ValueError, OverflowError):
+    except ValueError, OverflowError:
         return 0.0

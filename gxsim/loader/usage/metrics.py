@@ -54,7 +54,7 @@ Amounts = NDArray[np.float64]  # (2,) CPU in millicores and memory in bytes
 
 class _Amount(float):
     @classmethod
-    def of(cls, value: object) -> "_Amount":
+    def of(cls, value: object) -> _Amount:
         amount = parse_quantity(value)
         if not 0 <= 1000 * amount < MAX_USAGE:
             raise ValueError(f"implausible usage value {value!r}")

@@ -111,7 +111,7 @@ def query_usage(address: str, since: str | float = "", selector: str = "", *, ca
     return queried
 
 
-def _query_pods(server: "_PrometheusClient", matchers: list[str], times_s: range) -> list[UsageFile]:
+def _query_pods(server: _PrometheusClient, matchers: list[str], times_s: range) -> list[UsageFile]:
     """Fetch the usage of containers, or else of whole pods, which is all that cri-dockerd gives (kubernetes#111077)."""
     parts: list[UsageFile] = []
     for whole_pods in (False, True):
@@ -122,7 +122,7 @@ def _query_pods(server: "_PrometheusClient", matchers: list[str], times_s: range
     return parts
 
 
-def _query_disks(server: "_PrometheusClient", matchers: list[str], times_s: range) -> list[UsageFile]:
+def _query_disks(server: _PrometheusClient, matchers: list[str], times_s: range) -> list[UsageFile]:
     """Fetch the levels of PVCs and node disks. Most answers do without them, so a failure is only noted."""
     try:
         parts = [part for query in build_disk_queries(matchers) for part in server.query_range(query, times_s)]
@@ -221,7 +221,7 @@ class _PrometheusClient:
             result = msgspec.json.decode(self.get("query", query="time()"))["data"]["result"]
             sample = result[0]["value"] if isinstance(result[0], dict) else result  # VictoriaMetrics returns a vector
             now_s = float(sample[0])
-        except (LookupError, TypeError, ValueError):
+        except LookupError, TypeError, ValueError:
             now_s = math.nan
         if not 0 < now_s < LAST_UNIX_S:
             raise self._error("returned an unexpected response to the query time(); check the address")
@@ -269,7 +269,7 @@ class _PrometheusClient:
             )
         try:
             reply = msgspec.json.decode(body, type=Reply)
-        except (msgspec.DecodeError, ValueError, RecursionError):
+        except msgspec.DecodeError, ValueError, RecursionError:
             reply = Reply(status="error", error=body.decode(errors="replace"))  # a gateway may answer in plain text
             if status not in (*TOO_LARGE_CODES, *BUSY_CODES) and not _QUERY_LIMIT.search(reply.error):
                 what = "a web page" if body.lstrip().startswith(b"<") else "unexpected content"

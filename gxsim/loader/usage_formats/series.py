@@ -71,7 +71,7 @@ class UsageFile:
     assumed: tuple[str, ...] = ()
     unknown: tuple[str, ...] = ()
     calls: tuple[ObservedCall, ...] | None = None
-    spans: "SpanBatch | None" = field(default=None, repr=False)
+    spans: SpanBatch | None = field(default=None, repr=False)
     clusters: tuple[str, ...] = ()
     requested_s: float = 0.0
     is_partial: bool = False

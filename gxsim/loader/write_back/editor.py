@@ -98,7 +98,7 @@ class SourceEditor:
         self._value_file_users = Counter(file for chart in charts.values() for file in chart.values)
         self._tree_file_users = _count_deploying_releases(case.loaded_objects)
 
-    def fork(self) -> "SourceEditor":
+    def fork(self) -> SourceEditor:
         """Return an editor with the same edits so far. What is known about charts stays shared."""
         forked = copy(self)
         forked.texts, forked.chart_values = dict(self.texts), dict(self.chart_values)
@@ -166,7 +166,7 @@ class SourceEditor:
             raise CannotWrite(Obstacle.NOT_EDITABLE, str(file))
         try:
             yield Path(os.path.realpath(file))
-        except (YamlEditError, UnicodeDecodeError, OSError):
+        except YamlEditError, UnicodeDecodeError, OSError:
             raise CannotWrite(Obstacle.NOT_EDITABLE, str(file)) from None
 
     def _text(self, file: Path) -> str:

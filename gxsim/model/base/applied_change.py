@@ -53,6 +53,6 @@ class AppliedChange:
         """True if the simulated cluster differs because of this change."""
         return self.outcome is ChangeOutcome.APPLIED
 
-    def with_portable_path(self) -> "AppliedChange":
+    def with_portable_path(self) -> AppliedChange:
         """Return this change for saved output, which names an applied file without the folders of this machine."""
         return replace(self, value=PurePath(self.value).name or self.value) if self.flag == "--apply" else self

@@ -32,7 +32,7 @@ class KindAndName(TypedCell):
     ref: ObjectRef
 
     @classmethod
-    def of(cls, key: tuple[str, str, str]) -> "KindAndName":
+    def of(cls, key: tuple[str, str, str]) -> KindAndName:
         """Return the cell for the object with this (kind, namespace, name)."""
         return cls(ObjectRef(*key))
 

@@ -83,7 +83,7 @@ class OwningRelease:
     metadata: Mapping[str, Any] = field(default_factory=dict, compare=False, repr=False)
     source_path: str = field(default="", compare=False)
     cluster: str = field(default="", compare=False)
-    parent: "OwningRelease | None" = None
+    parent: OwningRelease | None = None
     installation: tuple[str, ...] = ()
     prunes: bool = True
     deletes_objects: bool = True
@@ -96,7 +96,7 @@ class OwningRelease:
         """The release as messages name it, such as ``Helm release shop/web (chart web-1.4.0)``."""
         return f"{self.ref.with_kind} (chart {self.chart})" if self.chart else self.ref.with_kind
 
-    def is_same(self, other: "OwningRelease") -> bool:
+    def is_same(self, other: OwningRelease) -> bool:
         """Return True if *other* is a version of this release. A manifest may leave its namespace to the tool."""
         namespaces = {self.ref.namespace, other.ref.namespace} - {""}
         return (self.ref.kind, self.ref.name) == (other.ref.kind, other.ref.name) and len(namespaces) < 2

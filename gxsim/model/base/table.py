@@ -1,6 +1,6 @@
 """Result tables. A TableSchema declares each column once, for files, pages and docs/reference/tables.md."""
 
-from __future__ import annotations
+from __future__ import annotations  # so that users can read signatures without the imports for type checking
 
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace

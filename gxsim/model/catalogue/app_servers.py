@@ -59,7 +59,7 @@ class ServerOption:
     variables: tuple[str, ...] = ()
     default: str = ""
 
-    def for_name(self, name: str) -> "ServerOption":
+    def for_name(self, name: str) -> ServerOption:
         """Return this setting with *name* in place of each ``{}``. A variable has it in upper case, without dashes."""
         return ServerOption(
             flags=tuple(flag.replace("{}", name) for flag in self.flags),

@@ -194,7 +194,7 @@ def _matches(segments: list[str], pattern: str) -> bool:
         return pattern.removesuffix("/*") in segments[:-1]
     parts = pattern.split("/")
     ending = segments[-len(parts) :]
-    return len(ending) == len(parts) and all(map(fnmatchcase, ending, parts))
+    return len(ending) == len(parts) and all(map(fnmatchcase, ending, parts, strict=True))
 
 
 @cache

@@ -219,7 +219,7 @@ class ControlPlane:
         try:
             if self.time_zone != "UTC":  # UTC needs no time zone database
                 ZoneInfo(self.time_zone)
-        except (ValueError, KeyError, OSError):  # invalid names, unknown names, and folders such as Europe
+        except ValueError, KeyError, OSError:  # invalid names, unknown names, and folders such as Europe
             raise ValueError(f"timeZone: expected a time zone such as Europe/Berlin, got {self.time_zone!r}") from None
 
     @property

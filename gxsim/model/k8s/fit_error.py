@@ -83,7 +83,7 @@ class Violation(NamedTuple):
     names: tuple[str, ...] = ()
 
     @classmethod
-    def insufficient(cls, resource: str) -> "Violation":
+    def insufficient(cls, resource: str) -> Violation:
         """Return the violation of a node that has too little of the resource."""
         return cls(Constraint.POD_COUNT) if resource == "pods" else cls(Constraint.RESOURCE, (resource,))
 

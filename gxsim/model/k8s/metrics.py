@@ -84,14 +84,14 @@ class CpuSeries:
     total_milli: NDArray[np.float64]
     pods: NDArray[np.int32] | None = None
 
-    def for_replicas(self, replicas: int) -> "CpuSeries":
+    def for_replicas(self, replicas: int) -> CpuSeries:
         """Return the series of the whole workload, which has *replicas* pods unless the series counts them."""
         if self.pods is not None:
             return self
         pods = np.full(len(self.times_s), replicas, np.int32)
         return replace(self, total_milli=self.total_milli * replicas, pods=pods)
 
-    def with_at_least(self, expected: NDArray[np.integer] | int) -> "CpuSeries":
+    def with_at_least(self, expected: NDArray[np.integer] | int) -> CpuSeries:
         """Return the series for the *expected* pods at each time. One without samples uses the mean of the others."""
         if self.pods is None or (self.pods >= expected).all():
             return self
@@ -159,7 +159,7 @@ class LoadFactors:
         general = self.cluster * self.namespaces.get(workload.partition("/")[0], 1.0) if follows_load else 1.0
         return general * self.workloads.get(workload, 1.0)
 
-    def times(self, other: "LoadFactors") -> "LoadFactors":
+    def times(self, other: LoadFactors) -> LoadFactors:
         """Return the factors that result from applying *other* on top of these."""
         return LoadFactors(
             cluster=self.cluster * other.cluster,

@@ -400,7 +400,7 @@ class ManagedGroup:
         """Return the nodes with a usable copy of the volume *handle*; none if the input does not show them."""
         return self.copies.get(handle, VolumeCopies()).usable
 
-    def has_same_settings(self, other: "ManagedGroup") -> bool:
+    def has_same_settings(self, other: ManagedGroup) -> bool:
         """Return True if *other* was read from resources with the same settings."""
         if (self.copies, self.storage) != (other.copies, other.storage) or self.pools.keys() != other.pools.keys():
             return False

@@ -181,15 +181,15 @@ class Container:
         """True if its name or image suggests a metrics exporter, log shipper or config reloader."""
         return not OBSERVER_WORDS.isdisjoint(f"{self.name}-{self.image_name}".replace("_", "-").split("-"))
 
-    def is_subset_of(self, other: "Container") -> bool:
+    def is_subset_of(self, other: Container) -> bool:
         """Return True if *other* has this container's image and all of its requests and limits."""
         return self.image == other.image and self.has_resources_in(other)
 
-    def has_resources_in(self, other: "Container") -> bool:
+    def has_resources_in(self, other: Container) -> bool:
         """Return True if *other* has all of this container's requests and limits, with equal values."""
         return self.requests.items() <= other.requests.items() and self.limits.items() <= other.limits.items()
 
-    def has_image_of(self, other: "Container") -> bool:
+    def has_image_of(self, other: Container) -> bool:
         """Return True if *other* has the same image name and tag, possibly from another registry."""
         return self.image.rpartition("/")[2] == other.image.rpartition("/")[2]
 
@@ -297,11 +297,11 @@ class PodTemplate:
     operator_of: OperatorProfile | None = field(default=None, repr=False)
 
     @property
-    def managed_by(self) -> "OwnerReference | None":
+    def managed_by(self) -> OwnerReference | None:
         """The operator with a profile that manages its pods, in place of an owner reference."""
         return OwnerReference(kind=self.managed.profile.title, name=self.managed.name) if self.managed else None
 
-    def for_pod(self, name: str) -> "PodTemplate":
+    def for_pod(self, name: str) -> PodTemplate:
         """Return this template with the PVC names that the pod *name* gets for its ephemeral volumes.
 
         Source: VolumeClaimName in k8s.io/component-helpers storage/ephemeral/ephemeral.go.
@@ -336,7 +336,7 @@ class PodTemplate:
         """The ``namespace/name`` of each PVC that outlives the pod."""
         return [f"{self.namespace}/{name}" for name in self.persistent_claims] if self.claims else []
 
-    def could_create(self, other: "PodTemplate") -> bool:
+    def could_create(self, other: PodTemplate) -> bool:
         """Return True if *other* could be a pod of this template, given that admission only adds fields.
 
         This compares container images and resources, the node selector and pod anti-affinity.
@@ -351,7 +351,7 @@ class PodTemplate:
             and self.pod_anti_affinity == other.pod_anti_affinity
         )
 
-    def is_same_revision(self, other: "PodTemplate") -> bool:
+    def is_same_revision(self, other: PodTemplate) -> bool:
         """Return True if changing a workload's template to *other* would not start a rollout."""
         written = [
             (template.manifest.get("spec"), template.labels, template.annotations, template.refusal)
@@ -359,7 +359,7 @@ class PodTemplate:
         ]
         return written[0] == written[1]
 
-    def matches_running_pod(self, other: "PodTemplate") -> bool:
+    def matches_running_pod(self, other: PodTemplate) -> bool:
         """Return True if the running pod's template *other* has all of this one's containers and placement rules.
 
         Extra fields in *other* may come from admission. A webhook may also have changed the image registry, and a
@@ -391,7 +391,7 @@ class PodTemplate:
             and self.host_network == other.host_network
         )
 
-    def added_placement_fields(self, other: "PodTemplate") -> tuple[str, ...]:
+    def added_placement_fields(self, other: PodTemplate) -> tuple[str, ...]:
         """Return the names of the scheduling fields, such as ``tolerations``, to which *other* adds entries."""
         tolerations = {toleration for toleration in other.tolerations if not toleration.key.startswith(NODE_CONDITIONS)}
         added = {

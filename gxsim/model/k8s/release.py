@@ -24,7 +24,7 @@ class Release:
     patch: int = LATEST_PATCH
 
     @classmethod
-    def parse(cls, version: str) -> "Release":
+    def parse(cls, version: str) -> Release:
         """Parse a ``kubeletVersion``. A missing patch means the latest. Raises ValueError."""
         match = _VERSION.fullmatch(version)
         if not match:

@@ -37,12 +37,12 @@ class StorageDisk:
     tags: frozenset[str] | None = None
     node_tags: frozenset[str] | None = None
 
-    def with_replica(self, size_bytes: int, data_bytes: int) -> "StorageDisk":
+    def with_replica(self, size_bytes: int, data_bytes: int) -> StorageDisk:
         """Return this disk with one more replica of *size_bytes*, of which *data_bytes* are written."""
         scheduled_bytes, available_bytes = self.scheduled_bytes + size_bytes, self.available_bytes - data_bytes
         return replace(self, scheduled_bytes=scheduled_bytes, available_bytes=available_bytes)
 
-    def without_replica(self, size_bytes: int) -> "StorageDisk":
+    def without_replica(self, size_bytes: int) -> StorageDisk:
         """Return this disk without a replica of *size_bytes*. Its data stays, as on a node that is down."""
         return replace(self, scheduled_bytes=max(0, self.scheduled_bytes - size_bytes))
 

@@ -60,7 +60,7 @@ class SchedulerProfile:
     redundancy_groups: tuple[tuple[WorkloadKey, ...], ...] | None = None
     node_order: tuple[str, ...] = ()
     policy: Policy | None = None  # set by ``scheduler.registry.with_policy``
-    without_policy: "SchedulerProfile | None" = None  # the profile that it was added to
+    without_policy: SchedulerProfile | None = None  # the profile that it was added to
     storage_capacity_scoring: bool = False
     scores_change_of_balance: bool = False
 
@@ -69,12 +69,12 @@ class SchedulerProfile:
         """True if a user's function may reject any node, so that shortcuts for the built-in filters do not hold."""
         return self.policy is not None and self.policy.filter is not None
 
-    def without_scoring(self) -> "SchedulerProfile":
+    def without_scoring(self) -> SchedulerProfile:
         """Return a profile under which the same nodes are feasible, and which spends no time on ranking them."""
         hard_spread = tuple(rule for rule in self.default_spread if rule.when_unsatisfiable == "DoNotSchedule")
         return replace(self, scores={}, default_spread=hard_spread)
 
-    def with_version_settings(self, control_plane: ControlPlane) -> "SchedulerProfile":
+    def with_version_settings(self, control_plane: ControlPlane) -> SchedulerProfile:
         """Return this profile with the version-dependent settings of *control_plane*."""
         return replace(
             self,

@@ -33,7 +33,7 @@ def _compares(operator: str, value: str, values: tuple[str, ...]) -> bool:
     """Evaluate Gt or Lt on integers. Any other value does not match."""
     try:
         left, right = int(value), int(values[0])
-    except (ValueError, IndexError):
+    except ValueError, IndexError:
         return False
     return left > right if operator == "Gt" else left < right
 

@@ -1,7 +1,5 @@
 """The configuration of an Alertmanager, as in https://prometheus.io/docs/alerting/latest/configuration/."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass, field
 

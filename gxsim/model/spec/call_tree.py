@@ -1,7 +1,5 @@
 """The tree of calls that one request makes: as a Model writes it (``Call``), and as gxsim reads it (``PathCall``)."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import dataclass
 from typing import NamedTuple

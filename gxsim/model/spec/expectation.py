@@ -181,7 +181,7 @@ class Expectation:
     @classmethod
     def parse(
         cls, text: str, measures: Mapping[str, tuple[bool, str, str]] = MEASURES, *, optional: Container[str] = ()
-    ) -> "Expectation":
+    ) -> Expectation:
         """Parse a comparison such as ``pending == 0`` against the known *measures*. Raises ValueError.
 
         The *optional* measures may be written with or without an argument.

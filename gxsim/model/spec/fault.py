@@ -112,7 +112,7 @@ class Fault:
         doc="CSV file with the columns begin_s and duration_s, or other units such as begin_min. Other columns are "
         "ignored",
     )
-    steps: tuple["Fault", ...] = spec((), doc="Steps of a Workflow, run in sequence (serial) or together (parallel)")
+    steps: tuple[Fault, ...] = spec((), doc="Steps of a Workflow, run in sequence (serial) or together (parallel)")
     parameters: Mapping[str, bool | str | int | float] = spec(
         doc="Additional [parameters of the action](#parameters-of-faults)", factory=dict
     )

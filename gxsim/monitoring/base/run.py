@@ -1,10 +1,8 @@
 """A finished run as monitoring reads it: Timeline columns as signals, plus the results derived from them."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Hashable, Mapping
 from dataclasses import dataclass, field
-from typing import TYPE_CHECKING, Any, TypeVar
+from typing import TYPE_CHECKING, Any
 
 import numpy as np
 
@@ -21,8 +19,6 @@ if TYPE_CHECKING:
     from gxsim.fabric.series import LedgerSeries
     from gxsim.simulation.raft.history import LeaderHistory
     from gxsim.traffic.simulated import Traffic
-
-T = TypeVar("T")
 
 
 @dataclass(frozen=True, slots=True, kw_only=True, eq=False)
@@ -52,7 +48,7 @@ class MonitoredRun:
         """The cluster at the end of the run, including every object that ever existed in it."""
         return self.timeline.state
 
-    def cached(self, function: Callable[..., T], *arguments: Hashable) -> T:
+    def cached[T](self, function: Callable[..., T], *arguments: Hashable) -> T:
         """Return ``function(run, *arguments)``, computing it only on the first call."""
         key = (function, *arguments)
         if key not in self._computed:

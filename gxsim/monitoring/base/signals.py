@@ -48,11 +48,11 @@ class Signal(NamedTuple):
         """True if no piece starts above 0."""
         return not (self.values[0] > 0 if len(self.values) == 1 else (self.values > 0).any())
 
-    def scaled(self, factor: float, offset: float = 0.0) -> "Signal":
+    def scaled(self, factor: float, offset: float = 0.0) -> Signal:
         """Return ``factor * signal + offset``."""
         return Signal(self.times_s, self.values * factor + offset, self.slopes * factor)
 
-    def during(self, condition: "Signal", otherwise: float = ABSENT) -> "Signal":
+    def during(self, condition: Signal, otherwise: float = ABSENT) -> Signal:
         """Return a signal that equals this one while *condition* is above 0, and *otherwise* at other times."""
         if len(condition.values) == 1 and condition.values[0] > 0:
             return self
@@ -61,7 +61,7 @@ class Signal(NamedTuple):
         slopes = np.where(holds, self.slopes[self.pieces_at(times_s)], 0.0)
         return _merge_equal_pieces(Signal(times_s, np.where(holds, self.at(times_s), otherwise), slopes))
 
-    def frozen_unless(self, is_current: "Signal") -> "Signal":
+    def frozen_unless(self, is_current: Signal) -> Signal:
         """Return a step signal that follows this one while *is_current* is above 0 and keeps its last value otherwise.
 
         The first value is always visible.

@@ -6,7 +6,7 @@ The file holds keys and secret URLs, so errors never show a value from ``global`
 import re
 from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from dataclasses import replace
-from typing import Any, TypeVar
+from typing import Any
 from urllib.parse import urlsplit
 from zoneinfo import ZoneInfo
 
@@ -24,8 +24,6 @@ from gxsim.model.prometheus.labels import Matcher
 from gxsim.monitoring.config.alert_matchers import parse_matchers, validate_matcher
 from gxsim.monitoring.config.config_node import ConfigNode
 from gxsim.util.units import listed
-
-T = TypeVar("T")
 
 # The default of send_resolved per integration: Default…Config in Alertmanager 0.34, config/notifiers.go and notify/*/.
 SENDS_RESOLVED = {
@@ -103,7 +101,7 @@ def _find_ineffective_settings(top: ConfigNode, root: AlertmanagerRoute) -> Iter
                 break
 
 
-def _read_by_name(entries: Sequence[ConfigNode], read: Callable[[ConfigNode], T]) -> dict[str, T]:
+def _read_by_name[T](entries: Sequence[ConfigNode], read: Callable[[ConfigNode], T]) -> dict[str, T]:
     """Apply *read* to each of *entries* and index the results by name. Names must be present and unique."""
     result: dict[str, T] = {}
     for entry in entries:
@@ -261,7 +259,7 @@ def _parse_range(to_number: Callable[[str], int], example: str, text: str) -> tu
     """Parse ``first:last`` or a single value with *to_number*. Raise a ValueError that shows *example* if invalid."""
     try:
         numbers = [to_number(part) for part in text.lower().split(":")]
-    except (KeyError, ValueError):
+    except KeyError, ValueError:
         numbers = []
     if len(numbers) not in (1, 2) or numbers[0] > numbers[-1]:
         raise ValueError(f"expected one value or an ascending range such as {example}, got {text!r:.60}")
@@ -289,5 +287,5 @@ def _parse_location(name: str) -> str:
         return "UTC"
     try:
         return ZoneInfo(name).key
-    except (KeyError, ValueError, OSError):
+    except KeyError, ValueError, OSError:
         raise ValueError(f"expected a time zone such as Europe/Berlin, got {name!r:.60}") from None

@@ -2,14 +2,12 @@
 
 from collections.abc import Callable, Collection
 from dataclasses import dataclass
-from typing import Any, TypeVar
+from typing import Any
 
 from gxsim.errors import ScenarioError
 from gxsim.loader.files.documents import Document
 from gxsim.loader.files.fields import suggest_name
 from gxsim.monitoring.promql.go_time import parse_duration_ms
-
-T = TypeVar("T")
 
 _COLLECTIONS: dict[type, str] = {dict: "a mapping", list: "a list"}
 
@@ -28,12 +26,12 @@ class ConfigNode:
     has_secrets: bool = False
 
     @classmethod
-    def root(cls, document: Document) -> "ConfigNode":
+    def root(cls, document: Document) -> ConfigNode:
         """Return the root node of *document*."""
         return cls(document, document.value)
 
     @classmethod
-    def from_value(cls, value: Any, source: str, *path: str) -> "ConfigNode":
+    def from_value(cls, value: Any, source: str, *path: str) -> ConfigNode:
         """Wrap a *value* whose fields are all located at *source*, which is ``file:line`` or a name."""
         file, _, line = source.rpartition(":")
         return cls(Document(value, file, line=int(line)) if line.isdecimal() else Document(value, source), value, path)
@@ -46,7 +44,7 @@ class ConfigNode:
     def __bool__(self) -> bool:
         return self.value is not None
 
-    def __getitem__(self, name: str) -> "ConfigNode":
+    def __getitem__(self, name: str) -> ConfigNode:
         return ConfigNode(
             self.document, self._typed_value(dict, "a mapping", {}).get(name), (*self.path, name), self.has_secrets
         )
@@ -65,7 +63,7 @@ class ConfigNode:
             if name not in known:
                 raise self[name].error(f"unknown field; {suggest_name(name, known)}")
 
-    def entries(self) -> list["ConfigNode"]:
+    def entries(self) -> list[ConfigNode]:
         """Return the elements of a list as nodes."""
         values = self._typed_value(list, "a list", [])
         return [
@@ -99,7 +97,7 @@ class ConfigNode:
         """Return a mapping of scalars as strings."""
         return {name: self[name].text() for name in self.names()}
 
-    def parse_with(self, parse: Callable[..., T], *arguments: Any) -> T:
+    def parse_with[T](self, parse: Callable[..., T], *arguments: Any) -> T:
         """Return ``parse(*arguments, text)``, converting a ValueError to a ScenarioError at this node."""
         text = self.text()
         try:

@@ -27,7 +27,7 @@ class ModelMonitoring:
     spec: ConfigNode
 
     @classmethod
-    def from_case(cls, case: Case) -> "ModelMonitoring":
+    def from_case(cls, case: Case) -> ModelMonitoring:
         """Read the Model of *case*."""
         document = next(
             (candidate for candidate in case.own_documents if candidate.kind == "Model"), Document(None, "Model")

@@ -1,7 +1,5 @@
 """Find the containers that run Prometheus, Alertmanager or an exporter, with their flags and mounted files."""
 
-from __future__ import annotations
-
 import posixpath
 import re
 from collections.abc import Iterator, Mapping, Sequence

@@ -55,19 +55,19 @@ class PrometheusServer:
         """True if the input contains its configuration."""
         return self.alerting is not None
 
-    def with_fields(self, **fields: object) -> "PrometheusServer":
+    def with_fields(self, **fields: object) -> PrometheusServer:
         """Return a copy with *fields* replaced in its ``prometheus``."""
         return replace(self, prometheus=replace(self.prometheus, **fields))  # type: ignore[arg-type]
 
-    def with_groups(self, groups: Sequence[RuleGroup]) -> "PrometheusServer":
+    def with_groups(self, groups: Sequence[RuleGroup]) -> PrometheusServer:
         """Return a copy with the rule *groups* appended."""
         return self.with_fields(groups=(*self.prometheus.groups, *groups))
 
-    def with_jobs(self, jobs: Sequence[ScrapeConfig]) -> "PrometheusServer":
+    def with_jobs(self, jobs: Sequence[ScrapeConfig]) -> PrometheusServer:
         """Return a copy with *jobs* appended."""
         return self.with_fields(jobs=(*self.prometheus.jobs, *jobs))
 
-    def with_configuration(self, configuration: PrometheusConfiguration) -> "PrometheusServer":
+    def with_configuration(self, configuration: PrometheusConfiguration) -> PrometheusServer:
         """Return a copy with everything from *configuration* applied, except the contents of its rule files."""
         server = self.with_fields(
             evaluation_interval_s=configuration.evaluation_interval_s,

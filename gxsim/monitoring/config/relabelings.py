@@ -5,15 +5,12 @@ The ``selectors`` of a Kubernetes discovery are also expressed as relabelings.
 
 import re
 from collections.abc import Callable, Mapping
-from typing import TypeVar
 
 from gxsim.kube.decode.selectors import parse_field_query, parse_label_query
 from gxsim.model.k8s.selectors import LabelSelector
 from gxsim.model.prometheus.labels import pattern_of
 from gxsim.model.prometheus.prometheus import Relabeling
 from gxsim.monitoring.config.config_node import ConfigNode
-
-Parsed = TypeVar("Parsed")
 
 META = "__meta_kubernetes_"
 # Config and its Validate in prometheus model/relabel/relabel.go.
@@ -129,7 +126,7 @@ def _field_labels(role: str) -> dict[str, str]:
     return fields | _POD_FIELD_LABELS if role == "pod" else fields
 
 
-def _parse_selector(part: ConfigNode, parse: Callable[[str], Parsed]) -> Parsed:
+def _parse_selector[Parsed](part: ConfigNode, parse: Callable[[str], Parsed]) -> Parsed:
     """Apply *parse* to the selector in *part*. Raise ScenarioError with its location if it is invalid."""
     try:
         return parse(part.text().strip())

@@ -230,7 +230,7 @@ def _prometheus_down(replica: PrometheusReplica, from_s: float, to_s: float) -> 
 
 
 def _explain_only_pending(
-    inspector: "_ExpressionInspector", rule: PrometheusRule, pending: Sequence[Activation]
+    inspector: _ExpressionInspector, rule: PrometheusRule, pending: Sequence[Activation]
 ) -> NotFiringReason:
     """Explain why none of the *pending* activations of *rule* lasts for its ``for`` duration."""
     end_ms = inspector.replica.run.unix_ms(inspector.replica.run.timeline.horizon_s)

@@ -4,7 +4,6 @@ Every query aggregates, so the remaining labels name its lines. ``$__rate_interv
 """
 
 from collections.abc import Mapping
-from types import MappingProxyType
 from typing import Literal, NamedTuple
 
 RATE_INTERVAL = "$__rate_interval"
@@ -48,7 +47,7 @@ class Dashboard(NamedTuple):
 
     title: str
     panels: tuple[DashboardPanel, ...]
-    not_simulated: Mapping[str, str] = MappingProxyType({})
+    not_simulated: Mapping[str, str] = frozendict()
 
 
 def _rate(selector: str) -> str:

@@ -4,8 +4,6 @@ Fabric's own names follow its docs/source/metrics_reference.rst. Names that star
 documented cluster.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator
 from typing import TYPE_CHECKING, NamedTuple
 

@@ -64,7 +64,7 @@ def _variance(values: Floats, present: Bools) -> Floats:
 
 
 def _quantile(values: Floats, present: Bools, *, share: Floats) -> Floats:
-    return quantile(share, np.where(present, values, np.inf), present.sum(axis=0))
+    return quantile(share, np.where(present, values, np.inf), present.sum(axis=0, dtype=float))
 
 
 _REDUCTIONS: dict[str, Callable[..., Floats]] = {

@@ -121,10 +121,10 @@ class GoTime:
             "Second": lambda: time.second,
         }
 
-    def _add(self, by: GoDuration | int) -> "GoTime":
+    def _add(self, by: GoDuration | int) -> GoTime:
         return GoTime(self.nanos + (by if isinstance(by, int) else by.nanos))
 
-    def _subtract(self, earlier: "GoTime") -> GoDuration:
+    def _subtract(self, earlier: GoTime) -> GoDuration:
         return GoDuration(self.nanos - earlier.nanos)
 
     def _datetime(self) -> datetime:

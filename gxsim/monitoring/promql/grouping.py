@@ -2,14 +2,13 @@
 
 from collections.abc import Callable, Collection, Iterable
 from dataclasses import dataclass
-from typing import Any, NamedTuple, TypeVar
+from typing import Any, NamedTuple
 
 import numpy as np
 
 from gxsim.model.prometheus.labels import NAME, Labels, format_series
 from gxsim.monitoring.promql.series import Bools, Floats, Ints, QueryError, Vectors
 
-T = TypeVar("T")
 # With delayed name removal, this label marks a series whose name is dropped at the end. It sorts last.
 DROP_NAME_MARKER = ("\U0010ffff", "1")
 METADATA = (NAME, "__type__", "__unit__")  # These labels are dropped together: prometheus/schema/labels.go.
@@ -39,7 +38,7 @@ class LabelGroups:
     blocks: list[GroupBlock]
 
     @classmethod
-    def from_labels(cls, row_labels: Iterable[Labels]) -> "LabelGroups":
+    def from_labels(cls, row_labels: Iterable[Labels]) -> LabelGroups:
         """Group the rows that have equal *row_labels*."""
         indices: dict[Labels, int] = {}
         group = np.array([indices.setdefault(labels, len(indices)) for labels in row_labels], np.int64)
@@ -135,7 +134,7 @@ class EvalContext:
     is_ordered: bool
     cache: dict[Callable[..., Any], tuple[tuple[Any, ...], Any]]
 
-    def cached(self, function: Callable[..., T], *arguments: Any) -> T:
+    def cached[T](self, function: Callable[..., T], *arguments: Any) -> T:
         """Return ``function(*arguments)``, reusing the last result if the arguments are unchanged."""
         if function not in self.cache or self.cache[function][0] != arguments:
             self.cache[function] = arguments, function(*arguments)

@@ -22,7 +22,7 @@ class SamplePosition(NamedTuple):
     run: Ints
     k: Floats
 
-    def at(self, index: Ints | Bools) -> "SamplePosition":
+    def at(self, index: Ints | Bools) -> SamplePosition:
         """Return the positions that *index* selects."""
         return SamplePosition(self.run[index], self.k[index])
 
@@ -34,7 +34,7 @@ class MergeableSummary(NamedTuple):
     any order.
     """
 
-    from_run: Callable[["RunTable", SamplePosition, Floats], Floats]
+    from_run: Callable[[RunTable, SamplePosition, Floats], Floats]
     merge: Callable[[Floats, Floats], Floats]
 
 
@@ -55,7 +55,7 @@ class RunTable:
     _trees: dict[MergeableSummary, list[Floats]] = field(default_factory=dict)
 
     @classmethod
-    def from_columns(cls, series_count: int, series: Ints, columns: Sequence[Floats | Ints | Bools]) -> "RunTable":
+    def from_columns(cls, series_count: int, series: Ints, columns: Sequence[Floats | Ints | Bools]) -> RunTable:
         """Build the table from each run's *series* index and its *columns*, in field order from ``start_ms`` on."""
         rows = np.arange(len(series)) + series + 1
         table = np.zeros((6, len(series) + series_count + 1))
@@ -68,7 +68,7 @@ class RunTable:
         return cls(np.cumsum(count == 0) - 1, start_ms, step_ms, count, value, increment, is_stale > 0)
 
     @classmethod
-    def from_series(cls, all_series: Sequence[TimeSeries]) -> "RunTable":
+    def from_series(cls, all_series: Sequence[TimeSeries]) -> RunTable:
         """Build the table from a list of series."""
         series = np.repeat(np.arange(len(all_series)), [len(entry.count) for entry in all_series])
         names = ("start_ms", "step_ms", "count", "value", "increment", "is_stale")
@@ -77,7 +77,7 @@ class RunTable:
         return cls.from_columns(len(all_series), series[has_samples], [column[has_samples] for column in columns])
 
     @classmethod
-    def from_grid(cls, times_ms: Ints, step_ms: int, values: Floats, present: Bools) -> "RunTable":
+    def from_grid(cls, times_ms: Ints, step_ms: int, values: Floats, present: Bools) -> RunTable:
         """Build the table from *values* of shape (series, times). Equal values *step_ms* apart become one run."""
         continues = np.zeros(present.shape, bool)
         continues[:, 1:] = present[:, 1:] & present[:, :-1] & (values[:, 1:] == values[:, :-1])
@@ -93,7 +93,7 @@ class RunTable:
         return int(self.series[-1])
 
     @cached_property
-    def without_stale(self) -> "RunTable":
+    def without_stale(self) -> RunTable:
         """The table without staleness markers, which range vectors exclude."""
         if not self.is_stale.any():
             return self
@@ -230,7 +230,7 @@ class RangeWindows:
     @classmethod
     def from_runs(
         cls, runs: RunTable, ends_ms: Floats, range_ms: int, *, is_left_open: bool, min_samples: int
-    ) -> "RangeWindows":
+    ) -> RangeWindows:
         """Select the ranges of length *range_ms* that end at *ends_ms* and hold at least *min_samples* samples."""
         before, last = runs.sample_at(ends_ms - range_ms - (not is_left_open)), runs.sample_at(ends_ms)
         count = runs.samples_before[last.run] - runs.samples_before[before.run] + last.k - before.k

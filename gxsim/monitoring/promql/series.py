@@ -38,7 +38,7 @@ class TimeSeries:
     @classmethod
     def from_samples(
         cls, labels: Labels, times_ms: ArrayLike, values: ArrayLike, is_stale: ArrayLike = False
-    ) -> "TimeSeries":
+    ) -> TimeSeries:
         """Build a series with one run per sample."""
         start_ms = np.asarray(times_ms, np.int64)
         unit = np.ones(len(start_ms), np.int64)

@@ -77,7 +77,7 @@ class RangeSelector:
 class Subquery:
     """A subquery, such as ``sum(up)[1h:1m]``. If *step_ms* is None, the step is the global evaluation interval."""
 
-    expression: "Expression"
+    expression: Expression
     range_ms: int
     step_ms: int | None = None
     offset_ms: int = 0
@@ -98,7 +98,7 @@ class FunctionCall:
     """A function call, such as ``rate(requests_total[5m])``."""
 
     function: str
-    arguments: tuple["Expression", ...]
+    arguments: tuple[Expression, ...]
 
     def __str__(self) -> str:
         return f"{self.function}({', '.join(map(str, self.arguments))})"
@@ -112,8 +112,8 @@ class Aggregation:
     """
 
     operator: str
-    expression: "Expression"
-    parameter: "Expression | None" = None
+    expression: Expression
+    parameter: Expression | None = None
     labels: tuple[str, ...] = ()
     is_without: bool = False
 
@@ -131,8 +131,8 @@ class Binary:
     """
 
     operator: str
-    left: "Expression"
-    right: "Expression"
+    left: Expression
+    right: Expression
     is_bool: bool = False
     labels: tuple[str, ...] = ()
     is_on: bool = False
@@ -155,7 +155,7 @@ class Binary:
 class Unary:
     """A negation, such as ``-up``."""
 
-    expression: "Expression"
+    expression: Expression
 
     def __str__(self) -> str:
         return f"-{_format_operand(self.expression, len(_LEVELS))}"

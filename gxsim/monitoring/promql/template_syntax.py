@@ -1,7 +1,5 @@
 """Parse Go's text/template into a tree. The grammar is that of https://pkg.go.dev/text/template."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Collection, Iterator, Mapping
 from dataclasses import dataclass
@@ -322,7 +320,7 @@ def _parse_number(token: Token) -> int | float:
         if re.search("[.p]" if "0x" in text else "[.e]", text):
             return float.fromhex(text) if "0x" in text else float(text)
         return int(text, 8 if re.fullmatch(r"[+-]?0\d+", text) else 0)
-    except (ValueError, OverflowError):
+    except ValueError, OverflowError:
         raise TemplateError(f'bad number syntax: "{token.text}"', token) from None
 
 
@@ -331,7 +329,7 @@ def _unquote(token: Token) -> str:
         return token.text[1:-1].replace("\r", "")
     try:
         return _ESCAPE.sub(_unescape, token.text[1:-1].encode()).decode(errors="replace")
-    except (KeyError, ValueError):
+    except KeyError, ValueError:
         raise TemplateError("invalid syntax", token) from None
 
 

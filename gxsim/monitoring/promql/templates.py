@@ -3,7 +3,6 @@
 from collections.abc import Mapping
 from dataclasses import dataclass
 from functools import cache
-from types import MappingProxyType
 from typing import Any, ClassVar
 
 from gxsim.monitoring.promql.go_format import StringMap, sprint
@@ -39,7 +38,7 @@ def render(
     *,
     labels: Mapping[str, str],
     value: float,
-    external_labels: Mapping[str, str] = MappingProxyType({}),
+    external_labels: Mapping[str, str] = frozendict(),
     external_url: str = "",
     query: QueryFunction | None = None,
     alert: str = "",

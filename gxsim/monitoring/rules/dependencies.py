@@ -39,7 +39,7 @@ class ScheduledRule:
             for labels in ({**fixed, NAME: name} for name in self.names)
         )
 
-    def delay_ms(self, writer: "ScheduledRule") -> int:
+    def delay_ms(self, writer: ScheduledRule) -> int:
         """Return how much older than this rule's query time a sample of the rule *writer* must be to exist already.
 
         The delay is the difference of their query offsets, plus 1 ms if both can be due at once and *writer* does not

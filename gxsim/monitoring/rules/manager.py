@@ -3,7 +3,6 @@
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, replace
 from functools import cache, partial
-from types import MappingProxyType
 
 import numpy as np
 
@@ -82,7 +81,7 @@ def evaluate_groups(
     interval_ms: int = 60_000,
     lives_ms: Lifetimes,
     phase_ms: Callable[[RuleGroup], int] = lambda group: 0,
-    external_labels: Mapping[str, str] = MappingProxyType({}),
+    external_labels: Mapping[str, str] = frozendict(),
     external_url: str = "",
     restore: ForRestoreSettings | None = None,
     is_steady_before: bool = False,
@@ -225,7 +224,7 @@ class _RuleEvaluator:
             before = [self._outcomes.get(scheduled) for scheduled in cycle]
             for scheduled in cycle:
                 self._outcomes[scheduled] = self._evaluate(scheduled)
-            if all(map(_are_equal, before, map(self._outcomes.get, cycle))):
+            if all(map(_are_equal, before, map(self._outcomes.get, cycle), strict=True)):
                 return
         problem = (
             "gxsim evaluates a rule that reads its own series "

@@ -99,7 +99,7 @@ class RuleOutput:
             run = row_runs[np.argmax((runs.start_ms[row_runs] <= time_ms) & (time_ms <= last_ms[row_runs]))]
             return self._selected.labels[int(self._selected.runs.row[run])]
 
-        return list(map(find_source, rows, times_ms))
+        return list(map(find_source, rows, times_ms, strict=True))
 
     def _with_labels(self, results: RuleResults) -> RuleResults:
         """Apply the labels of the rule to each run of *results*."""

@@ -24,7 +24,7 @@ class ResultRuns(NamedTuple):
     increment: Floats
 
     @classmethod
-    def concatenate(cls, parts: Sequence["ResultRuns"], interval_ms: int) -> "ResultRuns":
+    def concatenate(cls, parts: Sequence[ResultRuns], interval_ms: int) -> ResultRuns:
         """Concatenate *parts*, sort them by row and time, and merge adjacent runs that have the same constant value."""
         runs = cls(*map(np.concatenate, zip(NO_RUNS, *parts, strict=True)))
         runs = runs.take(np.lexsort((runs.start_ms, runs.row)))
@@ -36,7 +36,7 @@ class ResultRuns(NamedTuple):
         return runs.take(firsts)._replace(count=np.add.reduceat(runs.count, firsts))
 
     @classmethod
-    def from_samples(cls, times_ms: Ints, values: Floats, present: Bools, interval_ms: int) -> "ResultRuns":
+    def from_samples(cls, times_ms: Ints, values: Floats, present: Bools, interval_ms: int) -> ResultRuns:
         """Compress *values* and their presence mask, both of shape (rows, times), into constant runs."""
         continues = present[:, 1:] & present[:, :-1] & is_same(values[:, 1:], values[:, :-1])
         continues &= np.diff(times_ms) == interval_ms
@@ -46,7 +46,7 @@ class ResultRuns(NamedTuple):
         row, first = np.nonzero(begins)
         return cls(row, times_ms[first], np.nonzero(ends)[1] - first + 1, values[row, first], np.zeros(len(row)))
 
-    def take(self, which: Ints | Bools) -> "ResultRuns":
+    def take(self, which: Ints | Bools) -> ResultRuns:
         """Return the runs that the indices or mask *which* select."""
         return ResultRuns(*(column[which] for column in self))  # type: ignore[arg-type]
 
@@ -54,7 +54,7 @@ class ResultRuns(NamedTuple):
         """Return the time of the last evaluation of each run."""
         return self.start_ms + (self.count - 1) * interval_ms
 
-    def clip_to(self, schedule: EvaluationSchedule) -> "ResultRuns":
+    def clip_to(self, schedule: EvaluationSchedule) -> ResultRuns:
         """Clip and split the runs so that they cover only the evaluations in *schedule*."""
         if not len(self.row):
             return self
@@ -95,7 +95,7 @@ class RuleResults(NamedTuple):
     schedule: EvaluationSchedule
     error: str = ""
 
-    def with_failures(self, times_ms: Ints, error: str) -> "RuleResults":
+    def with_failures(self, times_ms: Ints, error: str) -> RuleResults:
         """Return the results after failing the evaluations at *times_ms* with *error*."""
         if not len(times_ms):
             return self
@@ -140,7 +140,7 @@ class RuleResults(NamedTuple):
                 increment=increment[part],
                 is_stale=is_stale[part],
             )
-            for row, part in zip(rows.tolist(), map(slice, firsts, [*firsts[1:], None]), strict=True)
+            for row, part in zip(rows.tolist(), map(slice, firsts, [*firsts[1:], None], strict=False), strict=True)
         ]
 
 

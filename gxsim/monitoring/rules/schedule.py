@@ -24,7 +24,7 @@ class EvaluationSchedule:
     lives_ms: Lifetimes
 
     @classmethod
-    def from_lifetimes(cls, lives_ms: Lifetimes, interval_ms: int, phase_ms: int) -> "EvaluationSchedule":
+    def from_lifetimes(cls, lives_ms: Lifetimes, interval_ms: int, phase_ms: int) -> EvaluationSchedule:
         """Schedule *phase_ms* plus each multiple of *interval_ms* within the process lifetimes *lives_ms*.
 
         A time that lies in two lifetimes belongs to the later one.
@@ -39,7 +39,7 @@ class EvaluationSchedule:
             times_ms=np.concatenate([np.empty(0, np.int64), *times_ms]), interval_ms=interval_ms, lives_ms=lives_ms
         )
 
-    def without(self, times_ms: Ints) -> "EvaluationSchedule":
+    def without(self, times_ms: Ints) -> EvaluationSchedule:
         """Return the schedule without the evaluations at *times_ms*, all of which must be in it."""
         if not len(times_ms):
             return self

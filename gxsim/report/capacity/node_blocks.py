@@ -1,7 +1,5 @@
 """Draw how full the nodes are: with their pods as blocks, or as a curve over all nodes if there are many."""
 
-from __future__ import annotations
-
 import zlib
 from collections import Counter, defaultdict
 from collections.abc import Iterator, Mapping, Sequence

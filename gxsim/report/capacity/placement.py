@@ -34,7 +34,7 @@ def moves_grids(moves: Iterable[Row], name: str = MOVES.name) -> list[Grid]:
     return [Grid(name=name, title="Pod moves", columns=columns, rows=rows)] if rows else []
 
 
-def totals_by_node_grid(difference: "Difference") -> Grid:
+def totals_by_node_grid(difference: Difference) -> Grid:
     """Tabulate the totals of each node before and after, with the pods that its failure leaves Pending."""
     final, by_node = difference.final_state, Grouping(GroupKind.NODE)
     table = join_totals(*(NodeCharges(placed).tabulate(by_node) for placed in (final.before, final.after)))

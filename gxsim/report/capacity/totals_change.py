@@ -41,7 +41,7 @@ class TotalsChange(NamedTuple):
     sort_by: str = ""
 
     @classmethod
-    def of(cls, result: CapacityTotals) -> "TotalsChange":
+    def of(cls, result: CapacityTotals) -> TotalsChange:
         """Return the change in *result*, which must have one."""
         assert result.totals_change is not None
         assert result.before is not None

@@ -81,7 +81,7 @@ def _build_panels(result: CapacityTotals, canvas: Canvas) -> dict[str, list[BarR
         ]
     total = sum_rows(all_groups, "")
     if total["cost_per_month"]:
-        panels[f"{total['currency'] or 'Cost'} a month"] = list(map(_build_cost_row, labels, groups))
+        panels[f"{total['currency'] or 'Cost'} a month"] = list(map(_build_cost_row, labels, groups, strict=True))
         if result.prices.spot:
             canvas.notes.append("Spot nodes are counted at on-demand prices.")
     if total["usage_cpu_milli"] is not None and total["pods_without_usage"]:

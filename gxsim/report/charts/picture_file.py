@@ -1,7 +1,5 @@
 """Shared matplotlib settings, and the file that ``--plot`` writes."""
 
-from __future__ import annotations
-
 import io
 import warnings
 from collections.abc import Callable, Iterator, Mapping

@@ -70,7 +70,9 @@ def svg_element(picture: Picture, frame: Frame, name: str, *, label: str = "", z
     attributes = _labelled(label)
     if zooms:
         forms = [shorten_labels([reading.label for reading in picture.readings], letters) for letters in LABEL_LETTERS]
-        chart = json.dumps({**frame._asdict(), "rows": [*map(row, picture.readings, *forms)]}, separators=(",", ":"))
+        chart = json.dumps(
+            {**frame._asdict(), "rows": [*map(row, picture.readings, *forms, strict=False)]}, separators=(",", ":")
+        )
         attributes += " data-chart='" + escape(chart, quote=False).replace("'", "&#39;") + "'"  # avoids many &quot;
 
     ticks = [(placed((tick.x, low))[0], tick) for tick in picture.ticks]

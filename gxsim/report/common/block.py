@@ -64,7 +64,7 @@ class Block:
             entries.append(Entry("Where", self.place))
         return [entry for entry in entries if entry.text]
 
-    def abridge(self) -> "Block":
+    def abridge(self) -> Block:
         """Return this block for a full screen: without asides, notes and the actions that follow a tried fix."""
         labels = [fix.label for fix in self.fixes]
         count = labels.index(Label.FIX) + 1 if Label.FIX in labels else len(labels)
@@ -131,7 +131,7 @@ class Foot:
         """The sentences under all labels."""
         return [*self.checked, *self.assumed, *self.not_checked, *self.more]
 
-    def __add__(self, other: "Foot") -> "Foot":
+    def __add__(self, other: Foot) -> Foot:
         """Join the sentences of both, without empty or repeated ones. The first next step wins."""
         return Foot(
             checked=_join(self.checked, other.checked),
@@ -141,7 +141,7 @@ class Foot:
             next_step=self.next_step or other.next_step,
         )
 
-    def without(self, other: "Foot") -> "Foot":
+    def without(self, other: Foot) -> Foot:
         """Return the sentences that *other* lacks."""
         known = set(other.sentences)
         return Foot(

@@ -71,8 +71,8 @@ class Risk:
     """
 
     subject: ObjectRef
-    application: "Application"
-    stake: "Stake"
+    application: Application
+    stake: Stake
     name: str
     harm: str
     downtimes_s: tuple[float, ...] = ()
@@ -80,7 +80,7 @@ class Risk:
     shared_trigger: str = ""
     failure: str = ""
     remark: str = ""
-    order_share: "OrderShare | None" = None
+    order_share: OrderShare | None = None
     why: str
     breaks: str = ""
     fixes: tuple[Fix, ...] = ()
@@ -88,14 +88,14 @@ class Risk:
     place: str = ""
     level: str = ""
     cause_key: Hashable = None
-    parts: tuple["Risk", ...] = field(default=(), repr=False)
+    parts: tuple[Risk, ...] = field(default=(), repr=False)
     keys: frozenset[str] = frozenset()
     victims: frozenset[str] = frozenset()
     owners: tuple[str, ...] = ()
-    mechanism: "Mechanism | None" = field(default=None, repr=False)
-    impacts: tuple["Impact", ...] = field(default=(), repr=False)
-    dependants: tuple["Judgement", ...] = field(default=(), repr=False)
-    root_cause: "RootCause | None" = field(default=None, repr=False)
+    mechanism: Mechanism | None = field(default=None, repr=False)
+    impacts: tuple[Impact, ...] = field(default=(), repr=False)
+    dependants: tuple[Judgement, ...] = field(default=(), repr=False)
+    root_cause: RootCause | None = field(default=None, repr=False)
 
     @property
     def tier(self) -> Tier:
@@ -119,7 +119,7 @@ class Risk:
         return join_sentences([join_sentences([self.harm, length, self.trigger]) + self.remark, share])
 
     @property
-    def order_shares(self) -> list["OrderShare"]:
+    def order_shares(self) -> list[OrderShare]:
         """The ``order_share`` of all that it stands for."""
         return [risk.order_share for risk in self.parts or (self,) if risk.order_share]
 
@@ -158,7 +158,7 @@ class Risk:
         )
 
 
-def describe_shares(shares: Collection["OrderShare"]) -> str:
+def describe_shares(shares: Collection[OrderShare]) -> str:
     """Return a remark such as "(in 18 of 32 scheduling orders)", or "" if there is no share."""
     if not shares:
         return ""

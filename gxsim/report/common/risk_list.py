@@ -33,7 +33,7 @@ class RiskList(NamedTuple):
     rest: list[Risk]
 
     @classmethod
-    def of(cls, risks: Sequence[Risk], max_blocks: int | None = MAX_BLOCKS) -> "RiskList":
+    def of(cls, risks: Sequence[Risk], max_blocks: int | None = MAX_BLOCKS) -> RiskList:
         """Choose at most *max_blocks* for *risks*, which are ranked. None gives a block to all of them."""
         blocks = list(risks) if max_blocks is None else _choose_blocks(risks, max_blocks)
         return cls(blocks, split_risks(risk for risk in risks if risk not in blocks))

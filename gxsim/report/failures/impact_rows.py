@@ -54,7 +54,7 @@ class ImpactRow:
             return "quiet" if self.impact.is_preexisting else ""
         return verdict_tone(self.impact.verdict)
 
-    def with_reasons(self, *messages: str) -> "ImpactRow":
+    def with_reasons(self, *messages: str) -> ImpactRow:
         """Return this row with further *messages* after its reasons. Empty ones are left out."""
         added = (Reason(ReasonCode.VERBATIM, details={"message": message}) for message in messages if message)
         return replace(self, mechanism=replace(self.mechanism, reasons=(*self.mechanism.reasons, *added)))

@@ -1,7 +1,5 @@
 """Write a result to a folder: the page, the JSON document, and a CSV file per table."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable, Mapping
 from pathlib import Path
@@ -67,7 +65,7 @@ def _earlier_files(folder: Path) -> set[Path]:
     """Return the files of an earlier run in *folder*. Any others belong to the user."""
     try:
         tables = msgspec.json.decode((folder / DOCUMENT).read_bytes(), type=_EarlierResult).tables
-    except (OSError, msgspec.DecodeError):
+    except OSError, msgspec.DecodeError:
         return set()
     return {folder / PAGE, *(path for path in (folder / TABLES).glob("*.csv") if path.stem in tables)}
 

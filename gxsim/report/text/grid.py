@@ -107,7 +107,7 @@ class Grid:
     columns: tuple[Heading, ...]
     rows: tuple[tuple[Cell, ...], ...]
     notes: Mapping[tuple[Cell, ...], tuple[RowNote, ...]] = field(default_factory=dict, hash=False)
-    narrow: "Grid | None" = None
+    narrow: Grid | None = None
     records_below: int = 0
     min_rows: int = 0
     minor_rows: int = 0

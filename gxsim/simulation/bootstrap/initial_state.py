@@ -114,7 +114,7 @@ def has_same_initial_state(state: ClusterState, cluster: Cluster) -> bool:
     compared = ("notes", "applied_kinds", "shown_namespaces", "later_manifests")
     return (
         replace(cluster, **{name: getattr(current, name) for name in compared}) == current
-        and all(map(is_, cluster.workloads, current.workloads))
+        and all(map(is_, cluster.workloads, current.workloads, strict=True))
         and cluster.configurations == current.configurations
         and not (cluster.applied_kinds ^ current.applied_kinds) & (PLACING_KINDS | ADMITTING_KINDS | CONFIGURING_KINDS)
         and namespaces_with_known_pods(cluster) == namespaces_with_known_pods(current)

@@ -55,7 +55,7 @@ class _Success(NamedTuple):
     chance: NDArray
     sources: frozenset[Vertex] = frozenset()
 
-    def times(self, other: "_Success") -> "_Success":
+    def times(self, other: _Success) -> _Success:
         return _Success(self.chance * other.chance, self.sources | other.sources)
 
 

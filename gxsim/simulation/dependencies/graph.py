@@ -182,7 +182,7 @@ class Dependency:
         """True if pods cannot start, become unready or exit while the target is down."""
         return self.blocks_startup or self.kind in (READY, ALIVE) or self.ends_after_s is not None
 
-    def as_serving_dependency(self) -> "Dependency":
+    def as_serving_dependency(self) -> Dependency:
         """Return the edge as it acts in the long run, once probes have reached their thresholds.
 
         A readiness or liveness dependency becomes a serving dependency, because an unready or restarting pod does not
@@ -288,7 +288,7 @@ class Graph:
             self._outgoing[dependency.source].append(dependency)
             self._dependents[dependency.target].append(dependency.source)
 
-    def with_vertices(self, vertices: Iterable[Vertex]) -> "Graph":
+    def with_vertices(self, vertices: Iterable[Vertex]) -> Graph:
         """Return a graph that also has *vertices*, and shares everything else with this one."""
         larger = copy.copy(self)
         larger.vertices = self.vertices | dict.fromkeys(vertices)
@@ -365,7 +365,7 @@ class Graph:
             vertices, lambda source: (edge.target for edge in filter(follow, self.direct_dependencies(source)))
         )
 
-    def subgraph(self, sources: Iterable[Vertex]) -> "Graph":
+    def subgraph(self, sources: Iterable[Vertex]) -> Graph:
         """Return the graph of *sources* and their transitive dependencies."""
         vertices = self.with_dependencies(sources)
         return Graph(

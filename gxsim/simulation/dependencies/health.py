@@ -148,7 +148,7 @@ class Health:
         if steps is WORKING:
             return
         ends_s = [*times_s[1:].tolist(), self.timeline.horizon_s]
-        for interval in map(HealthInterval, times_s.tolist(), ends_s, states.tolist()):
+        for interval in map(HealthInterval, times_s.tolist(), ends_s, states.tolist(), strict=False):
             if interval.state != WORKS and from_s <= interval.from_s < interval.to_s:
                 yield interval
 

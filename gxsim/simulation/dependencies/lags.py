@@ -33,7 +33,7 @@ class ProjectionState(NamedTuple):
     has_commands: bool = False
     has_blocks: bool = False
 
-    def advance(self, stages: PipelineStages, now: float) -> "ProjectionState":
+    def advance(self, stages: PipelineStages, now: float) -> ProjectionState:
         """Return the projection's state from *now* on, given which *stages* of the ledger work.
 
         If queued commands or blocks can reach the projector, it saves an event at *now*, even if an earlier stage is

@@ -56,7 +56,7 @@ class Outage:
     is_permanent: bool  # still down when the run ends
     is_direct: bool  # it lacks endpoints, pods, data or quorum itself, and not only a dependency
     is_preexisting: bool = False  # also down in the baseline
-    risk: "Outage | None" = None  # the further time in which it may be down, if that was asked for
+    risk: Outage | None = None  # the further time in which it may be down, if that was asked for
     detection_margin_s: float = 0.0  # how much longer it lasts if the failed node is noticed as late as possible
     crash_backoff_s: float = 0.0  # how much longer an object at risk may stay down, if liveness probes restart its pods
     blocked_s: float = 0.0  # the part in which an upgrade only waits for a blocked drain to time out

@@ -55,7 +55,7 @@ class BlockedDependency(NamedTuple):
     the target, but their own dependencies are blocked.
     """
 
-    cut: "PartitionReachability | PolicyReachability"
+    cut: PartitionReachability | PolicyReachability
     caller: Vertex
     steps: StateSeries
     directly: StateSeries

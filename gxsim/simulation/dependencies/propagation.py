@@ -40,7 +40,7 @@ class StateSeries(NamedTuple):
     states: NDArray[np.int64]
 
     @classmethod
-    def from_changes(cls, times_s: NDArray, states: NDArray) -> "StateSeries":
+    def from_changes(cls, times_s: NDArray, states: NDArray) -> StateSeries:
         """Build a series from change-points, dropping those that change nothing.
 
         The state is WORKS before the first point. Among points with equal times, the last one wins.
@@ -52,7 +52,7 @@ class StateSeries(NamedTuple):
         return cls(times_s[changed], states[changed])
 
     @classmethod
-    def always(cls, state: int) -> "StateSeries":
+    def always(cls, state: int) -> StateSeries:
         """Return a series that has *state* at all times."""
         return cls(np.zeros(1), np.array([state]))
 
@@ -66,7 +66,7 @@ class StateSeries(NamedTuple):
         """Return the time at which the state that holds at *time_s* began."""
         return float(self.times_s[bisect_right(self.times_s, time_s, 1) - 1])
 
-    def equals(self, other: "StateSeries") -> bool:
+    def equals(self, other: StateSeries) -> bool:
         return bool(self.states.tolist() == other.states.tolist() and self.times_s.tolist() == other.times_s.tolist())
 
     @property

@@ -34,7 +34,7 @@ class Renewals:
     revision: int = 0
 
     @classmethod
-    def reliable(cls, nodes: int) -> "Renewals":
+    def reliable(cls, nodes: int) -> Renewals:
         """Return the record for *nodes* nodes whose renewals never fail."""
         return cls(np.zeros(nodes), np.full(nodes, np.inf), np.zeros(nodes, np.int64))
 

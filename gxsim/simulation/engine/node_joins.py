@@ -7,7 +7,7 @@ that a new node starts with. The HPA controller is kept, because a new one would
 import copy
 from contextlib import suppress
 from dataclasses import fields, is_dataclass, replace
-from typing import Any, TypeVar
+from typing import Any
 
 import numpy as np
 
@@ -32,7 +32,6 @@ from gxsim.simulation.engine.heartbeats import Renewals
 from gxsim.simulation.engine.setup import Setup
 from gxsim.util.rng import Streams
 
-Record = TypeVar("Record")
 # The records that have an array or a list with one entry per node.
 PER_NODE_RECORDS = (Renewals, PressureState, MemoryUse, MemoryChecks, DiskUse, FullDisks, MonitoredNodes, SeenTaints)
 
@@ -102,7 +101,7 @@ def _extend_partitions(components: Components, rows: range) -> None:
             components.cut((near, frozenset(range(rows.stop)) - near))
 
 
-def _extend(record: Record, initial: Record) -> Record:
+def _extend[Record](record: Record, initial: Record) -> Record:
     """Append to each array and list in the dataclass *record* the further entries of that in *initial*."""
     assert is_dataclass(record)
     for field in fields(record):
@@ -116,5 +115,5 @@ def _extended(value: Any, initial: Any) -> Any:
     if isinstance(value, list):
         return [*value, *initial[len(value) :]]
     if isinstance(value, tuple) and value and isinstance(value[0], np.ndarray):
-        return tuple(map(_extended, value, initial))
+        return tuple(map(_extended, value, initial, strict=True))
     return _extend(value, initial) if is_dataclass(value) else value

@@ -57,7 +57,7 @@ class RaftProcess:
         if not self._wake.triggered:
             self._wake.succeed()
 
-    def _run(self) -> Generator[Any, Any, None]:
+    def _run(self) -> Generator[Any, Any]:
         """Advance from message to message, and sleep while the group is steady (SimPy process)."""
         next_check_s = self.group.now_s
         while True:
@@ -145,7 +145,7 @@ class ConditionDriver:
         self.raft = RaftProcess(env, group, self.write)
         record.record(0.0, self.current)
 
-    def run(self) -> Generator[Any, Any, None]:
+    def run(self) -> Generator[Any, Any]:
         """Apply the changes in order (SimPy process)."""
         for change in self.changes[1:]:
             yield self.env.timeout(change.time_s - float(self.env.now))

@@ -75,7 +75,7 @@ class FaultKind:
     check: FaultCheck | None = None
     begin: FaultAction
     end: FaultAction | None = None
-    with_duration: "Callable[[FaultKind, ClusterState, Any], FaultKind] | None" = None
+    with_duration: Callable[[FaultKind, ClusterState, Any], FaultKind] | None = None
     together: bool = False
     without_targets: bool = False  # with ``together``: start and end even if nothing is selected
 

@@ -47,7 +47,7 @@ class Injection:
     kind: FaultKind | None = None
     parameters: Any = None  # an instance of the fault type's ``parameters`` class
     rows: list[int] = field(default_factory=list)  # fixed targets; pods are selected when the fault starts
-    steps: list["Injection"] = field(default_factory=list)
+    steps: list[Injection] = field(default_factory=list)
     templates: list[bool] = field(default_factory=list)  # cache: whether the selector matches each pod template
 
     def run_keys(self) -> list[FaultKey]:
@@ -83,7 +83,7 @@ class Injection:
             return False
         return self.fault.mtbf_s is not None and self.fault.mode == "all" and not self.fault.selector.leader_of
 
-    def resolve(self, key: FaultKey) -> "Injection":
+    def resolve(self, key: FaultKey) -> Injection:
         """Return the injection that *key* refers to: this fault, one of its targets, or one of its steps."""
         injection = self
         for part in key[1:]:

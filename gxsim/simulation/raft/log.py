@@ -30,7 +30,7 @@ class RaftLog:
             entry_term = term
         return entry_term
 
-    def append(self, term: int, count: int) -> "RaftLog":
+    def append(self, term: int, count: int) -> RaftLog:
         """Return a log with *count* more entries of *term*."""
         runs = self.runs[:-1] if self.last_term == term and self.runs else self.runs
         return RaftLog((*runs, (term, self.last_index + count)))
@@ -39,7 +39,7 @@ class RaftLog:
         """Return the entries after *index* for an append message, as one (term, last index) pair per term."""
         return tuple([run for run in self.runs if run[1] > index])
 
-    def spliced(self, index: int, runs: tuple[TermRun, ...]) -> "RaftLog":
+    def spliced(self, index: int, runs: tuple[TermRun, ...]) -> RaftLog:
         """Return a log with new entries placed after the existing entry *index*, dropping conflicting entries.
 
         *runs* gives the new entries as one (term, last index) pair per term.

@@ -1,7 +1,5 @@
 """Write stalls in a consensus group that has quorum: slow disks, and long periods without a stable leader."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Sequence
 from typing import TYPE_CHECKING

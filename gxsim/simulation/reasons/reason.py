@@ -45,26 +45,26 @@ class Reason(TypedCell):
     attempt: FitError | None = field(default=None, compare=False, repr=False)
 
     @classmethod
-    def unschedulable(cls, fit_error: FitError) -> "Reason":
+    def unschedulable(cls, fit_error: FitError) -> Reason:
         """Return the reason for a failed scheduling attempt."""
         return cls(ReasonCode.UNSCHEDULABLE, details={"fit_error": fit_error})
 
     @classmethod
-    def rejected(cls, message: str, denial: Denial | None) -> "Reason":
+    def rejected(cls, message: str, denial: Denial | None) -> Reason:
         """Return the reason for a pod that admission rejects with *message*."""
         code = ReasonCode.REJECTED_BY_QUOTA if denial and denial.exceeded_quota else ReasonCode.REJECTED_BY_ADMISSION
         return cls(code, details={"message": message, "denial": denial})
 
-    def also(self, *others: "Reason | None") -> "Reason":
+    def also(self, *others: Reason | None) -> Reason:
         """Combine this reason with others that hold as well, ignoring None."""
         reasons = (self, *filter(None, others))
         return Reason(ReasonCode.SEVERAL, details={"reasons": reasons}) if len(reasons) > 1 else self
 
-    def with_details(self, **details: Any) -> "Reason":
+    def with_details(self, **details: Any) -> Reason:
         """Return a copy with additional details."""
         return replace(self, details={**self.details, **details})
 
-    def wrap(self, code: ReasonCode, object: str = "", **details: Any) -> "Reason":
+    def wrap(self, code: ReasonCode, object: str = "", **details: Any) -> Reason:
         """Return a reason that has this one as its detail ``reason``."""
         return Reason(code, object, {"reason": self, **details})
 

@@ -160,7 +160,7 @@ class _CronJobRuns:
         """Return all times in the run at which the schedule fires."""
         try:
             schedule = Schedule(self.cron.schedule, self.cron.time_zone or model.control_plane.time_zone)
-        except (ValueError, KeyError):  # an unknown time zone; the controller starts none of these runs
+        except ValueError, KeyError:  # an unknown time zone; the controller starts none of these runs
             schedule = Schedule(self.cron.schedule)
         unix_s, until_s = began_unix_s + max(0.0, self.owner.created_s), self._until_s()
         if schedule.every_s:  # aligned with status.lastScheduleTime

@@ -83,7 +83,7 @@ class Basis(StrEnum):
     ASSUMED_RATE = "assumed rate"
 
     @classmethod
-    def of_usage(cls, *, is_measured: bool) -> "Basis":
+    def of_usage(cls, *, is_measured: bool) -> Basis:
         return cls.MEASURED_USAGE if is_measured else cls.ASSUMED_USAGE
 
 
@@ -124,7 +124,7 @@ class Shortage(NamedTuple):
             return self.resource
         return self.bottleneck if self.resource.is_cpu else self.resource
 
-    def with_blockers(self, blockers: Iterable[Reason]) -> "Shortage":
+    def with_blockers(self, blockers: Iterable[Reason]) -> Shortage:
         """Take the bottleneck from the first of *blockers* that names one."""
         for blocker in (blocker for blocker in blockers if blocker.code in BOTTLENECKS):
             is_limit = blocker.code in (ReasonCode.QUOTA_EXCEEDED, ReasonCode.POOL_AT_LIMIT)

@@ -33,7 +33,7 @@ class PodEvents:
     nodes: NDArray
     since_s: NDArray
 
-    def __getitem__(self, chosen: slice | NDArray) -> "PodEvents":
+    def __getitem__(self, chosen: slice | NDArray) -> PodEvents:
         return PodEvents(self.times_s[chosen], self.pods[chosen], self.nodes[chosen], self.since_s[chosen])
 
     def __len__(self) -> int:

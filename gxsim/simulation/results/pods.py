@@ -128,7 +128,7 @@ def _pod_row(
     reasons: PodReasons,
     pod: int,
     lost_s: float,
-    matcher: "ReplacementMatcher",
+    matcher: ReplacementMatcher,
     ends: Mapping[int, tuple[float, bool]],
 ) -> dict[str, Any]:
     """Build the ``pods`` row for *pod*, which stopped serving at *lost_s*. *ends* comes from ``job_ends``."""

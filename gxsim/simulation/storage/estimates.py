@@ -47,7 +47,7 @@ class StorageInputs:
     places: Sequence[VolumeLocation]
 
     @classmethod
-    def from_state(cls, state: ClusterState, model: Model) -> "StorageInputs":
+    def from_state(cls, state: ClusterState, model: Model) -> StorageInputs:
         return cls(state=state, model=with_traffic_growth(model), places=find_volume_locations(state))
 
 

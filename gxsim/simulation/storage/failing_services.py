@@ -55,7 +55,7 @@ def find_full_disk_outages(state: ClusterState, model: Model, forecast: Forecast
     return [_outage(model, forecast, rows, consumers) for rows in groups.values()]
 
 
-def _outage(model: Model, forecast: Forecast, rows: list[int], consumers: "_Consumers") -> FullDiskOutage:
+def _outage(model: Model, forecast: Forecast, rows: list[int], consumers: _Consumers) -> FullDiskOutage:
     """Evaluate the impact of the forecast *rows* being full."""
     first = forecast.rows[rows[0]]
     is_disk = first.kind == "node"

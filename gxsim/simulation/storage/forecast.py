@@ -92,7 +92,7 @@ class Forecast:
     dates: NDArray
     reached: NDArray
 
-    def select_rows(self, rows: list[int]) -> "Forecast":
+    def select_rows(self, rows: list[int]) -> Forecast:
         """Return the forecast restricted to the given row indices."""
         return replace(
             self,

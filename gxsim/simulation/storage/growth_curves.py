@@ -4,8 +4,6 @@ Retention and backups are linear, so they apply to a curve instead of to each pa
 a range of trends changes the shape of a curve. Such a curve is "drawn": it has one row per path instead of one for all.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from dataclasses import dataclass, field
 from typing import NamedTuple

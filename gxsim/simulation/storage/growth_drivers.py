@@ -56,7 +56,7 @@ class DataSource:
             terms.append(Term(ConstantCurve(), (self.level,)))
         return terms
 
-    def is_equivalent(self, other: "DataSource") -> bool:
+    def is_equivalent(self, other: DataSource) -> bool:
         """Return True if both sources grow identically in every Monte Carlo draw, so that one can represent both."""
         drawn = ("per_day", "trend", "level")
         plain = ("name", "age_days", "retention_days", "purge_days", "saved")

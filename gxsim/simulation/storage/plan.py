@@ -85,7 +85,7 @@ class StoragePlan:
     weights: NDArray
     lead_days: int = 0
 
-    def select_rows(self, rows: Sequence[int]) -> "StoragePlan":
+    def select_rows(self, rows: Sequence[int]) -> StoragePlan:
         """Return the plan restricted to the given row indices and the data sources and backups that fill those rows."""
         weights = self.weights[list(rows)]
         needed = set(np.flatnonzero(weights.any(axis=0)).tolist())
@@ -113,7 +113,7 @@ class PlanScope:
     counts: Mapping[str, NDArray[np.int64]]  # containers and emptyDirs, keyed by the ``each`` of a hostGrowth
 
     @classmethod
-    def from_state(cls, state: ClusterState, model: Model | None = None) -> "PlanScope":
+    def from_state(cls, state: ClusterState, model: Model | None = None) -> PlanScope:
         """Return the scope that covers all nodes and volumes of *state*."""
         return cls(
             locations=find_volume_locations(state, model, network=True),
@@ -122,7 +122,7 @@ class PlanScope:
             counts={"container": container_counts(state), "emptyDir": empty_dir_counts(state)},
         )
 
-    def narrow_to(self, location: VolumeLocation) -> "PlanScope":
+    def narrow_to(self, location: VolumeLocation) -> PlanScope:
         """Narrow the scope to the node of *location* and all its volumes, or to just a network volume."""
         if location.node == NETWORK:
             return dataclasses.replace(self, locations=[location], nodes=[])

@@ -50,7 +50,7 @@ class StructType(types.Type):
         self.struct = struct
         super().__init__(f"{struct.__module__}.{struct.__name__}")
 
-    def unify(self, context: Any, other: types.Type) -> "StructType | None":
+    def unify(self, context: Any, other: types.Type) -> StructType | None:
         return self if other == types.none else None
 
     def can_convert_from(self, context: Any, other: types.Type) -> Conversion | None:

@@ -45,7 +45,7 @@ class EventLoopEngine:
 
             self._run = compiled_run(self.world)
 
-    def __enter__(self) -> "EventLoopEngine":
+    def __enter__(self) -> EventLoopEngine:
         self._run(events.BEGIN, NO_FLOATS, NO_INTS, 0.0)
         return self
 

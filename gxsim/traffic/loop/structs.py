@@ -3,10 +3,7 @@
 ``compiled`` derives C structs from these dataclasses, so every field needs a type that it supports.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass, fields
-from typing import TypeVar
 
 from gxsim.util.kernels.arrays import Counts3, Flags, Flags2, Flags3, Floats, Floats2, Floats3, Ints, Ints2, Ints3
 from gxsim.util.kernels.upstream import Balancer, UpstreamPeers
@@ -17,8 +14,6 @@ SEND, ARRIVE, ENTER, SERVED, DONE, BACK, TIMEOUT = range(7)
 CHANGE, WAKE = 7, 8  # events of a replica: its servers change; a pause ends
 CPU_EVENT = 9  # the event of a cgroup
 ABANDONED = -1
-
-Struct = TypeVar("Struct")
 
 
 @dataclass(slots=True, eq=False, kw_only=True)
@@ -455,7 +450,7 @@ FINISHED, RESUMED, RESTARTED, LOSES = range(4)
 ZEROS = {"int": 0, "float": 0.0, "bool": False}
 
 
-def blank(struct: type[Struct]) -> Struct:
+def blank[Struct](struct: type[Struct]) -> Struct:
     """Create a *struct* with zero numbers and None references, like freshly zeroed memory."""
     return struct(**{field.name: ZEROS.get(str(field.type)) for field in fields(struct)})  # type: ignore[arg-type]
 

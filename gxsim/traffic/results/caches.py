@@ -1,7 +1,5 @@
 """Build the table of cache pods that start cold during a run, with the time at which each is warm."""
 
-from __future__ import annotations
-
 import math
 
 from gxsim.model.base.table import Column, Table, TableSchema

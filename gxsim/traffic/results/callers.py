@@ -1,7 +1,5 @@
 """Build the ``callers`` table: failures from stale endpoints and traffic policies, and idle pods."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from typing import Any
 

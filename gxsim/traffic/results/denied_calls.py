@@ -1,7 +1,5 @@
 """List the calls on request paths that NetworkPolicies deny or may deny, with the deciding policies."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from typing import TYPE_CHECKING, Any
 

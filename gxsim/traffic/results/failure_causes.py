@@ -1,7 +1,5 @@
 """Attribute failed requests to the faults and load increases that can have caused them."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from typing import NamedTuple
 

@@ -3,8 +3,6 @@
 Percentiles of such a queue reflect the length of the run rather than the cluster, so reports do not show them.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass, replace
 

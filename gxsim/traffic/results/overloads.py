@@ -1,7 +1,5 @@
 """Find when a step receives more than its busiest pod can serve, why, and until when its queue lasts."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from typing import Any
 
@@ -164,10 +162,8 @@ class Overloads:
     def _retry_factors(self, stop_index: int) -> NDArray:
         """Return by how much retries multiply the calls to a Service in each reporting interval; 1 if insignificant."""
         plan, tally, slots = self.traffic.plan, self.traffic.tally, len(self.traffic.slots.phase)
-        first_tries, all_tries = (
-            tally.sent.reshape(-1, slots).sum(axis=0),
-            tally.attempts.reshape(-1, slots).sum(axis=0),
-        )
+        first_tries: NDArray = tally.sent.reshape(-1, slots).sum(axis=0)
+        all_tries = tally.attempts.reshape(-1, slots).sum(axis=0)
         has_retries = any(stop.station.retries or stop.station.upstream for stop in plan.stops)
         has_retries = has_retries or any(users.retries for users in plan.model.populations)
         if has_retries and not any(stop.starts_cold.any() for stop in plan.stops):  # cold caches also add visits

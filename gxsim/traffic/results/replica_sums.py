@@ -4,8 +4,6 @@
 that restarts has one entry per lifetime.
 """
 
-from __future__ import annotations
-
 import numpy as np
 from numpy.typing import NDArray
 

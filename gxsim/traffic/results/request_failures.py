@@ -1,7 +1,5 @@
 """Attribute failed requests to a step, cause and interval, by comparing the counts with the state of each step."""
 
-from __future__ import annotations
-
 import math
 from collections import defaultdict
 from collections.abc import Iterator

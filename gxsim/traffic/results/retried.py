@@ -1,7 +1,5 @@
 """Find paths whose requests succeed, after a retry or a wait, although the dependency graph shows an outage."""
 
-from __future__ import annotations
-
 import numpy as np
 
 from gxsim.model.base.table import Column, Table, TableSchema

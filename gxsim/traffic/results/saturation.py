@@ -1,7 +1,5 @@
 """Report the request rate at which each step saturates, its limiting pod and resource, and its N-1 rate."""
 
-from __future__ import annotations
-
 import math
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Build the traffic tables: success and latency by path, population and phase, and load by step, node and time."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace

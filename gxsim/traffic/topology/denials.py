@@ -436,7 +436,7 @@ class _HopEvaluator:
         """The callers as the called pods see them. kube-proxy gives users the address of a node ("Using Source IP")."""
         if self.is_caller_unknown or (not self.hop.callers and self.hop.service.external_traffic_policy == LOCAL):
             return [external_peer()] * len(self.callers.pod)
-        return list(map(self.refusals.get_end, self.callers.pod.tolist(), self.callers.node.tolist()))
+        return list(map(self.refusals.get_end, self.callers.pod.tolist(), self.callers.node.tolist(), strict=True))
 
     @cached_property
     def _service_ports(self) -> list[int]:

@@ -142,14 +142,14 @@ class EndpointHistory:
     has_ready: NDArray
     dropped: NDArray
     policy: str = ANYWHERE
-    views: tuple[tuple[PartitionSide, "EndpointHistory"], ...] = ()
-    outside: "EndpointHistory | None" = None
+    views: tuple[tuple[PartitionSide, EndpointHistory], ...] = ()
+    outside: EndpointHistory | None = None
 
-    def for_callers(self, *, external: bool) -> "EndpointHistory":
+    def for_callers(self, *, external: bool) -> EndpointHistory:
         """Return the endpoints that apply to callers outside the cluster if *external*, and otherwise to pods."""
         return self.outside if external and self.outside is not None else self
 
-    def seen_from(self, node: int) -> "EndpointHistory":
+    def seen_from(self, node: int) -> EndpointHistory:
         """Return the endpoints as callers on the node with this row index see them."""
         return next((view for side, view in self.views if node in side.nodes), self)
 

@@ -31,7 +31,7 @@ class EndpointSlices:
     terminating: NDArray
     node: NDArray
 
-    def at(self, epochs: NDArray) -> "EndpointSlices":
+    def at(self, epochs: NDArray) -> EndpointSlices:
         """Return the EndpointSlices of the periods with the indices *epochs*."""
         return EndpointSlices(ready=self.ready[epochs], terminating=self.terminating[epochs], node=self.node[epochs])
 

@@ -1,7 +1,5 @@
 """Merge the traces of a route into one call tree, in which each trace makes some of the calls."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, field
 

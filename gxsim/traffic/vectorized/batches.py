@@ -56,7 +56,7 @@ class RequestBatch:
     stack: tuple[OpenVisits, ...] = ()
     excused_s: NDArray | None = None
     branch: int = 0
-    join: "ParallelJoin | None" = None
+    join: ParallelJoin | None = None
     row: NDArray | None = None
 
     @property
@@ -64,12 +64,12 @@ class RequestBatch:
         """The pod that each request has reached last."""
         return self.stack[-1].replica
 
-    def excuse(self, lost_s: NDArray) -> "RequestBatch":
+    def excuse(self, lost_s: NDArray) -> RequestBatch:
         """Return the requests after each has waited *lost_s* for dead endpoints."""
         excused_s = lost_s if self.excused_s is None else self.excused_s + lost_s
         return dataclasses.replace(self, excused_s=excused_s)
 
-    def where(self, selection: NDArray) -> "RequestBatch":
+    def where(self, selection: NDArray) -> RequestBatch:
         """Return the requests that *selection*, a mask or an index array, selects."""
         present = (name for name in COLUMNS if getattr(self, name) is not None)
         columns: dict[str, Any] = {name: getattr(self, name)[selection] for name in present}

@@ -17,7 +17,7 @@ class IntermittentServers:
     def __init__(self, windows: Windows, servers: int = 1):
         self.windows, self.up_time, self.free_s = windows, UpTime(windows), np.full(servers, -np.inf)
 
-    def __deepcopy__(self, _: object) -> "IntermittentServers":
+    def __deepcopy__(self, _: object) -> IntermittentServers:
         twin = copy.copy(self)
         twin.free_s = self.free_s.copy()
         return twin

@@ -26,7 +26,7 @@ class Levels:
     clock_s: NDArray[np.float64]  # the level's own clock at that time
 
     @classmethod
-    def create(cls, amount: NDArray, rate: NDArray, highest: NDArray) -> "Levels":
+    def create(cls, amount: NDArray, rate: NDArray, highest: NDArray) -> Levels:
         """Create levels at time 0."""
         since_s, clock_s = np.zeros((2, len(amount)))
         return cls(

@@ -30,7 +30,7 @@ class LimitZone:
     last_ms: NDArray
 
     @classmethod
-    def empty(cls, keys: int) -> "LimitZone":
+    def empty(cls, keys: int) -> LimitZone:
         return cls(np.full(keys, NO_ENTRY, np.int64), np.zeros(keys, np.int64))
 
 

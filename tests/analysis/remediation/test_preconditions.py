@@ -57,7 +57,7 @@ def test_a_ceph_pool_gets_its_hosts_and_its_second_copy_before_min_size_2(osds, 
     pool = ops.ceph_pool(replicated={"size": size}, parameters={"min_size": str(size)})
     [remedy] = find(load(*ops.osds(osds), *ops.ceph_client(), pool), "shop/web", VOLUME_DOWN)
     assert len(remedy.first_steps) == len(steps)
-    assert all(map(str.startswith, remedy.first_steps, steps))
+    assert all(map(str.startswith, remedy.first_steps, steps, strict=True))
     assert (remedy.obstacle, remedy.is_patch) == (obstacle, not steps)
     assert all(remedy.action.index(step) < remedy.action.index("min_size") for step in steps)
 

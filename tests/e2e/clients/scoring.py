@@ -37,7 +37,7 @@ class Seen:
     recovered: bool
 
     @classmethod
-    def from_row(cls, row: Row) -> "Seen":
+    def from_row(cls, row: Row) -> Seen:
         """Read an entry of ``rows.json``."""
         new = row["new"]
         return cls(down_s=new["down_s"], error_s=new["error_s"], failed=new["failed"], recovered=new["recovered"])

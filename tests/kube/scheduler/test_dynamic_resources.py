@@ -39,7 +39,7 @@ def snapshot(tmp_path, *objects):
     """Write a snapshot in which three pods hold three of the four devices of a and b."""
     running = builders.running(builders.deployment("ml/infer", 3, cpu="100m", pod_spec=claiming("gpu")), "aab")
     pods = [obj for obj in running if obj["kind"] == "Pod"]
-    claims = map(devices.allocated_claim, pods, ["gpu-0", "gpu-1", "gpu-1"])
+    claims = map(devices.allocated_claim, pods, ["gpu-0", "gpu-1", "gpu-1"], strict=True)
     others = [*BASE, resource_slice("a", 2), resource_slice("b", 2), claim_template("ml/gpu"), *objects]
     return builders.write_list(tmp_path / "cluster.json", builders.snapshot(*others, *running, *claims))
 

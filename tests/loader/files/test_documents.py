@@ -5,7 +5,6 @@ import hashlib
 import io
 import json
 import re
-import sys
 import tarfile
 import zipfile
 from pathlib import Path
@@ -407,8 +406,8 @@ def test_a_stream_of_a_server_that_lacks_its_last_line_end_is_noted(tmp_path: Pa
     assert ["truncated" in note.reason for note in notes] == [True]
 
 
-@pytest.mark.parametrize("depth", [900, 100_000] if sys.version_info < (3, 12) else [100_000])  # these decode deeper
-def test_json_that_is_nested_too_deeply_is_refused(tmp_path: Path, depth: int) -> None:
+def test_json_that_is_nested_too_deeply_is_refused(tmp_path: Path) -> None:
+    depth = 100_000
     (tmp_path / "deep.json").write_text(f'{{"kind": {"[" * depth}{"]" * depth}}}')
     with pytest.raises(ScenarioError, match="nested too deeply"):
         read_documents([tmp_path / "deep.json"])

@@ -59,7 +59,7 @@ def confirm_load_limits(
 
 
 def _confirm_situations(
-    state: ClusterState, load: LoadLimits, runs: "_LoadedRuns", *, with_sustained: bool
+    state: ClusterState, load: LoadLimits, runs: _LoadedRuns, *, with_sustained: bool
 ) -> LoadLimits:
     limits = dict(load.limits)
     for situation, limit in load.limits.items():

@@ -36,7 +36,7 @@ def find_load_limits(
     budget: WorkBudget | None = None,
     with_zones: bool = True,
     with_table: bool = False,
-    suite: "Suite | None" = None,
+    suite: Suite | None = None,
     is_brief: bool = False,
 ) -> LoadLimits | None:
     """Find how far the load in *scope* can rise, or return None if no known limit follows it.
@@ -81,7 +81,7 @@ def find_load_limits(
     return replace(load, rows=list_limits(placer, situations, load.limits)) if with_table else load
 
 
-def _find_objective_limits(placed: Placed, load: LoadLimits, suite: "Suite") -> list["ObjectiveLimit"]:
+def _find_objective_limits(placed: Placed, load: LoadLimits, suite: Suite) -> list[ObjectiveLimit]:
     """Search for each objective up to the first overload with all nodes up, or just beyond it."""
     from gxsim.analysis.latency.highest_load import LoadSearch  # start-up time
     from gxsim.analysis.latency.objectives import ObjectiveMeter

@@ -62,7 +62,7 @@ class LoadSituation(NamedTuple):
     rescheduled: Collection[Nodes]
     stopping: Collection[Nodes]
 
-    def without(self, node_sets: Collection[Nodes]) -> "LoadSituation":
+    def without(self, node_sets: Collection[Nodes]) -> LoadSituation:
         return self._replace(failures=[failure for failure in self.failures if failure.nodes not in node_sets])
 
 
@@ -142,7 +142,7 @@ def _lower_now(placer: LoadPlacer, limit: LoadLimit) -> LoadLimit:
     return limit if probe.is_carried else _search(partial(_probe_now, placer), probe)
 
 
-def _probe_now(placer: LoadPlacer, index: int) -> "_Probe":
+def _probe_now(placer: LoadPlacer, index: int) -> _Probe:
     return _Probe(placer, placer.place(FACTORS[index]), index)
 
 

@@ -94,7 +94,7 @@ class LoadPlacement:
         running = self.nodes != PENDING
         return Pods(self.nodes, running, running & ~self.is_broken, self.failed_nodes)
 
-    def without(self, failed_nodes: Nodes) -> "LoadPlacement":
+    def without(self, failed_nodes: Nodes) -> LoadPlacement:
         """Return the placement right after *failed_nodes* fail, before any pod is replaced."""
         nodes = np.where(np.isin(self.nodes, failed_nodes), PENDING, self.nodes)
         return replace(self, nodes=nodes, stops={}, failed_nodes=failed_nodes)
@@ -144,7 +144,7 @@ class LoadPlacer:
         self.reschedule = lru_cache(1)(self._reschedule)
         self._with_replicas = lru_cache(CACHED_PLACEMENTS)(self._add_replicas)
 
-    def reordered(self, number: int) -> "LoadPlacer":
+    def reordered(self, number: int) -> LoadPlacer:
         """Return a placer for the *number*-th other order of workloads, in which ties are broken at random."""
         placer = copy.copy(self)
         placer._use_order(number)

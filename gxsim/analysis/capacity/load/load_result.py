@@ -176,13 +176,13 @@ class LoadLimit:
     factor: float
     overloaded: Sequence[OverloadedWorkload] = ()
     failure: Failure | None = None
-    recovered: "LoadLimit | None" = None
+    recovered: LoadLimit | None = None
     stranded: frozenset[ObjectRef] = frozenset()
     interrupted: frozenset[ObjectRef] = frozenset()
     is_contested: bool = False
 
     @property
-    def sustained(self) -> "LoadLimit":
+    def sustained(self) -> LoadLimit:
         """The limit above which an overload lasts until the failure is repaired."""
         return self.recovered or self
 
@@ -201,7 +201,7 @@ class LoadLimit:
         """True if the present load is surely too much."""
         return self.factor < 1 and not self.has_unknown_processes
 
-    def lowered_by(self, brief: "LoadLimit", sustained: "LoadLimit") -> "LoadLimit":
+    def lowered_by(self, brief: LoadLimit, sustained: LoadLimit) -> LoadLimit:
         """Return this limit with its factor at most that of *brief*, and its sustained one at most *sustained*."""
         sustained = min(self.sustained, sustained, key=lambda limit: limit.factor)
         lowest = min(self, brief, sustained, key=lambda limit: limit.factor)
@@ -235,7 +235,7 @@ class LoadLimits:
     basis: LoadBasis = LoadBasis()
     assumed: AssumedLoad = field(default_factory=AssumedLoad)
     range: CapacityRange | None = None
-    objectives: Sequence["ObjectiveLimit"] = ()
+    objectives: Sequence[ObjectiveLimit] = ()
 
     @property
     def assumption(self) -> Assumption | None:
@@ -344,7 +344,7 @@ class LoadLimits:
         )
 
 
-def _build_objective_row(limit: "ObjectiveLimit") -> dict[str, Any]:
+def _build_objective_row(limit: ObjectiveLimit) -> dict[str, Any]:
     cause, has_failure = limit.cause, bool(limit.objective.failure)
     return {
         "resource": cause.resource.value if cause else "",

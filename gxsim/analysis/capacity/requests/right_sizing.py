@@ -117,13 +117,13 @@ class RightSizing:
         """The table ``request_decisions``."""
         return REQUEST_DECISIONS.table(map(_build_decision_row, self.decisions))
 
-    def without_raises(self) -> "RightSizing":
+    def without_raises(self) -> RightSizing:
         """Turn the resizes that raise a request into decisions."""
         held = [resize._replace(hold=Hold(HoldReason.COSTS_SAVING)) for resize in self.resizes if resize.raised]
         resizes = [resize for resize in self.resizes if not resize.raised]
         return replace(self, resizes=resizes, decisions=[*held, *self.decisions])
 
-    def without_rejected(self, messages: Mapping[str, str]) -> "RightSizing":
+    def without_rejected(self, messages: Mapping[str, str]) -> RightSizing:
         """Turn the resizes that cause rejections into decisions. *messages* are those of admission, by workload.
 
         A workload that is not resized itself has lost its quota to the raised requests of its namespace.

@@ -131,7 +131,7 @@ class MixSearch:
         sizes = (
             np.ones(len(new_nodes))
             if np.ptp(costs)
-            else probe.free[new_nodes, CPU] / max(probe.free[new_nodes, CPU].max(), 1)
+            else probe.free[new_nodes, CPU] / probe.free[new_nodes, CPU].max(initial=1)
         )
         zeros = np.zeros(len(self._existing_counts))
         self._mixes = MixSolver(
@@ -315,4 +315,4 @@ class MixSearch:
 
     def _is_cheaper(self, cost: float, counts: Counts | None) -> bool:
         """Return True if *cost* is lower than the cost of the mix *counts*, or if there is no mix."""
-        return counts is None or cost < self._cost(counts) - COST_TOLERANCE * self.costs.max()
+        return counts is None or cost < self._cost(counts) - COST_TOLERANCE * float(self.costs.max())

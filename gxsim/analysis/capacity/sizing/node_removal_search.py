@@ -160,7 +160,7 @@ def _is_heterogeneous(state: ClusterState, nodes: Sequence[int], costs: Floats) 
     return len({(costs[node], state.allocatable[node].tobytes()) for node in nodes}) > 1
 
 
-def _try_packed_nodes(plan: RemovalPlan, search: "RemovalSearch", packings: ConsolidationSearch) -> RemovalPlan:
+def _try_packed_nodes(plan: RemovalPlan, search: RemovalSearch, packings: ConsolidationSearch) -> RemovalPlan:
     """Retry the removal *search* on the nodes that bin packing frees. Return the better of its result and *plan*."""
     for _ in search.remove_nodes(plan.packed or packings.removed, packings.bound):
         pass

@@ -107,7 +107,7 @@ class SizingProblem:
         self,
         case: Case,
         shapes: Sequence[str],
-        verifier: "SavingsVerifier | None",
+        verifier: SavingsVerifier | None,
         *,
         new_nodes: bool,
         reserves: Reserves = NO_RESERVES,
@@ -203,7 +203,7 @@ class SizingProblem:
             is_interrupted=bool(answer and answer.is_interrupted),
         )
 
-    def _search(self, offers: Sequence[Offer], notes: Sequence[Note]) -> "_OfferSearch":
+    def _search(self, offers: Sequence[Offer], notes: Sequence[Note]) -> _OfferSearch:
         """Return the search among *offers*, on which there are *notes*."""
         case = self._case
         if (key := tuple((offer.shape, offer.max_nodes) for offer in offers)) not in self._searches:
@@ -255,7 +255,7 @@ class _Addition(NamedTuple):
 
     result: MixSearchResult
     cuts: list[ReserveCut]
-    verification: "SavingVerification | None"
+    verification: SavingVerification | None
     orders: OrderCheck | None
 
 
@@ -272,7 +272,7 @@ class _OfferSearch:
         offers: Sequence[Offer],
         stuck: Collection[str],
         off_peak: Case,
-        verifier: "SavingsVerifier | None",
+        verifier: SavingsVerifier | None,
         *,
         reserves: Reserves,
         today: Case,
@@ -661,7 +661,7 @@ class _OfferSearch:
         state = reschedule_stranded_pods(placed.state, self._case.profile)
         return find_reserve_cuts(self._market, self._reserves, state, counts)
 
-    def _verify_new_cluster(self, result: MixSearchResult, tolerance: FailureTolerance) -> "SavingVerification | None":
+    def _verify_new_cluster(self, result: MixSearchResult, tolerance: FailureTolerance) -> SavingVerification | None:
         """Verify the nodes that replace today's. If a few more of them avoid a new violation, put that in *result*."""
         if self._verifier is None or result.scheduled is None:
             return None

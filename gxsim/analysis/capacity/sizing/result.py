@@ -1,5 +1,7 @@
 """Define ``Sizing``, the result of ``size``, and build it from the outcome of a search."""
 
+from __future__ import annotations  # so that users can read signatures without the imports for type checking
+
 import math
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
@@ -260,15 +262,15 @@ class Sizing(CommandResult):
     requests: Table | None = None
     request_decisions: Table | None = None
     usage: UsageCoverage | None = None
-    with_old_requests: "Sizing | None" = field(default=None, repr=False)
-    plan: "PatchPlan | None" = field(default=None, repr=False, compare=False)
-    withheld: "tuple[SavingViolation, ...]" = field(default=(), repr=False)
-    verification: "SavingVerification | None" = field(default=None, repr=False)
+    with_old_requests: Sizing | None = field(default=None, repr=False)
+    plan: PatchPlan | None = field(default=None, repr=False, compare=False)
+    withheld: tuple[SavingViolation, ...] = field(default=(), repr=False)
+    verification: SavingVerification | None = field(default=None, repr=False)
     load_factors: tuple[float, float] | None = None
     currencies: tuple[str, ...] = ()
     planned: Case | None = field(default=None, repr=False, compare=False)  # the input with the nodes to add
     resilience: Table | None = None
-    levels: Mapping[str, "Sizing"] = field(default_factory=dict, repr=False)
+    levels: Mapping[str, Sizing] = field(default_factory=dict, repr=False)
     shape_plans: Table | None = None
     reserves: tuple[ReserveLevel, ...] = field(default=(), repr=False, compare=False)
     unmatched_reserves: tuple[Expectation, ...] = ()
@@ -280,10 +282,10 @@ class Sizing(CommandResult):
     fragile_workloads: tuple[str, ...] = ()
     control_plane_workloads: Mapping[str, bool] = field(default_factory=dict)
     redundancy_saving: RedundancySaving | None = None
-    moves: "ClearingMoves | None" = None
+    moves: ClearingMoves | None = None
     idle: Table | None = field(default=None, repr=False, compare=False)
     scale_down: Table | None = field(default=None, repr=False, compare=False)
-    order_check: "OrderCheck | None" = field(default=None, repr=False)
+    order_check: OrderCheck | None = field(default=None, repr=False)
     blocked_replacements: Table | None = None
     pinned_outages: Table | None = None
     is_survival_asked: bool = False  # by the argument ``survive``; the verification judges the targets of a Suite
@@ -292,7 +294,7 @@ class Sizing(CommandResult):
     drain_blockers: tuple[str, ...] = ()
     loses_spare_node: bool = False
     pending_pods: Table = field(default_factory=lambda: PENDING_PODS.table(()))
-    pending_fix: "Proposal | None" = None
+    pending_fix: Proposal | None = None
     waits_for_new_node: bool = False
     fixes: Table = field(default_factory=lambda: FIXES.table(()), repr=False, compare=False)
     options: tuple[Option, ...] = field(default=(), repr=False)  # those of the question that another one repeats
@@ -330,7 +332,7 @@ class Sizing(CommandResult):
         return self.order_check.recommended.unchecked if self.order_check and not self.verification else 0
 
     @property
-    def bound_pod_fix(self) -> "Proposal | None":
+    def bound_pod_fix(self) -> Proposal | None:
         """The fix for the ``shortage`` if its pod is tied to one node, so that no new node would take it."""
         from gxsim.analysis.advice.pending_fixes import propose_for_bound_pod  # it imports the simulator
 
@@ -508,14 +510,14 @@ class Sizing(CommandResult):
         pods = {pod for pod, nodes, zone in displaced if is_pinned_to_nodes(state, pod, nodes, is_zone=bool(zone))}
         return sorted(state.pod_key(pod) for pod in pods if not belongs_to_node(state, pod))
 
-    def with_raised_quotas(self, raised: RaisedQuotas | None) -> "Sizing":
+    def with_raised_quotas(self, raised: RaisedQuotas | None) -> Sizing:
         """Return the result with the rejections that were lifted before it was planned."""
         if raised is None or not raised.limits:
             return self
         limits = merge_limits(raised.limits, self.raised_quotas)
         return replace(self, beginning=raised.restore_rejections(self.beginning), raised_quotas=limits)
 
-    def without_removals(self) -> "Sizing":
+    def without_removals(self) -> Sizing:
         """Return the result without its advice to remove nodes. Their number is kept, because it gives a bound."""
         if not self.is_enough:
             return self
@@ -579,7 +581,7 @@ def build_mix_rows(offers: Offers, plan: str, counts: Counts | None) -> list[dic
 
 
 def removal_to_sizing(
-    removal_plan: "RemovalPlan",
+    removal_plan: RemovalPlan,
     nodes: Sequence[Node],
     survive: FailureTolerance,
     beginning: InputSummary,

@@ -53,7 +53,7 @@ class CapacityForecast:
     def tables(self) -> Mapping[str, Table]:
         return {**self.demand.tables, **tables_by_name(*filter(None, [self.pinned_outages]))}
 
-    def with_steps(self, steps: Iterable[PlanStep]) -> "CapacityForecast":
+    def with_steps(self, steps: Iterable[PlanStep]) -> CapacityForecast:
         """Return the forecast with further *steps* in its plan, such as those of disks."""
         if self.plan is None:
             return self

@@ -39,7 +39,7 @@ class MeasuredRate:
     history_days: float
 
     @classmethod
-    def from_trend(cls, name: str, trend: Trend) -> "MeasuredRate":
+    def from_trend(cls, name: str, trend: Trend) -> MeasuredRate:
         """Convert a *trend* of ``LoadHistory`` to compound rates, rounded to a tenth of a percent."""
         # Without a level for each weekday, the trend's own is that of the last day, which may be a Sunday.
         level = trend.level if trend.covers_weekdays and trend.level > 0 else 1.0

@@ -33,7 +33,7 @@ class MemorySeries(NamedTuple):
 
 def list_container_memory(state: ClusterState) -> Iterator[MemorySeries]:
     """Yield each measured container, in the pod where it is highest. Without a limit, it can fill the largest node."""
-    node_bytes = state.allocatable[:, MEMORY].max(initial=0) or math.inf
+    node_bytes = int(state.allocatable[:, MEMORY].max(initial=0)) or math.inf
     keys = {workload.full_key for workload in state.cluster.workloads}
     for workload in state.cluster.workloads:
         usage = state.cluster.measured.table.get(workload.key)

@@ -38,7 +38,7 @@ class DatedChange(NamedTuple):
     value: str
     month: int
 
-    def count_from(self, month: int) -> "DatedChange":
+    def count_from(self, month: int) -> DatedChange:
         """Return the change with its month counted from *month*."""
         return self._replace(month=self.month - month)
 
@@ -68,7 +68,7 @@ class DemandPeak(NamedTuple):
         begin, end = self.find_days_in(month)
         return self.is_active(month) and (begin is None or begin.day <= day) and (end is None or day <= end.day)
 
-    def count_from(self, month: int) -> "DemandPeak":
+    def count_from(self, month: int) -> DemandPeak:
         """Return the peak with its months counted from *month*."""
         return self._replace(first=self.first - month, last=None if self.last is None else self.last - month)
 
@@ -115,7 +115,7 @@ class DemandTimeline:
     def select(self, kind: EventKind) -> list[DatedChange]:
         return [change for change in self.changes if change.kind is kind]
 
-    def count_from(self, month: int) -> "DemandTimeline":
+    def count_from(self, month: int) -> DemandTimeline:
         """Return the same demand with its months counted from *month*."""
         return replace(
             self,

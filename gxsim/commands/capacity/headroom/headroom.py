@@ -4,6 +4,8 @@ If a failure takes down the control plane or a required webhook, nothing can be 
 worst of the other failures is reported beside it, because that is what a larger node would change.
 """
 
+from __future__ import annotations  # so that users can read signatures without the imports for type checking
+
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import replace
@@ -167,7 +169,7 @@ def headroom(
     variables: Mapping[str, str] | None = None,
     strict: bool = False,
     autoscaling: bool = True,
-    suite: "SuiteInput" = None,
+    suite: SuiteInput = None,
     brief: bool = False,
 ) -> Headroom:
     """Count how many more pods, replicas or tenants fit: now, at peak, and with one or two nodes down.
@@ -406,7 +408,7 @@ def _find_throttled(answer: Headroom, placed: Placed) -> Container | None:
     return find_throttled_container(cause.workload.template, shares)
 
 
-def _add_suite(case: Case, suite: "SuiteInput") -> "tuple[Case, Suite | None]":
+def _add_suite(case: Case, suite: SuiteInput) -> tuple[Case, Suite | None]:
     """Return *case* with *suite*, whose exceptions then apply to its gaps, and all its Suites as one."""
     if not (suite or case.suites):
         return case, None
@@ -416,7 +418,7 @@ def _add_suite(case: Case, suite: "SuiteInput") -> "tuple[Case, Suite | None]":
     return with_suite(case, policy), policy
 
 
-def _check_reserves(placed: Placed, suite: "Suite") -> ReserveCheck:
+def _check_reserves(placed: Placed, suite: Suite) -> ReserveCheck:
     from gxsim.analysis.capacity.reserves import Reserves  # start-up time
 
     return Reserves.from_suite(suite).check(reschedule_stranded_pods(placed.state, placed.case.profile))
@@ -429,7 +431,7 @@ def _find_load(
     failures: FailureCases | None,
     *,
     is_asked: bool,
-    suite: "Suite | None",
+    suite: Suite | None,
     is_brief: bool,
 ) -> tuple[LoadLimits | None, float]:
     """Return the limits on the load in *scope*, and the share of its requested CPU that usage covers.

@@ -333,7 +333,7 @@ class Headroom(CommandResult):
         return next(lasting, None) or min(limits, key=lambda first: first.limit.factor, default=None)
 
     @property
-    def missed_objective(self) -> "ObjectiveLimit | None":
+    def missed_objective(self) -> ObjectiveLimit | None:
         """The latency objective that is worst today, unless all hold."""
         objectives = self.load.objectives if self.load else ()
         missed = (limit for limit in objectives if limit.today.verdict > Verdict.OK)

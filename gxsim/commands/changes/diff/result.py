@@ -89,7 +89,7 @@ class DiffResult(Difference):
     acceptance: Acceptance | None = field(default=None, repr=False, compare=False)
     edits: ObjectEdits | None = field(default=None, repr=False, compare=False)
 
-    def with_fixes(self, find: Callable[[], Sequence[Fix]]) -> "DiffResult":
+    def with_fixes(self, find: Callable[[], Sequence[Fix]]) -> DiffResult:
         """Return a copy whose tables ``fixes`` and ``findings`` call *find* when one of them is first read."""
         fixes = defer_fixes(lambda: [*find(), *list_gap_needs(self.beginning)])
         return replace(self, fixes=fixes, findings=findings_table(self.all_findings, fixes))
@@ -161,7 +161,7 @@ class DiffResult(Difference):
         names |= {entry.target_namespace for entry in self.unrendered}
         return (names - {""}) | super(DiffResult, self).namespaces
 
-    def of_namespaces(self, namespaces: Collection[str]) -> "DiffResult":
+    def of_namespaces(self, namespaces: Collection[str]) -> DiffResult:
         """Return a copy restricted to *namespaces* and cluster-scoped objects."""
         restricted = super(DiffResult, self).of_namespaces(namespaces)
         assert isinstance(restricted, DiffResult)

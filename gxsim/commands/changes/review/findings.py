@@ -633,13 +633,13 @@ class Finding:
             raise TypeError(f"a finding of the rule {self.rule} needs a Proposal as its fix")
 
     @classmethod
-    def on(cls, key: Key, rule: str, severity: str, message: str, **fields: Any) -> "Finding":
+    def on(cls, key: Key, rule: str, severity: str, message: str, **fields: Any) -> Finding:
         """Return a finding on the present state of the object *key*, which is also its cause by default."""
         name = qualified_name(key)
         defaults: dict[str, Any] = {"before": "", "after": message, "summary": f"{name}: {message}", "cause": key}
         return cls(object=name, rule=rule, severity=severity, message=message, **defaults | fields)
 
-    def with_severe_harm(self, harm: SevereHarm | None) -> "Finding":
+    def with_severe_harm(self, harm: SevereHarm | None) -> Finding:
         """Return the finding as an error if the change itself does a severe *harm*, even one that any restart does."""
         return replace(self, severity=ERROR, effect=harm.verdict) if harm else self
 

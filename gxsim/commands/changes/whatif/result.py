@@ -98,8 +98,8 @@ class WhatIf(CommandResult):
     typical: str = ""
     notes_on_changes: tuple[Note, ...] = ()
     revisions: tuple[Revision, Revision] = field(repr=False)
-    find_fixes: Callable[["WhatIf"], list[Fix]] = field(repr=False)
-    tabulate_causes: Callable[["WhatIf"], Table] = field(repr=False)
+    find_fixes: Callable[[WhatIf], list[Fix]] = field(repr=False)
+    tabulate_causes: Callable[[WhatIf], Table] = field(repr=False)
     suite: Suite = field(default_factory=Suite, repr=False)
     given_changes: tuple[Change, ...] = field(default=(), repr=False)  # if empty, the revisions tell them
     variables: Mapping[str, str] | None = field(default=None, repr=False)

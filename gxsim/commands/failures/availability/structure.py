@@ -141,7 +141,7 @@ class _TreeBuilder:
         effects: list[list[FailureEffect]] = [[] for _ in self.single_failures.failures]
         for effect in self.events.effects:
             effects[effect.part].append(effect)
-        parts = list(map(compensate_for_aftermath, self.replicas.parts, effects))
+        parts = list(map(compensate_for_aftermath, self.replicas.parts, effects, strict=False))
         return FaultTree(parts, self.events.effects, self.events.formula, gates, self._order_parts())
 
     def _order_parts(self) -> list[int]:

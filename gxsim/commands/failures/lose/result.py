@@ -1,7 +1,5 @@
 """The result of ``lose``, and the metrics that ``--runs`` compares across seeds."""
 
-from __future__ import annotations
-
 from collections import ChainMap
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace

@@ -3,8 +3,6 @@
 The failure is not blamed for what also goes wrong in the baseline, a run of the same length without it.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import replace
 from functools import cached_property

@@ -2,7 +2,6 @@
 
 from collections.abc import Sequence
 from dataclasses import dataclass, replace
-from typing import TypeVar
 
 from gxsim.analysis.base.arguments import select_nodes
 from gxsim.analysis.outage.overloads import with_process_gap
@@ -20,8 +19,6 @@ from gxsim.model.k8s.node_pool import SPOT_LABELS, is_spot
 from gxsim.model.k8s.selectors import LabelSelector
 from gxsim.model.spec.suite import Disruption
 from gxsim.simulation.faults.leaders import find_leader, find_led_group
-
-Result = TypeVar("Result", LossAnswer, ImmediateImpact)
 
 
 @dataclass(frozen=True)
@@ -78,7 +75,9 @@ def find_leader_target(start: SimulationStart, name: str) -> ObjectTarget | None
     return find_target(state, f"pod/{run.state.pod_names[leader.pod]}", group.namespace)
 
 
-def with_assessment(result: Result, judge: Judge, namespace: str, duration_s: float | None = None) -> Result:
+def with_assessment[Result: (LossAnswer, ImmediateImpact)](
+    result: Result, judge: Judge, namespace: str, duration_s: float | None = None
+) -> Result:
     """Return *result* with the judgement of its impacts. The failure lasts *duration_s*."""
     judge.check_targets()
     kind, name = _identify_disruption(result.targets), ", ".join(target.name for target in result.targets)

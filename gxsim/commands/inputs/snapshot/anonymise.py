@@ -241,7 +241,7 @@ def _numeric_label_keys(pod_spec: Object) -> Iterator[str]:
 # ---- Single objects ----
 
 
-def _anonymise_object(obj: Object, context: Context, revisions: "RevisionMarker") -> dict[str, Any]:
+def _anonymise_object(obj: Object, context: Context, revisions: RevisionMarker) -> dict[str, Any]:
     """Anonymise one object. Of a kind that gxsim does not read, only the metadata is kept.
 
     A CNI plugin's network policy also keeps a minimal spec. *revisions* keeps different pod templates distinct.

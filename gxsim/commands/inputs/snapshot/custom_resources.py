@@ -96,7 +96,7 @@ class SavedResources:
     names: Mapping[str, frozenset[str]]
 
     @classmethod
-    def for_profiles(cls, profiles: Sequence[OperatorProfile]) -> "SavedResources":
+    def for_profiles(cls, profiles: Sequence[OperatorProfile]) -> SavedResources:
         paths = {resource: list(fields) for resource, fields in GATEWAY_FIELDS.items()}
         paths |= {resource: [f"spec.{field}" for field in fields] for resource, fields in ANNOUNCEMENT_FIELDS.items()}
         paths |= {resource: ["spec.minMember"] for resource in POD_GROUPS}
@@ -223,7 +223,7 @@ class ProfileWords:
     variables: Mapping[str, Sequence[str]]
 
     @classmethod
-    def for_profiles(cls, profiles: Sequence[OperatorProfile]) -> "ProfileWords":
+    def for_profiles(cls, profiles: Sequence[OperatorProfile]) -> ProfileWords:
         components, resources = list(_components(profiles)), SavedResources.for_profiles(profiles)
         matches = [match for profile in profiles for match in profile.operator]
         matches += [component.match for component in components]

@@ -91,7 +91,7 @@ class Kubectl:
         self._lock = Lock()
         self._closed = Event()
 
-    def __enter__(self) -> "Kubectl":
+    def __enter__(self) -> Kubectl:
         return self
 
     def __exit__(self, *_: object) -> None:

@@ -86,7 +86,7 @@ class _MeasureTemplate(NamedTuple):
     part: ConfigNode
     placeholders: Mapping[str, str] = {}
 
-    def descend(self, name: str, placeholder: str) -> "_MeasureTemplate":
+    def descend(self, name: str, placeholder: str) -> _MeasureTemplate:
         """Return the measure for the key or words *name*.
 
         A key with a ``*`` matches as a pattern, and the matched text is bound to *placeholder*. A measure that is not a
@@ -107,7 +107,7 @@ class _MeasureTemplate(NamedTuple):
         text = self.part.value
         return isinstance(text, str) and placeholder in text and placeholder not in self.placeholders
 
-    def entries(self) -> list["_MeasureTemplate"]:
+    def entries(self) -> list[_MeasureTemplate]:
         return [_MeasureTemplate(entry, self.placeholders) for entry in self.part.entries()]
 
 

@@ -5,7 +5,7 @@ import shlex
 from collections.abc import Callable, Hashable, Mapping, Sequence
 from functools import cached_property
 from pathlib import Path
-from typing import Any, TypeVar
+from typing import Any
 
 from gxsim.analysis.edits.change_outcomes import mask_change
 from gxsim.analysis.edits.edits import Change
@@ -17,8 +17,6 @@ from gxsim.loader.files.reader import read_one
 from gxsim.loader.scenario.bases import has_manifests, load_layers
 from gxsim.loader.scenario.kinds import bundled_name, find_scenario
 from gxsim.util.shell_command import format_variables
-
-T = TypeVar("T")
 
 
 class AuditSubject:
@@ -52,14 +50,14 @@ class AuditSubject:
         """The input files, as a command line would name them."""
         return ", ".join(map(_short_name, self.paths))
 
-    def cached(self, compute: Callable[..., T], *arguments: Hashable) -> T:
+    def cached[T](self, compute: Callable[..., T], *arguments: Hashable) -> T:
         """Return ``compute(self, *arguments)``, computing it only on the first call."""
         key = compute, *arguments
         if key not in self._cache:
             self._cache[key] = compute(self, *arguments)
         return self._cache[key]
 
-    def peek(self, compute: Callable[..., T]) -> T | None:
+    def peek[T](self, compute: Callable[..., T]) -> T | None:
         """Return the cached result of *compute* without arguments, or None if it has not been computed."""
         return self._cache.get((compute,))
 
@@ -67,7 +65,7 @@ class AuditSubject:
         """Return True if *compute* has a cached result, for any arguments."""
         return any(key[0] is compute for key in self._cache)
 
-    def with_scenario(self, scenario: str | Path) -> "AuditSubject":
+    def with_scenario(self, scenario: str | Path) -> AuditSubject:
         """Return this cluster within *scenario*, or the scenario alone if it has its own manifests.
 
         Raises ScenarioError.
@@ -82,7 +80,7 @@ class AuditSubject:
         changes = (word for change in self._changes for word in (change.flag, mask_change(change)))
         return shlex.join(["gxsim", *words, *files, *shapes, *variables, *changes])
 
-    def _with_paths(self, paths: Sequence[str | Path], *, with_shapes: bool) -> "AuditSubject":
+    def _with_paths(self, paths: Sequence[str | Path], *, with_shapes: bool) -> AuditSubject:
         """Create a subject for other *paths* with the same options. Node shapes are kept only *with_shapes*."""
         shapes = self._node_shapes if with_shapes else ()
         return AuditSubject(paths, shapes, self._variables, strict=self._strict, changes=self._changes)

@@ -121,7 +121,7 @@ def _decode_case(name: str, case: _Case, document: Document) -> CaseMeasurement:
                 zlib.decompressobj().decompress(base64.b64decode(texts), MAX_PLACEMENT_BYTES),
                 type=dict[str, NodeCountsText],
             )
-        except (ValueError, zlib.error, DecodeError):
+        except ValueError, zlib.error, DecodeError:
             problem = "expected what gxsim bench --update writes; write it again"
             raise document.error(("cases", name, "places"), problem) from None
     places = {key: _parse_node_counts(nodes) for key, nodes in texts.items()}

@@ -69,7 +69,7 @@ def build_design(study: Study, dimensions: Sequence[ResolvedAxis]) -> Design:
         points = list(product(*(axis.values for axis in dimensions)))
         sampled = np.ravel_multi_index(tuple((shares * shape).astype(np.intp).T), shape)
     else:
-        drawn = (tuple(map(ResolvedAxis.value_at, dimensions, row)) for row in shares.tolist())
+        drawn = (tuple(map(ResolvedAxis.value_at, dimensions, row, strict=True)) for row in shares.tolist())
         rows = [*(_trajectories(dimensions, shares) if study.design == MORRIS else drawn)]
         numbers = dict[str, int]()
         sampled = np.array([numbers.setdefault(json.dumps(row, default=str), len(numbers)) for row in rows])

@@ -75,7 +75,7 @@ def paired_proportion_difference(old: Sequence[float], new: Sequence[float]) -> 
 
     This follows Agresti and Min (2005): half a pair is added to each of the four outcomes.
     """
-    gained, lost, pairs = sum(map(lt, old, new)), sum(map(lt, new, old)), len(old) + 2
+    gained, lost, pairs = sum(map(lt, old, new, strict=True)), sum(map(lt, new, old, strict=True)), len(old) + 2
     centre = (gained - lost) / pairs
     half = NormalDist().inv_cdf(1 - TAIL) * math.sqrt(gained + lost + 1 - pairs * centre**2) / pairs
     return MeanEstimate((gained - lost) / len(old), max(centre - half, -1.0), min(centre + half, 1.0))
@@ -89,7 +89,7 @@ class Precision(NamedTuple):
     is_relative: bool
 
     @classmethod
-    def parse(cls, value: str | float, unit: str) -> "Precision":
+    def parse(cls, value: str | float, unit: str) -> Precision:
         """Parse a precision for a metric in *unit*.
 
         For a proportion, ``5%`` means percentage points. Raises ValueError.

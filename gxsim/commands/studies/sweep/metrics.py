@@ -64,7 +64,7 @@ class StudyMetric:
     is_higher_better: bool
 
     @classmethod
-    def parse(cls, text: str) -> "StudyMetric":
+    def parse(cls, text: str) -> StudyMetric:
         """Parse a metric or a comparison. Raises ValueError with the fix."""
         text = text.strip()
         if not _BARE_METRIC.fullmatch(text):

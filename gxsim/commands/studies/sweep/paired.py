@@ -368,7 +368,7 @@ def _compare_metric(metric: MetricKey, values: Sequence[tuple[float | None, floa
         ratio = variance([b - a for a, b in zip(old, new, strict=True)]) / unpaired_variance
     if gap is None or math.isnan(gap):
         verdict = UNKNOWN
-    elif all(map(math.isclose, old, new)):
+    elif all(map(math.isclose, old, new, strict=True)):
         verdict = SAME
     elif math.isfinite(gap) and (low is None or high is None or low <= 0 <= high):
         verdict = UNDECIDED

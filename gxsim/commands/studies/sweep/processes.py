@@ -77,7 +77,7 @@ class LocalEngine:
             )
             try:
                 future = pool.submit(run_task, code_digest(), self._payload, task.point, task.seed, task.start)
-            except (BrokenExecutor, BrokenPipeError):  # the worker was killed between two runs, or at startup
+            except BrokenExecutor, BrokenPipeError:  # the worker was killed between two runs, or at startup
                 future = Future()
                 future.set_exception(BrokenExecutor())
             self._busy[future] = task, pool

@@ -51,7 +51,7 @@ class FieldRef(NamedTuple):
     steps: FieldPath
 
     @classmethod
-    def parse(cls, text: str) -> "FieldRef":
+    def parse(cls, text: str) -> FieldRef:
         """Parse ``OBJECT:PATH`` or ``nodeShape``. Raises ValueError with the fix."""
         if text == NODE_SHAPE:
             return cls(text, text, ())

@@ -29,7 +29,7 @@ class RunStore:
             self._database = sqlite3.connect(self.file or ":memory:", timeout=BUSY_S, isolation_level=None)
             try:
                 self._prepare(self._database)
-            except (ScenarioError, sqlite3.DatabaseError):
+            except ScenarioError, sqlite3.DatabaseError:
                 self.close()
                 raise
 

@@ -107,7 +107,7 @@ class RunOutcome(NamedTuple):
         ]
 
     @classmethod
-    def parse(cls, text: str) -> "RunOutcome":
+    def parse(cls, text: str) -> RunOutcome:
         """Decode the JSON *text* that ``run_task`` returned. Older stores lack the last field."""
         observations, notes, error, exposure, basis, gaps, *optional = json.loads(text)
         return cls(

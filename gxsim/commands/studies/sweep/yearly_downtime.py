@@ -20,7 +20,7 @@ class DowntimeBasis(NamedTuple):
     unrestored: Sequence[str] = ()
 
     @classmethod
-    def from_result(cls, answer: Availability) -> "DowntimeBasis":
+    def from_result(cls, answer: Availability) -> DowntimeBasis:
         """Extract the unmeasured failure rates, and which restore times are known, from an availability result."""
         restored = [workload for workload, is_known in answer.restores.items() if is_known]
         return cls(answer.unmeasured_rates, restored, sorted(answer.restores.keys() - restored))

@@ -1,7 +1,5 @@
 """``gxsim ledger``: follow each write to a Hyperledger Fabric channel from its command to its projection."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from functools import partial

@@ -1,6 +1,6 @@
 """Simulate user requests during a Scenario. ``run.paths`` adds advice to this to make ``gxsim paths``."""
 
-from __future__ import annotations
+from __future__ import annotations  # so that users can read signatures without the imports for type checking
 
 import dataclasses
 import math

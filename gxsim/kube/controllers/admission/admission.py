@@ -138,7 +138,7 @@ class AdmissionCache(Struct):
     # By namespace: the templates of the pods that were last counted from scratch, and their total usage.
     totals: dict[str, tuple[list[PodTemplate], dict[str, Quantities]]] = {}
 
-    def copy(self) -> "AdmissionCache":
+    def copy(self) -> AdmissionCache:
         return AdmissionCache(self.by_template, self.totals)
 
     def detach(self) -> None:

@@ -57,7 +57,7 @@ class Informer:
         self._live: dict[int, set[int]] = {}  # by node
         self._pods = LogCursor()
 
-    def copy(self) -> "Informer":
+    def copy(self) -> Informer:
         clone = Informer()
         clone.by_owner, clone.on_node = self.by_owner.copy(), self.on_node.copy()
         clone.by_ordinal, clone._pods.seen = self.by_ordinal.copy(), self._pods.seen

@@ -92,7 +92,7 @@ class PDBIndex:
     pdbs: tuple[PodDisruptionBudget, ...] = ()
     in_namespace: Mapping[str, list[PodDisruptionBudget]] = field(default_factory=dict)
 
-    def copy(self) -> "PDBIndex":
+    def copy(self) -> PDBIndex:
         return replace(self)
 
 

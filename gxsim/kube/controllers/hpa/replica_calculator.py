@@ -24,7 +24,7 @@ class PodTotals(NamedTuple):
     requests_milli: int = 0
     values_milli: int = 0
 
-    def plus(self, other: "PodTotals") -> "PodTotals":
+    def plus(self, other: PodTotals) -> PodTotals:
         return PodTotals(
             self.pods + other.pods, self.requests_milli + other.requests_milli, self.values_milli + other.values_milli
         )

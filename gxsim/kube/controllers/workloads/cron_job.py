@@ -93,7 +93,7 @@ class CronJob:
         if key not in self._schedules:
             try:
                 self._schedules[key] = Schedule(*key)
-            except (ValueError, KeyError):  # zoneinfo raises these for invalid and unknown names.
+            except ValueError, KeyError:  # zoneinfo raises these for invalid and unknown names.
                 self._emit(state, owner, "UnknownTimeZone", f"invalid timeZone: {cron.time_zone}", now)
                 return None
         return self._schedules[key]

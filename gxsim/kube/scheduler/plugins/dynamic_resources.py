@@ -48,7 +48,7 @@ class DynamicResources(PreFilter, PodFilter):
         violation = current_allocations(self._state).inventory.claims_of(template).violation
         return Rejection(NAME, UNRESOLVABLE, (violation,)) if violation else None
 
-    def prepare(self, demand: Demand) -> "DeviceFit | None":
+    def prepare(self, demand: Demand) -> DeviceFit | None:
         if not demand.template.resource_claims:
             return None
         allocations = current_allocations(self._state)

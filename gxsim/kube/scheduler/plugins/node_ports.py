@@ -20,7 +20,7 @@ class NodePorts(PodFilter):
         self._nodes = handle.nodes
         self._bindings = handle.bindings
 
-    def prepare(self, demand: Demand) -> "PortConflicts | None":
+    def prepare(self, demand: Demand) -> PortConflicts | None:
         if not demand.template.host_ports:
             return None
         return PortConflicts(self._nodes, self._bindings, demand.template)

@@ -55,7 +55,7 @@ class TaintToleration(TemplateFilter, NormalisedTemplateScore):
     def _distinct_taints(self) -> list[tuple[int, tuple[Taint, ...]]]:
         """Return each distinct set of taints that some node has now, with its number, in the order of the nodes."""
         current = self._state.taints
-        for row in list(compress(count(), map(is_not, current, self._seen))):
+        for row in list(compress(count(), map(is_not, current, self._seen, strict=False))):
             self._seen[row] = current[row]
             self._node_numbers[row] = self._numbers.setdefault(current[row], len(self._numbers))
         by_number = list(self._numbers)

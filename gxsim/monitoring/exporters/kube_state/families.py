@@ -3,7 +3,7 @@
 import re
 from collections import defaultdict
 from collections.abc import Callable, Hashable, Iterable, Iterator, Mapping, Sequence
-from typing import NamedTuple, TypeVar
+from typing import NamedTuple
 
 import numpy as np
 
@@ -12,13 +12,12 @@ from gxsim.monitoring.base.exporter import ExposedSeries
 from gxsim.monitoring.base.run import MonitoredRun
 from gxsim.monitoring.base.signals import ABSENT, ALWAYS, NEVER, Signal, combine, constant, step_signal
 
-T = TypeVar("T")
-Key = TypeVar("Key", bound=Hashable)
 MetricFamily = Callable[
     [MonitoredRun], Iterable[ExposedSeries]
 ]  # Yields the series of one metric, which are the same at every endpoint.
 Sample = tuple[Mapping[str, str], float | None]  # Extra labels and a value. None means no sample.
-Versions = Sequence[tuple[float, T | None]]  # The state of an object from each time on. None once it is deleted.
+# The state of an object from each time on. None once it is deleted.
+type Versions[T] = Sequence[tuple[float, T | None]]
 
 LABEL = "label_"
 STATUSES = ("unknown", "false", "true")  # Of a condition, in the order of ``gxsim.kube.state.CONDITIONS``.
@@ -48,7 +47,7 @@ class KubeObject(NamedTuple):
         """Yield the true, false and unknown series of a condition that is True while *holds* is 1."""
         return self.one_hot("condition", STATUSES, combine(lambda is_true: is_true + 1, holds))
 
-    def versioned_series(
+    def versioned_series[T](
         self, versions: Versions[T], samples: Callable[[T], Iterable[Sample]]
     ) -> Iterator[ExposedSeries]:
         """Yield the series that result from applying *samples* to each of *versions* in turn."""
@@ -71,7 +70,9 @@ def _is_at(position: Signal, index: int) -> Signal:
     return combine(lambda at: np.where(np.isnan(at), ABSENT, at == index), position)
 
 
-def versions_by_key(log: Iterable[tuple[float, Mapping[Key, T | None]]]) -> dict[Key, list[tuple[float, T | None]]]:
+def versions_by_key[Key: Hashable, T](
+    log: Iterable[tuple[float, Mapping[Key, T | None]]],
+) -> dict[Key, list[tuple[float, T | None]]]:
     """Regroup a *log* of (time, objects by key) into a list of (time, version) per key, omitting unchanged versions."""
     versions = defaultdict[Key, list[tuple[float, T | None]]](list)
     for time_s, objects in log:
@@ -81,7 +82,7 @@ def versions_by_key(log: Iterable[tuple[float, Mapping[Key, T | None]]]) -> dict
     return dict(versions)
 
 
-def policy_versions(
+def policy_versions[Key: Hashable, T](
     run: MonitoredRun, objects: Callable[[PolicySnapshot], Mapping[Key, T]]
 ) -> dict[Key, list[tuple[float, T | None]]]:
     """Return the versions of the objects that *objects* extracts from each recorded set of policies.
@@ -91,19 +92,19 @@ def policy_versions(
     return versions_by_key((time_s, objects(policies)) for time_s, policies in run.timeline.objects.policies)
 
 
-def over_time(versions: Versions[T], value: Callable[[T], float]) -> Signal:
+def over_time[T](versions: Versions[T], value: Callable[[T], float]) -> Signal:
     """Return a step signal with the *value* of each of *versions*, and 0 while the object does not exist."""
     return step_signal(
         [time_s for time_s, _ in versions], [0 if version is None else value(version) for _, version in versions]
     )
 
 
-def object_from_versions(versions: Versions[T], **labels: str) -> KubeObject:
+def object_from_versions[T](versions: Versions[T], **labels: str) -> KubeObject:
     """Build the KubeObject with *labels* that exists while it has one of *versions*."""
     return KubeObject(labels, over_time(versions, lambda _: 1))
 
 
-def version_periods(versions: Versions[T]) -> Iterator[tuple[T, Signal]]:
+def version_periods[T](versions: Versions[T]) -> Iterator[tuple[T, Signal]]:
     """Yield each of *versions* with a signal that is 1 while it is current."""
     for index, (time_s, version) in enumerate(versions):
         if version is not None:

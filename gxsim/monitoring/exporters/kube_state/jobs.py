@@ -108,7 +108,7 @@ def _parse_schedule(cron_job: WorkloadHistory) -> Schedule | None:
     assert cron is not None
     try:
         return Schedule(cron.schedule, cron.time_zone or cron_job.run.case.model.control_plane.time_zone)
-    except (ValueError, KeyError):
+    except ValueError, KeyError:
         return None
 
 

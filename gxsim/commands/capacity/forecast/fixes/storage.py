@@ -163,7 +163,7 @@ class StorageAdviser:
         if not resizes:
             return []
         # Start-up time: these import the simulator.
-        from gxsim.analysis.advice.question import ChangedCluster, Question, TrialReply
+        from gxsim.analysis.advice.question import Question, TrialReply
         from gxsim.analysis.advice.try_fix import try_fix
 
         def ask(changed: ChangedCluster) -> TrialReply:
@@ -172,7 +172,7 @@ class StorageAdviser:
         today = TrialReply({}, measured=_read_chances(self._levels))
         return try_fix(Question(self._case, today, ask, checks_cluster=False), resizes)
 
-    def _forecast_again(self, changed: "ChangedCluster") -> dict[Measure, float | None]:
+    def _forecast_again(self, changed: ChangedCluster) -> dict[Measure, float | None]:
         """Forecast the disks that the changes are for."""
         case, levels = changed.case, self._levels
         draws = RandomDraws(Streams(case.scenario.seed), levels.paths)

@@ -95,7 +95,7 @@ class PlannedCluster:
         """Free the memory of the scheduler's caches, once these nodes will probably not be scheduled again."""
         self._scheduler = None
 
-    def with_nodes(self, counts: Counts) -> "PlannedCluster":
+    def with_nodes(self, counts: Counts) -> PlannedCluster:
         """Return a copy of the cluster with so many more nodes of each of its ``offers``."""
         larger = copy(self)
         state = larger.state = trial_state(self.state)
@@ -112,7 +112,7 @@ class PlannedCluster:
         larger.daemons = [*self.daemons, *(state.templates[row] for row in new_daemons)]
         return larger
 
-    def adopt(self, larger: "PlannedCluster") -> None:
+    def adopt(self, larger: PlannedCluster) -> None:
         """Keep the nodes and the scheduler of *larger*, a result of ``with_nodes``."""
         self.state, self._scheduler, self.shaped = larger.state, larger._scheduler, larger.shaped
         self.pool_of, self.bought, self.daemons = larger.pool_of, larger.bought, larger.daemons

@@ -101,7 +101,7 @@ class MonthExpansion:
             trial.shortage = self._shortages.get(counts) or self._find_first_shortage(trial, scheduler)
         return trial
 
-    def commit(self, counts: Counts) -> "MonthExpansion":
+    def commit(self, counts: Counts) -> MonthExpansion:
         """Add the mix *counts* to the cluster permanently, and return the expansion of the result."""
         trial = self.try_mix(counts)
         self._cluster.adopt(trial.cluster)

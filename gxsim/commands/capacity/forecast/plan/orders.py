@@ -8,7 +8,7 @@ import re
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from datetime import date, timedelta
-from typing import NamedTuple, TypeVar
+from typing import NamedTuple
 
 from gxsim.analysis.base.arguments import parse_days
 from gxsim.commands.capacity.forecast.dates import add_months, first_day_of
@@ -19,7 +19,6 @@ from gxsim.loader.nodes.prices import read_purchase_price
 
 MAX_LEAD_DAYS = 1096
 _WHOLE_MONTHS = re.compile(r"(\d{1,2}) *(?:mo|months?)", re.ASCII | re.IGNORECASE)
-T = TypeVar("T")
 
 
 class LeadTime(NamedTuple):
@@ -110,7 +109,7 @@ def _list_names(pool: str) -> tuple[str, str]:
     return pool, pool.rpartition("=")[2]
 
 
-def _look_up(values: Mapping[str, T], pool: str) -> T | None:
+def _look_up[T](values: Mapping[str, T], pool: str) -> T | None:
     return next((values[name] for name in (*_list_names(pool), "") if name in values), None)
 
 

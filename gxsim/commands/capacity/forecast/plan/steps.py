@@ -158,7 +158,7 @@ class PlanStep:
         """Its changes as they are typed on the command line."""
         return format_options(self.changes)
 
-    def count_from(self, month: int) -> "PlanStep":
+    def count_from(self, month: int) -> PlanStep:
         """Return the step with its months counted from *month*."""
         return replace(self, month=self.month - month, events=tuple(event.count_from(month) for event in self.events))
 
@@ -229,7 +229,7 @@ class OffPeak(NamedTuple):
     """For a ``share`` of the days of a month, a pool lacks the nodes of a peak, and is like ``pool``."""
 
     share: float
-    pool: "PoolMonth"
+    pool: PoolMonth
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -283,7 +283,7 @@ class PoolMonth:
         return round((1 - share) * cost + share * (other.billed_per_month or 0.0), 2)
 
     @classmethod
-    def without_nodes(cls, month: int, pool: str) -> "PoolMonth":
+    def without_nodes(cls, month: int, pool: str) -> PoolMonth:
         """Describe a *pool* whose nodes have all retired."""
         return cls(
             month=month,
@@ -410,7 +410,7 @@ class CapacityPlan:
     prices: PriceBasis = field(default=PriceBasis(), repr=False)
     has_terms: bool = False
     purchase_currency: str = ""
-    range_plans: tuple["CapacityPlan", ...] = field(default=(), repr=False)
+    range_plans: tuple[CapacityPlan, ...] = field(default=(), repr=False)
 
     @property
     def rate(self) -> GrowthRate:
@@ -475,13 +475,13 @@ class CapacityPlan:
         """The most nodes that autoscalers have added at any time."""
         return max(accumulate(step.nodes for step in self.steps if step.kind is StepKind.AUTOSCALE), default=0)
 
-    def with_steps(self, steps: Iterable[PlanStep]) -> "CapacityPlan":
+    def with_steps(self, steps: Iterable[PlanStep]) -> CapacityPlan:
         """Return the plan with further *steps*, such as those of disks."""
         kinds = list(StepKind)
         merged = sorted((*self.steps, *steps), key=lambda step: (step.month, kinds.index(step.kind)))
         return replace(self, steps=tuple(merged))
 
-    def count_from(self, month: int) -> "CapacityPlan":
+    def count_from(self, month: int) -> CapacityPlan:
         """Return the plan with its months counted from *month*. The steps before that get negative months."""
         entries = [replace(entry, month=entry.month - month) for entry in self.pool_months]
         return replace(

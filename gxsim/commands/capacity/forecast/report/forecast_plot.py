@@ -132,7 +132,7 @@ def _urgency(forecast: Forecast, i: int) -> list[float]:
     return [np.inf if np.isnan(key) else key for key in (forecast.dates[1, i, 1], forecast.dates[0, i, 0], -fullest)]
 
 
-def _draw_fan(ax: "Axes", forecast: Forecast, row: int, start: date | None) -> None:
+def _draw_fan(ax: Axes, forecast: Forecast, row: int, start: date | None) -> None:
     """Plot the median usage of forecast *row* in its p10 to p90 band, with lines at its size and alert level."""
     days, levels = forecast.shown_days, forecast.levels_bytes[row]
     size = forecast.rows[row].size_bytes

@@ -319,7 +319,8 @@ def _draw_band(ax: Axes, first: int, series: Sequence[Sequence[float]]) -> None:
     values = np.array([amounts[:length] for amounts in series])
     if np.all(values == values[0]):
         return
-    (months, low), (_, high) = _extend(first, values.min(axis=0)), _extend(first, values.max(axis=0))
+    months, low = _extend(first, values.min(axis=0).tolist())
+    _, high = _extend(first, values.max(axis=0).tolist())
     ax.fill_between(months, low, high, step="post", color=get_colour("down"), alpha=0.3, linewidth=0, label=RANGE_LABEL)
 
 

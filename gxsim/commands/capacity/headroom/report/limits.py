@@ -178,13 +178,13 @@ def _factor_cell(full_at: FullAt) -> Cell:
     return Cell(text, "bad" if full_at.factor < 1 else "")
 
 
-def _place_objectives(load: LoadLimits, limits: Sequence[LimitRow]) -> Iterator[tuple[int, "ObjectiveLimit"]]:
+def _place_objectives(load: LoadLimits, limits: Sequence[LimitRow]) -> Iterator[tuple[int, ObjectiveLimit]]:
     """Yield each objective, highest first, with the number of *limits* that are full before it is missed."""
     for limit in sorted(load.objectives, key=lambda limit: limit.factor or 0.0)[::-1]:
         yield sum(other.full_at[NOW].factor < (limit.factor or 0.0) for other in limits), limit
 
 
-def _objective_row(load: LoadLimits, limit: "ObjectiveLimit") -> tuple[Cell, ...]:
+def _objective_row(load: LoadLimits, limit: ObjectiveLimit) -> tuple[Cell, ...]:
     factor = Cell("unknown", "warn")
     if limit.factor is not None:
         factor = _factor_cell(FullAt(limit.factor, limit.is_lower_bound))
@@ -193,7 +193,7 @@ def _objective_row(load: LoadLimits, limit: "ObjectiveLimit") -> tuple[Cell, ...
     return row(limit.objective.text, limit.today.value_text, *factors, "simulated")
 
 
-def find_binding_objective(load: LoadLimits) -> "ObjectiveLimit | None":
+def find_binding_objective(load: LoadLimits) -> ObjectiveLimit | None:
     """Return the objective that holds today and is missed first, if that happens before anything is overloaded."""
     binding = []
     for limit in load.objectives:

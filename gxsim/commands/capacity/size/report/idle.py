@@ -33,7 +33,7 @@ class IdleUnit(NamedTuple):
     currency: str = ""
 
     @classmethod
-    def of(cls, idle: Table) -> "IdleUnit":
+    def of(cls, idle: Table) -> IdleUnit:
         currencies = set(idle.columns["currency"])
         is_priced = None not in idle.columns["cost_per_month"] and len(currencies) == 1
         return cls("cost_per_month", currencies.pop()) if is_priced else cls("node_equivalents")
@@ -113,7 +113,7 @@ class WithheldNodes(NamedTuple):
     why: str
 
     @classmethod
-    def of(cls, idle: Table | None) -> "WithheldNodes | None":
+    def of(cls, idle: Table | None) -> WithheldNodes | None:
         if not (idle and (entries := group_by_part(idle).get(IdlePart.WITHHELD))):
             return None
         unit, names = IdleUnit.of(idle), [entry["pool"] for entry in entries]

@@ -156,7 +156,7 @@ def _is_failing(inspection: Inspection, cron_job: Workload, since_unix_s: float)
         return False
     try:
         schedule = Schedule(cron.schedule, cron.time_zone)
-    except (ValueError, KeyError):  # an unknown time zone
+    except ValueError, KeyError:  # an unknown time zone
         return False
     due_unix_s = since_unix_s
     for _ in range(MIN_FAILED_RUNS + 1):

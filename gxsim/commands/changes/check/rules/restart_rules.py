@@ -59,7 +59,7 @@ def restart_findings(inspection: Inspection) -> Iterator[Finding]:
     yield from sorted(findings, key=lambda finding: (-finding.weight, finding.object))
 
 
-def _finding(inspection: Inspection, workload: Key, pods: list[int], impacts: "_RestartImpact") -> Finding:
+def _finding(inspection: Inspection, workload: Key, pods: list[int], impacts: _RestartImpact) -> Finding:
     """Build the finding on *pods* of one workload that share an obstacle."""
     obstacle, state = inspection.restarts.obstacles[pods[0]], inspection.state
     weight, impact = impacts.assess(pods)

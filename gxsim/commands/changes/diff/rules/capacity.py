@@ -97,7 +97,7 @@ class HeadroomChange(NamedTuple):
     @property
     def increase_text(self) -> str:
         """A sentence on the increase in headroom; empty if neither value grows or one of them shrinks."""
-        if self.new == self.old or any(map(lt, self.new, self.old)):
+        if self.new == self.old or any(map(lt, self.new, self.old, strict=True)):
             return ""
         return f"The {self.text}"
 

@@ -112,7 +112,7 @@ class ChangeScope:
     def create_budget(self) -> WorkBudget:
         """Return the budget for both sides. Pods on nodes that no affected workload may use do not count against it."""
         pods = self.change.new.state.requested[:, PODS]
-        return WorkBudget(DEFAULT_WORK * max(1, pods.sum()) / max(1, pods[self._usable_nodes].sum()))
+        return WorkBudget(DEFAULT_WORK * max(1, int(pods.sum())) / max(1, int(pods[self._usable_nodes].sum())))
 
     def estimate_work(self, key: FailureKey) -> int:
         """Estimate the work of simulating the failure *key* on both sides."""

@@ -4,8 +4,6 @@ Both sides get the same simulated requests, and traces are assumed to describe t
 change adds or edits is always simulated.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Collection, Iterator, Sequence
 from dataclasses import dataclass, field, replace

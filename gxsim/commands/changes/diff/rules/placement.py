@@ -37,7 +37,7 @@ class SeparationRule(NamedTuple):
     is_hard: bool
     max_skew: int = 0
 
-    def implies(self, rule: "SeparationRule") -> bool:
+    def implies(self, rule: SeparationRule) -> bool:
         """Return True if this rule guarantees everything that *rule* does."""
         level, other_level = TOPOLOGY_LEVELS.get(self.key, ""), TOPOLOGY_LEVELS.get(rule.key, "")
         is_wider = bool(

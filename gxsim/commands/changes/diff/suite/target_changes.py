@@ -61,7 +61,7 @@ class TargetSubject(NamedTuple):
     is_data: bool
 
     @classmethod
-    def of(cls, judgement: Judgement) -> "TargetSubject":
+    def of(cls, judgement: Judgement) -> TargetSubject:
         bounds_writes = judgement.target is not None and judgement.target.measure == WRITES_LOST
         return cls(judgement.impact.object, judgement.failure, judgement.loses_data or bounds_writes)
 

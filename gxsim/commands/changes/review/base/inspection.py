@@ -5,7 +5,7 @@ from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace
 from functools import cached_property
 from pathlib import Path
-from typing import TypeVar, cast
+from typing import cast
 
 from gxsim.analysis.outage.damage import Damage
 from gxsim.analysis.outage.failure_sweep import FailureSweep
@@ -48,7 +48,6 @@ from gxsim.simulation.dependencies.single_points import SinglePoints
 from gxsim.simulation.dependencies.workloads import BATCH_KINDS
 from gxsim.simulation.raft.control_plane_roles import control_plane_roles
 
-T = TypeVar("T")
 # kubernetes.io/docs/concepts/configuration/secret, "ServiceAccount token Secrets"
 TOKEN_TYPE, TOKEN_ACCOUNT_ANNOTATION = "kubernetes.io/service-account-token", "kubernetes.io/service-account.name"
 NO_TOKEN_SECRETS_SINCE = 24  # minor release that enables LegacyServiceAccountTokenNoAutoGeneration
@@ -113,7 +112,7 @@ class Inspection:
         return bool(self.cluster.nodes) and not self.cluster.pods_of_absent_nodes
 
     @cached_property
-    def on_placeholder_nodes(self) -> "Inspection | None":
+    def on_placeholder_nodes(self) -> Inspection | None:
         """For a snapshot without Nodes, the same input with each pod on a node of which only the name is known."""
         cluster = rebind_to_placeholders(self.cluster)
         if cluster is None:
@@ -322,7 +321,7 @@ class Inspection:
         """Return the name under which findings show *file*."""
         return self.case.file_names.get(file, file) if Path(file).is_absolute() else file
 
-    def cached(self, function: Callable[["Inspection"], T]) -> T:
+    def cached[T](self, function: Callable[[Inspection], T]) -> T:
         """Return ``function(self)``, computed on the first call only."""
         if function not in self._computed:
             self._computed[function] = function(self)

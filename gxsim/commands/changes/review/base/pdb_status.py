@@ -152,7 +152,7 @@ def _coverage(side: ClusterView, pdbs_by_template: list[list[PodDisruptionBudget
     expected, failures = zip(*(_expected_pods(side, pdb) for pdb in pdbs), strict=True)
     # The API refuses to evict a pod that has more than one budget (pkg/registry/core/pod/storage/eviction.go).
     is_ambiguous, failure = any(matching[1:] for matching in pdbs_by_template), max(failures)
-    allowed = 0 if is_ambiguous or failure else min(map(allowed_evictions, pdbs, expected))
+    allowed = 0 if is_ambiguous or failure else min(map(allowed_evictions, pdbs, expected, strict=True))
     return PdbCoverage(pdbs, allowed, max(expected), is_ambiguous, failure)
 
 

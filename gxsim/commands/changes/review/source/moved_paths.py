@@ -46,7 +46,7 @@ def find_origins(name: Path, *, old: Path, new: Path, gone: Mapping[Path, Path |
             Compare the number of equal trailing path parts, then whether one differing name contains the other, then
             the similarity of paths and content.
             """
-            common_suffix = [*takewhile(bool, map(eq, candidate.parts[::-1], file.parts[::-1]))]
+            common_suffix = [*takewhile(bool, map(eq, candidate.parts[::-1], file.parts[::-1], strict=False))]
             only_old = "/".join(part for part in candidate.parts if part not in file.parts)
             only_new = "/".join(part for part in file.parts if part not in candidate.parts)
             short, long = sorted((Path(only_old).stem, Path(only_new).stem), key=len)  # as in prod and production

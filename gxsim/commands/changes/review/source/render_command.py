@@ -118,7 +118,7 @@ def _run(render: RenderCommand, folder: Path, side: str) -> bytes:
     ) as process:
         try:
             output, errors = _communicate(process, render.timeout_s)
-        except (subprocess.TimeoutExpired, TimeoutError):
+        except subprocess.TimeoutExpired, TimeoutError:
             _kill(process)
             problem = f"did not finish in {render.timeout_s:g} s on the {side} side; allow more with "
             raise ScenarioError(_ARGUMENT, problem, Argument("render_timeout_s")) from None

@@ -52,7 +52,7 @@ class Observation(NamedTuple):
     failure: FailureKey | None = None
     is_known: bool = True
     guess: Impact | None = None
-    objective: "ObjectiveResult | None" = None
+    objective: ObjectiveResult | None = None
     group_objects: tuple[str, ...] = ()
 
 

@@ -158,7 +158,7 @@ class ExpectationEvaluator:
         return sorted(self._tolerances) if expectation.measure == TOLERATES else [CLUSTER]
 
     @cached_property
-    def _meter(self) -> "ObjectiveMeter":
+    def _meter(self) -> ObjectiveMeter:
         from gxsim.analysis.latency.objectives import ObjectiveMeter  # start-up time: it loads traffic
 
         return ObjectiveMeter(self.side.placed.case, self.state, exceptions=self.judge.exceptions)

@@ -1,7 +1,5 @@
 """Present the result of an objective as an observation and as a finding."""
 
-from __future__ import annotations
-
 import math
 from typing import TYPE_CHECKING
 

@@ -43,7 +43,7 @@ class BenchCaseError(ScenarioError):
     field: str
 
     @classmethod
-    def at(cls, case: BenchCase, field: str, *problem: str | Argument) -> "BenchCaseError":
+    def at(cls, case: BenchCase, field: str, *problem: str | Argument) -> BenchCaseError:
         """Build the error for *field* of *case*."""
         error = cls(f"{case.name}: {field}", *problem)
         error.case_name, error.field = case.name, field

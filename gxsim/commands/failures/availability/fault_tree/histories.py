@@ -34,12 +34,12 @@ class FailureHistory(NamedTuple):
     repair_s: Floats
     end_s: Floats
 
-    def select(self, which: Flags | Ints | slice) -> "FailureHistory":
+    def select(self, which: Flags | Ints | slice) -> FailureHistory:
         """Return the failures that *which* selects: a mask, row indices or a slice."""
         return FailureHistory(self.part[which], self.start_s[which], self.repair_s[which], self.end_s[which])
 
     @staticmethod
-    def concatenate(pieces: Sequence["FailureHistory"]) -> "FailureHistory":
+    def concatenate(pieces: Sequence[FailureHistory]) -> FailureHistory:
         return FailureHistory(*(np.concatenate(column) for column in zip(*pieces, strict=True)))
 
 

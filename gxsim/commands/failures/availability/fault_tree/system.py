@@ -121,7 +121,7 @@ class Formula:
         """Return the gate that *gate* reduces to if *events* never hold."""
         return self.copy_gate(self, gate, lambda event: FALSE if event in events else self.event(event))
 
-    def copy_gate(self, other: "Formula", gate: int, map_event: Callable[[int], int]) -> int:
+    def copy_gate(self, other: Formula, gate: int, map_event: Callable[[int], int]) -> int:
         """Copy *gate* from the formula *other* into this one, replacing each event by the gate ``map_event(index)``."""
         copies = {FALSE: FALSE, TRUE: TRUE}
         for index in other.below([gate]):

@@ -9,7 +9,7 @@ if TYPE_CHECKING:
     from gxsim.commands.failures.lose.result import LossAnswer
 
 
-def contents_after(answer: "LossAnswer") -> Contents:
+def contents_after(answer: LossAnswer) -> Contents:
     """Collect the nodes at the end of the simulated failure."""
     moved = {
         pod_key_in_row(row, "successor") for row in answer.pods.rows() if row["successor_node"] not in ("", row["node"])

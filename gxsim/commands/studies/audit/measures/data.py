@@ -5,7 +5,6 @@ import re
 from collections.abc import Iterable, Sequence
 from dataclasses import replace
 from fnmatch import fnmatchcase
-from typing import TypeVar
 
 from gxsim.commands.studies.audit.measure import (
     ASSUMPTION_SUFFIX,
@@ -34,7 +33,6 @@ from gxsim.simulation.storage.rpo_rto import (
 )
 from gxsim.util.units import duration_s, human_duration, listed
 
-Entry = TypeVar("Entry", Growth, Backup, SampleStore, Store)
 _RETENTION = re.compile(r"--storage\.tsdb\.retention\.time[= ](\w+)")
 _BACKUP_IS_INPUT = "whether backups actually run as configured in the Model"
 
@@ -48,7 +46,9 @@ def _exposures(subject: AuditSubject) -> dict[tuple[str, str, StorageFailure], E
     return index_current_exposures(compute_exposures(subject.placed.state, subject.case.model, RangeEnds()))
 
 
-def _entries_for(entries: Iterable[Entry], workloads: Iterable[str]) -> list[Entry]:
+def _entries_for[Entry: (Growth, Backup, SampleStore, Store)](
+    entries: Iterable[Entry], workloads: Iterable[str]
+) -> list[Entry]:
     """Return the Model *entries* that apply to any of the *workloads*."""
     return [
         entry

@@ -8,7 +8,6 @@ import math
 from collections import Counter, defaultdict
 from collections.abc import Mapping
 from dataclasses import replace
-from typing import TypeVar
 
 import numpy as np
 from numpy.typing import NDArray
@@ -39,7 +38,6 @@ from gxsim.traffic.topology.endpoints import service_endpoints
 from gxsim.util.rng import Streams
 from gxsim.util.units import listed
 
-T = TypeVar("T")
 REQUESTS_PER_RUN = 30_000  # per run; chosen to give a mean within a few percent
 SAMPLED_BOUND_FACTOR = 0.9  # fraction of a sampled minimum that counts as a bound; chosen as several standard errors
 INSTANT_S = 1e-9
@@ -47,7 +45,7 @@ MEAN, P99 = "mean", "p99"
 WITHOUT_NETWORK = not_measured("No Model gives the locations of the nodes or their delays.", lacking=NO_NETWORK)
 
 
-def look_up(name: str, known: Mapping[str, T], kind: str) -> T:
+def look_up[T](name: str, known: Mapping[str, T], kind: str) -> T:
     """Look up *name* in *known*. Raises ValueError that calls it a *kind* and suggests the nearest name."""
     if name not in known:
         raise ValueError(f"there is no {kind} {name!r}; {suggest_name(name, known)}")

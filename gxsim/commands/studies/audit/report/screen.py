@@ -126,7 +126,7 @@ def _describe_checks(result: Audit, claims: Sequence[Row]) -> Iterator[str]:
     elif len(claims) > 1 and result.record:
         by_model = [claim["verdict"] == CONTRADICTED for claim in claims]
         by_record = [claim["record_verdict"] == CONTRADICTED for claim in claims]
-        both = sum(map(min, by_model, by_record))
+        both = sum(map(min, by_model, by_record, strict=True))
         if any(by_model) or any(by_record):
             record = f"the recorded cluster ({result.record}) {sum(by_record)}"
             yield f"The model contradicts {counted(sum(by_model), 'statement')}, {record}, and both {both}."

@@ -48,7 +48,7 @@ class _Change(NamedTuple):
         return (better == LOWER and self.last > self.first) or (better == HIGHER and self.last < self.first)
 
 
-def figure(entries: Sequence[HistoryEntry]) -> "Figure":
+def figure(entries: Sequence[HistoryEntry]) -> Figure:
     """Plot the metrics that differ between *entries*, beginning with those that got worse, or else the main ones."""
     from matplotlib.figure import Figure  # after the handler in report.charts
 
@@ -106,7 +106,7 @@ def _describe_change(change: _Change, *, has_one_case: bool) -> str:
     return f"{subject} {'worsened' if change.is_worse else 'went'} from {first} to {last}."
 
 
-def _draw_panel(panel: "Axes", entries: Sequence[HistoryEntry], cases: Sequence[str], name: str) -> None:
+def _draw_panel(panel: Axes, entries: Sequence[HistoryEntry], cases: Sequence[str], name: str) -> None:
     """Plot the metric *name* across the history *entries*, with one line for each of the benchmark *cases*."""
     from matplotlib.ticker import MaxNLocator
 

@@ -66,7 +66,7 @@ class LoadedSnapshot:
     owners: tuple[int, ...]
 
     @classmethod
-    def from_case(cls, file: str, case: Case) -> "LoadedSnapshot":
+    def from_case(cls, file: str, case: Case) -> LoadedSnapshot:
         """Wrap the loaded *case* of *file*. Raises ScenarioError if it is not a snapshot with nodes and pods."""
         cluster = unsettle(case.cluster)  # Terminating pods show what has happened, and when.
         case = replace(case, cluster=cluster)

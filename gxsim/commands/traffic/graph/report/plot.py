@@ -1,7 +1,5 @@
 """Draw the dependency graph as a picture or in the DOT language, with dependencies to the right."""
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Hashable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace

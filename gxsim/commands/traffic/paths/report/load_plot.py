@@ -1,7 +1,5 @@
 """Draw latency against load, for one cluster or to compare two."""
 
-from __future__ import annotations
-
 import itertools
 import math
 from collections.abc import Sequence

@@ -1,7 +1,5 @@
 """The chart of ``paths``: latency against load and by step, or the course of a run in which requests suffer."""
 
-from __future__ import annotations
-
 import math
 from collections import defaultdict
 from collections.abc import Callable, Sequence

@@ -1,7 +1,5 @@
 """The shapes of each chart of a run. ``plots`` adds titles and legends."""
 
-from __future__ import annotations
-
 from bisect import bisect_left
 from collections import defaultdict
 from collections.abc import Sequence
@@ -310,7 +308,7 @@ def over_time(
     return Picture(
         x_limits=(span.from_s, span.to_s),
         y_limits=(bottom, top),
-        ticks=list(map(Tick, *ticks(span, result.case.scenario.clock_s))),
+        ticks=list(map(Tick, *ticks(span, result.case.scenario.clock_s), strict=True)),
         areas=areas,
         lines=[*lines, *marks],
         texts=[

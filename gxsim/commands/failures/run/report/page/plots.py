@@ -1,6 +1,6 @@
 """The charts of a run: their titles and legends, as a matplotlib figure or as SVG for the page."""
 
-from __future__ import annotations
+from __future__ import annotations  # so that users can read signatures without the imports for type checking
 
 import math
 from collections.abc import Callable, Sequence

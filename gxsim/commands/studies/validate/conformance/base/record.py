@@ -66,7 +66,7 @@ class RecordingFamily:
     name: str
     bound: float
     forms: tuple[RecordingFormat, ...]
-    alternative: "RecordingFamily | None" = None
+    alternative: RecordingFamily | None = None
 
     def recognises(self, document: Any) -> bool:
         """Return True if *document* has one of the family's formats."""

@@ -2,7 +2,7 @@
 
 import math
 from collections.abc import Sequence
-from typing import Annotated, Protocol, TypeVar
+from typing import Annotated, Protocol
 
 import numpy as np
 from msgspec import Meta, Struct
@@ -59,10 +59,7 @@ class TrialRow(Protocol):
     config: str
 
 
-Row = TypeVar("Row", bound=TrialRow)
-
-
-def group_by_config(rows: Sequence[Row]) -> dict[str, list[Row]]:
+def group_by_config[Row: TrialRow](rows: Sequence[Row]) -> dict[str, list[Row]]:
     """Group trial *rows* by their configuration, in file order."""
     trials: dict[str, list[Row]] = {}
     for row in rows:

@@ -18,8 +18,8 @@ from gxsim.commands.studies.validate.conformance.base.record import (
     has_keys,
 )
 from gxsim.commands.studies.validate.conformance.base.sampled import (
-    Row,
     SampleSummary,
+    TrialRow,
     check_distribution,
     check_mean,
     check_proportion,
@@ -103,7 +103,7 @@ class QuorumLossTrial(Struct, kw_only=True):
     put: str
 
 
-def _for_each_config(
+def _for_each_config[Row: TrialRow](
     check_trials: Callable[[str, list[Row]], Iterator[ConformanceCheck]],
 ) -> Callable[[Sequence[Row]], Iterator[ConformanceCheck]]:
     """Build a replay function that applies *check_trials* to the rows of each configuration."""

@@ -7,7 +7,7 @@ tolerances on times allow for that. Counts and order are not affected.
 import math
 from collections.abc import Callable, Iterator, Sequence
 from itertools import groupby
-from typing import Annotated, TypeVar
+from typing import Annotated
 
 import numpy as np
 from msgspec import Meta, Struct
@@ -103,15 +103,12 @@ class TransactionRow(ChannelRow):
     block: int
 
 
-AnyRow = TypeVar("AnyRow", bound=ChannelRow)
-
-
 def _check_loads(recording: Sequence[LoadSummary]) -> Iterator[ConformanceCheck]:
     for recorded in recording:
         yield from _check_load(recorded)
 
 
-def _for_each_load(
+def _for_each_load[AnyRow: ChannelRow](
     check_rows: Callable[[str, float, list[AnyRow]], Iterator[ConformanceCheck]],
 ) -> Callable[[Sequence[AnyRow]], Iterator[ConformanceCheck]]:
     """Build a replay function that applies *check_rows* per channel and rate. Unknown channels are skipped."""

@@ -49,7 +49,7 @@ class QuotaUsage(dict[str, Quantity]):
     """The usage of each resource that a quota has counted."""
 
     @classmethod
-    def of(cls, value: Any) -> "QuotaUsage":
+    def of(cls, value: Any) -> QuotaUsage:
         """Parse a mapping of quantities exactly. Raises ValueError."""
         return cls(read_resources(convert_typed(dict[str, Any], value)))
 

@@ -136,7 +136,7 @@ class OperatorAction(Struct):
     value: str = ""
     effect: str = ""
     labels: dict[str, str | None] = {}
-    actions: "tuple[OperatorAction, ...]" = ()
+    actions: tuple[OperatorAction, ...] = ()
 
 
 class RecordedEvent(Struct):

@@ -3,7 +3,7 @@
 from collections import defaultdict
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
-from typing import Any, TypeVar
+from typing import Any
 
 import numpy as np
 
@@ -36,8 +36,6 @@ from gxsim.simulation.bootstrap.initial_state import initialize_state
 from gxsim.simulation.engine.setup import Setup
 from gxsim.simulation.simulator import Simulation
 from gxsim.util.rng import Streams
-
-T = TypeVar("T")
 
 LOAD_SCORES = ("NodeResourcesFit", "NodeResourcesBalancedAllocation")
 NEVER_MS = 1e15
@@ -150,7 +148,7 @@ class FailureReplay:
         return _require(next(iter(nearest), None), f"pod of {workload}")
 
 
-def _require(value: T | None, name: str) -> T:
+def _require[T](value: T | None, name: str) -> T:
     """Return *value*, or raise ScenarioError that the replay has no *name* if it is None."""
     if value is None:
         raise ScenarioError("", f"the replay has no {name}")

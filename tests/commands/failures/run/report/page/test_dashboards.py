@@ -117,7 +117,9 @@ def test_the_lines_of_a_large_cluster_are_those_that_all_series_give(
 ) -> None:
     with pytest.MonkeyPatch.context() as patch:
         patch.setattr(
-            study, "select_lines", lambda names, values, _: [*map(study.ChartLine, ([one] for one in names), values)]
+            study,
+            "select_lines",
+            lambda names, values, _: [*map(study.ChartLine, ([one] for one in names), values, strict=True)],
         )
         whole = graphs_of(five)
         request.getfixturevalue("small_focus")
