@@ -447,12 +447,12 @@ class World:
 WRITTEN, IN_FLIGHT = range(2)  # indices of ``World.counts``
 WORK = ("finished", "resumed", "restarted", "lost")
 FINISHED, RESUMED, RESTARTED, LOSES = range(4)
-ZEROS = {"int": 0, "float": 0.0, "bool": False}
+ZEROS: dict[object, float] = {int: 0, float: 0.0, bool: False}
 
 
 def blank[Struct](struct: type[Struct]) -> Struct:
     """Create a *struct* with zero numbers and None references, like freshly zeroed memory."""
-    return struct(**{field.name: ZEROS.get(str(field.type)) for field in fields(struct)})  # type: ignore[arg-type]
+    return struct(**{field.name: ZEROS.get(field.type) for field in fields(struct)})  # type: ignore[arg-type]
 
 
 def new_call() -> LoopCall:
