@@ -159,7 +159,7 @@ def test_a_last_line_that_is_cut_off_is_reported(tmp_path):
         (LINES + "{]\n" + LINES, "traces.json:5"),
         ('{"data": [], "total": 0}', "contains no spans"),
         ('[{"traceId": "1", "id": "1", "binaryAnnotations": []}]', "v1 format"),
-        ('{"resourceSpans":' + "[" * 100_000, "nested too deeply"),
+        ('{"resourceSpans":' + "[" * 1_000_000, "nested too deeply"),
     ],
     ids=["type", "syntax", "empty", "v1", "nesting"],
 )
