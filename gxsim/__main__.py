@@ -6,7 +6,7 @@ import signal
 import sys
 
 # Allocations between garbage collections. Imports and a small cluster stay below the first threshold.
-FIRST_COLLECTION, LATER_COLLECTIONS = 400_000, 100_000
+FIRST_COLLECTION, LATER_COLLECTIONS = 400_000, 50_000
 
 
 def main() -> None:
