@@ -185,7 +185,21 @@ class SimulationStart:
 
     def copy_state_for(self, faults: Sequence[Fault]) -> ClusterState:
         """Return a state of its own for a run with *faults*, which shares the first sync if it can."""
-        return (self.synced if has_only_node_faults(faults) else self.settled).copy()
+        can_share = has_only_node_faults(faults) or all(map(self._has_resting_targets, faults))
+        return (self.synced if can_share else self.settled).copy()
+
+    def _has_resting_targets(self, fault: Fault) -> bool:
+        """Return True if *fault* selects by the names of nodes or pods alone, and the first sync leaves those alone.
+
+        One crash-looping pod thus does not make the failure of every other pod repeat that sync.
+        """
+        synced, state, selector = self.synced, self.state, fault.selector
+        if fault.target or fault.steps or selector != FaultSelector(nodes=selector.nodes, pods=selector.pods):
+            return False
+        if len(synced.pod_names) != len(state.pod_names) or len(synced.revised) != len(state.revised):
+            return False
+        named = {f"{namespace}/{name}" for namespace, names in selector.pods.items() for name in names}
+        return named.isdisjoint(map(synced.pod_key, synced.touched[len(state.touched) :]))
 
     @cached_property
     def contents(self) -> DiskContents | None:

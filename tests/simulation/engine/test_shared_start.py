@@ -2,13 +2,15 @@
 
 import random
 import weakref
+from collections import defaultdict
 from dataclasses import astuple
 
 import numpy as np
 import pytest
 
 from gxsim.analysis.inputs.case import resolve_case
-from gxsim.analysis.outage.failure_sweep import FailureSweep
+from gxsim.analysis.outage.failure_sweep import FailureSweep, build_faults
+from gxsim.analysis.outage.standard_failures import standard_failures
 from gxsim.analysis.runs.runner import RunSpec, SimulationStart, node_stop_fault, simulate_failures
 from gxsim.commands.failures.survive.measures import measure_failure
 from gxsim.kube.controllers.common.informer import Informer
@@ -95,10 +97,7 @@ def test_a_run_with_the_records_of_its_start_equals_one_without(seed, tmp_path, 
     np.testing.assert_equal((cpu.rows, cpu.limit), (plain_cpu.rows, plain_cpu.limit))
 
 
-def build_restless_start(seed, folder):
-    """Add a crash-looping pod, which the first sync restarts."""
-    snapshot = RandomSnapshot(seed)
-    node = next(obj["metadata"]["name"] for obj in snapshot.objects if obj["kind"] == "Node")
+def build_crashing_objects(node):
     crashing = b.running(b.deployment("shop/crashing", 1), [node])
     ended = {"exitCode": 1, "startedAt": "2020-01-01T00:00:00Z", "finishedAt": "2020-01-01T00:00:01Z"}
     container = {"name": "main", "ready": False, "restartCount": 9, "lastState": {"terminated": ended}}
@@ -106,6 +105,14 @@ def build_restless_start(seed, folder):
         "containerStatuses": [container | {"state": {"waiting": {"reason": "CrashLoopBackOff"}}}],
         "conditions": [{"type": "Ready", "status": "False", "lastTransitionTime": "2020-01-01T01:00:00Z"}],
     }
+    return crashing
+
+
+def build_restless_start(seed, folder):
+    """Add a crash-looping pod, which the first sync restarts."""
+    snapshot = RandomSnapshot(seed)
+    node = next(obj["metadata"]["name"] for obj in snapshot.objects if obj["kind"] == "Node")
+    crashing = build_crashing_objects(node)
     objects = [*snapshot.objects, *crashing, b.service("shop/crashing")]
     return SimulationStart(resolve_case(b.write_list(folder / "snapshot.json", objects)))
 
@@ -131,6 +138,45 @@ def test_a_fault_that_selects_pods_sees_them_before_the_first_sync(tmp_path):
     start = build_restless_start(0, tmp_path)
     kill = Fault(kind="PodChaos", action="pod-kill", selector=FaultSelector(workloads=("Deployment/crashing",)))
     assert start.copy_state_for([kill]).touched == start.state.touched != start.synced.touched
+
+
+@pytest.mark.slow_variations
+@pytest.mark.parametrize("seed", SEEDS)
+def test_a_standard_failure_equals_one_with_its_own_first_sync(seed, tmp_path, monkeypatch):
+    start = build_restless_start(seed, tmp_path)
+    by_kind = defaultdict(list)
+    for failure in standard_failures(start.state):
+        by_kind[failure.kind].append(failure)
+    draw = random.Random(seed)
+    runs = [build_faults(start.state, draw.choice(failures), 1.0, 300.0) for failures in by_kind.values()]
+    shared = [run(start, faults) for faults in runs]
+
+    monkeypatch.setattr(SimulationStart, "copy_state_for", lambda start, faults: start.state.copy())
+    for faults, timeline in zip(runs, shared, strict=True):
+        own = run(start, faults)
+        assert timeline.events == own.events
+        assert history(timeline, -1.0) == history(own, -1.0)
+
+
+def shares_first_sync(start, **fields):
+    fault = Fault(kind="PodChaos", action="pod-failure", **fields)
+    return start.copy_state_for([fault]).touched == start.synced.touched
+
+
+def test_a_fault_on_named_pods_shares_the_first_sync_unless_that_changes_them(tmp_path):
+    web = b.running(b.deployment("shop/web", 1), ["a"])
+    crashing = build_crashing_objects("b")
+    objects = b.snapshot(b.node("a", cpu="2"), b.node("b", cpu="4"), *web, *crashing)
+    start = SimulationStart(resolve_case(b.write_list(tmp_path / "snapshot.json", objects)))
+    resting, restless = (FaultSelector(pods={"shop": (app[-1]["metadata"]["name"],)}) for app in (web, crashing))
+    assert start.settled is start.state
+
+    assert shares_first_sync(start, selector=resting)
+    assert shares_first_sync(start, selector=FaultSelector(nodes=("a",)))
+    assert not shares_first_sync(start, selector=restless)
+    assert not shares_first_sync(start, selector=resting, target=restless)
+    start.synced.touch_owner(0)
+    assert not shares_first_sync(start, selector=resting)
 
 
 @pytest.mark.slow_variations
