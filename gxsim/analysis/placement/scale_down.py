@@ -84,12 +84,21 @@ class ScaleDown(NamedTuple):
 
 def predict_scale_down(placed: Placed) -> ScaleDown:
     """Find what the autoscalers do with the nodes of *placed* if nothing else changes."""
-    has_karpenter = any(pool.scaler is Scaler.KARPENTER for pool in placed.state.cluster.node_pools)
-    settled = _simulate_consolidation(placed) if has_karpenter else placed.state
+    settled = _simulate_consolidation(placed)
     decisions = plan_scale_down(placed.state, settled, placed.framework.profile)
+    return ScaleDown(decisions, _build_table(placed.state, settled, decisions), _list_remaining(settled, decisions))
+
+
+def predict_remaining_nodes(placed: Placed) -> list[Node]:
+    """Return only the ``nodes`` of ``predict_scale_down``, which saves the trials that explain Karpenter's choices."""
+    settled = _simulate_consolidation(placed)
+    decisions = plan_scale_down(placed.state, settled, placed.framework.profile, [Scaler.CLUSTER_AUTOSCALER])
+    return _list_remaining(settled, decisions)
+
+
+def _list_remaining(settled: ClusterState, decisions: Iterable[NodeDecision]) -> list[Node]:
     removed = {decision.node for decision in decisions if not decision.blockers}
-    nodes = [node for row, node in enumerate(settled.nodes) if settled.node_exists[row] and row not in removed]
-    return ScaleDown(decisions, _build_table(placed.state, settled, decisions), nodes)
+    return [node for row, node in enumerate(settled.nodes) if settled.node_exists[row] and row not in removed]
 
 
 def find_kept_nodes(placed: Placed, nodes: Collection[int]) -> Table:
@@ -104,6 +113,8 @@ def find_kept_nodes(placed: Placed, nodes: Collection[int]) -> Table:
 
 def _simulate_consolidation(placed: Placed) -> ClusterState:
     """Return the state in which Karpenter comes to rest, while HPAs and CronJobs stand still and Jobs keep running."""
+    if not any(pool.scaler is Scaler.KARPENTER for pool in placed.state.cluster.node_pools):
+        return placed.state
     start, state = SimulationStart(placed.case, state=placed.state).with_endless_jobs(), placed.state.copy()
     for row, owner in enumerate(state.owners):
         if owner.kind == "CronJob" and owner.workload.cron:

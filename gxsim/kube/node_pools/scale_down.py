@@ -1,6 +1,6 @@
 """Predict which nodes the autoscalers remove if nothing else changes, and why they keep the others."""
 
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from dataclasses import replace
 from itertools import pairwise
 
@@ -23,10 +23,18 @@ MAX_TRIALS = 64  # nodes of cluster-autoscaler whose pods are tried on other nod
 _DEFAULT_AUTOSCALER = NodeAutoscaler(scaler=Scaler.CLUSTER_AUTOSCALER, version=(1, 32))
 
 
-def plan_scale_down(state: ClusterState, settled: ClusterState, profile: SchedulerProfile) -> list[NodeDecision]:
-    """Return the decision on each node of *state*, which Karpenter's consolidation has turned into *settled*."""
+def plan_scale_down(
+    state: ClusterState,
+    settled: ClusterState,
+    profile: SchedulerProfile,
+    scalers: Iterable[Scaler] = (Scaler.KARPENTER, Scaler.CLUSTER_AUTOSCALER),
+) -> list[NodeDecision]:
+    """Return the decision on each node of *state*, which Karpenter's consolidation has turned into *settled*.
+
+    The nodes of other autoscalers than *scalers* count as not autoscaled.
+    """
     pools, decisions = state.cluster.node_pools, dict[int, NodeDecision]()
-    for scaler in (Scaler.KARPENTER, Scaler.CLUSTER_AUTOSCALER):
+    for scaler in scalers:
         scaled = [pool for pool in pools if pool.scaler is scaler]
         members = {node: pool for pool in scaled for node in pool_members(state, pool)}
         decided: Iterator[NodeDecision]

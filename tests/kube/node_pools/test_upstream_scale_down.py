@@ -8,7 +8,7 @@ from datetime import datetime
 
 import pytest
 
-from gxsim.analysis.placement.scale_down import predict_scale_down
+from gxsim.analysis.placement.scale_down import predict_remaining_nodes, predict_scale_down
 from gxsim.kube.node_pools.consolidation import DO_NOT_DISRUPT
 from gxsim.kube.node_pools.disruption import KeepCause
 from gxsim.kube.node_pools.group_scale_down import DAEMON_SET_POD, SAFE_TO_EVICT, SCALE_DOWN_DISABLED
@@ -40,8 +40,9 @@ def app(key="app", on=("a",), annotations=None, kind="Deployment", **options):
 
 def outcomes(placed):
     """Return the causes that keep each autoscaled node, or else its action with the type that replaces it."""
-    result = {}
-    for decision in (decision for decision in predict_scale_down(placed).decisions if decision.pool):
+    result, scale_down = {}, predict_scale_down(placed)
+    assert [node.name for node in predict_remaining_nodes(placed)] == [node.name for node in scale_down.nodes]
+    for decision in (decision for decision in scale_down.decisions if decision.pool):
         replacement = f" by {decision.replacement.node.labels[TYPE]}" if decision.replacement else ""
         causes = {blocker.cause for blocker in decision.blockers}
         result[placed.state.nodes[decision.node].name] = causes or f"{decision.action}{replacement}"

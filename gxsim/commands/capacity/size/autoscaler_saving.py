@@ -5,7 +5,7 @@ from gxsim.analysis.capacity.sizing.idle_table import IdlePart
 from gxsim.analysis.capacity.sizing.result import REMOVED, Sizing
 from gxsim.analysis.placement.cost import compute_saving, summarise_cost
 from gxsim.analysis.placement.place import place_case
-from gxsim.analysis.placement.scale_down import predict_scale_down
+from gxsim.analysis.placement.scale_down import predict_remaining_nodes
 from gxsim.commands.capacity.size.concerns import SizeConcern
 from gxsim.loader.node_pools.membership import name_pools
 from gxsim.loader.nodes.prices import format_money
@@ -28,7 +28,7 @@ def advise_on_scale_down(result: Sizing) -> Fix | None:
     if not planned:
         return None
 
-    settled = predict_scale_down(place_case(case)).nodes
+    settled = predict_remaining_nodes(place_case(case))
     staying = {node.name for node in settled}
     shrinking_pools = {pool for name, pool in pool_of.items() if name not in staying}
     if shrinking_pools.isdisjoint(entry["pool"] for entry in planned):  # The savings add up.

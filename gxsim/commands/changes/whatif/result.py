@@ -20,10 +20,7 @@ from gxsim.analysis.inputs.missing_kinds import add_missing_kind_notes
 from gxsim.analysis.placement.cost import add_settled_cost, compute_saving
 from gxsim.analysis.placement.local_images import notes_on_images
 from gxsim.analysis.placement.place import Placed
-from gxsim.analysis.placement.scale_down import (
-    ScaleDown,
-    predict_scale_down,
-)
+from gxsim.analysis.placement.scale_down import ScaleDown, predict_remaining_nodes, predict_scale_down
 from gxsim.analysis.runs.races import OrderRuns, Outcome, combine_races, races_in_namespace, races_verdict
 from gxsim.analysis.state.entry_nodes import entry_node_notes
 from gxsim.analysis.targets.suite import Suite, with_suite
@@ -171,7 +168,7 @@ class WhatIf(CommandResult):
     @cached_property
     def _baseline_nodes(self) -> Sequence[Node]:
         state = self.before.state
-        return predict_scale_down(self.before).nodes if _has_autoscaled_nodes(state) else state.nodes
+        return predict_remaining_nodes(self.before) if _has_autoscaled_nodes(state) else state.nodes
 
     @cached_property
     def races(self) -> Table:
