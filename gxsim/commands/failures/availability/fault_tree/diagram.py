@@ -105,6 +105,7 @@ def build_diagrams(system: FaultTree, roots: Sequence[int], max_nodes: int) -> d
                 break
         else:
             too_large.add(gate)
+            manager = new_manager()  # without CUDD, a manager keeps the nodes of every abandoned attempt
     return diagrams
 
 
