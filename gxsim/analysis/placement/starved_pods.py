@@ -33,7 +33,10 @@ def find_cpu_shortages(
 
     With *nodes*, only those are examined, and not the whole cluster.
     """
-    old, new = _CpuUse(before, model, nodes), _CpuUse(after, model, nodes)
+    new = _CpuUse(after, model, nodes)
+    if not (new.is_short or new.slowed_pods):
+        return
+    old = _CpuUse(before, model, nodes)
     if nodes is None and new.is_short and not old.is_short:
         yield f"the pods use {human_cpu(new.used.sum())} CPU, and the nodes have {human_cpu(new.allocatable.sum())}"
     if names := new.slowed_workloads - old.slowed_workloads:

@@ -4,6 +4,7 @@ from __future__ import annotations  # so that users can read signatures without 
 
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
+from functools import cache
 from itertools import compress, groupby
 from typing import TYPE_CHECKING, Any
 
@@ -33,6 +34,11 @@ def find_subject_columns(names: Collection[str]) -> tuple[str, ...]:
     """Return those of the column *names* that identify what a row is about. Tables about nodes have none."""
     subject = next((name for name in SUBJECT_COLUMNS if name in names), "")
     return tuple(name for name in (subject, OTHER_ENDS.get(subject)) if name and name in names)
+
+
+@cache
+def _find_unit(column_name: str) -> str:
+    return next((unit for ending, unit in UNITS.items() if column_name.endswith(ending)), "")
 
 
 class TypedCell:
@@ -71,7 +77,7 @@ class Column:
     @property
     def unit(self) -> str:
         """The unit implied by the name's suffix, or "" for counts and text."""
-        return next((unit for ending, unit in UNITS.items() if self.name.endswith(ending)), "")
+        return _find_unit(self.name)
 
 
 @dataclass(frozen=True, slots=True)

@@ -1,6 +1,7 @@
 """Recognise a cluster's CNI plugin, and whether it enforces network policies."""
 
 import re
+from functools import cache
 
 from gxsim.model.k8s.network_policy import CLUSTER_KINDS
 
@@ -36,6 +37,7 @@ K3S_SERVER = re.compile(r'\[\s*"server"')
 K3S_OTHER_PLUGIN = re.compile(r'"--flannel-backend(=|",\s*")none"')
 
 
+@cache
 def detect_cni_plugin(image: str) -> str:
     """Return the CNI plugin or policy agent that the path of *image* names, or ""."""
     path = image.partition("@")[0].rpartition(":")[0] if ":" in image.rpartition("/")[2].partition("@")[0] else image

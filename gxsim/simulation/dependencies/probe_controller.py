@@ -128,7 +128,7 @@ class ProbeController:
         self._by_owner, self._workload_pods = graph.workloads_by_owner, defaultdict[Vertex, list[int]](list)
         self._pods: dict[Vertex, Pods] = {}
         self._terms = 0
-        self._pod_status = np.empty((0, 4), int)  # what decides whether each pod is an endpoint, as of the last sync
+        self._pod_status = np.empty(0, int)  # what decides whether each pod is an endpoint, as of the last sync
         self._local = defaultdict[str, list[Vertex]](list)  # the watched vertices whose pods are in that namespace
         self._cluster_wide = list[Vertex]()  # the others
         for vertex in self._watched:
@@ -248,8 +248,9 @@ class ProbeController:
     def _find_failing(self, state: ClusterState, serving: NDArray[np.bool_], now: float) -> set[Vertex]:
         """Return the watched objects that are down themselves. Those in an unchanged namespace stay as they were."""
         earlier = self._pod_status
-        self._pod_status = np.column_stack([serving, state.pod_ready, state.pod_terminating, state.pod_endpoint])
-        changed = np.flatnonzero((self._pod_status[: len(earlier)] != earlier).any(axis=1)).tolist()
+        # One number for each pod compares several times faster than a row of four.
+        self._pod_status = 8 * state.pod_endpoint + 4 * state.pod_terminating + 2 * state.pod_ready + serving
+        changed = np.flatnonzero(self._pod_status[: len(earlier)] != earlier).tolist()
         changed += range(len(earlier), len(serving))
         namespaces = {state.templates[row].namespace for row in set(state.pod_template[changed].tolist())}
         failing = {vertex for vertex in self._cluster_wide if self._is_down(state, vertex, serving, now)}
