@@ -68,6 +68,15 @@ UNUSED_BY_SURVIVE = (
     "util.credentials",
     "util.fork_pool",
 )
+# The same for ``size`` on a snapshot that needs another node.
+UNUSED_BY_SIZE = (
+    "analysis.advice.planner",
+    "analysis.capacity.requests.right_sizing",
+    "analysis.drain.drain",
+    "analysis.outage.detectors",
+    "analysis.remediation.plan",
+    "loader.render.namespaces",
+)
 EXAMPLE = Path(__file__).parents[2] / "docs" / "example" / "shop.yaml"
 
 
@@ -96,7 +105,15 @@ def test_survive_on_plain_manifests_imports_no_optional_subsystem():
     assert not modules & {f"gxsim.{name}" for name in UNUSED_BY_SURVIVE}
 
 
-@pytest.mark.parametrize("name", sorted({*UNUSED_BY_LOSE, *UNUSED_BY_SURVIVE}))
+def test_size_adds_a_node_without_the_modules_for_drains_and_plans(tmp_path):
+    nodes = builders.snapshot(builders.node("node-1", cpu="4"), builders.node("node-2", cpu="5"))
+    web = builders.running(builders.deployment("shop/web", 2, cpu="3"), on=["node-1", "node-2"])
+    modules = imported_modules("size", "-f", builders.write_list(tmp_path / "cluster.json", [*nodes, *web]))
+    assert "gxsim.analysis.advice.try_fix" in modules
+    assert not modules & {f"gxsim.{name}" for name in UNUSED_BY_SIZE}
+
+
+@pytest.mark.parametrize("name", sorted({*UNUSED_BY_LOSE, *UNUSED_BY_SURVIVE, *UNUSED_BY_SIZE}))
 def test_the_modules_that_commands_must_not_import_exist(name):
     assert find_spec(f"gxsim.{name}").origin  # a folder that only holds caches has none
 

@@ -7,7 +7,6 @@ from functools import cached_property, partial
 from typing import NamedTuple
 
 from gxsim.analysis.advice.candidate import Candidate
-from gxsim.analysis.advice.plan_nodes import find_nodes_against_preemption, find_nodes_for_failures, find_nodes_for_pods
 from gxsim.analysis.advice.question import ChangedCluster, Question
 from gxsim.analysis.advice.trial import ANY_KIND, Trial
 from gxsim.analysis.base.fix_table import Effort
@@ -31,6 +30,11 @@ from gxsim.model.catalogue.reservations import is_placeholder
 from gxsim.model.k8s.names import namespace_in, split_key
 from gxsim.model.k8s.pod import PodAffinity
 from gxsim.simulation.dependencies.workloads import BATCH_KINDS
+lazy from gxsim.analysis.advice.plan_nodes import (
+    find_nodes_against_preemption,
+    find_nodes_for_failures,
+    find_nodes_for_pods,
+)
 
 LONGER_FACTOR = 1.1
 CLAIM_RESOURCES = ("persistentvolumeclaims", "requests.storage")  # of a quota, also behind the name of a StorageClass

@@ -16,7 +16,6 @@ from gxsim.loader.apply.missing_pvcs import with_missing_storage
 from gxsim.loader.apply.storage_classes import NO_CLASS
 from gxsim.loader.case import Case
 from gxsim.loader.control_plane.nodes import has_control_plane_label, remove_nodes_from_model
-from gxsim.loader.files.csv_tables import read_table
 from gxsim.loader.files.size_limits import MAX_NODES
 from gxsim.loader.node_pools.membership import (
     TOPOLOGY_KEY,
@@ -49,6 +48,7 @@ from gxsim.model.k8s.pod import Pod
 from gxsim.model.k8s.volume_drivers import ZONE
 from gxsim.model.spec.model import Network
 from gxsim.util.units import counted, human_cpu, listed
+lazy from gxsim.loader.files.csv_tables import read_table
 
 DEFAULT_ZONES = ("a", "b", "c")  # assumed if zones matter and the input names none
 MAX_EXISTING_SHAPES = 5  # offered from the cluster's workers if the user gives no shape

@@ -11,7 +11,6 @@ import numpy as np
 
 from gxsim.analysis.binpacking.kinds import FailureTolerance
 from gxsim.analysis.buying.shortage import PendingPods
-from gxsim.analysis.capacity.load.load_limits import find_lasting_overload
 from gxsim.analysis.capacity.load.load_result import LoadOverload
 from gxsim.analysis.runs.failures import Failure, FailureKind, fail_nodes, zone_failures
 from gxsim.analysis.runs.pinned_pods import is_pinned_to_nodes
@@ -32,6 +31,7 @@ from gxsim.loader.case import Case
 from gxsim.model.spec import suite
 from gxsim.simulation.results.pod_reasons import owner_blocker
 from gxsim.util.rng import Streams
+lazy from gxsim.analysis.capacity.load.load_limits import find_lasting_overload
 
 Nodes = tuple[int, ...]
 MAX_CHECKED_FAILURES = 1_000  # sets of nodes, for a finished plan; this covers all pairs of 45 nodes

@@ -5,7 +5,6 @@ from dataclasses import replace
 from functools import cached_property
 from typing import Any
 
-from gxsim.analysis.capacity.peak import Peak, scale_to_peak
 from gxsim.analysis.placement.place import BATCH_KINDS, Placed
 from gxsim.analysis.runs.reschedule import pending_reason, reschedule_stranded_pods
 from gxsim.kube.controllers.admission.admission import Admission, AdmissionError
@@ -14,6 +13,7 @@ from gxsim.kube.scheduler import Framework, SchedulerProfile, trial_state
 from gxsim.kube.state import NO_OWNER, ClusterState, pod_top_owners
 from gxsim.simulation.reasons import brief_text
 from gxsim.util.units import counted
+lazy from gxsim.analysis.capacity.peak import Peak, scale_to_peak
 
 
 class FuturePods:

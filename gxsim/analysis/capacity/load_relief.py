@@ -23,7 +23,6 @@ from numpy.typing import NDArray
 from gxsim.analysis.base.change import Change
 from gxsim.analysis.binpacking.kinds import FailureTolerance
 from gxsim.analysis.capacity.feasibility import Nodes, enumerate_failures, failure_kind
-from gxsim.analysis.capacity.load.load_limits import MAX_RESCHEDULED
 from gxsim.analysis.capacity.load.load_placement import LoadPlacement, LoadPlacer
 from gxsim.analysis.remediation.safety import check_edit, check_growth
 from gxsim.analysis.remediation.second_replica import is_assumed_stateless
@@ -43,6 +42,7 @@ from gxsim.model.k8s.node import HOSTNAME, zone_of
 from gxsim.model.k8s.pod import Container, PodTemplate
 from gxsim.simulation.results.overloads import FULL, Bottleneck, Resource, Shortage
 from gxsim.util.units import Quantity
+lazy from gxsim.analysis.capacity.load.load_limits import MAX_RESCHEDULED
 
 if TYPE_CHECKING:
     from gxsim.analysis.latency.highest_load import ObjectiveLimit

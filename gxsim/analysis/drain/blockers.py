@@ -21,7 +21,6 @@ from gxsim.analysis.placement.unschedulable import (
     why_no_node_fits,
 )
 from gxsim.analysis.remediation.causes import Unschedulable, find_fit_error
-from gxsim.analysis.remediation.drain_remedies import pdb_remedy
 from gxsim.analysis.remediation.proposal import Proposal
 from gxsim.analysis.remediation.propose import propose_fix
 from gxsim.analysis.remediation.recovery_actions import taint_command
@@ -59,6 +58,7 @@ from gxsim.simulation.reasons.causes import ADMISSION_CAUSES, UNSEAL
 from gxsim.simulation.results.pod_reasons import PodReasons
 from gxsim.simulation.results.pods import pod_key_in_row
 from gxsim.util.kernels.intervals import at
+lazy from gxsim.analysis.remediation.drain_remedies import pdb_remedy
 
 # Simulation time at which a drain starts. Time 0 holds the initial state; a plan's times count from here.
 BEGIN_S = 1.0

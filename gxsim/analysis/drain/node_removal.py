@@ -17,11 +17,8 @@ from gxsim.analysis.drain.blockers import (
     find_pod_obstacles,
     observe_drain_run,
 )
-from gxsim.analysis.drain.drain import drain
 from gxsim.analysis.drain.drain_run import find_drain_blockers, find_side_effects
 from gxsim.analysis.drain.evictions import build_eviction_table
-from gxsim.analysis.drain.impacts import find_obstacle_impact, obstacle_verdict
-from gxsim.analysis.drain.outages import is_unreplicated_database
 from gxsim.analysis.edits.rollout_result import NodeRemoval, RolloutResult, Rows
 from gxsim.analysis.inputs.case import with_settled_hpas
 from gxsim.analysis.outage.lost_files import predict_lost_files
@@ -41,6 +38,9 @@ from gxsim.simulation.results.pod_reasons import volume_blocker
 from gxsim.simulation.upgrade import TIMEOUT_S, NodeUpgrade
 from gxsim.util.rng import Streams
 from gxsim.util.units import listed
+lazy from gxsim.analysis.drain.drain import drain
+lazy from gxsim.analysis.drain.impacts import find_obstacle_impact, obstacle_verdict
+lazy from gxsim.analysis.drain.outages import is_unreplicated_database
 
 MAX_SIMULATED_DRAINS = 10  # per change
 PROMPT_DRAIN_S = TIMEOUT_S / 3  # assumed: in no other order of the nodes would such a drain time out

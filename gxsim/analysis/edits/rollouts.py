@@ -18,7 +18,6 @@ from gxsim.analysis.inputs.rollout_run import (
     simulate_rollout_baseline,
     workload_cell,
 )
-from gxsim.analysis.outage.detectors import detect_run
 from gxsim.analysis.outage.effects import Effect
 from gxsim.analysis.outage.find_impacts import find_origin, outage_impacts
 from gxsim.analysis.outage.impact import Impact
@@ -47,6 +46,7 @@ from gxsim.simulation.reasons import Reason
 from gxsim.simulation.results.node_pools import final_refusal_table, new_node_rows
 from gxsim.simulation.results.overloads import Overload
 from gxsim.simulation.upgrade import NodeUpgrade, blocked_s
+lazy from gxsim.analysis.outage.detectors import detect_run
 
 GIVEN_BY = ("gxsim diff", "gxsim whatif")
 REFUSED_UPDATES = TableSchema(

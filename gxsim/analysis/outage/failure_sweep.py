@@ -18,10 +18,8 @@ from gxsim.analysis.outage import simulated_failure
 from gxsim.analysis.outage.channel_stalls import predict_channel_stalls
 from gxsim.analysis.outage.connection_errors import NO_TARGETS, ErrorTolerance, RunErrors, may_hide_errors
 from gxsim.analysis.outage.damage import Damage, EvaluationMethod
-from gxsim.analysis.outage.detectors import detect_impacts, may_hide_effects
 from gxsim.analysis.outage.effects import Effect
 from gxsim.analysis.outage.failovers import predict_failovers
-from gxsim.analysis.outage.failure_screen import FailureScreen
 from gxsim.analysis.outage.find_impacts import find_impacts
 from gxsim.analysis.outage.immediate_failure import record_immediate_failure
 from gxsim.analysis.outage.impact import Impact, sort_impacts
@@ -47,6 +45,8 @@ from gxsim.simulation.dependencies.workloads import BATCH_KINDS
 from gxsim.simulation.engine.components import ETCD
 from gxsim.util.progress import SIMULATE, step
 from gxsim.util.sharing import SharedResults
+lazy from gxsim.analysis.outage.detectors import detect_impacts, may_hide_effects
+lazy from gxsim.analysis.outage.failure_screen import FailureScreen
 
 Executor = Callable[[Sequence[Failure], Callable[[Damage], None]], None]  # reports each outcome, in any order
 MAX_EXHAUSTIVE = 64  # up to this many failures of one kind are simulated even if the screen shows no harm

@@ -36,13 +36,13 @@ from gxsim.analysis.placement.resource_table import (
     PodResources,
     Row,
 )
-from gxsim.analysis.placement.storage_requests import build_storage_tables
 from gxsim.errors import Argument, ScenarioError
 from gxsim.kube.state import CPU, MEMORY
 from gxsim.loader.files.fields import suggest_name
 from gxsim.loader.nodes.unknown_sizes import has_made_up_size, require_node_sizes
 from gxsim.model.base.notes import Action
 from gxsim.model.base.table import Column, Table, TableSchema
+lazy from gxsim.analysis.placement.storage_requests import build_storage_tables
 
 AMOUNT_UNITS = {"cpu": "cpu_milli", "memory": "memory_bytes"}
 TOTALS = TableSchema(

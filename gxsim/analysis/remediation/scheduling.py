@@ -18,7 +18,6 @@ from gxsim.analysis.remediation.node_copies import find_allowed_by_pod_rules, fi
 from gxsim.analysis.remediation.node_pressure import find_pressure, propose_for_condition
 from gxsim.analysis.remediation.proposal import Proposal
 from gxsim.analysis.remediation.remedy import Remedy
-from gxsim.analysis.remediation.replica_trials import find_scaled_owner
 from gxsim.analysis.remediation.safety import (
     check_edit,
     check_ephemeral_data,
@@ -57,6 +56,7 @@ from gxsim.simulation.raft.control_plane_roles import control_plane_roles
 from gxsim.simulation.reasons.pools import format_limit
 from gxsim.util.sentences import NamedNode, Sentence, kubectl_command
 from gxsim.util.units import listed
+lazy from gxsim.analysis.remediation.replica_trials import find_scaled_owner
 
 ROLE_PREFIX = "node-role.kubernetes.io/"
 STAYS_ATTACHED = "The pod may still wait until its failed node is tainted out-of-service"

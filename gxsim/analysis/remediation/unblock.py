@@ -35,13 +35,6 @@ from gxsim.analysis.remediation.pod_limits import propose_max_pods
 from gxsim.analysis.remediation.proposal import Proposal
 from gxsim.analysis.remediation.propose import propose_fix
 from gxsim.analysis.remediation.remedy import Remedy
-from gxsim.analysis.remediation.replica_trials import (
-    ReplicaPrecheck,
-    ReplicaTrial,
-    WantedReplicas,
-    find_wanted_replicas,
-)
-from gxsim.analysis.remediation.rollout_settings import offer_strategy
 from gxsim.analysis.remediation.safety import find_single_node_volume
 from gxsim.analysis.remediation.scheduling import STAYS_ATTACHED, propose_new_nodes, propose_uncordon
 from gxsim.analysis.remediation.spread_settings import propose_honoring, try_settings
@@ -65,6 +58,13 @@ from gxsim.model.k8s.names import namespace_in
 from gxsim.model.spec.model import Model
 from gxsim.simulation.raft.control_plane_roles import control_plane_roles
 from gxsim.util.units import counted, listed
+lazy from gxsim.analysis.remediation.replica_trials import (
+    ReplicaPrecheck,
+    ReplicaTrial,
+    WantedReplicas,
+    find_wanted_replicas,
+)
+lazy from gxsim.analysis.remediation.rollout_settings import offer_strategy
 
 MAX_POD_COPIES = 150_000  # each trial copies the state
 MIN_TRIALS, MAX_TRIALS = 4, 60

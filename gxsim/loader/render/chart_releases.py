@@ -15,11 +15,10 @@ from gxsim.loader.files.live_releases import HELM_CHART, HELM_NAME, HELM_NAMESPA
 from gxsim.loader.render.placeholders import ABOUT_PLACEHOLDERS
 from gxsim.loader.render.rendering import ChartRelease, Rendering
 from gxsim.model.base.notes import ASSUMED, Note
-from gxsim.model.k8s.cluster import POD_REPLACING_KINDS
+from gxsim.model.k8s.cluster import WORKLOAD_KINDS
 from gxsim.util.sentences import Option, Sentence
 
 _RELEASE_PATTERN = re.compile(r"(?:([^=]+)=)?([a-z0-9](?:[a-z0-9-]*[a-z0-9])?)(?:/([a-z0-9](?:[a-z0-9.-]*[a-z0-9])?))?")
-WORKLOAD_KINDS = (*POD_REPLACING_KINDS, "CronJob")
 _INSTANCE = "app.kubernetes.io/instance"  # helm.sh/docs/chart_best_practices/labels
 
 

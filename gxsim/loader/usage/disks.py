@@ -6,7 +6,6 @@ from dataclasses import replace
 
 import numpy as np
 
-from gxsim.loader.usage_formats.prometheus import KUBELET_MOUNTPOINTS
 from gxsim.loader.usage_formats.series import (
     BYTE_RESOURCES,
     DISK_RESOURCES,
@@ -20,6 +19,7 @@ from gxsim.model.base.notes import NO_EFFECT, UNKNOWN, Gap, GapReason, Note
 from gxsim.model.k8s.cluster import Cluster
 from gxsim.model.k8s.metrics import DiskUsage, InodeUsage, MeasuredUsage, MetricSeries
 from gxsim.util.units import listed
+lazy from gxsim.loader.usage_formats.prometheus import KUBELET_MOUNTPOINTS
 
 
 def with_disks(

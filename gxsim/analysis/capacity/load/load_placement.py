@@ -16,8 +16,6 @@ import numpy as np
 from numpy.typing import NDArray
 
 from gxsim.analysis.edits.load import LoadScope
-from gxsim.analysis.placement.later_pods import find_autoscaled_workloads
-from gxsim.analysis.placement.scale_up import ReplicaFactory
 from gxsim.analysis.runs.parallel import Nodes
 from gxsim.analysis.runs.pinned_pods import is_pinned_to_nodes
 from gxsim.analysis.runs.reschedule import (
@@ -42,6 +40,8 @@ from gxsim.model.spec.model import Model
 from gxsim.simulation.reasons.pools import decisive_refusal
 from gxsim.simulation.results.overloads import Bottleneck, Shortage
 from gxsim.util.rng import Streams
+lazy from gxsim.analysis.placement.later_pods import find_autoscaled_workloads
+lazy from gxsim.analysis.placement.scale_up import ReplicaFactory
 
 CACHED_PLACEMENTS = 3  # each holds a copy of the state
 

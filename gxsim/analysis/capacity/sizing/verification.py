@@ -29,7 +29,6 @@ from gxsim.analysis.outage.overloads import overload_impacts
 from gxsim.analysis.runs.failures import MAX_WARM_UP_S, Failure, zone_failures
 from gxsim.analysis.runs.runner import SimulationStart
 from gxsim.analysis.runs.work_budget import SWEEP_WORK, WorkBudget
-from gxsim.analysis.targets.assessment import judge_disks, needs_run
 from gxsim.analysis.targets.judge import Judge, Judgement, Status, disruption_of
 from gxsim.analysis.targets.suite import Suite
 from gxsim.errors import ScenarioError
@@ -41,6 +40,7 @@ from gxsim.model.base.table import Column, Table, TableSchema
 from gxsim.model.spec.suite import Disruption
 from gxsim.simulation.results.overloads import Bottleneck, Shortage
 from gxsim.util.units import counted, human_duration, listed
+lazy from gxsim.analysis.targets.assessment import judge_disks, needs_run
 
 NOISE_S = 120.0  # assumed: on other nodes, a violation that exists today may last this much longer through timing alone
 

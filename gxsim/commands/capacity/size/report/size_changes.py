@@ -3,7 +3,6 @@
 from collections.abc import Callable, Iterator
 
 from gxsim.analysis.capacity.requests.request_holds import HoldReason
-from gxsim.analysis.capacity.requests.right_sizing import NEW_REQUESTS, REQUEST_DECISIONS
 from gxsim.analysis.capacity.sizing.result import Sizing
 from gxsim.model.k8s.metrics import MIN_P95_SAMPLES
 from gxsim.report.common.answer import Essential
@@ -12,6 +11,7 @@ from gxsim.report.text.formatting import counted
 from gxsim.report.text.grid import Grid, Heading, row
 from gxsim.util.sentences import Option, Sentence
 from gxsim.util.units import human_bytes, human_cpu
+lazy from gxsim.analysis.capacity.requests.right_sizing import NEW_REQUESTS, REQUEST_DECISIONS
 
 NO_USAGE = "Requests cannot be right-sized: no pod usage was measured."
 NO_NODES = Sentence("The input has no nodes, so the pods may not fit. Add them, or ", Option("--shape"), ".")

@@ -18,10 +18,10 @@ from gxsim.errors import Argument, ScenarioError
 from gxsim.loader.files.documents import Document, value_at
 from gxsim.loader.files.reader import read_documents
 from gxsim.loader.files.size_limits import LIMIT_FACTOR, format_limit
-from gxsim.loader.render.chart_releases import WORKLOAD_KINDS
 from gxsim.loader.render.random_values import mask_differences
 from gxsim.loader.render.tools import TIMEOUT_S, to_json
 from gxsim.loader.render.unrendered import Unrendered, UnrenderedCause, mask_urls
+from gxsim.model.k8s.cluster import WORKLOAD_KINDS
 from gxsim.util.memory_files import MemoryFile, mounted
 
 OUTPUT = "<render command>"  # the name of its output in reports
