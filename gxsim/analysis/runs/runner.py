@@ -185,13 +185,13 @@ class SimulationStart:
 
     def copy_state_for(self, faults: Sequence[Fault]) -> ClusterState:
         """Return a state of its own for a run with *faults*, which shares the first sync if it can."""
-        can_share = has_only_node_faults(faults) or all(map(self._has_resting_targets, faults))
+        can_share = has_only_node_faults(faults) or all(map(self._has_unchanged_targets, faults))
         return (self.synced if can_share else self.settled).copy()
 
-    def _has_resting_targets(self, fault: Fault) -> bool:
-        """Return True if *fault* selects by the names of nodes or pods alone, and the first sync leaves those alone.
+    def _has_unchanged_targets(self, fault: Fault) -> bool:
+        """Return True if *fault* selects only by node or pod name, and the first sync changes none of its pods.
 
-        One crash-looping pod thus does not make the failure of every other pod repeat that sync.
+        Without this test, one crash-looping pod would make the failure of every other pod repeat that sync.
         """
         synced, state, selector = self.synced, self.state, fault.selector
         if fault.target or fault.steps or selector != FaultSelector(nodes=selector.nodes, pods=selector.pods):

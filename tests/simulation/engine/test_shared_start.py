@@ -168,15 +168,15 @@ def test_a_fault_on_named_pods_shares_the_first_sync_unless_that_changes_them(tm
     crashing = build_crashing_objects("b")
     objects = b.snapshot(b.node("a", cpu="2"), b.node("b", cpu="4"), *web, *crashing)
     start = SimulationStart(resolve_case(b.write_list(tmp_path / "snapshot.json", objects)))
-    resting, restless = (FaultSelector(pods={"shop": (app[-1]["metadata"]["name"],)}) for app in (web, crashing))
+    healthy, restarted = (FaultSelector(pods={"shop": (app[-1]["metadata"]["name"],)}) for app in (web, crashing))
     assert start.settled is start.state
 
-    assert shares_first_sync(start, selector=resting)
+    assert shares_first_sync(start, selector=healthy)
     assert shares_first_sync(start, selector=FaultSelector(nodes=("a",)))
-    assert not shares_first_sync(start, selector=restless)
-    assert not shares_first_sync(start, selector=resting, target=restless)
+    assert not shares_first_sync(start, selector=restarted)
+    assert not shares_first_sync(start, selector=healthy, target=restarted)
     start.synced.touch_owner(0)
-    assert not shares_first_sync(start, selector=resting)
+    assert not shares_first_sync(start, selector=healthy)
 
 
 @pytest.mark.slow_variations
