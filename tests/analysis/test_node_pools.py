@@ -9,7 +9,7 @@ import gxsim
 from gxsim.analysis.base.verdict import Verdict
 from gxsim.analysis.remediation.remedy import Remedy
 from gxsim.cli import app as command_line
-from gxsim.commands.failures.survive.planning import propose_for_spot
+from gxsim.commands.failures.survive.spot import propose_for_spot
 from gxsim.commands.inputs.snapshot.anonymise import anonymise_snapshot
 from gxsim.commands.inputs.snapshot.exported_files import read_exported_objects
 from tests.support.answers import outcomes

@@ -21,8 +21,8 @@ from gxsim.analysis.targets.judge import Judge
 from gxsim.analysis.targets.luck import find_luck
 from gxsim.analysis.targets.risk_records import RiskRecord, list_cause_risks
 from gxsim.analysis.targets.tiers import MAX_BLOCKS
-from gxsim.commands.failures.survive.planning import propose_for_spot
 from gxsim.commands.failures.survive.result import SURVIVAL, Survival
+from gxsim.commands.failures.survive.spot import propose_for_spot
 from gxsim.util.units import approximate_duration
 
 # The subjects of the fixes that belong to no root cause.

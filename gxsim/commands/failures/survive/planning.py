@@ -1,6 +1,6 @@
 """The plan of ``survive``: against node and zone failures, and against drains if a target asks for them."""
 
-from collections.abc import Collection, Iterable
+from collections.abc import Collection
 from dataclasses import dataclass, field, replace
 from functools import cached_property
 
@@ -11,13 +11,9 @@ from gxsim.analysis.advice.scopes import AllFailures
 from gxsim.analysis.advice.settings import select_settings
 from gxsim.analysis.advice.trial import Trial
 from gxsim.analysis.base.fix_table import list_fixes
-from gxsim.analysis.outage.damage import Damage
 from gxsim.analysis.remediation.outcomes import Outcomes
 from gxsim.analysis.remediation.plan import PatchPlan, PlannedSetting, WorkloadFixes
-from gxsim.analysis.remediation.proposal import Proposal
-from gxsim.analysis.remediation.propose import propose_leaving_spot, propose_on_demand_node
 from gxsim.analysis.runs.runner import SimulationStart
-from gxsim.analysis.targets.judge import Judge
 from gxsim.analysis.targets.suite import Suite
 from gxsim.commands.failures.survive.measures import measure_failure
 from gxsim.loader.scenario.targets import ObjectTarget
@@ -87,16 +83,3 @@ class LazyPlan:
             fixes=plan.fixes + drains.fixes,
             decisions=(*plan.decisions, *(decision for decision in drains.decisions if decision.name not in decided)),
         )
-
-
-def propose_for_spot(reclaims: Iterable[Damage], judge: Judge) -> Proposal | None:
-    """Return the fix for what goes down when Spot nodes are reclaimed, if no replica or spread could avoid that."""
-    applications = judge.applications
-    down = (impact for damage in reclaims for impact in damage.felt if not impact.dependency)
-    ranked = sorted(down, key=lambda impact: judge.importance.of(impact.object).rank)
-    # A fix for a test environment would seem to answer the outage in production.
-    important = [impact for impact in ranked if not judge.importance.of(impact.object).is_minor] or ranked
-    vertices = (vertex for impact in important for vertex in applications.workloads(impact.object))
-    state, workloads = judge.classifier.state, list(filter(None, map(applications.find_workload, vertices)))
-    proposal = propose_on_demand_node(state, workloads) or propose_leaving_spot(state, workloads)
-    return proposal.rename(applications.deployment_keys) if proposal else None
