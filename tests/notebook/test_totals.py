@@ -19,6 +19,6 @@ def test_a_node_that_is_not_ready_adds_no_capacity():
 
 
 def test_nodes_of_unknown_size_have_no_totals():
-    cluster = gxsim.cluster(b.resource("Node", "a"), b.node("b"), b.deployment("shop/web", 1))
+    cluster = gxsim.cluster(b.live(b.resource("Node", "a")), b.node("b"), b.deployment("shop/web", 1))
     assert "size of the nodes is unknown" in repr(cluster)
     assert "Allocatable" not in cluster._repr_html_()

@@ -44,6 +44,7 @@ from gxsim.loader.files.cache import cache_for
 from gxsim.loader.files.documents import Document, PodDocument
 from gxsim.loader.files.live_pods import DecodedPod
 from gxsim.loader.files.monitoring_files import find_simulated_servers
+from gxsim.loader.files.partial_objects import merge_partial_objects
 from gxsim.loader.files.problems import ProblemCollector
 from gxsim.loader.files.size_limits import check_size
 from gxsim.loader.objects.hooks import always_recreating_tool
@@ -103,7 +104,7 @@ def _build_uncached(documents: list[Document], overlays: list[Document], flaws: 
     documents, overlays = (list(filterfalse(is_operator_profile, part)) for part in (documents, overlays))
     metrics = list(filter(is_metrics, documents))
     documents = list(filterfalse(is_metrics, documents)) if metrics else documents
-    documents = in_apply_order(documents, flaws.notes)
+    documents = merge_partial_objects(in_apply_order(documents, flaws.notes), flaws.notes)
     applied = index_objects(documents, overlays, flaws, replaced, hooks)
     if existing := existing_objects():
         applied = dict(sorted(applied.items(), key=lambda item: item[0] not in existing))

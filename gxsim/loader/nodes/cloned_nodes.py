@@ -8,6 +8,7 @@ from typing import Any
 
 from gxsim.errors import Argument, ScenarioError
 from gxsim.loader.files.documents import Document, describe_document, value_at
+from gxsim.loader.files.partial_objects import is_partial
 from gxsim.loader.files.size_limits import MAX_NODES
 from gxsim.loader.nodes.node_shape import SOURCE, split_shape
 from gxsim.loader.nodes.zone_labels import move_to_zone
@@ -138,8 +139,9 @@ def _clone_capacity(value: Mapping[str, Any], node: str, clone: str) -> dict[str
 
 
 def documents_by_name(documents: Sequence[Document], kind: str) -> dict[str, Document]:
-    """Return the last document of each object of the cluster-scoped *kind*, by name."""
-    subjects = ((*describe_document(document).partition(" "), document) for document in documents)
+    """Return the last whole document of each object of the cluster-scoped *kind*, by name."""
+    whole = (document for document in documents if not is_partial(document))
+    subjects = ((*describe_document(document).partition(" "), document) for document in whole)
     return {name: document for document_kind, _, name, document in subjects if document_kind == kind and name}
 
 

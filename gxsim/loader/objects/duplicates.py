@@ -14,6 +14,7 @@ from gxsim.loader.files.declared_pods import find_possible_server
 from gxsim.loader.files.documents import Document, describe_document, dotted_path, value_at
 from gxsim.loader.files.field_effects import Conflict, find_conflict
 from gxsim.loader.files.other_tools import is_piped
+from gxsim.loader.files.partial_objects import is_partial
 from gxsim.loader.files.reader import is_suggested_patch
 from gxsim.loader.objects.hooks import HOOKS
 from gxsim.loader.objects.precedence import snapshot_files
@@ -26,7 +27,8 @@ def notes_on_duplicates(documents: Sequence[Document], find_input: Callable[[Doc
     """Yield a note for each manifest that a different one overrides. *find_input* names the input of a document."""
     definitions = defaultdict[Identity, list[Document]](list)
     for document in documents:
-        if not document.is_live and document.identity and document.identity[3] and not _is_hook(document):
+        is_definition = not (document.is_live or is_partial(document))
+        if is_definition and document.identity and document.identity[3] and not _is_hook(document):
             definitions[document.identity].append(document)
     repeated = [versions for versions in definitions.values() if len(versions) > 1]
     snapshots = snapshot_files(documents) if repeated else set()

@@ -24,6 +24,7 @@ from gxsim.loader.custom_resources.argo_rollouts import ROLLOUT, rollout_strateg
 from gxsim.loader.custom_resources.generated import find_unread_template_edits
 from gxsim.loader.custom_resources.operator_workloads import list_template_inputs
 from gxsim.loader.files.documents import value_at
+from gxsim.loader.files.partial_objects import is_partial
 from gxsim.loader.objects.ingresses import GATEWAY, GATEWAY_GROUP, ROUTE_KINDS
 from gxsim.loader.objects.not_modelled import NO_SOURCE
 from gxsim.loader.objects.objects import PARTLY_MODELLED
@@ -161,6 +162,7 @@ def describe_missing_input(change: ReviewedChange, missing: Sequence[Key]) -> It
     if change.has_assumed_nodes:
         yield from _describe_assumed_input(change)
     yield from (f"{PVC_KIND} {key}" for key in find_missing_hook_pvcs(change))
+    yield from _describe_missing_patch_targets(change)
     yield from _describe_missing_hpa_targets(change)
     yield from _describe_missing_injectors(change)
     for chart in change.sides.sources.unrendered_upgrades():
@@ -198,6 +200,16 @@ def _describe_missing_injectors(change: ReviewedChange) -> Iterator[str]:
             for injector in find_requested_injectors(new, owner.workload.template):
                 if injector.container in new.injection.absent and injector not in known:
                     yield f"an injector for the {injector.name} in namespace {owner.workload.namespace}"
+
+
+def _describe_missing_patch_targets(change: ReviewedChange) -> Iterator[str]:
+    """Yield the objects of which the input has only an edited patch, such as a taint for a Node."""
+    for key, edit in change.edits.items():
+        documents = list(filter(None, edit))
+        if all(map(is_partial, documents)):
+            versions = (other for other in change.sides.new.objects if other.identity == documents[0].identity)
+            if all(map(is_partial, versions)):
+                yield f"{key[0]} {qualified_name(key)}"
 
 
 def _describe_missing_hpa_targets(change: ReviewedChange) -> Iterator[str]:
