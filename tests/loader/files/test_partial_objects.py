@@ -51,7 +51,7 @@ def test_patches_are_merged_into_their_node_in_any_order(tmp_path, nodes):
 
 
 def test_a_patched_node_can_be_copied_and_removed():
-    cluster = gxsim.cluster(*NODES, LABEL, WEB).add_nodes("a").remove_nodes("a")
+    cluster = gxsim.cluster(*NODES, LABEL, WEB).add_nodes("a").remove("a")
     assert sorted(node.allocatable["cpu"] for node in cluster.case.cluster.nodes) == [2000, 4000]
 
 
