@@ -21,7 +21,7 @@ from gxsim.kube.scheduler.observed_failures import OBSERVED_REJECTION, ObservedR
 from gxsim.kube.scheduler.pinned import PinnedPods
 from gxsim.kube.scheduler.plugin import Demand, FilterContext
 from gxsim.kube.scheduler.plugins.scheduling_gates import gated_rejection
-from gxsim.kube.scheduler.preemption import DefaultPreemption, count_terminating
+from gxsim.kube.scheduler.preemption import DefaultPreemption
 from gxsim.kube.scheduler.redundancy import RedundancyTieBreaker
 from gxsim.kube.scheduler.status import ALL, Rejection
 from gxsim.kube.scheduler.trial import FitTrial
@@ -105,13 +105,15 @@ class Framework:
             self._ties = usual
 
     @contextmanager
-    def lagging_pdb_status(self) -> Iterator[None]:
-        """Let all preemptions within the block see the same PDB status. If ties are random, half of the blocks do.
+    def lagging_pdb_status(self, pods: Sequence[int]) -> Iterator[None]:
+        """Let all preemptions by *pods* in the block see the same PDB status. With random ties, half of the blocks do.
 
         The scheduler reads the status from its informer (getPodDisruptionBudgets in pkg/scheduler/framework/
         preemption). Unlike an eviction, a preemption changes it only once the disruption controller has synced.
         """
-        if self._ties is None or self._ties.draw_one("scheduler/pdb-lag", count=count_terminating(self.state)) < 0.5:
+        # The draw belongs to the pod of the highest priority, so that pods which preempt nothing do not shift it.
+        _, key = max((self.state.template_of(pod).priority, int(self.state.pod_draw_key[pod])) for pod in pods)
+        if self._ties is None or self._ties.draw_one("scheduler/pdb-lag", key) < 0.5:
             self._get_pdbs = cache(self._get_current_pdbs)
         try:
             yield
@@ -486,7 +488,7 @@ class Framework:
         if self.profile.preemption:
             trial = FitTrial(self._plugins, self._bindings, demand, self._reserved_pods(pod), self.assumed)
             nominated = self.nominated.get(pod, PENDING)
-            decision.nomination = self._preemption.nominate(trial, diagnosis, nominated, self._get_pdbs)
+            decision.nomination = self._preemption.nominate(pod, trial, diagnosis, nominated, self._get_pdbs)
         return decision
 
     def _diagnose(self, pod: int, demand: Demand) -> Diagnosis:

@@ -23,11 +23,6 @@ _NEVER = "not eligible due to preemptionPolicy=Never."
 _WAITING = "not eligible due to terminating pod on the nominated node."
 
 
-def count_terminating(state: ClusterState) -> int:
-    """Count the Terminating pods. This numbers random draws, because it ignores the Jobs that a run may only count."""
-    return int(np.count_nonzero(state.pod_terminating & state.pod_exists))
-
-
 class PreemptionPDBs:
     """Finds the preemptions that violate a PDB. As in kube-scheduler, a PDB with an empty selector covers no pod."""
 
@@ -97,12 +92,13 @@ class DefaultPreemption:
 
     def nominate(
         self,
+        pod: int,
         trial: FitTrial,
         diagnosis: Diagnosis,
         nominated: int,
         get_pdbs: Callable[[], Sequence[PodDisruptionBudget]],
     ) -> Nomination:
-        """Choose the node and the victims with which preemption makes a pod fit at the lowest cost.
+        """Choose the node and the victims with which preemption makes *pod* fit at the lowest cost.
 
         *trial* is a dry run for that pod, and *diagnosis* holds each node's rejection of it. *nominated* is its earlier
         nominated node, or PENDING. *get_pdbs* returns the PDBs with their current status. Nothing is evicted here. If
@@ -123,10 +119,8 @@ class DefaultPreemption:
         tied = self._cheapest(victims)
         best = tied[0]
         if self._ties:  # pickOneNodeForPreemption takes the first of them in the order of a Go map
-            keys = self._state.pod_draw_key[victims.pods[victims.bounds[tied]]]
-            best = tied[
-                int(self._ties.draw("scheduler/preemption-node", keys, count_terminating(self._state)).argmin())
-            ]
+            keys = self._state.node_draw_key[victims.nodes[tied]] ^ self._state.pod_draw_key[pod]
+            best = tied[int(self._ties.draw("scheduler/preemption-node", keys).argmin())]
         chosen = victims.candidate(best)
         return Nomination(chosen.node, chosen.victims, victims, tuple(victims.nodes[tied].tolist()))
 

@@ -37,7 +37,7 @@ class Framework(Protocol):
 
     def arrival_order(self, pods: Sequence[int]) -> list[int]: ...
 
-    def lagging_pdb_status(self) -> AbstractContextManager[None]: ...
+    def lagging_pdb_status(self, pods: Sequence[int]) -> AbstractContextManager[None]: ...
 
     def decide(self, pod: int) -> Decision: ...
 
@@ -113,7 +113,7 @@ class Scheduler:
         pods = [pod for pod in self._active if self._backoffs.until_s.get(pod, now) <= now + TOLERANCE_S]
         if not pods:
             return changed
-        with self.framework.lagging_pdb_status():
+        with self.framework.lagging_pdb_status(pods):
             for decision in chain.from_iterable(self.framework.decide_batches(self._queue_order(state, pods, now))):
                 del self._active[decision.pod]
                 changed |= self._apply_decision(state, decision, now)

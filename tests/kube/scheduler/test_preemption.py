@@ -7,7 +7,6 @@ import pytest
 
 from gxsim.kube.decode.pods import decode_pod_template
 from gxsim.kube.scheduler import Framework
-from gxsim.kube.scheduler.preemption import count_terminating
 from gxsim.kube.scheduler.trial import FitTrial
 from gxsim.kube.state import PHASE_SUCCEEDED, ClusterState
 from gxsim.loader.objects.objects import assemble_cluster
@@ -156,7 +155,6 @@ def test_a_nominated_pod_waits_only_for_lower_pods_that_terminate_on_its_node(ch
         state.cordon(0)
     nomination = scheduler.decide(urgent).nomination
     assert (nomination.keeps_earlier, bool(nomination.victims)) == (waits, not waits)
-    assert count_terminating(state) == (1 if change in ("none", "delete") else 2)
 
 
 def test_random_ties_reach_each_equal_node_and_each_equal_victim():
@@ -167,6 +165,21 @@ def test_random_ties_reach_each_equal_node_and_each_equal_victim():
             scheduler.create(pod(cpu=1000), name, 0)
         chosen.add(scheduler.find_victims(URGENT))
     assert chosen == {("a", (0,)), ("a", (1,)), ("b", (2,)), ("b", (3,))}
+
+
+def test_a_terminating_pod_elsewhere_does_not_change_a_random_tie():
+    def choose_node(seed, terminating):
+        scheduler = SmallScheduler(node("a", 1000), node("b", 1000), node("c", 100), ties=Streams(seed))
+        for name in "ab":
+            scheduler.create(pod(cpu=1000), name, 0)
+        urgent, other = scheduler.create(URGENT), scheduler.create(pod(cpu=10), "c", 0)
+        if terminating:
+            scheduler.state.terminate(other, 0)
+        return scheduler.decide(urgent).nomination.node
+
+    alone, beside = ([choose_node(seed, terminating) for seed in range(16)] for terminating in (False, True))
+    assert alone == beside
+    assert set(alone) == {0, 1}
 
 
 def test_a_pod_that_may_not_preempt_has_no_victims():
