@@ -47,6 +47,7 @@ class Damage:
     impacts: tuple[Impact, ...]
     has_preemption: bool = False
     lacks_room: bool = False  # see ``Competition``
+    is_contested: bool = False  # likewise
     races: Table | None = None  # if the outcome depends on the scheduling order, of which this is the worst
     pod_order: int | None = None  # the number of that order
     metrics: Mapping[str, Any] = field(default_factory=dict)  # from the sweep's ``measure``, if simulated

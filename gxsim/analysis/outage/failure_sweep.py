@@ -235,13 +235,15 @@ class FailureSweep:
         run = self.inspect(failure)
         caused = [impact for impact in detect_impacts(run) if not impact.is_preexisting]
         caused += RunErrors(run, caused, self.classifier, self.tolerance).find_impacts()
+        competition = Competition(self.start, run.timeline, run.lost_s)
         return Damage(
             failure=failure,
             nodes=self._node_names(failure),
             method=EvaluationMethod.SIMULATED,
             impacts=find_impacts(caused, self.classifier, self.namespace),
             has_preemption=has_preempted(run.timeline),
-            lacks_room=Competition(self.start, run.timeline, run.lost_s).lacks_room,
+            lacks_room=competition.lacks_room,
+            is_contested=competition.is_contested,
             metrics=self._measure(run) if self._measure else {},
         )
 

@@ -61,6 +61,14 @@ class Competition:
             return False
         return self.has_shortage
 
+    @property
+    def is_contested(self) -> bool:
+        """True if the order of the pods decides which of them run.
+
+        Even if a node pool ends the shortage, another order may preempt other pods, such as those of its autoscaler.
+        """
+        return self.lacks_room or (self.has_shortage and self.can_preempt)
+
     @cached_property
     def is_tight(self) -> bool:
         """True if the run has a shortage, or if it ends without room for one more copy of some new pod.

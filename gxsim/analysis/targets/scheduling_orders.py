@@ -20,6 +20,7 @@ from gxsim.analysis.targets.judge import Judge
 from gxsim.model.k8s.names import is_in_namespace
 from gxsim.model.spec.suite import Disruption
 from gxsim.simulation.dependencies.graph import Vertex
+from gxsim.simulation.dependencies.workloads import BATCH_KINDS
 from gxsim.util.progress import SIMULATE, step
 
 LASTING_OUTCOMES = (Outcome.STAYS_DOWN, Outcome.DOWN_UNTIL_REPAIR)
@@ -37,7 +38,7 @@ class OrderComparison(NamedTuple):
     uncompared
         The nodes whose orders could change the verdict, but which the budget left out.
     is_cut_short
-        True if the budget ended a search, or left out a failure that lacks room.
+        True if the budget ended a search, or left out a contested failure.
     """
 
     worst: Mapping[Failure, Damage]
@@ -57,14 +58,16 @@ def choose_worst_order(runs: OrderRuns, start: SimulationStart, namespace: str =
 
 def _weigh_order(
     classifier: ImpactClassifier, importance: Importance, namespace: str, outcomes: Outcomes
-) -> tuple[bool, list[int], list[int], int]:
+) -> tuple[bool, list[int], list[int], int, int]:
     """Return a key that grows with a blocked drain, then lasting outages, then any outages, and then Pending pods."""
-    is_blocked, lasting, down, pending = False, list[int](), list[int](), 0
+    is_blocked, lasting, down, pending, waiting_jobs = False, list[int](), list[int](), 0, 0
     for (outcome, subject), count in outcomes.items():
         if outcome in DRAIN_OUTCOMES:
             is_blocked = is_blocked or outcome is Outcome.BLOCKED
         elif subject.namespace and not is_in_namespace(str(subject), namespace):
             continue
+        elif outcome in POD_OUTCOMES and subject.kind in BATCH_KINDS:
+            waiting_jobs += 1  # A CronJob's Pending pods pile up, so their number only says how long the run was.
         elif outcome in POD_OUTCOMES:
             pending += count
         else:
@@ -72,7 +75,7 @@ def _weigh_order(
             vertex = Vertex(subject.kind, subject.namespace, subject.name)
             if classifier.classify_outage(vertex, is_permanent=is_lasting) is not ImpactClass.BACKGROUND:
                 (lasting if is_lasting else down).append(-importance.of(subject).importance_class)
-    return is_blocked, sorted(lasting, reverse=True), sorted(down, reverse=True), pending
+    return is_blocked, sorted(lasting, reverse=True), sorted(down, reverse=True), pending, waiting_jobs
 
 
 def compare_orders(
@@ -86,7 +89,7 @@ def compare_orders(
     """Repeat the simulated failures of *nodes* in other orders, beginning with those that leave the least capacity.
 
     *budget* pays while the verdict is open. That ends once *judge* finds an error in some order, or at once if the
-    verdict *is_decided*. From then on, only failures that lack room are repeated, as long as ``DEFAULT_WORK`` lasts.
+    verdict *is_decided*. From then on, only contested failures are repeated, as long as ``DEFAULT_WORK`` lasts.
     """
     damages = [sweep.simulated[failure] for failure in nodes if failure in sweep.simulated]
     damages.sort(key=_rank_shortage, reverse=True)
@@ -96,12 +99,12 @@ def compare_orders(
         for done, damage in enumerate(damages):
             progress.advance(done, len(damages))
             failure = damage.failure
-            if not damage.lacks_room and (is_decided or sweep.screen.has_ample_room(failure.nodes)):
+            if not damage.is_contested and (is_decided or sweep.screen.has_ample_room(failure.nodes)):
                 continue
             decides_verdict = not is_decided and _may_prolong_or_cause_outage(sweep, damage)
             paying = budget if decides_verdict else spare_budget
             if not paying.count_runs(sweep.estimate_work(failure), 1, decides_verdict=decides_verdict):
-                is_cut_short = is_cut_short or damage.lacks_room
+                is_cut_short = is_cut_short or damage.is_contested
                 if decides_verdict:
                     uncompared.append(damage.label)
                 continue

@@ -53,11 +53,13 @@ def test_only_a_new_pod_above_some_other_can_preempt(tmp_path, pod_spec, can_pre
     assert lose_a(tmp_path, *objects).can_preempt == can_preempt
 
 
-def test_a_shortage_that_a_node_pool_ends_is_no_lack_of_room(tmp_path):
-    objects = [*node_pools.app("api", "a"), *node_pools.app("web", "a"), *node_pools.app("db", "b")]
+@pytest.mark.parametrize(("priority", "is_contested"), [(0, False), (9, True)])
+def test_a_shortage_that_a_node_pool_ends_is_contested_only_if_a_pod_can_preempt(tmp_path, priority, is_contested):
+    api = node_pools.app("api", "a", pod_spec={"priority": priority})
+    objects = [*api, *node_pools.app("web", "a"), *node_pools.app("db", "b")]
     objects += [node_pools.karpenter_node("a"), node_pools.karpenter_node("b"), node_pools.node_pool()]
     competition = lose_a(tmp_path, *objects)
-    assert (competition.has_shortage, competition.lacks_room) == (True, False)
+    assert (competition.has_shortage, competition.lacks_room, competition.is_contested) == (True, False, is_contested)
 
 
 @pytest.mark.parametrize(("cpu", "is_ample"), [("2", True), ("1500m", False)])

@@ -16,10 +16,12 @@ from gxsim.analysis.targets.scheduling_orders import choose_worst_order, compare
 from gxsim.analysis.targets.suite import Suite
 from gxsim.model.base.object_ref import CLUSTER, ObjectRef
 from tests.support import builders as b
+from tests.support import node_pools
 
 WEB, WIKI = ObjectRef("Service", "shop", "web"), ObjectRef("Service", "team", "wiki")
 BLOCKED = [(Outcome.BLOCKED, CLUSTER)]
 PENDING = [(Outcome.PENDING, ObjectRef("Deployment", "shop", "web"))]
+PENDING_JOB = [(Outcome.PENDING, ObjectRef("CronJob", "shop", "tidy"))]
 
 
 def goes_down(subject):
@@ -48,7 +50,8 @@ def choose(*orders, namespace=""):
 @pytest.mark.parametrize(
     ("milder", "worse"),
     [
-        ([], PENDING),
+        ([], PENDING_JOB),
+        (4 * PENDING_JOB, PENDING),
         (PENDING, 2 * PENDING),
         (2 * PENDING, goes_down(WEB)),
         (goes_down(WEB) + goes_down(WIKI), stays_down(WEB)),
@@ -108,6 +111,17 @@ def test_a_decided_verdict_leaves_the_budget_alone(monkeypatch):
         budget = WorkBudget()
         orders = compare(FailureSweep(start), "ac", budget, is_decided=is_decided)
         assert (len(orders.worst), budget.spent == 0) == (2, is_decided)
+
+
+def test_a_preemption_is_repeated_although_a_pool_adds_a_node_and_the_verdict_is_decided(monkeypatch):
+    monkeypatch.setattr("gxsim.analysis.runs.races.MAX_RUNS", 2 * MIN_RUNS)
+    nodes = [node_pools.karpenter_node(name, cpu=cpu) for name, cpu in {"a": "4", "b": "3", "d": "4"}.items()]
+    objects = [*app("shop/api", "3", "ad", priority=9), *app("shop/web", "1", "ad", priority=9)]
+    objects += [*app("shop/search", "2", "b"), *b.snapshot(*nodes, node_pools.node_pool())]
+    sweep = FailureSweep(SimulationStart(gxsim.load(objects)))
+    [worst] = compare(sweep, "a", WorkBudget(), is_decided=True).worst.values()
+    assert not worst.lacks_room
+    assert "shop/search" in worst.races.columns["object"]
 
 
 def test_the_preemptor_of_a_service_is_named():

@@ -347,7 +347,7 @@ class _Stages:
         is_decided = singles.verdict.is_error
         repeated = [] if is_decided and self._is_brief_and_large else nodes
         orders = search.compare_orders(repeated, singles.judge, is_decided=is_decided)
-        is_skipped = not repeated and any(damage.lacks_room for damage in singles.damages)
+        is_skipped = not repeated and any(damage.is_contested for damage in singles.damages)
         self._survival = replace(
             self._survival,
             at_risk=orders.at_risk,
