@@ -47,7 +47,7 @@ inputs:
     description: Suite or BenchSuite file. Its targets and exceptions apply to the change, and its cases are measured. A Suite within paths applies anyway.
     default: ""
   max-downtime:
-    description: Recovery target after a node failure or removal wherever the suite has none, such as 2m.
+    description: Recovery target for a rollout, and for a node failure or removal, wherever the suite has none, such as 2m.
     default: ""
   baseline:
     description: Baseline metrics, as written by `gxsim bench --update`.

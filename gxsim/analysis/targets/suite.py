@@ -194,8 +194,11 @@ class Suite:
         )
 
     def for_rollouts(self) -> Suite:
-        """Return the suite that judges a rollout. ``--max-downtime`` does not apply to one."""
-        return replace(self, targets=self.rollout_targets, default=None, rollout_targets=())
+        """Return the suite that judges a rollout. ``--max-downtime`` bounds whatever has no rollout target."""
+        default = self.default
+        if default:
+            default = replace(default, text=f"{default.text} (rollout)", failure=Disruption.ROLLOUT)
+        return replace(self, targets=self.rollout_targets, default=default, rollout_targets=())
 
     def notes_on_rollout_targets(self) -> list[Note]:
         """Return the notes for a command that simulates no rollout, and so cannot tell whether these are met."""

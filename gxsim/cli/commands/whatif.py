@@ -36,8 +36,8 @@ def whatif(
     Unchanged pods stay on their nodes. The findings are those of diff.
 
     Exits with 1 if the answer is UNSAFE or DATA LOSS, a pod becomes Pending or is rejected, a Service goes down in the
-    rollout, or a recovery target is violated. --max-downtime allows short outages. With --fail-on never, it always
-    exits with 0.
+    rollout, or a recovery target is violated. --max-downtime allows shorter outages and fails on longer ones. With
+    --fail-on never, it always exits with 0.
     """
     from gxsim.cli.common.answers import show_answer
     from gxsim.cli.common.output import variables_of

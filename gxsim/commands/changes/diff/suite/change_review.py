@@ -64,10 +64,10 @@ def review_suite(
     broken, rows = compare_expectations(change, acceptance.judge, has_effect=has_effect or not is_equal)
     findings, judged, allowed = [*findings, *broken], list[Finding](), frozenset[str]()
 
-    if suite.rollout_targets:
+    if suite.rollout_targets or suite.default:
         rollout = RolloutJudgement(change, suite)
         findings, allowed = list(rollout.excuse(findings)), rollout.allowed
-        judged += rollout.findings()
+        judged += rollout.findings(findings)
         rows += rollout.expected_rows() if change.edits else ()
         acceptance.mark_used(rollout.judge.exceptions.used)
     if (suite.has_targets or old_suite.has_targets) and not (is_equal and _has_same_rules(old_suite, suite)):

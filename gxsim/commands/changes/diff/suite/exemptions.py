@@ -117,5 +117,5 @@ def _find_target(judge: Judge, ref: ObjectRef, failure: Disruption) -> Target | 
     if not targets:
         backends = (ObjectRef(*route.backend) for route in judge.classifier.routes_by_host.get(ref, ()))
         targets = [target for backend in backends for target in judge.find_targets(backend, failure, UNAVAILABLE)]
-    default = judge.suite.default if failure is Disruption.NODE else None
+    default = judge.suite.default if failure in (Disruption.NODE, Disruption.ROLLOUT) else None
     return min(targets, key=lambda target: target.limit_s, default=default)

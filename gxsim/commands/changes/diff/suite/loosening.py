@@ -109,7 +109,8 @@ def _find_relaxing_targets(old: Suite, new: Suite, excusing: Collection[str]) ->
     for file, path, after in _list_expectations(new):
         if not file.relaxes or after.measure != UNAVAILABLE or any(_covers(other, after) for other in relaxing):
             continue
-        default_s = old.default.limit_s if old.default and _failure_of(after) == Disruption.NODE else math.inf
+        has_default = _failure_of(after) in (Disruption.NODE, Disruption.ROLLOUT)
+        default_s = old.default.limit_s if old.default and has_default else math.inf
         if float(after.value) > default_s or after.text in excusing:
             yield Loosening(file, path, "", after.text, f"{after.text} now allows outages")
 

@@ -1,4 +1,4 @@
-"""Judge the rollout of a change against the targets that name it, such as ``unavailable(shop/*, rollout) < 10s``."""
+"""Judge the rollout of a change against ``--max-downtime`` and targets like ``unavailable(shop/*, rollout) < 10s``."""
 
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import replace
@@ -9,6 +9,7 @@ from gxsim.analysis.outage.effects import Effect
 from gxsim.analysis.outage.find_impacts import find_impacts
 from gxsim.analysis.outage.impact import Impact, is_route, object_ref
 from gxsim.analysis.runs.races import Outcome
+from gxsim.analysis.targets.judge import Status
 from gxsim.analysis.targets.root_causes import JudgedFailure
 from gxsim.analysis.targets.suite import Suite
 from gxsim.commands.changes.diff.rules.removal import RECREATED
@@ -23,7 +24,7 @@ from gxsim.simulation.reasons import Reason, ReasonCode
 
 
 class RolloutJudgement:
-    """The downtime that the rollout of *change* causes, under the rollout targets of *suite*.
+    """The downtime that the rollout of *change* causes, under the rollout targets and the default target of *suite*.
 
     A rollout is an event, and not a state of the cluster. It misses its target even if any restart would too.
     """
@@ -34,19 +35,19 @@ class RolloutJudgement:
 
     @cached_property
     def _observations(self) -> dict[str, Observation]:
-        """The worst downtime of each object that has a target, by name."""
+        """The worst downtime of each object that the suite decides, by name."""
         observed = [impact for find in self._change.rollout.impact_finders for impact in find()]
         observed = self._with_other_orders(observed)
         impacts = [impact for impact in find_impacts(observed, self.judge.classifier) if impact.is_downtime]
-        rollout = JudgedFailure("rollout", Disruption.ROLLOUT, self.judge.judge(impacts, Disruption.ROLLOUT))
-        targeted = [judgement for judgement in rollout.judgements if judgement.target]
+        judgements = self.judge.judge(impacts, Disruption.ROLLOUT, is_asked=True)
+        rollout = JudgedFailure("rollout", Disruption.ROLLOUT, judgements)
+        # Background software that recovers by itself meets a target without having one.
+        targeted = [judgement for judgement in judgements if judgement.target or judgement.status is Status.MET]
         targeted.sort(key=lambda judgement: (judgement.status, judgement.downtime_s or 0.0))
         return {judgement.impact.name: observe_judgement(self.judge, judgement, rollout) for judgement in targeted}
 
     def _with_other_orders(self, observed: list[Impact]) -> list[Impact]:
         """Return the *observed* impacts with the outages that are permanent in another scheduling order."""
-        if not self.judge.suite.targets:
-            return observed
         races = find_preemption_races(self._change.rollout, Outcome.STAYS_DOWN)
         subjects = [object_ref(race["object"], race["kind"]) for race in races if not race["value"]]
         reason = Reason(ReasonCode.SCHEDULING_ORDER)
@@ -67,8 +68,12 @@ class RolloutJudgement:
         gaps = self._change.rollout.interruptions
         return frozenset(settled - {gap.name for gap in gaps if gap.is_permanent})
 
-    def findings(self) -> Iterator[Finding]:
-        """Yield an error for each object that misses its target. That of a backend stands for its hosts."""
+    def findings(self, others: Iterable[Finding]) -> Iterator[Finding]:
+        """Yield an error for each object that misses its target. That of a backend stands for its hosts.
+
+        ``--max-downtime`` adds nothing to an outage without an end, such as from 0 replicas, that *others* report.
+        """
+        reported = {finding.object for finding in others if finding.severity == ERROR}
         gaps = {gap.name: gap for gap in self._change.rollout.interruptions}
         missed = [now.judgement for now in self._misses.values() if now.judgement]
         for name, now in self._misses.items():
@@ -76,6 +81,8 @@ class RolloutJudgement:
             assert now.judgement.target is not None
             impact = now.judgement.impact
             if is_route(impact) and str(impact.dependency) in self._misses:
+                continue
+            if impact.is_permanent and name in reported and now.judgement.target == self.judge.suite.default:
                 continue
             finding = expectation_finding(self._change.new, now.judgement.target.expectation, name, now)
             proposal = propose_for_downtime(self._change, gaps[name]) if name in gaps else None
@@ -104,9 +111,11 @@ class RolloutJudgement:
         """Yield a row of the table ``expected`` for each target that matches something."""
         unmatched, is_simulated = self.judge.unmatched_targets(), not self._change.rollout.is_given
         observations, misses = list(self._observations.values()), list(self._misses.values())
-        for target in self.judge.suite.targets:
-            if target not in unmatched:
-                yield summarise_target(self.judge, target, observations, misses, is_complete=is_simulated)
+        targets = [target for target in self.judge.suite.targets if target not in unmatched]
+        if self.judge.suite.default and is_simulated and (self._change.replaced or observations):
+            targets.append(self.judge.suite.default)
+        for target in targets:
+            yield summarise_target(self.judge, target, observations, misses, is_complete=is_simulated)
 
 
 def fold_into_missed_targets(findings: Sequence[Finding]) -> list[Finding]:

@@ -199,7 +199,8 @@ def _headline(
     subject = f"In {namespace}, the change" if namespace else "The change"
     risks = sorted(risks, key=lambda item: -(item.risk.stake.severe_harm or 0))  # even outside production
     erased = list(dict.fromkeys(item.risk.name for item in risks if loses_data(item.risk)))
-    outages = list(_outages(result, difference, risks, erased))
+    is_allowed = bool(review.allowed_downtime) and not (len(review.unexcused_interruptions) or len(review.drain_gaps))
+    outages = [] if is_allowed and not risks else list(_outages(result, difference, risks, erased))
     others = list(_harms(result, difference, namespace, risks))
     is_outage_worse = not risks or risks[0].risk.stake.is_down or any(item.risk.stake.severe_harm for item in risks)
     harms = [*outages, *others] if is_outage_worse else [*others, *outages]
@@ -221,6 +222,8 @@ def _headline(
         change, pods = next(iter(result.interim_pending.items()))
         return f'The changes can be applied, but "{change}" leaves {counted(pods, "pod")} Pending until a later one.'
     warnings = f" with {counts}" if (counts := count_severities(review.all_findings)) else ""
+    if is_allowed:
+        return f"{subject} can be applied{warnings}; the downtime of its rollout is within the targets."
     return f"{subject} can be applied{warnings}; {moves_phrase(difference)}."
 
 

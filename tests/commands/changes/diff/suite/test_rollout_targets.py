@@ -6,12 +6,14 @@ import pytest
 
 import gxsim
 from gxsim.analysis.base.verdict import Verdict
+from gxsim.commands.changes.whatif.report.screen import whatif_answer
 from gxsim.commands.failures.survive.report.screen import survive_headline
 from gxsim.errors import ScenarioError
 from tests.support import builders as b
 
 NODES = [b.node(name, zone=name) for name in "abc"]
 TARGET = "unavailable(shop/*, rollout) < 30s"
+BACKGROUND = {"gxsim/impact-class": "background"}
 HELM_HOOK = {"helm.sh/hook": "post-install,post-upgrade"}
 
 
@@ -51,9 +53,31 @@ def test_a_rollout_is_judged_even_if_any_restart_takes_as_long(ready_after_s, ve
 
 
 @pytest.mark.slow
-def test_max_downtime_does_not_bound_a_rollout():
-    result = gxsim.diff(recreated(), recreated(2), max_downtime="30s")
-    assert (result.verdict, result.fails) == (Verdict.OK, False)
+@pytest.mark.parametrize(
+    ("limit", "expect", "fails"),
+    [("90s", [], True), ("3m", [], False), ("3m", [TARGET], True), ("90s", ["unavailable(*, rollout) < 3m"], False)],
+)
+def test_max_downtime_bounds_a_rollout_without_a_target_of_its_own(limit, expect, fails):
+    options = {"max_downtime": limit, "suite": suite(*expect) if expect else None}
+    review = gxsim.diff(recreated(), recreated(2), **options)
+    assert (review.fails, errors(review)) == (fails, [("shop/wiki", "expectation")] * fails)
+    assert review.expected.columns["verdict"][0] == ("broken" if fails else "holds")
+    change = gxsim.whatif(recreated(), apply=recreated(2)[3], **options)
+    assert (change.fails_on(), change.verdict is Verdict.OK) == (fails, not fails)
+    assert ("takes down" in whatif_answer(change).headline) == fails
+
+
+@pytest.mark.slow
+def test_max_downtime_allows_the_rollout_of_background_software():
+    old, new = (wiki(tag, 5, annotations=BACKGROUND, strategy={"type": "Recreate"}) for tag in (1, 2))
+    assert gxsim.whatif(old, apply=new[3]).fails_on()
+    assert not gxsim.whatif(old, apply=new[3], max_downtime="2m").fails_on()
+
+
+@pytest.mark.slow
+def test_max_downtime_does_not_repeat_the_error_of_scaling_to_zero():
+    result = gxsim.diff(wiki(replicas=2)[:-1], wiki(replicas=0)[:-1], max_downtime="2m")
+    assert errors(result) == [("shop/wiki", "replicas")]
 
 
 @pytest.mark.slow
