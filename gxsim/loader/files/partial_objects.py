@@ -68,8 +68,16 @@ def merge_partial_objects(documents: Sequence[Document], notes: list[Note]) -> l
             merged.append(patch)
             positions[patch.identity] = len(merged) - 1
         else:
-            merged[position] = merged[position].with_value(three_way_merge(merged[position].value, patch.value))
+            merged[position] = apply_partial_objects(merged[position], [patch])
     return merged
+
+
+def apply_partial_objects(whole: Document, documents: Sequence[Document]) -> Document:
+    """Return the object *whole* with its patches among *documents* merged into it."""
+    for patch in filter(is_partial, documents):
+        if patch.identity == whole.identity:
+            whole = whole.with_value(three_way_merge(whole.value, patch.value))
+    return whole
 
 
 def _note_missing_object(patch: Document) -> Note:

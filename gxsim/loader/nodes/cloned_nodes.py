@@ -8,7 +8,7 @@ from typing import Any
 
 from gxsim.errors import Argument, ScenarioError
 from gxsim.loader.files.documents import Document, describe_document, value_at
-from gxsim.loader.files.partial_objects import is_partial
+from gxsim.loader.files.partial_objects import apply_partial_objects, is_partial
 from gxsim.loader.files.size_limits import MAX_NODES
 from gxsim.loader.nodes.node_shape import SOURCE, split_shape
 from gxsim.loader.nodes.zone_labels import move_to_zone
@@ -79,6 +79,7 @@ def clone_node_documents(documents: Sequence[Document], node: Document, count: i
 
     Each clone also gets copies of the node's CSINode, CSIStorageCapacity and ResourceSlice objects.
     """
+    node = apply_partial_objects(node, documents)
     name, taken = node.value["metadata"]["name"], documents_by_name(documents, "Node")
     if zone:
         nodes = [Node(name=other, labels=_labels(document)) for other, document in taken.items()]

@@ -24,6 +24,7 @@ from gxsim.kube.apiserver.admission_context import object_namespace
 from gxsim.kube.decode.pods import epoch_s
 from gxsim.loader.apply.unedited_exports import is_unedited
 from gxsim.loader.files.documents import Document, describe_document, value_at
+from gxsim.loader.files.partial_objects import is_partial
 from gxsim.loader.objects.objects import READ_ERRORS, newest_unix_s
 from gxsim.loader.objects.objects import parse_node as read_node
 from gxsim.loader.objects.precedence import snapshot_files
@@ -75,6 +76,7 @@ def check_same_cluster(documents: Sequence[Document], notes: list[Note]) -> dict
     The result is empty if at most one file has evidence. *notes* receives the files that are assumed, without proof, to
     be from the same cluster.
     """
+    documents = [document for document in documents if not is_partial(document)]
     origins = _check_kube_system(documents)
     _check_singletons(documents, origins)
     _check_duplicate_nodes(documents, origins)

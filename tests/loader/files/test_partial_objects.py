@@ -7,6 +7,7 @@ from gxsim.analysis.gaps.assumed_cluster import lacks_nodes
 from gxsim.model.base.notes import LEFT_OUT, NO_EFFECT
 from gxsim.model.k8s.node import HOSTNAME
 from tests.support import builders as b
+from tests.support.cases.remediation import printed
 
 WEB = b.deployment("shop/web", 2)
 NODES = [b.node("a", cpu="4"), b.node("b", cpu="2")]
@@ -52,7 +53,15 @@ def test_patches_are_merged_into_their_node_in_any_order(tmp_path, nodes):
 
 def test_a_patched_node_can_be_copied_and_removed():
     cluster = gxsim.cluster(*NODES, LABEL, WEB).add_nodes("a").remove("a")
-    assert sorted(node.allocatable["cpu"] for node in cluster.case.cluster.nodes) == [2000, 4000]
+    nodes = {node.allocatable["cpu"]: node.labels.get("example.com/gpu") for node in cluster.case.cluster.nodes}
+    assert (len(cluster.case.cluster.nodes), nodes) == (2, {2000: None, 4000: "true"})
+
+
+def test_a_snapshot_keeps_a_node_and_its_patch(tmp_path):
+    files = [b.write_yaml(tmp_path / "nodes.yaml", NODES), b.write_yaml(tmp_path / "label.yaml", [LABEL, WEB])]
+    assert printed("snapshot", str(tmp_path / "out.json"), *(f"-f{file}" for file in files)).exit_code == 0
+    node = gxsim.load(tmp_path / "out.json").cluster.nodes[0]
+    assert (node.allocatable["cpu"], node.labels["example.com/gpu"]) == (4000, "true")
 
 
 def test_a_patch_does_not_add_to_node_shapes():

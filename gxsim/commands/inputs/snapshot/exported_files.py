@@ -21,6 +21,7 @@ from gxsim.loader.files.documents import Document, find_headers
 from gxsim.loader.files.list_metadata import find_empty_kinds
 from gxsim.loader.files.live_releases import build_release_marks, is_live_release
 from gxsim.loader.files.monitoring_files import OPERATOR_GROUP, OPERATOR_KINDS
+from gxsim.loader.files.partial_objects import is_partial
 from gxsim.loader.objects.cni_policies import minimal_spec
 from gxsim.loader.objects.devices import is_device_object
 from gxsim.loader.objects.ingress_annotations import strip_ingress_annotations
@@ -113,8 +114,9 @@ def _select_objects(documents: Sequence[Document]) -> list[Document]:
 
 def _select_latest(documents: Sequence[Document]) -> list[Document]:
     """Drop the manifests that a later one overrides. In a single file, they would be in conflict with it."""
-    latest = {document.identity: document for document in documents if not document.is_live}
-    return [item for item in documents if item.is_live or item.identity is None or latest[item.identity] is item]
+    manifests = [item for item in documents if item.identity and not (item.is_live or is_partial(item))]
+    overridden = set(manifests) - {*{document.identity: document for document in manifests}.values()}
+    return [document for document in documents if document not in overridden]
 
 
 def _build_header(inputs: InputDocuments) -> SnapshotHeader:
