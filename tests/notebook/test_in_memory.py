@@ -128,3 +128,10 @@ def test_helm_values_apply_in_order_whether_dicts_or_files(tmp_path):
     file.write_text("pods: 5")
     assert gxsim.load(chart, values=[file, {"pods": 3}]).cluster.workloads[0].replicas == 3
     assert gxsim.cluster(chart, values=[{"pods": 3}, file]).case.cluster.workloads[0].replicas == 5
+
+
+@pytest.mark.slow
+def test_a_bundled_scenario_may_be_given_with_its_own_cluster():
+    assert gxsim.load(["gx/node-loss", "gx"]).scenario.name == gxsim.load("gx/node-loss").scenario.name
+    with pytest.raises(gxsim.ScenarioError, match=r"^gx: found a second Scenario in addition to gx/cloud"):
+        gxsim.load(["gx/cloud", "gx"])

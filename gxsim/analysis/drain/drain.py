@@ -159,7 +159,7 @@ def drain(
     max_drain_s = parse_seconds("timeout_s", timeout_s)
     check_runs(runs)
     given = case
-    case = with_nodes_assumed(resolve_case(case, autoscaling=autoscaling))
+    case = with_nodes_assumed(resolve_case(case, autoscaling=autoscaling, allow_damaged=False))
     case = with_settled_hpas(case).with_seed(seed)
     if not (nodes or selector):
         raise ScenarioError("drain", "name at least one node")

@@ -12,6 +12,7 @@ from gxsim.loader.case import Case
 from gxsim.loader.files.fields import as_list
 from gxsim.loader.files.files import STDIN
 from gxsim.loader.files.in_memory import Document, Frame, InMemoryInputs, OneOrMoreDocuments, accepts_in_memory
+from gxsim.loader.files.skipped_files import require_intact_files
 from gxsim.loader.node_pools.pools import ABOUT_NODE_POOLS, without_node_pools
 from gxsim.loader.objects.hpa import with_replicas_for_demand
 from gxsim.loader.reading import ParsedInput
@@ -51,6 +52,7 @@ def resolve_case(
     missing_nodes: MissingNodes = MissingNodes.REJECT,
     allow_all_rejected: bool = False,
     allow_unrendered: bool = False,
+    allow_damaged: bool = True,
     rolls_out: bool = True,
     autoscaling: bool = True,
 ) -> Case:
@@ -58,7 +60,8 @@ def resolve_case(
 
     A Case, or the Case of a ``gxsim.cluster``, is returned unchanged. With ``rolls_out=False`` the rollout is left to
     the caller. With ``autoscaling=False`` the Case has no node pools. If no workload could be rendered, raise
-    ScenarioError unless *allow_unrendered* is set.
+    ScenarioError unless *allow_unrendered* is set. A gate turns *allow_damaged* off, so that a damaged file in a dump
+    raises too.
     """
     memory = InMemoryInputs()
     if callable(scheduler):
@@ -85,6 +88,8 @@ def resolve_case(
             allow_all_rejected=allow_all_rejected,
             diagnose=_diagnose,
         )
+        if strict or not allow_damaged:
+            require_intact_files(case.notes)
         if strict:
             _require_all_read(case)
         if policy:
@@ -204,7 +209,8 @@ def load(
     destination : str, optional
         The cluster to use if Argo CD deploys to several.
     exclude : str or sequence of str, optional
-        Files or subfolders to leave out of the folders in `path`, such as ``"samples"`` or ``"*.enc.yaml"``.
+        Files or subfolders to leave out of the folders and archives in `path`, such as
+        ``"samples"`` or ``"*.enc.yaml"``.
 
     Returns
     -------

@@ -59,7 +59,7 @@ def with_rendering(command: Command) -> Command:
 
 
 def with_exclusions(command: Command) -> Command:
-    """Add ``--exclude``, unless *command* declares it. It applies to all folders that the command reads."""
+    """Add ``--exclude``, unless *command* declares it. It applies to all folders and archives it reads."""
     parameters = parameters_of(command)
     if "exclude" in parameters:
         return command

@@ -13,6 +13,7 @@ from pathlib import Path
 from typing import IO
 
 from gxsim.errors import ScenarioError
+from gxsim.loader.files.skipped_files import DamagedFileError
 from gxsim.model.base.input_limits import LIMIT_FACTOR, RAISE_LIMIT_HINT
 
 _OPEN: Mapping[bytes, Callable[[IO[bytes]], io.BufferedIOBase]] = {
@@ -110,7 +111,7 @@ def _read_bounded(name: str, file: IO[bytes] | io.BufferedIOBase, count_packed_b
 
 
 def _corruption_error(name: str) -> ScenarioError:
-    return ScenarioError(name, "the file is corrupt or truncated; copy it again")
+    return DamagedFileError(name, "the file is corrupt or truncated; copy it again")
 
 
 def _tar_members(name: str, data: bytes, packed_bytes: int) -> Iterator[tuple[str, bytes | None]]:

@@ -72,8 +72,8 @@ def parse_exclusions(globs: Sequence[str], roots: Sequence[Path]) -> Exclusions:
 
 
 def exclusions_for(globs: Sequence[str], inputs: Iterable[object]) -> Exclusions | None:
-    """Compile the *globs*, if any. They start at the working directory and at each folder among *inputs*."""
+    """Compile any *globs*. They start at the working directory and at each folder or archive in *inputs*."""
     if not globs:
         return None
-    folders = [Path(path) for path in inputs if isinstance(path, str | os.PathLike) and os.path.isdir(path)]
-    return parse_exclusions([*map(str, globs)], [Path(), *folders])
+    roots = [Path(path) for path in inputs if isinstance(path, str | os.PathLike) and os.path.exists(path)]
+    return parse_exclusions([*map(str, globs)], [Path(), *roots])

@@ -107,15 +107,14 @@ def notes_on_unread(unread: Iterable[UnreadPath]) -> Iterator[Note]:
 
 
 def locate_file_gaps(given: Path, notes: Iterable[Note]) -> list[Note]:
-    """Return *notes* with the gaps about files in the input folder *given* completed, and without excluded files.
+    """Return *notes* with the gaps about files in the folder or archive *given* completed, except excluded ones.
 
     Each gap names its file as the user would, and has the ``--exclude`` options that close it.
     """
     notes = [note for note in notes if not (note.is_file_gap and is_excluded(Path(note.subject)))]
     unread = [Path(note.subject) for note in notes if note.gap and note.gap.reason is GapReason.UNREAD_FILE]
     is_about_change = _MUST_READ.get() is not None
-    patterns = _list_patterns(given, unread, prefers_names=is_about_change)  # a name matches on both sides
-    options = shlex.join(word for pattern in patterns for word in ("--exclude", pattern))
+    options = format_exclusions(given, unread)
     located = []
     for note in notes:
         if note.gap and note.is_file_gap:
@@ -127,6 +126,13 @@ def locate_file_gaps(given: Path, notes: Iterable[Note]) -> list[Note]:
                 note = replace(note, spares=note.spares | ~Action.COUNT)
         located.append(note)
     return located
+
+
+def format_exclusions(given: Path, unread: Sequence[Path]) -> str:
+    """Return the ``--exclude`` options that leave out the *unread* paths of the folder or archive *given*."""
+    is_about_change = _MUST_READ.get() is not None
+    patterns = _list_patterns(given, unread, prefers_names=is_about_change)  # a name matches on both sides
+    return shlex.join(word for pattern in patterns for word in ("--exclude", pattern))
 
 
 def _is_required(path: Path) -> bool:

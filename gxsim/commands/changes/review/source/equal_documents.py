@@ -17,6 +17,7 @@ from gxsim.loader.render.placeholders import ABOUT_PLACEHOLDERS
 from gxsim.loader.render.rendering import Rendering, folder_override
 from gxsim.loader.render.unrendered import Unrendered
 from gxsim.loader.scenario.inputs import InputDocuments
+from gxsim.model.base.notes import NoteCode
 
 # In YAML, indented JSON or compact JSON. ``gxsim snapshot`` keeps only the uid.
 _LIVE_OBJECT = re.compile(rb'^ *"?(?:resourceVersion|uid)"?: |"(?:resourceVersion|uid)":"', re.MULTILINE)
@@ -54,6 +55,8 @@ def find_equal_documents(sides: Sides) -> EqualDocuments | None:
     renderings = (*rendered.sources.old, *rendered.sources.new)
     notes = (*rendered.notes, *(note for rendering in renderings for note in rendering.notes), *after.notes)
     if any(note.about == ABOUT_PLACEHOLDERS for note in notes) or rendered.unused_values or not after.objects:
+        return None
+    if any(note.code is NoteCode.DAMAGED_FILE for note in (*before.notes, *after.notes)):
         return None
     if any(after.own.values()):  # they may refer to further files
         return None

@@ -57,7 +57,7 @@ from gxsim.loader.render.chart_releases import (
 )
 from gxsim.loader.render.checkout import as_checkout_of
 from gxsim.loader.render.helm_capabilities import HelmCapabilities, detect_capabilities, parse_api_versions
-from gxsim.loader.render.options import use_render_options
+from gxsim.loader.render.options import is_excluded, use_render_options
 from gxsim.loader.render.path_patterns import parse_exclusions
 from gxsim.loader.render.placeholders import (
     ABOUT_PLACEHOLDERS,
@@ -196,8 +196,9 @@ def open_sides(
             if new is None:
                 raise ScenarioError("diff", "expected OLD and NEW, or ", Argument("base", "origin/main"))
             folders = [Path(path) for side in (old, new) for path in _paths_of(side)[-1:]]
+            roots = [Path(), *map(Path, (*_paths_of(old), *_paths_of(new)))]
             with (
-                use_render_options(excluded=parse_exclusions(globs, [Path(), *folders])),
+                use_render_options(excluded=parse_exclusions(globs, roots)),
                 require_reading(build_change_test(folders)),
             ):
                 if render is None:
@@ -217,9 +218,10 @@ def open_sides(
         with checkout_base(base, paths) as tree, as_checkout_of(tree.folder, tree.top):
             changed = [ChangedFile(name, tree.folder / name, tree.top / name) for name in list_changed_files(tree)]
             folders = [tree.folder / Path.cwd().resolve().relative_to(tree.top), Path.cwd()]
+            roots = [*folders, *(folder / path for folder in folders for path in paths)]
             command_output = render_sides(render, *folders) if render else None
             with (
-                use_render_options(excluded=parse_exclusions(globs, folders)),
+                use_render_options(excluded=parse_exclusions(globs, roots)),
                 name_skipped_by_commit(tree.folder, base),
                 require_reading(partial(is_touched, changed=changed)),
                 mounted(*(command_output[:2] if command_output else ())),
@@ -393,7 +395,7 @@ def _read_beside_charts(paths: Sequence[str | Path], variables: Variables) -> li
         ):
             unread = frozenset(path.resolve() for path in (*files_by_input, *files))
             with override_folders(FolderOverride(unread, {Path(path): () for path in paths})):
-                return read_documents(paths, variables=variables, notes=[])
+                return read_documents(paths, variables=variables, notes=[], is_excluded=is_excluded)
     return []
 
 
@@ -431,7 +433,7 @@ def _finalise_charts(
         ):  # raised again when the side is loaded
             live = [
                 document
-                for document in read_documents(old, variables=variables, notes=[])
+                for document in read_documents(old, variables=variables, notes=[], is_excluded=is_excluded)
                 if document.is_live and document.kind != "Node"
             ]
     notes = resolve_releases(sources, live, releases.namespace)
