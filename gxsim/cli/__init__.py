@@ -19,6 +19,7 @@ from typer.core import TyperGroup
 from gxsim.cli.common.edits import with_model_fields
 from gxsim.cli.common.live import with_live_cluster
 from gxsim.cli.common.output import close_output, echo, stopped_code
+from gxsim.cli.common.output_paths import OUTPUT_FILES, with_checked_output_files
 from gxsim.cli.common.prometheus import COMMANDS_WITH_CALLS_ONLY, COMMANDS_WITH_USAGE, with_prometheus
 from gxsim.cli.common.rendering import with_exclusions, with_rendering
 from gxsim.cli.common.view import Command, parameters_of, set_parameters
@@ -144,6 +145,8 @@ def build_app(names: Iterable[str]) -> typer.Typer:
     for name in names:
         command = load_command(name)
         _reject_empty_paths(command)
+        if parameters_of(command).keys() & OUTPUT_FILES:
+            command = with_checked_output_files(command)
         if "set" in parameters_of(command):
             command = with_model_fields(command)
         if "filename" in parameters_of(command) and name not in WITHOUT_LIVE_OPTIONS:

@@ -25,7 +25,7 @@ from gxsim.notebook.names import attribute_error
 from gxsim.notebook.python_advice import advising_in_python
 from gxsim.notebook.reply import Reply, frames_html, notes_frame
 from gxsim.notebook.source import ClusterRecipe, LiveCluster, Prometheus, RecipeStep
-from gxsim.util.atomic_write import check_not_input
+from gxsim.util.atomic_write import check_output_file
 from gxsim.util.gc_tuning import keep_freed_memory
 
 if TYPE_CHECKING:
@@ -302,12 +302,11 @@ class Cluster(ClusterCommands):
         """
         from gxsim.commands.inputs.snapshot.saved_state import encode_cluster
         from gxsim.commands.inputs.snapshot.snapshot_file import check_name, write_lines
+        from gxsim.report.page.files import list_inputs
 
-        path, case = Path(path), self.case
+        path, case = Path(path).expanduser(), self.case
         check_name(path)
-        check_not_input(
-            [path], [file for file, name in case.file_names.items() if name in case.digests], "name another file"
-        )
+        check_output_file(path, list_inputs(case))
         write_lines([encode_cluster(self._placed)], path, private=True)
 
     def explore(self, view: str = "pods") -> Explorer[Cluster]:

@@ -3,7 +3,7 @@
 import errno
 import os
 import shutil
-from collections.abc import Iterable, Mapping
+from collections.abc import Collection, Iterable, Mapping
 from contextlib import ExitStack
 from pathlib import Path
 
@@ -34,6 +34,15 @@ def check_not_input(outputs: Iterable[Path], inputs: Iterable[str | Path], remed
                 raise ScenarioError(str(path), f"is an input file and would be overwritten; {remedy}")
 
 
+def check_output_file(file: Path, inputs: Iterable[str | Path]) -> None:
+    """Raise ScenarioError if *file* cannot be written or is one of *inputs*. Call this before long-running work."""
+    if file.is_dir():
+        raise ScenarioError(str(file), "is a folder; name a file")
+    if not _is_written_in_place(file):
+        check_folder(file.parent, file)
+    check_not_input([file], inputs, "name another file")
+
+
 def write_file(path: Path, content: Iterable[bytes], *, private: bool = False) -> None:
     """Write *content* to *path* atomically, creating its folder if needed. Raises ScenarioError on failure.
 
@@ -45,7 +54,7 @@ def write_file(path: Path, content: Iterable[bytes], *, private: bool = False) -
             with path.open("wb") as file:
                 file.writelines(content)
         else:
-            write_files({path: content}, private=private)
+            write_files({path: content}, private=[path] if private else ())
     except OSError as error:
         raise ScenarioError(str(path), f"cannot be written: {error.strerror}") from None
 
@@ -60,21 +69,24 @@ def append_to_file(path: Path, content: bytes) -> None:
         raise ScenarioError(str(path), f"cannot be written: {error.strerror}") from None
 
 
-def write_files(contents: Mapping[Path, Iterable[bytes]], gone: Iterable[Path] = (), *, private: bool = False) -> None:
+def write_files(
+    contents: Mapping[Path, Iterable[bytes]], gone: Iterable[Path] = (), *, private: Collection[Path] = ()
+) -> None:
     """Write *contents* by path and delete the files in *gone*, all or nothing. Raises OSError on failure.
 
-    Every file is fully written to a temporary name before the first is renamed. *private* files are readable only by
-    their owner.
+    Every file is fully written to a temporary name before the first is renamed. The *private* ones are readable only
+    by their owner.
     """
     contents = {_resolved(path): content for path, content in contents.items()}  # write through symlinks
+    private = {_resolved(path) for path in private}
     changed = [*contents, *(path for path in gone if path.exists())]
     with ExitStack() as leftovers:
         for path in changed:
             for other in (_temporary_path(path), _backup_path(path)):
                 leftovers.callback(other.unlink, missing_ok=True)
         for path, content in contents.items():
-            with open(_temporary_path(path), "wb", opener=_open_private if private else None) as file:
-                if path.exists() and not private:
+            with open(_temporary_path(path), "wb", opener=_open_private if path in private else None) as file:
+                if path.exists() and path not in private:
                     shutil.copymode(path, _temporary_path(path))
                 file.writelines(content)
                 file.flush()

@@ -29,4 +29,5 @@ class FileFormat(Struct, frozen=True):
 
 SNAPSHOT_FORMAT = FileFormat("snapshot", 2)
 BENCH_HISTORY_FORMAT = FileFormat("bench history", 1)
+OUTPUT_RECORD_FORMAT = FileFormat("output record", 1)
 SWEEP_STORE_FORMAT = FileFormat("sweep store", 1)

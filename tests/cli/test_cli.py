@@ -19,6 +19,7 @@ from gxsim import cli
 from gxsim.cli import _error_lines
 from gxsim.cli.common.crash_report import write_report
 from gxsim.errors import InvariantError, ScenarioError, combine_errors
+from gxsim.util.output_record import RECORD
 from tests.support.loading import two_scheduling_orders
 from tests.support.paths import ROOT
 
@@ -337,7 +338,12 @@ def test_run_gives_a_verdict_and_says_where_the_files_are(run: Run, shop: Path) 
     assert (code, err) == (0, "")
     assert out.startswith("OK ")
     assert "out/shop/" in out
-    assert sorted(path.name for path in (shop / "out" / "shop").iterdir()) == ["report.html", "result.json", "tables"]
+    assert sorted(path.name for path in (shop / "out" / "shop").iterdir()) == [
+        RECORD,
+        "report.html",
+        "result.json",
+        "tables",
+    ]
 
 
 def test_json_is_all_that_is_printed_and_nothing_is_written(run: Run, shop: Path) -> None:
@@ -357,7 +363,7 @@ def test_a_failed_expectation_ends_with_one(run: Run, shop: Path) -> None:
 
 def test_no_report_draws_no_page(run: Run, shop: Path) -> None:
     run("run", "quiet.yaml", "-q", "--no-report", "--out", "here")
-    assert sorted(path.name for path in (shop / "here").iterdir()) == ["after.json", "result.json", "tables"]
+    assert sorted(path.name for path in (shop / "here").iterdir()) == [RECORD, "after.json", "result.json", "tables"]
 
 
 @pytest.mark.slow

@@ -9,6 +9,7 @@ from typer.testing import CliRunner
 from gxsim.cli import app
 from gxsim.commands.studies.bench.bench_baseline import read_baseline
 from gxsim.errors import ScenarioError
+from gxsim.util.output_folder import OutputFolder
 from tests.support.cases.diffs import DEPLOYMENT, NODE
 
 CLUSTER = NODE + DEPLOYMENT.replace("2147483647", "1")
@@ -75,3 +76,70 @@ def test_bench_updates_an_empty_or_damaged_baseline(content: str) -> None:
 
 def test_bench_writes_no_report_over_its_suite() -> None:
     assert protected_file("bench suite.yaml --junit suite.yaml") == "suite.yaml"
+
+
+@pytest.mark.parametrize(
+    ("command", "name"),
+    [
+        ("advise -f missing", "pull-request.md"),
+        ("audit missing", "report.html"),
+        ("availability -f missing", "result.json"),
+        ("check -f missing", "exceptions.yaml.proposed"),
+        ("diff missing missing", "after.json"),
+        ("drain n1 -f missing", "source.diff"),
+        ("forecast -f missing", "plan.yaml"),
+        ("headroom -f missing", "plan.yaml"),
+        ("lose n1 -f missing", "after.json"),
+        ("run missing", "result.json"),
+        ("size -f missing", "after.json"),
+        ("survive -f missing", "exceptions.yaml.proposed"),
+        ("sweep missing", "report.html"),
+        ("whatif -f missing", "plan.yaml"),
+    ],
+)
+def test_a_file_of_the_user_is_refused_before_the_input_is_read(command: str, name: str) -> None:
+    Path(name).write_text("mine")
+    assert protected_file(f"{command} --out .") == name
+
+
+def test_a_run_minds_only_the_files_that_it_writes() -> None:
+    Path("s.json").write_text(scenario())
+    Path("report.html").write_text("mine")
+    assert protected_file("run s.json --out .") == "report.html"
+    assert protected_file("run s.json --no-report --no-advise --out .") == ""
+
+
+@pytest.mark.parametrize(
+    ("options", "name"),
+    [
+        ("-f out/after.json", "after.json"),
+        ("--apply out", "patches/web.yaml"),
+        ("--apply out/patches", "patches/web.yaml"),
+        ("--values out/values/web.yaml", "values/web.yaml"),
+    ],
+)
+def test_earlier_output_that_is_named_as_input_is_not_replaced(options: str, name: str) -> None:
+    OutputFolder(Path("out")).write(dict.fromkeys(("after.json", "patches/web.yaml", "values/web.yaml"), ""))
+    assert protected_file(f"lose n1 -f missing {options} --out out") == f"out/{name}"
+
+
+@pytest.mark.parametrize(
+    "command",
+    [
+        "check -f . --sarif cluster.yaml",
+        "optimise -f . --patches cluster.yaml",
+        "check -f missing --apply cluster.yaml --junit cluster.yaml",
+        "alerts cluster.yaml --junit cluster.yaml",
+    ],
+)
+def test_no_output_file_replaces_a_manifest_of_the_input(command: str) -> None:
+    assert protected_file(command) == "cluster.yaml"
+
+
+def test_a_report_in_an_input_folder_is_written_again() -> None:
+    assert [protected_file("check -f . --fail-on never --code-quality report.json") for _ in range(2)] == ["", ""]
+
+
+def test_a_snapshot_does_not_replace_its_source() -> None:
+    Path("cluster.json").write_text("{}")
+    assert protected_file("snapshot cluster.json -f cluster.json --anonymise") == "cluster.json"

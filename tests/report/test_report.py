@@ -596,9 +596,9 @@ def test_the_folder_of_a_run_is_inside_out_whatever_the_name_of_its_scenario(nam
 @pytest.mark.slow
 def test_the_page_of_an_earlier_run_does_not_stay(result: Result, tmp_path: Path) -> None:
     writing.write(result, tmp_path)
-    assert (tmp_path / files.PAGE).exists()
+    assert (tmp_path / "report.html").exists()
     writing.write(result, tmp_path, page=False)
-    assert sorted(path.name for path in tmp_path.iterdir()) == ["result.json", "tables"]
+    assert sorted(path.name for path in tmp_path.iterdir()) == [".gxsim-output", "result.json", "tables"]
 
 
 @pytest.mark.slow
@@ -612,7 +612,7 @@ def test_the_tables_of_an_earlier_run_do_not_stay_but_files_of_the_user_do(resul
 
 def test_a_folder_that_cannot_be_written_is_the_users_error(result: Result, tmp_path: Path) -> None:
     (tmp_path / "file").write_text("")
-    with pytest.raises(ScenarioError, match=r"file: cannot be written: Not a directory$"):
+    with pytest.raises(ScenarioError, match=r"file: cannot be written: file is not a folder$"):
         writing.write(result, tmp_path / "file", page=False)
 
 

@@ -4,7 +4,6 @@ from typing import Annotated
 
 import typer
 
-from gxsim.cli.common.advice import PatchFolder, write_patches
 from gxsim.cli.common.edits import Edits, with_edits
 from gxsim.cli.common.output import (
     Files,
@@ -17,12 +16,18 @@ from gxsim.cli.common.output import (
     echo,
     variables_of,
 )
+from gxsim.cli.common.output_paths import with_output_folder
 from gxsim.cli.common.view import View, with_view
+from gxsim.util.output_folder import OutputFolder
+from gxsim.util.output_record import FIX_FILES
 from gxsim.util.sentences import Option
+
+OUT_HELP = "Write the fixes to FOLDER: all as plan.yaml, and the safe ones as patches and changes of their source."
 
 
 @with_view()
 @with_edits
+@with_output_folder(OUT_HELP, FIX_FILES)
 def advise(
     filename: Files,
     shape: Annotated[
@@ -36,7 +41,7 @@ def advise(
         int, typer.Option(min=0, help="Maximum node failures, and zone failures, to simulate (0: automatic).")
     ] = 0,
     tries: Annotated[int, typer.Option(min=0, help="Maximum changes to try per goal (0: automatic).")] = 0,
-    out: PatchFolder = None,
+    out: OutputFolder | None = None,
     node_shape: Shapes = None,
     scheduler_config: Scheduler = None,
     set_var: Variables = None,
@@ -69,7 +74,14 @@ def advise(
     options = [Option(name, str(value)) for name, value in given.items() if value]
     options += [Option("--usage")] if usage else []
     answer = advise_answer(result, out_options=None if out else options)
-    instructions = write_patches(result.patches, out, case, result.plan, fixes=list_fixes(result.fixes)) if out else []
+    instructions: list[str] = []
+    if out is not None:
+        from gxsim.commands.report.folder_contents import build_patch_contents
+        from gxsim.report.page.files import list_inputs
+
+        fixes = list_fixes(result.fixes)
+        texts, instructions = build_patch_contents(result.patches, out.path, case, result.plan, fixes=fixes)
+        out.write(texts, list_inputs(case))
     show_answer(answer, view, reserved_lines=len(instructions))
     for line in instructions:
         echo(line, err=True)

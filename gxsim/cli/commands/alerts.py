@@ -116,7 +116,7 @@ def _run_tests(files: list[Path], prometheus_version: int | None, junit: Path | 
 
 def _write_junit(file: Path, checks: Sequence[JUnitCase], inputs: Iterable[str]) -> None:
     from gxsim.report.text.junit import junit_xml
-    from gxsim.util.atomic_write import check_not_input, write_file
+    from gxsim.util.atomic_write import check_output_file, write_file
 
-    check_not_input([file], inputs, "name another file")
+    check_output_file(file, inputs)  # the rule files are known only now
     write_file(file, [junit_xml("gxsim alerts", checks).encode()])

@@ -7,12 +7,16 @@ import typer
 
 from gxsim.cli.common.edits import Edits, with_edits
 from gxsim.cli.common.output import MoreFiles, Shapes, Strict, Variables, echo, variables_of
+from gxsim.cli.common.output_paths import with_output_folder
 from gxsim.cli.common.view import View, with_view
+from gxsim.util.output_folder import OutputFolder
+from gxsim.util.output_record import REPORT_FILES
 from gxsim.util.sentences import Option
 
 
 @with_view(has_namespaces=False)
 @with_edits
+@with_output_folder("Write an HTML report and the tables.", REPORT_FILES)
 def audit(
     path: Annotated[
         str,
@@ -37,7 +41,7 @@ def audit(
             help="Exit with 1 on this verdict or worse. For the record, only contradicted counts.",
         ),
     ] = "contradicted",
-    out: Annotated[Path | None, typer.Option(metavar="FOLDER", help="Write an HTML report and the tables.")] = None,
+    out: OutputFolder | None = None,
     node_shape: Shapes = None,
     set_var: Variables = None,
     strict: Strict = False,
@@ -73,8 +77,10 @@ def audit(
     arguments += [Option("--record", str(file)) for file in record or ()]
     show_answer(render(result, arguments=arguments), view, reserved_lines=1 if out else 0)
     if out is not None:
-        from gxsim.commands.studies.audit.report.page import write_audit  # start-up time
-        from gxsim.report.page.files import summary
+        from gxsim.commands.studies.audit.report.page import audit_files  # start-up time
+        from gxsim.report.page.files import list_inputs, summary
 
-        echo(f"Written: {summary(write_audit(result, out), out)}", err=not view.is_terminal)
+        texts = audit_files(result)
+        out.write(texts, list_inputs(result.case))
+        echo(f"Written: {summary(texts, out.path)}", err=not view.is_terminal)
     raise typer.Exit(1 if result.fails else 0)

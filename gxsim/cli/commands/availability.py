@@ -17,21 +17,24 @@ from gxsim.cli.common.output import (
     echo_text,
     variables_of,
 )
+from gxsim.cli.common.output_paths import with_output_folder
 from gxsim.cli.common.view import View, with_view
 from gxsim.errors import ScenarioError
+from gxsim.util.output_folder import OutputFolder
+from gxsim.util.output_record import REPORT_FILES
 
 if TYPE_CHECKING:
     from gxsim.commands.failures.availability.availability import Availability
 
+OUT_HELP = "Write an HTML report, the tables, and Scenarios for the top causes."
+
 
 @with_view()
 @with_edits
+@with_output_folder(OUT_HELP, (*REPORT_FILES, "cut-set-*.yaml"))
 def availability(
     filename: Files,
-    out: Annotated[
-        Path | None,
-        typer.Option(metavar="FOLDER", help="Write an HTML report, the tables, and Scenarios for the top causes."),
-    ] = None,
+    out: OutputFolder | None = None,
     seed: Annotated[int | None, typer.Option(min=0, help="Random seed for the sampled values.")] = None,
     all_cut_sets: Annotated[
         bool, typer.Option("--all-cut-sets", help="List every cut set instead of the top 1000 per Service.")
@@ -85,7 +88,7 @@ def availability(
     _show(result, out, view)
 
 
-def _show(result: Availability, out: Path | None, view: View) -> None:
+def _show(result: Availability, out: OutputFolder | None, view: View) -> None:
     """Print *result*, and write its files into the folder *out* if one is given."""
     from gxsim.cli.common.answers import show_answer
     from gxsim.commands.report.render import render
@@ -93,9 +96,10 @@ def _show(result: Availability, out: Path | None, view: View) -> None:
     if out is None:
         show_answer(render(result), view)
         return
-    from gxsim.commands.failures.availability.report.page import write_availability  # start-up time
-    from gxsim.report.page.files import summary
+    from gxsim.commands.failures.availability.report.page import availability_files  # start-up time
+    from gxsim.report.page.files import list_inputs, summary
 
-    written = write_availability(result, out)  # before printing, which a closed pipe may cut short
+    texts = availability_files(result, out.path)
+    out.write(texts, list_inputs(result.case))  # before printing, which a closed pipe may cut short
     show_answer(render(result), view, reserved_lines=1)
-    echo(summary(written, out), err=not view.is_terminal)
+    echo(summary(texts, out.path), err=not view.is_terminal)

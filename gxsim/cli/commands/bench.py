@@ -72,7 +72,7 @@ def bench(
     from gxsim.model.spec.placement_metrics import HIGHER, LOWER
     from gxsim.report.charts.picture_file import write_picture
     from gxsim.report.markdown import answer_markdown
-    from gxsim.util.atomic_write import append_to_file, check_not_input, write_file
+    from gxsim.util.atomic_write import append_to_file, write_file
 
     if update and (baseline is None or only):
         raise ScenarioError("--update", "needs --baseline FILE, and cannot be combined with --only")
@@ -82,8 +82,6 @@ def bench(
         check_replaceable(baseline)
     if commit and history is None:
         raise ScenarioError("--commit", "needs --history FILE")
-    outputs = (junit, markdown, plot, benchmark_smaller, benchmark_bigger, metrics, sarif, code_quality)
-    check_not_input(filter(None, outputs), filter(None, (suite, baseline, history)), "name another file")
     earlier = read_history(history, read_suite(suite).name) if history else []
     commit, date = commit_and_date(suite.parent, commit) if history else ("now", None)
     with step(SIMULATE, "cases"):

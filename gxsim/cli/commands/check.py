@@ -1,20 +1,22 @@
 """``gxsim check``: find problems in the current state of a cluster."""
 
 from functools import partial
-from pathlib import Path
-from typing import TYPE_CHECKING, Annotated
+from typing import TYPE_CHECKING
 
 import typer
 
-from gxsim.cli.common.advice import check_out_folder, write_plan
 from gxsim.cli.common.edits import Edits, with_edits
 from gxsim.cli.common.finding_files import AllowUnrendered, CodeQuality, FindingFiles, Junit, Sarif, exit_code
 from gxsim.cli.common.output import FailOn, Files, NoAutoscaling, Scheduler, Shapes, Strict, Variables, echo
+from gxsim.cli.common.output_paths import with_output_folder
 from gxsim.cli.common.targets import MaxDowntime, Suites
 from gxsim.cli.common.view import View, with_view
+from gxsim.util.output_folder import OutputFolder
+from gxsim.util.output_record import EXCEPTIONS, PLAN
 from gxsim.util.units import counted
 
 if TYPE_CHECKING:
+    from gxsim.commands.changes.check.check import CheckResult
     from gxsim.commands.changes.check.proposed_exceptions import ProposedExceptions
     from gxsim.loader.case import Case
 
@@ -23,6 +25,7 @@ OUT_HELP = "Write the tried fixes as plan.yaml, and a Suite that accepts today's
 
 @with_view()
 @with_edits
+@with_output_folder(OUT_HELP, (PLAN, EXCEPTIONS))
 def check(
     filename: Files,
     node_shape: Shapes = None,
@@ -37,7 +40,7 @@ def check(
     sarif: Sarif = None,
     junit: Junit = None,
     code_quality: CodeQuality = None,
-    out: Annotated[Path | None, typer.Option(metavar="FOLDER", help=OUT_HELP, callback=check_out_folder)] = None,
+    out: OutputFolder | None = None,
     *,
     edits: Edits,
     view: View,
@@ -56,12 +59,8 @@ def check(
     from gxsim.commands.changes.check.check import check as check_cluster
     from gxsim.commands.changes.check.check import load_for_check
     from gxsim.commands.changes.check.report.screen import check_answer
-    from gxsim.util.atomic_write import check_not_input
 
     files = FindingFiles(sarif, junit, code_quality)
-    check_not_input(
-        filter(None, files), filter(None, (*filename, *(suite or ()), scheduler_config)), "name another file"
-    )
     variables = variables_of(set_var)
     case = load_for_check(
         filename, node_shape or (), variables, scheduler_config, strict=strict, autoscaling=not no_autoscaling
@@ -75,21 +74,22 @@ def check(
     if out:
         from gxsim.commands.changes.check.proposed_exceptions import propose_for_check
 
-        _write_exceptions(propose_for_check(checked, lambda extended: run(suite=extended)), out, case)
-        for line in write_plan(checked, case, out):
-            echo(line, err=True)
+        _write_files(checked, propose_for_check(checked, lambda extended: run(suite=extended)), out, case)
     raise typer.Exit(exit_code(checked.all_findings, fail_on) or int(checked.fails))
 
 
-def _write_exceptions(proposed: ProposedExceptions, folder: Path, case: Case) -> None:
-    """Write the exceptions, and leave the rest of *folder* alone, since it may hold the patches of ``survive``."""
+def _write_files(checked: CheckResult, proposed: ProposedExceptions, out: OutputFolder, case: Case) -> None:
+    """Write the *proposed* exceptions and the plan for *checked*, and say how to use them."""
+    from gxsim.commands.report.folder_contents import build_plan_contents
     from gxsim.report.common.answer import STATUS_WORDS
-    from gxsim.report.common.patch_files import EXCEPTIONS, format_proposed_suite
-    from gxsim.report.page.files import write_texts
+    from gxsim.report.common.patch_files import format_proposed_suite
+    from gxsim.report.page.files import list_inputs
 
-    texts = {EXCEPTIONS: format_proposed_suite(proposed.exceptions)}
-    write_texts(texts, folder, case, replaces_run=False, replaces_patches=False)
-    echo(f"Written: {folder / EXCEPTIONS} ({counted(len(proposed.exceptions), 'exception')})", err=True)
+    plan = build_plan_contents(checked, case, out.path)
+    out.write({EXCEPTIONS: format_proposed_suite(proposed.exceptions), **plan.texts}, list_inputs(case))
+    echo(f"Written: {out.path / EXCEPTIONS} ({counted(len(proposed.exceptions), 'exception')})", err=True)
     if proposed.exceptions:
         steps = "Review it, remove .proposed from its name and add it with -f."
         echo(f"{steps} The verdict is then {STATUS_WORDS[proposed.verdict]}.", err=True)
+    for line in plan.instructions:
+        echo(line, err=True)

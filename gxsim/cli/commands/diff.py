@@ -6,15 +6,17 @@ from typing import TYPE_CHECKING, Annotated, Any
 
 import typer
 
-from gxsim.cli.common.advice import write_plan
-from gxsim.cli.common.after import AfterFolder, AfterOptions, By, SortBy
+from gxsim.cli.common.after import AFTER_HELP, AfterOptions, By, SortBy, write_changed_cluster
 from gxsim.cli.common.edits import Edits, with_edits
 from gxsim.cli.common.finding_files import AllowUnrendered, CodeQuality, FindingFiles, Junit, Sarif, exit_code
 from gxsim.cli.common.output import FailOn, MoreFiles, NoAutoscaling, Scheduler, Shapes, Strict, Variables, echo
+from gxsim.cli.common.output_paths import with_output_folder
 from gxsim.cli.common.rendering import Exclude
 from gxsim.cli.common.targets import MaxDowntime, Suites
 from gxsim.cli.common.view import Format, View, with_view
 from gxsim.loader.render.options import current_render_options
+from gxsim.util.output_folder import OutputFolder
+from gxsim.util.output_record import AFTER, PLAN
 from gxsim.util.progress import SIMULATE, step
 
 if TYPE_CHECKING:
@@ -25,6 +27,7 @@ Side = Annotated[Path | None, typer.Argument(help="Manifests (file, folder or -)
 
 @with_view()
 @with_edits
+@with_output_folder(AFTER_HELP, (AFTER, PLAN))
 def diff(
     old: Side = None,
     new: Side = None,
@@ -58,7 +61,7 @@ def diff(
     exclude: Exclude = None,
     by: By = "",
     sort_by: SortBy = "",
-    out: AfterFolder = None,
+    out: OutputFolder | None = None,
     node_shape: Shapes = None,
     scheduler_config: Scheduler = None,
     set_var: Variables = None,
@@ -102,7 +105,7 @@ def diff(
     from gxsim.commands.changes.review.source.sides import open_sides
     from gxsim.commands.changes.review.suite.detection import is_suite
     from gxsim.loader.usage_formats.detect import QueriedUsage
-    from gxsim.util.atomic_write import append_to_file, check_not_input
+    from gxsim.util.atomic_write import append_to_file
 
     usage = [path for path in filename or () if isinstance(path, QueriedUsage)]  # it has no place on disk or in git
     filename = [path for path in filename or () if not isinstance(path, QueriedUsage)]
@@ -116,7 +119,7 @@ def diff(
         others = {"--base": base, "--values": values, "--release": release, "--suite": suites, "--markdown": markdown}
         others |= {"--sarif": sarif, "--junit": junit, "--code-quality": code_quality, "--api-versions": api_versions}
         others |= {"--render-command": render_command, "--exclude": exclude, "--prometheus": usage}
-        others |= {"--max-downtime": max_downtime, "--by": by, "--sort-by": sort_by, "--out": out}
+        others |= {"--max-downtime": max_downtime, "--by": by, "--sort-by": sort_by, "--out": out and out.path}
         if option := next(filter(others.get, others), ""):
             raise typer.BadParameter(f"--runs compares two scenarios and has no findings; leave out {option}")
         loading = {"node_shapes": node_shape or (), "scheduler": scheduler_config, "variables": variables_of(set_var)}
@@ -128,10 +131,6 @@ def diff(
         )
     if seed is not None:
         raise typer.BadParameter("--seed requires --runs; add --runs 24")
-    outputs = filter(None, (markdown, *files))
-    check_not_input(
-        outputs, (*(path for side in sides for path in side), *(values or ()), *suites), "name another file"
-    )
     # Options that add to the answer, or that may reject the input, need the cluster even if the documents are equal.
     detailed = (view.is_data, view.verbose, view.output == Format.markdown, markdown, *files)
     has_changes = bool(edits.flags or current_render_options().model_fields)
@@ -176,9 +175,8 @@ def diff(
 
     if after and review.has_assumed_nodes:
         raise typer.BadParameter("--by, --sort-by and --out need nodes; add a snapshot with -f, or --node-shape")
-    answer, snapshots = after.apply(diff_answer(review, view.namespace), review, view)
-    written = [f"Written: {path}" for path in snapshots]
-    written += write_plan(review, review.final_state.case, out) if out else []
+    answer, snapshot = after.apply(diff_answer(review, view.namespace), review, view)
+    written = write_changed_cluster(review, review.final_state.case, snapshot, out) if out else []
     if view.output == Format.markdown and not (view.quiet or after.wants_totals):
         use_utf8_output()
         echo(*diff_comment(review, view.namespace).split("\n"))

@@ -5,16 +5,20 @@ from typing import Annotated
 
 import typer
 
-from gxsim.cli.common.capacity import PageFolder, show_capacity
+from gxsim.cli.common.capacity import PAGE_HELP, show_capacity
 from gxsim.cli.common.edits import Edits, with_edits
 from gxsim.cli.common.output import MoreFiles, NoAutoscaling, ScenarioName, Shapes, Strict, Variables
+from gxsim.cli.common.output_paths import with_output_folder
 from gxsim.cli.common.targets import Suites
 from gxsim.cli.common.view import View, with_view
+from gxsim.util.output_folder import OutputFolder
+from gxsim.util.output_record import PLAN, REPORT_FILES
 from gxsim.util.progress import SIMULATE, step
 
 
 @with_view()
 @with_edits
+@with_output_folder(PAGE_HELP, (*REPORT_FILES, PLAN))
 def forecast(
     scenario: ScenarioName = "",
     filename: MoreFiles = None,
@@ -76,7 +80,7 @@ def forecast(
     plot: Annotated[
         Path | None, typer.Option("--plot", help="Draw the plan, disk usage or trends to this .svg, .png or .pdf file.")
     ] = None,
-    out: PageFolder = None,
+    out: OutputFolder | None = None,
     node_shape: Shapes = None,
     set_var: Variables = None,
     strict: Strict = False,
@@ -158,4 +162,4 @@ def forecast(
         from gxsim.report.common.gaps import explain_gaps
 
         write_chart(result, explain_gaps(answer).verdict_line, plot)
-    show_capacity(result, answer, case, out, view, holds_together=True)
+    show_capacity(result, answer, case, out, view)

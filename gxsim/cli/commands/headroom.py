@@ -7,7 +7,7 @@ from typing import Annotated
 import typer
 
 from gxsim.cli.common.after import KEYS_HELP, SortBy
-from gxsim.cli.common.capacity import Growth, PageFolder, show_capacity
+from gxsim.cli.common.capacity import PAGE_HELP, Growth, show_capacity
 from gxsim.cli.common.edits import Edits, with_edits
 from gxsim.cli.common.output import (
     Files,
@@ -18,13 +18,17 @@ from gxsim.cli.common.output import (
     Usage,
     Variables,
 )
+from gxsim.cli.common.output_paths import with_output_folder
 from gxsim.cli.common.targets import Objectives
 from gxsim.cli.common.view import View, with_view
+from gxsim.util.output_folder import OutputFolder
+from gxsim.util.output_record import PLAN, REPORT_FILES
 from gxsim.util.progress import SIMULATE, step
 
 
 @with_view()
 @with_edits
+@with_output_folder(PAGE_HELP, (*REPORT_FILES, PLAN))
 def headroom(
     filename: Files,
     podspec: Annotated[Path | None, typer.Option(help="Count copies of the pod in this manifest.")] = None,
@@ -41,7 +45,7 @@ def headroom(
     ignore_quota: Annotated[bool, typer.Option(help="Ignore ResourceQuotas.")] = False,
     usage: Usage = False,
     suite: Objectives = None,
-    out: PageFolder = None,
+    out: OutputFolder | None = None,
     node_shape: Shapes = None,
     scheduler_config: Scheduler = None,
     set_var: Variables = None,

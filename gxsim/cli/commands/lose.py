@@ -2,7 +2,6 @@
 
 from collections.abc import Sequence
 from functools import partial
-from pathlib import Path
 from typing import TYPE_CHECKING, Annotated
 
 import typer
@@ -23,8 +22,11 @@ from gxsim.cli.common.output import (
     echo,
     variables_of,
 )
+from gxsim.cli.common.output_paths import with_output_folder
 from gxsim.cli.common.targets import MaxDowntime, Suites, exit_code
 from gxsim.cli.common.view import View, with_view
+from gxsim.util.output_folder import OutputFolder
+from gxsim.util.output_record import AFTER, FIX_FILES, REPORT_FILES
 from gxsim.util.progress import SIMULATE, announce_verdict, step
 from gxsim.util.shell_command import command_words
 
@@ -32,6 +34,7 @@ if TYPE_CHECKING:
     from gxsim.commands.failures.lose.immediate_impact import ImmediateImpact
     from gxsim.commands.failures.lose.result import LossAnswer
 
+OUT_HELP = "Write report.html, result.json, tables, the fixes as patches, and the snapshot after.json."
 TARGET_HELP = (
     "Nodes, zones, regions, failure domains, workloads, Services or Raft leaders: worker-2, zone/a, deploy/web, "
     "svc/web, leader/etcd."
@@ -40,6 +43,7 @@ TARGET_HELP = (
 
 @with_view()
 @with_edits
+@with_output_folder(OUT_HELP, (*REPORT_FILES, *FIX_FILES, AFTER))
 def lose(
     *,
     targets: Annotated[list[str] | None, typer.Argument(metavar="TARGET", help=TARGET_HELP, show_default=False)] = None,
@@ -51,13 +55,7 @@ def lose(
         str, typer.Option("--for", metavar="DURATION", help="How long the failure lasts (default: until repair).")
     ] = "",
     at: Annotated[str, typer.Option(metavar="HH:MM", help="Time of day in UTC when it starts (default: now).")] = "",
-    out: Annotated[
-        Path | None,
-        typer.Option(
-            metavar="FOLDER",
-            help="Write report.html, result.json, tables, the fixes as patches, and the snapshot after.json.",
-        ),
-    ] = None,
+    out: OutputFolder | None = None,
     seed: Annotated[int | None, typer.Option(min=0, help="Random seed.")] = None,
     runs: Runs = 1,
     suite: Suites = None,
@@ -148,10 +146,10 @@ def lose(
         with_fixes=with_fixes,
         is_written=out is not None,
     )
-    answer, snapshots = after.apply(answer, result, view)
+    answer, snapshot = after.apply(answer, result, view)
     show_answer(answer, view, reserved_lines=1 if out else 0)
     if out is not None:
-        _write_report(result, out, snapshots)
+        _write_report(result, out, snapshot)
     raise typer.Exit(_exit_code(result, fail_on))
 
 
@@ -166,10 +164,11 @@ def _exit_code(result: LossAnswer | ImmediateImpact, fail_on: VerdictLevel | Non
     return exit_code(result.verdict, fail_on, misses_target=misses_target, fails_by_default=is_outage)
 
 
-def _write_report(result: LossAnswer, folder: Path, snapshots: list[Path]) -> None:
+def _write_report(result: LossAnswer, out: OutputFolder, snapshot: dict[str, str]) -> None:
     """Write the page, tables and patches that ``gxsim run`` would write for the same failure."""
-    from gxsim.commands.report import write as writing
-    from gxsim.report.page import files
+    from gxsim.commands.report.run_files import loss_files
+    from gxsim.report.page.files import list_inputs, summary
 
-    written = [*writing.write_loss(result, folder), *snapshots]
-    echo(f"Written: {files.summary(written, folder)}", err=True)
+    texts = loss_files(result) | snapshot
+    out.write(texts, list_inputs(result.case))
+    echo(f"Written: {summary(texts, out.path)}", err=True)

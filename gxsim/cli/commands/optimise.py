@@ -39,9 +39,8 @@ def optimise(
     from gxsim.cli.common.output import variables_of
     from gxsim.commands.capacity.optimise.optimise import optimise as optimise_placement
     from gxsim.commands.capacity.optimise.report import optimise_answer, patches_text
-    from gxsim.util.atomic_write import check_not_input, write_file
+    from gxsim.util.atomic_write import write_file
 
-    check_not_input(filter(None, [patches]), filename, "name another file")
     variables = variables_of(set_var)
     case = resolve_case(filename, node_shape or (), variables, scheduler_config, strict=strict)
     case = edits.made_to(case, view, variables, strict=strict)

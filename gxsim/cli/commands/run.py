@@ -12,8 +12,11 @@ from gxsim.cli.common.advice import Advise
 from gxsim.cli.common.after import AfterOptions, By, SortBy
 from gxsim.cli.common.edits import Edits, with_edits
 from gxsim.cli.common.output import MoreFiles, NoAutoscaling, Runs, ScenarioName, Shapes, Strict, Variables, echo
+from gxsim.cli.common.output_paths import with_output_folder
 from gxsim.cli.common.view import View, with_view
 from gxsim.errors import ScenarioError
+from gxsim.util.output_folder import OutputFolder
+from gxsim.util.output_record import AFTER, DATA_FILES, FIX_FILES, REPORT_FILES
 from gxsim.util.progress import SIMULATE, step
 from gxsim.util.shell_command import command_words
 
@@ -29,6 +32,7 @@ REPLAY_HELP = "Follow the usage series in the input with HPAs and node autoscale
 
 @with_view()
 @with_edits
+@with_output_folder(OUT_HELP, DATA_FILES)
 def run(
     scenario: ScenarioName = "",
     filename: MoreFiles = None,
@@ -39,7 +43,7 @@ def run(
     replay: Annotated[bool, typer.Option("--replay", help=REPLAY_HELP)] = False,
     no_autoscaling: NoAutoscaling = False,
     strict: Strict = False,
-    out: Annotated[Path | None, typer.Option("--out", metavar="FOLDER", help=OUT_HELP)] = None,
+    out: OutputFolder | None = None,
     report: Annotated[bool, typer.Option("--report/--no-report", help="Write the page report.html.")] = True,
     openmetrics: Annotated[
         Path | None, typer.Option(metavar="FILE", help="Write the simulated Prometheus series, for use in Grafana.")
@@ -64,25 +68,26 @@ def run(
     """
     from gxsim.cli.common.output import case_from, variables_of
     from gxsim.commands.failures.run.run import run as run_scenario
-    from gxsim.commands.report import write as writing
+    from gxsim.commands.report.run_files import run_files
     from gxsim.report.page import files
-    from gxsim.util.atomic_write import check_folder
 
     case = case_from(scenario, filename, node_shape, set_var, strict=strict, autoscaling=not no_autoscaling)
     case = edits.made_to(case, view, variables_of(set_var), strict=strict)
+    report_files = REPORT_FILES if report else DATA_FILES
     if replay or case.scenario.replay:
         others = {"--openmetrics": openmetrics, "--match": match, "--runs": runs > 1, "--advise": advise}
         others |= {"--by": bool(by), "--sort-by": bool(sort_by)}
         if option := next((name for name, is_given in others.items() if is_given), None):
             raise ScenarioError(option, "does not apply to a replay; vary its settings with gxsim sweep")
+        if out is not None:
+            out.check(report_files, files.list_inputs(case))
         raise typer.Exit(0 if _run_replay(case, view, seed, out, has_page=report) else 1)
     if case.document is None:
         raise _missing_scenario(case, [*filter(None, [scenario]), *map(str, filename or ())])
     name = f"{case.scenario.name}-changed" if edits.flags else case.scenario.name
-    folder = out if out is not None or view.is_data else files.folder_of(name)
+    folder = out if out is not None or view.is_data else OutputFolder(files.folder_of(name))
     if folder is not None:
-        check_folder(folder, folder)
-        files.check_input_is_kept(case, folder)
+        folder.check([*report_files, *FIX_FILES, *([AFTER] if out else [])], files.list_inputs(case))
     if openmetrics is not None:
         from gxsim.commands.failures.run.report.page.openmetrics import check_export, export_lines, write_openmetrics
 
@@ -104,34 +109,34 @@ def run(
     has_scenario_as_file = view.input_options[:2] == ("-f", scenario)
     result = replace(result, command=(*question, *view.input_options[2 if has_scenario_as_file else 0 :]))
     export = write_openmetrics(result, openmetrics, match=match or ()) if openmetrics is not None else None
-    answer, snapshots = AfterOptions(by, sort_by, out).apply(build_answer(result, view), result, view)
+    answer, snapshot = AfterOptions(by, sort_by, out).apply(build_answer(result, view), result, view)
     written = ""
     if folder is not None:
-        written = files.summary([*writing.write(result, folder, page=report), *snapshots], folder)
+        texts = run_files(result, page=report) | snapshot
+        folder.write(texts, files.list_inputs(case))
+        written = files.summary(texts, folder.path)
     print_answer(answer, view, written=written)
     if export is not None and not view.quiet:
         echo(*export_lines(export), err=not view.is_terminal)
     raise typer.Exit(0 if result.passed else 1)
 
 
-def _run_replay(case: Case, view: View, seed: int | None, out: Path | None, *, has_page: bool) -> bool:
+def _run_replay(case: Case, view: View, seed: int | None, out: OutputFolder | None, *, has_page: bool) -> bool:
     """Replay *case*, print the answer and write it to *out*, if given. Return True if every expectation holds."""
     from gxsim.analysis.scenario.replay import replay
     from gxsim.cli.common.answers import show_answer
-    from gxsim.commands.report.capacity_page import write_capacity_page
+    from gxsim.commands.report.capacity_page import capacity_files
     from gxsim.commands.report.render import render
     from gxsim.report.common.answer import Essential
     from gxsim.report.common.block import Foot
     from gxsim.report.page import files
-    from gxsim.util.atomic_write import check_folder
 
-    if out is not None:
-        check_folder(out, out)
-        files.check_input_is_kept(case, out)
     result = replay(case, seed=seed, namespace=view.namespace)
     answer = render(result)
     if out is not None:
-        written = files.summary(write_capacity_page(result, answer, case, out, has_page=has_page), out)
+        texts = capacity_files(result, answer, case, has_page=has_page)
+        out.write(texts, files.list_inputs(case))
+        written = files.summary(texts, out.path)
         answer = (
             replace(answer, foot=answer.foot + Foot(more=[Essential(f"Written: {written}")]))
             if view.is_terminal

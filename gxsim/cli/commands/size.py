@@ -5,17 +5,20 @@ from typing import Annotated
 
 import typer
 
-from gxsim.cli.common.advice import write_patches
 from gxsim.cli.common.after import AfterOptions, By, SortBy
-from gxsim.cli.common.capacity import Growth, PageFolder, show_capacity
+from gxsim.cli.common.capacity import PAGE_HELP, Growth, show_capacity
 from gxsim.cli.common.edits import Edits, with_edits
 from gxsim.cli.common.output import Files, NoAutoscaling, Scheduler, Shapes, Strict, Variables
+from gxsim.cli.common.output_paths import with_output_folder
 from gxsim.cli.common.targets import MaxDowntime, Suites
 from gxsim.cli.common.view import View, with_view
+from gxsim.util.output_folder import OutputFolder
+from gxsim.util.output_record import AFTER, FIX_FILES, REPORT_FILES
 
 
 @with_view()
 @with_edits
+@with_output_folder(PAGE_HELP, (*REPORT_FILES, *FIX_FILES, AFTER))
 def size(
     filename: Files,
     shape: Annotated[
@@ -56,7 +59,7 @@ def size(
     ] = None,
     suite: Suites = None,
     max_downtime: MaxDowntime = None,
-    out: PageFolder = None,
+    out: OutputFolder | None = None,
     by: By = "",
     sort_by: SortBy = "",
     node_shape: Shapes = None,
@@ -108,18 +111,9 @@ def size(
         write_picture(result.plot, plot)
     sized_case = result.case
     assert sized_case is not None
-
-    def write_fixes(folder: Path, written: list[Path]) -> list[str]:
-        from gxsim.report.page.files import write_texts
-
-        if result.plan:
-            return write_patches(result.plan.patches, folder, sized_case, result.plan, beside=written)
-        write_texts({}, folder, sized_case, replaces_run=False)  # Earlier patches do not belong to this plan.
-        return []
-
     answer = size_answer(result)
-    snapshots: list[Path] = []
+    snapshot: dict[str, str] = {}
     if result.state is not None:  # Otherwise the answer says why there is no plan.
-        answer, snapshots = AfterOptions(by, sort_by, out).apply(answer, result, view)
-    show_capacity(result, answer, sized_case, out, view, write_fixes, beside=snapshots, holds_together=True)
+        answer, snapshot = AfterOptions(by, sort_by, out).apply(answer, result, view)
+    show_capacity(result, answer, sized_case, out, view, snapshot)
     raise typer.Exit(0 if result.passed else 1)

@@ -77,7 +77,7 @@ def snapshot(
     connection = Connection(context=context, kubeconfig=kubeconfig, request_timeout_s=_parse_timeout(request_timeout))
     file = file or ("cluster.json" if sys.stdout.isatty() else STDOUT)
     path = None if file == STDOUT else Path(file)
-    _check_outputs(path, names)
+    _check_outputs(path, names, filename or [])
     try:
         if filename:
             objects, origin = read_exported_objects(filename, anonymise=anonymise)
@@ -98,17 +98,17 @@ def _parse_timeout(text: str) -> float:
     raise typer.BadParameter(f"--request-timeout: expected a duration above 0, such as 2m, got {text!r}")
 
 
-def _check_outputs(path: Path | None, names: Path | None) -> None:
+def _check_outputs(path: Path | None, names: Path | None, inputs: list[Path]) -> None:
     """Reject unusable output files before the cluster is contacted."""
     from gxsim.commands.inputs.snapshot.snapshot_file import check_name
-    from gxsim.util.atomic_write import check_folder
+    from gxsim.util.atomic_write import check_output_file
 
     if names and path and os.path.realpath(names) == os.path.realpath(path):
         raise typer.BadParameter(f"FILE and --names are both {path}; choose different files")
     if path:
         check_name(path)
     for output in filter(None, (path, names)):
-        check_folder(output.parent, output)
+        check_output_file(output, inputs)
 
 
 def _save(

@@ -11,7 +11,6 @@ import typer
 
 from gxsim.cli.common.advice import (
     ConfirmedReplicas,
-    check_out_folder,
     echo_source_instructions,
     with_confirmed_replicas,
 )
@@ -28,10 +27,13 @@ from gxsim.cli.common.output import (
     echo,
     variables_of,
 )
+from gxsim.cli.common.output_paths import with_output_folder
 from gxsim.cli.common.targets import MaxDowntime, Suites, exit_code
 from gxsim.cli.common.view import Format, View, with_view
 from gxsim.errors import ScenarioError
-from gxsim.util.atomic_write import check_folder, write_file
+from gxsim.util.atomic_write import write_file
+from gxsim.util.output_folder import OutputFolder
+from gxsim.util.output_record import EXCEPTIONS, FIX_FILES, PAGE, PLAN, REPORT_FILES
 from gxsim.util.progress import SIMULATE, step
 from gxsim.util.shell_command import command_words
 from gxsim.util.units import counted
@@ -50,6 +52,7 @@ OUT_HELP = "Write report.html to share, the tables, all fixes as plan.yaml, and 
 
 @with_view()
 @with_edits
+@with_output_folder(OUT_HELP, (*REPORT_FILES, *FIX_FILES, EXCEPTIONS))
 def survive(
     clusters: Annotated[list[Path] | None, typer.Argument(help=CLUSTERS_HELP, show_default=False)] = None,
     filename: MoreFiles = None,
@@ -75,7 +78,7 @@ def survive(
     fail_on: FailOnVerdict = None,
     confirm_replica: ConfirmedReplicas = None,
     badge: Annotated[Path | None, typer.Option(metavar="FILE", help="Write the score as an SVG badge.")] = None,
-    out: Annotated[Path | None, typer.Option(metavar="FOLDER", help=OUT_HELP, callback=check_out_folder)] = None,
+    out: OutputFolder | None = None,
     node_shape: Shapes = None,
     scheduler_config: Scheduler = None,
     set_var: Variables = None,
@@ -174,11 +177,11 @@ def survive(
         from gxsim.commands.failures.survive.written_plan import compare_plan
 
         whole = compare_plan(result, horizon_s=horizon, most=max_losses, jobs=jobs)
-    _show_cluster(result, view, options=options, out=out, whole=whole, written=written)
+    _show_cluster(result, view, options=options, out=out.path if out else None, whole=whole, written=written)
     if out:
         _write_report(result, written, out, case)
         if written and not _shows_instructions(view):
-            _echo_instructions(written, out)
+            _echo_instructions(written, out.path)
     raise typer.Exit(_exit_code(result, fail_on))
 
 
@@ -189,12 +192,11 @@ def _exit_code(result: Survival, fail_on: VerdictLevel | None) -> int:
 
 
 def _check_badge(badge: Path, *, has_score: bool) -> None:
-    """Reject a *badge* that cannot be written before the simulation starts. Raises ScenarioError."""
+    """Reject a *badge* that cannot be drawn before the simulation starts. Raises ScenarioError."""
     if not has_score:
         raise ScenarioError("--badge", "needs the score; remove --no-score")
     if badge.suffix.lower() != ".svg":
         raise ScenarioError("--badge", f"expected a file name that ends with .svg, got {badge}")
-    check_folder(badge.parent, badge)
 
 
 def _simulate_with_preview(simulate: Callable[..., Survival], view: View) -> Survival:
@@ -244,16 +246,15 @@ def _show_cluster(
             echo(f"warning: {warning}", err=True)
 
 
-def _write_report(result: Survival, written: WrittenPlan | None, folder: Path, case: Case) -> None:
+def _write_report(result: Survival, written: WrittenPlan | None, out: OutputFolder, case: Case) -> None:
     from gxsim.commands.failures.survive.report.page import survive_files
     from gxsim.commands.failures.survive.report.written_plan import plan_files
-    from gxsim.loader.files.reader import PLAN
-    from gxsim.report.page import files
+    from gxsim.report.page.files import list_inputs
 
     texts = survive_files(result, written) | (plan_files(result, written) if written else {})
-    paths = files.write_texts(texts, folder, case)
-    named = [str(path) for path in (folder / files.PAGE, folder / PLAN) if path in paths]
-    echo(f"Written: {', '.join(named)} and {counted(len(paths) - len(named), 'other file')}", err=True)
+    out.write(texts, list_inputs(case))
+    named = [str(out.path / name) for name in (PAGE, PLAN) if name in texts]
+    echo(f"Written: {', '.join(named)} and {counted(len(texts) - len(named), 'other file')}", err=True)
 
 
 def _shows_instructions(view: View) -> bool:

@@ -1,15 +1,17 @@
 """``gxsim sweep``: simulate a scenario over ranges of input values."""
 
 from dataclasses import replace
-from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING, Annotated
 
 import typer
 
 from gxsim.cli.common.output import MoreFiles, Shapes, Strict, Variables, echo, variables_of
+from gxsim.cli.common.output_paths import with_output_folder
 from gxsim.cli.common.view import View, with_view
 from gxsim.errors import ScenarioError
+from gxsim.util.output_folder import OutputFolder
+from gxsim.util.output_record import REPORT_FILES
 from gxsim.util.progress import LOAD, step
 
 if TYPE_CHECKING:
@@ -18,15 +20,14 @@ if TYPE_CHECKING:
 
 
 @with_view(has_namespaces=False)
+@with_output_folder("Save the runs and the report here (default: out/NAME-sweep).", REPORT_FILES)
 def sweep(
     study: Annotated[
         Path | None,
         typer.Argument(help="A Study file. Without one, the assumed values are varied.", show_default=False),
     ] = None,
     filename: MoreFiles = None,
-    out: Annotated[
-        Path | None, typer.Option(metavar="FOLDER", help="Save the runs and the report here (default: out/NAME-sweep).")
-    ] = None,
+    out: OutputFolder | None = None,
     plot: Annotated[
         Path | None, typer.Option(metavar="FILE", help="Save the main chart as .svg, .png or .pdf.")
     ] = None,
@@ -51,7 +52,7 @@ def sweep(
     Every point of the Study uses the same seeds, and each run is saved as it finishes. The result never sets exit
     code 1. If a run fails, the others still finish and the exit code is 2.
     """
-    from gxsim.commands.studies.sweep.plan import build_plan
+    from gxsim.commands.studies.sweep.plan import ASSUMED_FILE, build_plan
     from gxsim.commands.studies.sweep.sweep import run_plan
     from gxsim.report.charts.picture_file import check_picture
     from gxsim.report.page import files
@@ -68,31 +69,33 @@ def sweep(
     if point is not None:
         _run_point(plan, point, out, view)
         return
-    folder = out or files.folder_of(f"{plan.name}-sweep")
-    files.check_input_is_kept(plan.given.case, folder)
+    folder = out or OutputFolder(files.folder_of(f"{plan.name}-sweep"))
+    assumptions = [] if plan.not_varied is None else [ASSUMED_FILE]
+    folder.check([*REPORT_FILES, *assumptions], files.list_inputs(plan.given.case))
     try:
-        result = run_plan(plan, out=folder, resume=resume, jobs=jobs, dask=dask)
+        result = run_plan(plan, out=folder.path, resume=resume, jobs=jobs, dask=dask)
     except KeyboardInterrupt:
-        echo(f"Finished runs are saved in {folder}/. Add --resume to continue.", err=True)
+        echo(f"Finished runs are saved in {folder.path}/. Add --resume to continue.", err=True)
         raise
     _show(result, folder, plot, view)
 
 
-def _show(result: Sweep, folder: Path, plot: Path | None, view: View) -> None:
+def _show(result: Sweep, folder: OutputFolder, plot: Path | None, view: View) -> None:
     """Write and print *result*. Then raise ScenarioError if a run failed."""
     from gxsim.cli.common.answers import show_answer
     from gxsim.commands.report.render import render
-    from gxsim.commands.studies.sweep.report.page import write_sweep
+    from gxsim.commands.studies.sweep.report.page import sweep_files
     from gxsim.report.charts.picture_file import write_picture
-    from gxsim.report.page.files import summary
+    from gxsim.report.page.files import list_inputs, summary
 
-    written = write_sweep(result, folder)
+    texts = sweep_files(result)
+    folder.write(texts, list_inputs(result.plan.given.case))
     if result.resumed:
-        echo(f"Reused {result.resumed} of {result.played} runs from {folder}/.", err=True)
+        echo(f"Reused {result.resumed} of {result.played} runs from {folder.path}/.", err=True)
     # The replay command already names its input.
     show_answer(render(result), view._replace(input_options=()), reserved_lines=1)
     if not view.quiet:
-        echo(f"Written: {summary(written, folder)}", err=not view.is_terminal)
+        echo(f"Written: {summary(texts, folder.path)}", err=not view.is_terminal)
     if plot:
         write_picture(result.plot, plot)
     for failed in result.failed_runs.rows():
@@ -101,20 +104,20 @@ def _show(result: Sweep, folder: Path, plot: Path | None, view: View) -> None:
         raise error
 
 
-def _run_point(plan: StudyPlan, point: int, out: Path | None, view: View) -> None:
+def _run_point(plan: StudyPlan, point: int, out: OutputFolder | None, view: View) -> None:
     """Simulate one *point* of the study and print its report. Write its files to the folder *out* if one is given."""
     from gxsim.cli.common.answers import show_answer
-    from gxsim.commands.failures.availability.report.page import write_availability
+    from gxsim.commands.failures.availability.report.page import availability_files
     from gxsim.commands.failures.run.run import run
-    from gxsim.commands.report import write as writing
     from gxsim.commands.report.render import render
+    from gxsim.commands.report.run_files import run_files
     from gxsim.commands.studies.sweep.report.measure_values import format_amount
     from gxsim.commands.studies.sweep.store import FILE
     from gxsim.report.common.answer import Essential
     from gxsim.report.page import files
 
-    if out and (out / FILE).exists():
-        raise ScenarioError(str(out), "contains the results of a study; choose another folder for this run")
+    if out and (out.path / FILE).exists():
+        raise ScenarioError(str(out.path), "contains the results of a study; choose another folder for this run")
     case = plan.case(point)
     measured = plan.measure_case(case)
     long_run = measured.long_run
@@ -124,11 +127,12 @@ def _run_point(plan: StudyPlan, point: int, out: Path | None, view: View) -> Non
         if measure.expectation not in case.scenario.expect
     ]
     if long_run and all(measure.is_yearly for measure in plan.measures):
-        answer, write = render(long_run), partial(write_availability, long_run)
+        answer, texts = render(long_run), availability_files(long_run, out.path) if out else {}
     else:
         result = run(case, advise=False)
-        answer, write = render(result), partial(writing.write, result)
-    written = write(out) if out else []
+        answer, texts = render(result), run_files(result) if out else {}
+    if out:
+        out.write(texts, files.list_inputs(plan.given.case))
     heading = f"Point {point} ({plan.label(point)}), seed {case.scenario.seed}"
     measurement = Essential(f"{'; '.join([heading, *values])}.")
     if view.is_data or view.quiet:  # these have no foot
@@ -137,4 +141,4 @@ def _run_point(plan: StudyPlan, point: int, out: Path | None, view: View) -> Non
     foot = replace(answer.foot, checked=[measurement, *answer.foot.checked], next_step=None)
     show_answer(replace(answer, foot=foot), view, reserved_lines=1 if out else 0)
     if out:
-        echo(f"Written: {files.summary(written, out)}", err=not view.is_terminal)
+        echo(f"Written: {files.summary(texts, out.path)}", err=not view.is_terminal)

@@ -2,22 +2,25 @@
 
 import typer
 
-from gxsim.cli.common.advice import write_plan
-from gxsim.cli.common.after import AfterFolder, AfterOptions, By, SortBy
+from gxsim.cli.common.after import AFTER_HELP, AfterOptions, By, SortBy, write_changed_cluster
 from gxsim.cli.common.edits import Edits, with_edits
 from gxsim.cli.common.output import FailOn, Files, NoAutoscaling, Scheduler, Shapes, Strict, Variables, echo
+from gxsim.cli.common.output_paths import with_output_folder
 from gxsim.cli.common.targets import MaxDowntime, Suites
 from gxsim.cli.common.view import View, with_view
+from gxsim.util.output_folder import OutputFolder
+from gxsim.util.output_record import AFTER, PLAN
 from gxsim.util.progress import SIMULATE, step
 
 
 @with_view()
 @with_edits
+@with_output_folder(AFTER_HELP, (AFTER, PLAN))
 def whatif(
     filename: Files,
     by: By = "",
     sort_by: SortBy = "",
-    out: AfterFolder = None,
+    out: OutputFolder | None = None,
     node_shape: Shapes = None,
     scheduler_config: Scheduler = None,
     set_var: Variables = None,
@@ -60,9 +63,8 @@ def whatif(
             **changes,
         )
         answer = whatif_answer(result, view.namespace)
-    answer, snapshots = AfterOptions(by, sort_by, out).apply(answer, result, view)
-    written = [f"Written: {path}" for path in snapshots]
-    written += write_plan(result, result.final_state.case, out) if out else []
+    answer, snapshot = AfterOptions(by, sort_by, out).apply(answer, result, view)
+    written = write_changed_cluster(result, result.final_state.case, snapshot, out) if out else []
     show_answer(answer, view, reserved_lines=len(written))
     for line in written:
         echo(line, err=True)

@@ -1,15 +1,17 @@
 """The options about the cluster after a failure or a change: ``--by``, ``--sort-by``, and the snapshot of ``--out``."""
 
-from pathlib import Path
+from collections.abc import Mapping
 from typing import TYPE_CHECKING, Annotated, NamedTuple
 
 import typer
 
-from gxsim.cli.common.advice import check_out_folder
 from gxsim.cli.common.view import View
+from gxsim.util.output_folder import OutputFolder
 
 if TYPE_CHECKING:
     from gxsim.analysis.after.final_state import HasFinalState
+    from gxsim.analysis.base.result import CommandResult
+    from gxsim.loader.case import Case
     from gxsim.report.common.answer import Answer
 
 KEYS_HELP = "pool, node, zone, namespace, workload, application or a label. A second key subdivides: pool,team."
@@ -21,15 +23,7 @@ SortBy = Annotated[
     str,
     typer.Option(metavar="COLUMN", help="Sort the totals by this column. The largest come first.", show_default=False),
 ]
-AfterFolder = Annotated[
-    Path | None,
-    typer.Option(
-        "--out",
-        metavar="FOLDER",
-        help="Save the changed cluster as after.json, and the fixes as plan.yaml.",
-        callback=check_out_folder,
-    ),
-]
+AFTER_HELP = "Save the changed cluster as after.json, and the fixes as plan.yaml."
 
 
 class AfterOptions(NamedTuple):
@@ -37,7 +31,7 @@ class AfterOptions(NamedTuple):
 
     by: str
     sort_by: str
-    out: Path | None
+    out: OutputFolder | None
 
     @property
     def wants_totals(self) -> bool:
@@ -46,17 +40,29 @@ class AfterOptions(NamedTuple):
     def __bool__(self) -> bool:
         return self.wants_totals or self.out is not None
 
-    def apply(self, answer: Answer, result: HasFinalState, view: View) -> tuple[Answer, list[Path]]:
-        """Add the totals to *answer*, and write the snapshot. Return the answer and the files. Raises ScenarioError."""
+    def apply(self, answer: Answer, result: HasFinalState, view: View) -> tuple[Answer, dict[str, str]]:
+        """Return *answer* with the totals, and the text of the snapshot by its name. Raises ScenarioError."""
         if not self:
-            return answer, []
+            return answer, {}
         final = result.final_state
         if self.wants_totals:
             from gxsim.report.capacity.totals_change import with_totals_change
 
             answer = with_totals_change(answer, final.compare(self.by, namespace=view.namespace, sort_by=self.sort_by))
         if self.out is None:
-            return answer, []
-        from gxsim.commands.report.write import write_after
+            return answer, {}
+        from gxsim.commands.report.folder_contents import after_file
 
-        return answer, write_after(final, self.out)
+        return answer, after_file(final)
+
+
+def write_changed_cluster(
+    result: CommandResult, case: Case, snapshot: Mapping[str, str], out: OutputFolder
+) -> list[str]:
+    """Write the *snapshot* and the plan for *result*, which ends with *case*. Return lines on how to use them."""
+    from gxsim.commands.report.folder_contents import build_plan_contents
+    from gxsim.report.page.files import list_inputs
+
+    plan = build_plan_contents(result, case, out.path)
+    out.write({**snapshot, **plan.texts}, list_inputs(case))
+    return [*(f"Written: {out.path / name}" for name in snapshot), *plan.instructions]

@@ -1,5 +1,6 @@
-"""Write the files of ``--out`` for capacity questions: a page with verdict, chart and tables, JSON and CSV."""
+"""Build the files of ``--out`` for capacity questions: a page with verdict, chart and tables, JSON and CSV."""
 
+from collections.abc import Mapping
 from functools import partial
 from pathlib import Path
 from typing import Any
@@ -11,27 +12,35 @@ from gxsim.commands.capacity.forecast.report.plan_page import budget_context
 from gxsim.commands.capacity.forecast.result import StorageForecast
 from gxsim.commands.capacity.headroom.demand import DemandSummary
 from gxsim.commands.capacity.headroom.result import Headroom
+from gxsim.commands.report.folder_contents import FolderContents, build_patch_contents, build_plan_contents
 from gxsim.loader.case import Case
 from gxsim.report.common.answer import Answer
 from gxsim.report.common.gaps import explain_gaps
 from gxsim.report.page.answer_page import answer_texts
-from gxsim.report.page.files import PAGE, write_texts
+from gxsim.report.page.files import summary
 from gxsim.report.text.name_lists import use_name_lists
+from gxsim.util.output_record import PAGE
 
 CapacityResult = Headroom | Sizing | StorageForecast | Replay | DemandSummary | DemandForecast
 TOTALS_TITLE, IDLE_TITLE = "Where capacity goes", "Why capacity is idle"
 
 
+def build_capacity_contents(
+    result: CapacityResult, answer: Answer, case: Case, folder: Path, after: Mapping[str, str]
+) -> FolderContents:
+    """Return the report on *result*, its fixes and the snapshot *after*. The first instruction says where they are."""
+    texts = {**capacity_files(result, answer, case), **after}
+    instructions = [f"Written: {summary(texts, folder)}"]
+    if isinstance(result, Sizing) and result.plan:
+        texts, instructions = build_patch_contents(result.plan.patches, folder, case, result.plan, beside=texts)
+    holds_together = isinstance(result, Sizing | StorageForecast)  # They have simulated their whole plan.
+    plan = build_plan_contents(result, case, folder, holds_together=holds_together)
+    return FolderContents(texts | plan.texts, [*instructions, *plan.instructions])
+
+
 @use_name_lists(None)
-def write_capacity_page(
-    result: CapacityResult,
-    answer: Answer,
-    case: Case,
-    folder: Path,
-    *,
-    has_page: bool = True,
-) -> list[Path]:
-    """Write *result*, which *answer* reports, into *folder* and return the files. Raises ScenarioError."""
+def capacity_files(result: CapacityResult, answer: Answer, case: Case, *, has_page: bool = True) -> dict[str, str]:
+    """Return the text of each file for *result*, which *answer* reports, by its name."""
     answer = explain_gaps(answer)
     plan = result.plan if isinstance(result, StorageForecast) else None
     context: dict[str, Any] = {}
@@ -71,4 +80,4 @@ def write_capacity_page(
     texts = answer_texts(answer, result.tables, name=name, question=question, pictures=pictures, **context)
     if not has_page:
         del texts[PAGE]
-    return write_texts(texts, folder, case, replaces_patches=False)
+    return texts

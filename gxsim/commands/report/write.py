@@ -1,41 +1,61 @@
-"""Write a run or a failure to a folder."""
+"""Write any result that has a page to a folder."""
 
 from __future__ import annotations  # so that users can read signatures without the imports for type checking
 
-from collections import ChainMap
-from dataclasses import replace
 from pathlib import Path
-from typing import TYPE_CHECKING
+from typing import Protocol
 
-from gxsim.analysis.advice.advice_tables import AdviceTables, advised_plan
-from gxsim.analysis.advice.written_fixes import collect_fixes
-from gxsim.analysis.base.fix_table import list_fixes
-from gxsim.analysis.outage.impact import IMPACTS
+from gxsim.analysis.base.result import CommandResult
 from gxsim.analysis.scenario.result import Result
-from gxsim.analysis.targets.root_causes import ROOT_CAUSES
-from gxsim.loader.files.reader import AFTER
-from gxsim.report.common import document
-from gxsim.report.common.input_summary import list_statements
-from gxsim.report.failures.pull_request import fix_files
-from gxsim.report.page.files import DOCUMENT, PAGE, check_input_is_kept, table_files, write_texts
+from gxsim.commands.report.render import render
+from gxsim.commands.report.run_files import loss_files, run_files
+from gxsim.errors import ScenarioError
+from gxsim.report.page.files import list_inputs
 from gxsim.report.text.name_lists import use_name_lists
-from gxsim.util.atomic_write import write_file
+from gxsim.util.output_folder import OutputFolder
+from gxsim.util.output_record import PAGE
+lazy from gxsim.analysis.capacity.sizing.result import Sizing
+lazy from gxsim.analysis.drain.drain_plan import DrainPlan
+lazy from gxsim.analysis.drain.upgrade_plan import UpgradePlan
+lazy from gxsim.analysis.scenario.replay import Replay
+lazy from gxsim.commands.capacity.forecast.result import StorageForecast
+lazy from gxsim.commands.capacity.headroom.result import Headroom
+lazy from gxsim.commands.failures.availability.availability import Availability
+lazy from gxsim.commands.failures.availability.report.page import availability_files
+lazy from gxsim.commands.failures.lose.result import LossAnswer
+lazy from gxsim.commands.failures.survive.report.page import survive_files
+lazy from gxsim.commands.failures.survive.report.written_plan import plan_files
+lazy from gxsim.commands.failures.survive.result import Survival
+lazy from gxsim.commands.failures.survive.written_plan import write_plan
+lazy from gxsim.commands.report.capacity_page import build_capacity_contents, capacity_files
+lazy from gxsim.commands.report.folder_contents import build_drain_contents
+lazy from gxsim.commands.studies.audit.audit import Audit
+lazy from gxsim.commands.studies.audit.report.page import audit_files
+lazy from gxsim.commands.studies.sweep.report.page import sweep_files
+lazy from gxsim.commands.studies.sweep.results import Sweep
+lazy from gxsim.loader.case import Case
 
-if TYPE_CHECKING:
-    from gxsim.analysis.after.final_state import FinalState
-    from gxsim.commands.failures.lose.result import LossAnswer
+WITH_PAGE = "run, lose, drain, upgrade, survive, availability, headroom, size, forecast, replay, audit and sweep"
+
+
+class HasAnswer(Protocol):
+    """An object that stands for its result, such as a ``Reply``."""
+
+    @property
+    def answer(self) -> CommandResult: ...
 
 
 @use_name_lists(None)
-def write(result: Result | LossAnswer, folder: str | Path, *, page: bool = True) -> list[Path]:
-    """Write the files of a run or a failure to a folder.
+def write(result: CommandResult | HasAnswer, folder: str | Path, *, page: bool = True) -> list[Path]:
+    """Write the page, the tables and the fixes of a result to a folder, as ``--out`` does.
 
-    No file is replaced until all are complete. The page and tables of an earlier run are removed.
+    The files replace those of an earlier result, all at once. Your own files and your edits are never lost.
 
     Parameters
     ----------
     result
-        The result of ``run`` or ``lose``.
+        The result or the ``Reply`` of ``run``, ``lose``, ``drain``, ``upgrade``, ``survive``, ``availability``,
+        ``headroom``, ``size``, ``forecast``, ``replay``, ``audit`` or ``sweep``.
     folder
         Receives ``result.json``, ``tables/*.csv``, the tried fixes as ``plan.yaml`` and the safe ones as
         ``patches/*.yaml``.
@@ -50,7 +70,8 @@ def write(result: Result | LossAnswer, folder: str | Path, *, page: bool = True)
     Raises
     ------
     ScenarioError
-        If the folder cannot be written, or an input file would be overwritten.
+        If the result has no page, or the folder cannot be written. Also if a file would be overwritten that is input,
+        that you have edited, or that gxsim did not write.
 
     Examples
     --------
@@ -58,55 +79,36 @@ def write(result: Result | LossAnswer, folder: str | Path, *, page: bool = True)
     >>> [path.name for path in paths if path.suffix == ".json"]
     ['result.json']
     """
-    if isinstance(result, Result):
-        return _write_run(result, folder, page=page)
-    return write_loss(result, folder, page=page)
+    out = OutputFolder(Path(folder).expanduser())
+    texts, case = _build_files(getattr(result, "answer", result), out.path, page=page)
+    if not page:
+        texts.pop(PAGE, None)
+    out.write(texts, list_inputs(case))
+    return sorted(out.path / name for name in texts)
 
 
-@use_name_lists(None)
-def write_loss(loss: LossAnswer, folder: str | Path, *, page: bool = True) -> list[Path]:
-    """Write *loss* like the run of the same failure."""
-    from gxsim.commands.failures.lose.lose import rerun_as_scenario
-
-    return _write_run(rerun_as_scenario(loss), folder, page=page, loss=loss)
-
-
-def write_after(final: FinalState, folder: Path) -> list[Path]:
-    """Write the cluster of *final* to *folder*, as a snapshot that only its owner can read. Raises ScenarioError."""
-    from gxsim.commands.inputs.snapshot.saved_state import encode_cluster  # start-up time
-
-    path, content = folder / AFTER, encode_cluster(final.after)
-    check_input_is_kept(final.case, folder, [path])
-    write_texts({}, folder, final.case, replaces_run=False, replaces_patches=False)  # creates the folder
-    write_file(path, [content], private=True)
-    return [path]
-
-
-def _write_run(result: Result, folder: str | Path, *, page: bool, loss: LossAnswer | None = None) -> list[Path]:
-    from gxsim.commands.report.render import (
-        render as render_answer,  # start-up time: other commands only need the helpers below
-    )
-
-    if loss is not None:
-        impacts = {name: loss.tables[name] for name in (IMPACTS.name, ROOT_CAUSES.name)}
-        result = replace(result, tables=ChainMap(impacts, result.tables))  # type: ignore[arg-type]  # only read
-    answer = render_answer(result, with_fixes=False)
-    content = answer.json_document()
-    tables = table_files(result.tables)
-    if loss is not None:  # the same answer as in the terminal and on the page
-        answer = render_answer(loss, with_fixes=False)
-        content |= {"verdict": str(answer.verdict), "headline": answer.headline}
-        content["answer"] = list_statements(answer)
-    texts = {DOCUMENT: document.format_json(content) + "\n", **tables}
-    if page:
-        from gxsim.commands.failures.run.report.page.html import render
-
-        texts[PAGE] = render(result, loss)
-    advice, fixes = result.advice, list_fixes(result.fixes)
-    is_thorough = isinstance(advice, AdviceTables) and advice.advise is True
-    if loss is not None and isinstance(advice, AdviceTables) and advice.advise is None:
-        advice = replace(advice, advise=True)  # a patch must make no other failure worse
-    plan = advised_plan(advice)
-    written = collect_fixes(result.case, plan.patches if plan else (), plan, fixes, checks_all_failures=is_thorough)
-    texts |= fix_files(written, answer.risks)
-    return write_texts(texts, Path(folder), result.case)
+def _build_files(result: object, folder: Path, *, page: bool) -> tuple[dict[str, str], Case]:
+    """Return the text of each file for *result* by its name, and the input that it is about."""
+    match result:
+        case Result():
+            return run_files(result, page=page), result.case
+        case LossAnswer():
+            return loss_files(result, page=page), result.case
+        case DrainPlan() | UpgradePlan() if result.judged:
+            case = result.judged.judge.classifier.case
+            return build_drain_contents(result, case, folder, render(result).risks, {}).texts, case
+        case Survival():
+            written = write_plan(result, horizon_s=result.horizon_s) if result.planning else None
+            fixes = plan_files(result, written) if written else {}
+            return survive_files(result, written) | fixes, result.judge.classifier.case
+        case Availability():
+            return availability_files(result, folder), result.case
+        case Headroom() | Sizing() | StorageForecast() if result.case:
+            return build_capacity_contents(result, render(result), result.case, folder, {}).texts, result.case
+        case Replay():
+            return capacity_files(result, render(result), result.case, has_page=page), result.case
+        case Audit():
+            return audit_files(result), result.case
+        case Sweep():
+            return sweep_files(result), result.plan.given.case
+    raise ScenarioError("write", f"a {type(result).__name__} has no page; only the results of {WITH_PAGE} have one")

@@ -90,9 +90,7 @@ class RenderedInput:
     _given: dict[Path, int] = field(default_factory=dict)  # the number of objects before each input folder
     _unread: list[UnreadPath] = field(default_factory=list)
 
-    def read_folder(
-        self, given: Path, digests: dict[str, str], position: int = 0, *, with_patches: bool = False
-    ) -> list[Document]:
+    def read_folder(self, given: Path, digests: dict[str, str], position: int = 0) -> list[Document]:
         """Return the documents in *given* that need no rendering. *digests* receives their files.
 
         The rendered ones will be inserted at *position*, so that later inputs override them.
@@ -127,7 +125,7 @@ class RenderedInput:
             paths = paths.union(entry.path.resolve() for entry in encrypted)
             override = FolderOverride(paths, {given: (), **override.texts})
         with override_folders(override):
-            documents = read_documents([given], digests, self.variables, self.notes, with_patches=with_patches)
+            documents = read_documents([given], digests, self.variables, self.notes)
         # A Suite also applies from within a chart or a kustomization, which does not list it.
         unread = (file for file in _visible_files(given) if str(file) not in digests) if override.paths else ()
         for file in filter(_is_suite, unread):

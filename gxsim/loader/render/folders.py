@@ -15,6 +15,7 @@ from gxsim.loader.render.options import current_render_options
 from gxsim.loader.render.subcharts import CHART, SUBCHARTS, chart_files, dependencies_file, read_entries, read_mapping
 from gxsim.loader.render.tools import kustomize_command
 from gxsim.loader.render.unread import UnreadPath, check_kustomization
+from gxsim.util.output_record import DOCUMENT, RECORD, find_output_files
 
 YAML_SUFFIXES = (".yaml", ".yml")
 APP_OF_APPS_CHART = "argocd-apps"  # github.com/argoproj/argo-helm
@@ -28,12 +29,14 @@ _LIVE = re.compile(rb'^ +"?(uid|resourceVersion)"?: ', re.MULTILINE)
 def walk_folders(top: Path) -> Iterator[tuple[Path, list[str]]]:
     """Yield each visible folder in *top* with the names of its visible files, in order.
 
-    Charts are not entered, and excluded paths are left out.
+    Charts are not entered, and excluded paths and gxsim's own output are left out.
     """
+    output = dict[Path, str]()
     for name, subfolders, files in os.walk(top):
         folder = Path(name)
         subfolders[:] = [] if CHART in files else _visible(folder, subfolders)
-        yield folder, _visible(folder, files)
+        output |= find_output_files(folder / file for file in files if file in (RECORD, DOCUMENT))
+        yield folder, [file for file in _visible(folder, files) if not output or folder / file not in output]
 
 
 def _visible(folder: Path, names: Sequence[str]) -> list[str]:
@@ -161,8 +164,10 @@ def unlisted_manifests(folder: Path) -> set[Path] | None:
     if file is None or (content := read_mapping(file)).keys() - HEADER - {"resources"}:
         return None
     resources = content.get("resources") or []
-    present = {path for path in folder.rglob("*") if path.suffix in SUFFIXES} - {file}
+    paths = [*folder.rglob("*")]
+    present = {path for path in paths if path.suffix in SUFFIXES} - {file}
     listed = {folder / str(name) for name in (resources if isinstance(resources, list) else [resources])}
+    present -= find_output_files(paths).keys()
     return present - listed if listed <= present else None
 
 

@@ -1,4 +1,4 @@
-"""Recognise and read the Plan that ``--apply`` names, as a file or by its folder."""
+"""Recognise and read what ``--apply`` names: a Plan, as a file or by its folder, or else manifests and patches."""
 
 import re
 from pathlib import Path
@@ -7,11 +7,12 @@ from typing import NamedTuple
 from gxsim.errors import ScenarioError
 from gxsim.loader.files.documents import Document
 from gxsim.loader.files.fields import read_fields
-from gxsim.loader.files.files import decode_text
-from gxsim.loader.files.reader import PLAN, SUGGESTED_PATCH, read_documents
+from gxsim.loader.files.files import decode_text, has_manifests
+from gxsim.loader.files.reader import SUGGESTED_PATCH, read_documents
 from gxsim.loader.scenario.kinds import collect_header_errors
 from gxsim.model.spec.plan import KIND, Plan
 from gxsim.util.memory_files import find_memory_file
+from gxsim.util.output_record import PATCHES, PLAN, read_record
 
 MAX_HEAD_BYTES = 2**20  # of a file, in which its header is looked for
 OWN_API_VERSION = re.compile(r"""\bapiVersion["']?\s*:\s*["']?gxsim/""")
@@ -35,6 +36,13 @@ def find_plan_file(path: str | Path) -> Path | None:
     text = _read_head(file)
     is_generated = file.name == PLAN and text.startswith(SUGGESTED_PATCH)
     return file if is_generated or (OWN_API_VERSION.search(text) and PLAN_KIND.search(text)) else None
+
+
+def list_paths_to_apply(path: str) -> list[str]:
+    """Return the paths with the manifests that *path* stands for. An output folder adds its patches to any others."""
+    files = (Path(path, name) for name in sorted(read_record(Path(path))))
+    patches = [str(file) for file in files if file.parent.name == PATCHES and file.exists()]
+    return patches if patches and not has_manifests(Path(path)) else [path, *patches]
 
 
 def read_plan(file: Path) -> PlanFile:

@@ -13,7 +13,6 @@ from gxsim.util.file_formats import SNAPSHOT_FORMAT
 FIELD = "gxsim"
 CLUSTER_NAMESPACE = "kube-system"  # as old as the cluster, so its uid identifies the cluster
 WITH_SECURITY_CONTEXTS = 2  # the first format in which anonymised files keep the fields that Pod Security checks
-SIMULATED_START = b'{"apiVersion":"v1","kind":"List","metadata":{"gxsim":{"simulated":true'  # of such a file
 VALIDATED = "gxsim/validated"  # annotates a manifest that was valid before anonymising dropped some of its fields
 # Values of ``notListed``. They are stored in files, so they must not be reworded.
 FORBIDDEN = "the user may not list them"

@@ -1,7 +1,6 @@
 """Write fixes as files: patches for kubectl, a diff for ``git apply``, and values for Helm."""
 
 import json
-import os
 import re
 import shlex
 from collections.abc import Iterable
@@ -10,7 +9,7 @@ from pathlib import Path
 from gxsim.analysis.edits.at_source import SourceChange
 from gxsim.analysis.inputs.edit import Patch
 from gxsim.analysis.targets.exception_entries import exception_fields
-from gxsim.loader.files.reader import PATCHES, PLAN, SUGGESTED_PATCH
+from gxsim.loader.files.reader import SUGGESTED_PATCH
 from gxsim.loader.render.checkout import find_checkout
 from gxsim.loader.write_back.editor import BareChart
 from gxsim.loader.write_back.yaml_text import dump_yaml
@@ -19,12 +18,10 @@ from gxsim.model.spec.suite import SUITE, Accepted
 from gxsim.report.common.document import API_VERSION
 from gxsim.report.common.source_diff import FileDiff, diff_file
 from gxsim.report.text.printable import printable_line
+from gxsim.util.output_record import PATCHES, VALUES
 
-VALUES, SUMMARY = "values", "pull-request.md"
-SUMMARY_HEADER = "<!-- Suggested by gxsim. -->"
-EXCEPTIONS = "exceptions.yaml.proposed"
-EXCEPTIONS_HEADER = "# Exceptions proposed by gxsim."  # unlike a patch, the file has to load once it is renamed
 EXCEPTIONS_USAGE = """\
+# Exceptions proposed by gxsim.
 # Each entry accepts a risk until its lastDay. Delete what you would rather fix, and put your own reasons.
 # A node-loss entry without maxDowntime accepts an outage until repair.
 # Without a target for zones, only --fail-on warning needs the zone-loss entries.
@@ -96,15 +93,6 @@ def repository_of(file: Path) -> Path:
     return Path.cwd().resolve() if file.is_relative_to(Path.cwd().resolve()) else file.parent
 
 
-def find_generated_patches(folder: Path) -> set[Path]:
-    """Return the fixes that gxsim wrote to the output *folder*. Other files there are the user's."""
-    patterns = (f"{PATCHES}/*.yaml", f"{VALUES}/*.yaml", "source*.diff", SUMMARY, EXCEPTIONS, PLAN)
-    paths = (path for pattern in patterns for path in folder.glob(pattern))
-    readable = (path for path in paths if path.is_file() and os.access(path, os.R_OK))
-    headers = SUGGESTED_PATCH.encode(), SUMMARY_HEADER.encode(), EXCEPTIONS_HEADER.encode()
-    return {path for path in readable if path.read_bytes().startswith(headers)}
-
-
 def safe_stem(stem: str) -> str:
     """Return *stem* as the name of a file without its suffix."""
     return re.sub(r"[^A-Za-z0-9_.-]", "-", stem)[:MAX_STEM_LENGTH]
@@ -114,4 +102,4 @@ def format_proposed_suite(exceptions: Iterable[Accepted]) -> str:
     """Return the text of the file in which ``survive`` and ``check`` propose *exceptions*."""
     spec = {"exceptions": [exception_fields(exception) for exception in exceptions]}
     suite = {"apiVersion": API_VERSION, "kind": SUITE, "metadata": {"name": "accepted-risks"}, "spec": spec}
-    return f"{EXCEPTIONS_HEADER}\n{EXCEPTIONS_USAGE}{dump_yaml(suite)}"
+    return f"{EXCEPTIONS_USAGE}{dump_yaml(suite)}"

@@ -6,13 +6,13 @@ from typing import Any
 
 from gxsim.analysis.advice.whole_plan import Standings, Step, WholePlan
 from gxsim.analysis.base.fix_table import Effort
-from gxsim.loader.files.reader import PLAN
 from gxsim.loader.nodes.prices import format_money
 from gxsim.loader.write_back.yaml_text import dump_yaml
 from gxsim.model.spec.plan import KIND
 from gxsim.report.common.document import API_VERSION
 from gxsim.report.common.patch_files import format_suggestion
 from gxsim.report.text.grid import Grid, Heading, row
+from gxsim.util.output_record import PLAN
 from gxsim.util.sentences import Option
 from gxsim.util.units import counted, listed
 

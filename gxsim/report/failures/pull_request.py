@@ -9,8 +9,7 @@ from gxsim.analysis.base.fix_table import Fix
 from gxsim.analysis.edits.at_source import SourceChange, WorkloadEdit
 from gxsim.analysis.remediation.owner_plans import OwnerPlan, split_by_owner
 from gxsim.analysis.remediation.plan import PatchPlan, WorkloadFixes
-from gxsim.loader.files.reader import PATCHES, PLAN
-from gxsim.report.common.patch_files import SUMMARY, SUMMARY_HEADER, patch_files, source_files
+from gxsim.report.common.patch_files import patch_files, source_files
 from gxsim.report.common.plan_file import describe_left_out, describe_plan_step, plan_file, tabulate_standings
 from gxsim.report.common.risk import Risk
 from gxsim.report.failures.plan import (
@@ -30,6 +29,7 @@ from gxsim.report.failures.setting_files import setting_files, summarise_setting
 from gxsim.report.failures.source import describe_place, source_caveats
 from gxsim.report.text.grid import Grid, Heading, row
 from gxsim.report.text.markdown import escape_markdown, table_markdown
+from gxsim.util.output_record import PATCHES, PLAN, SUMMARY
 from gxsim.util.units import counted
 
 PREVIEW = "Make each change that is marked as a preview at its source: an upgrade or sync would undo a kubectl patch."
@@ -57,7 +57,7 @@ def _write_summary(written: WrittenFixes, risks: Sequence[Risk], previews: Seque
     edits = {(edit.workload.kind, str(edit.workload)): edit for edit in shown}
     helped = {key for _, key in edits} | {victim for setting in settings for victim in setting.victims}
     title = f"Fixes for {counted(len(helped), 'workload')}" if helped else "A plan without patches"
-    blocks = [f"{SUMMARY_HEADER}\n## {title}"]
+    blocks = [f"## {title}"]
     whole = plan and replace(plan, steps=(*plan.steps, *previews))
     blocks += map(escape_markdown, _introduce(change, plan, whole))
     if whole_plan.standings:

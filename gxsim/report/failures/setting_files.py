@@ -5,11 +5,11 @@ from collections.abc import Iterable, Iterator, Sequence
 from pathlib import Path
 
 from gxsim.analysis.remediation.plan import PlannedSetting
-from gxsim.loader.files.reader import PATCHES
 from gxsim.loader.write_back.yaml_text import dump_yaml
 from gxsim.report.common.locations import describe_location
-from gxsim.report.common.patch_files import VALUES, format_suggestion, safe_stem
+from gxsim.report.common.patch_files import format_suggestion, safe_stem
 from gxsim.report.text.formatting import listed
+from gxsim.util.output_record import PATCHES, VALUES
 
 
 def setting_files(settings: Iterable[PlannedSetting]) -> dict[str, str]:

@@ -7,18 +7,12 @@ from itertools import product
 from pathlib import Path
 
 from gxsim.analysis.edits.at_source import SourceChange
-from gxsim.loader.files.reader import PATCHES
 from gxsim.loader.write_back.editor import BareChart, Place
-from gxsim.report.common.patch_files import (
-    SUMMARY,
-    diff_roots,
-    git_apply_options,
-    repository_of,
-    values_file,
-)
+from gxsim.report.common.patch_files import diff_roots, git_apply_options, repository_of, values_file
 from gxsim.report.text.formatting import listed
 from gxsim.report.text.short_names import list_whole_names
 from gxsim.report.text.wrapping import DEFAULT_WIDTH
+from gxsim.util.output_record import PATCHES, SUMMARY
 from gxsim.util.sentences import Code, Sentence
 from gxsim.util.units import counted, plural
 

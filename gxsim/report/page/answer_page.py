@@ -6,8 +6,9 @@ from typing import Any
 from gxsim.model.base.table import Table
 from gxsim.report.common import document
 from gxsim.report.common.answer import Answer
-from gxsim.report.page.files import DOCUMENT, PAGE, table_files
+from gxsim.report.page.files import table_files
 from gxsim.report.page.templating import page_context, render_page
+from gxsim.util.output_record import DOCUMENT, PAGE
 
 
 def answer_texts(

@@ -18,12 +18,13 @@ from gxsim.report.common.input_summary import answer_document
 from gxsim.report.common.outline import build_outline
 from gxsim.report.failures.applications import exceptions_grid
 from gxsim.report.page.cause_picture import CausePicture
-from gxsim.report.page.files import DOCUMENT, PAGE, table_files
+from gxsim.report.page.files import table_files
 from gxsim.report.page.input_name import describe_snapshot_date, name_cluster
 from gxsim.report.page.page_blocks import list_blocks, list_first_steps
 from gxsim.report.page.templating import page_context, render_page, with_portable_paths
 from gxsim.report.text.formatting import counted, duration
 from gxsim.report.text.grid import Cell
+from gxsim.util.output_record import DOCUMENT, PAGE
 from gxsim.util.units import human_bytes
 
 MAX_ROWS_IN_ALL = 5000  # of the tables behind all applications, or all nodes, which bounds the size of the page

@@ -12,6 +12,7 @@ from gxsim.analysis.edits.revisions import apply_changes
 from gxsim.analysis.placement.place import place_case
 from gxsim.cli import app
 from gxsim.kube.state import pod_workload_key
+from gxsim.util.output_folder import OutputFolder
 from tests.support.answers import foot_of, outline
 from tests.support.paths import ROOT
 
@@ -140,10 +141,12 @@ def test_availability_gives_the_downtime_that_the_plan_saves(shop):
 
 def test_out_does_not_replace_the_plan_that_is_applied():
     write_plan(NEW_NODE)
-    Path("plan/plan.yaml").write_text("# Suggested by gxsim.\n" + Path("plan/plan.yaml").read_text())
+    text = Path("plan/plan.yaml").read_text()
+    Path("plan/plan.yaml").unlink()
+    OutputFolder(Path("plan")).write({"plan.yaml": text})
     result = CliRunner().invoke(app, ["lose", "worker-1", "-f", SHOP, "--apply", "plan", "--out", "plan"])
-    assert "would be overwritten" in result.exception.problem
-    assert [path.name for path in Path("plan").iterdir()] == ["plan.yaml"]
+    assert "is an input file" in result.exception.problem
+    assert Path("plan/plan.yaml").read_text() == text
 
 
 @pytest.mark.slow_variations

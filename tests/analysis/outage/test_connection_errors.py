@@ -309,7 +309,7 @@ def test_the_plot_and_the_page_draw_the_series(tmp_path):
     result = lose(chain())
     bars = [collection.get_label() for ax in result.plot().axes for collection in ax.collections]
     assert "new connections fail (height: share)" in bars
-    writing.write_loss(result, tmp_path)
+    writing.write(result, tmp_path)
     assert "shop/front: peak 88%" in (tmp_path / "report.html").read_text()
 
 

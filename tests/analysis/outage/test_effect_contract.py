@@ -84,7 +84,7 @@ def test_lose_and_its_page(effect, tmp_path):
     result = gxsim.lose(cluster_of(effect), "a", advise=False, max_downtime=CASES[effect].target)
     impact = find_impact(result.impacts, effect)
     assert_shown(impact, screen(result))
-    writing.write_loss(result, tmp_path)
+    writing.write(result, tmp_path)
     assert_shown(impact, (tmp_path / "report.html").read_text())
 
 

@@ -9,6 +9,7 @@ from typer.testing import CliRunner
 from gxsim.cli import app
 from gxsim.loader.files.file_names import portable_names, portable_note, portable_text
 from gxsim.model.base.notes import NO_EFFECT, Note
+from gxsim.util.output_record import RECORD
 from tests.support.small_world import small_world
 
 DEPLOYMENT = """
@@ -65,6 +66,7 @@ def test_a_result_is_the_same_from_any_directory(
         paths = [f"{prefix}{part}" if (folder / part).exists() else part for part in arguments]
         done = CliRunner().invoke(app, [*paths, "-o", "json", "--out", str(out)])
         files = {str(file.relative_to(out)): file.read_bytes() for file in out.rglob("*") if file.is_file()}
+        del files[RECORD]  # it has the digests of the two files below
         for name in files.keys() & {"report.html", "pull-request.md"}:  # a fix names its file as the user has typed it
             files[name] = re.sub(rb"(\.\./)?live/cluster", b"cluster", files[name])
         results.append((done.exit_code, done.stdout, files))

@@ -340,6 +340,7 @@ def _add_advice(answer: StorageForecast, case: Case, cluster: Cluster) -> Storag
     answer = _add_steps(answer, cluster)
     return replace(
         answer,
+        case=case,
         fixes=defer_fixes(lambda: [*advise_on_forecast(answer, case, cluster), *list_gap_needs(answer.beginning)]),
     )
 

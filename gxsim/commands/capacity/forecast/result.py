@@ -19,6 +19,7 @@ from gxsim.commands.capacity.forecast.plan.steps import PLAN, CapacityPlan, Plan
 from gxsim.commands.capacity.forecast.trends import TrendForecast
 from gxsim.commands.capacity.forecast.urgency import find_filling, has_any_date, judge_storage
 from gxsim.kube.state.volume_nodes import may_be_on_other_disks
+from gxsim.loader.case import Case
 from gxsim.model.base.table import Table
 from gxsim.simulation.storage.assumptions import (
     AssumedGrowth,
@@ -110,6 +111,7 @@ class StorageForecast(CommandResult):
     trends: TrendForecast | None = None
     trend_steps: Sequence[PlanStep] = ()
     start: ForecastStart = field(default_factory=ForecastStart)
+    case: Case | None = field(default=None, repr=False, compare=False)  # that the forecast starts from
     fixes: Table = field(default_factory=lambda: tabulate_fixes(()), repr=False, compare=False)
 
     @property

@@ -386,7 +386,7 @@ def headroom(
         question = fixes.HeadroomQuestion(given, placed, ask, lambda changed: place(settle(changed)), bool(buy))
         return fixes.find_fixes(answer, question)
 
-    return replace(answer, fixes=defer_fixes(find_fixes))
+    return replace(answer, case=given, fixes=defer_fixes(find_fixes))
 
 
 def _settle(case: Case, *, is_default_pod: bool) -> Case:

@@ -38,6 +38,7 @@ from gxsim.commands.capacity.headroom.situations import WorstCase
 from gxsim.errors import Argument
 from gxsim.kube.state import CPU, MEMORY, PENDING, PODS, STORAGE, ClusterState
 from gxsim.kube.state.usage import UsageCoverage, has_pod_usage
+from gxsim.loader.case import Case
 from gxsim.model.base.object_ref import ObjectRef
 from gxsim.model.base.table import Column, Table, TableSchema
 from gxsim.model.k8s.fit_error import Constraint, Violation
@@ -215,6 +216,7 @@ class Headroom(CommandResult):
     fixes: Table = field(default_factory=lambda: FIXES.table(()), repr=False, compare=False)
     devices: Table | None = None  # None if no node has GPUs or other devices
     beginning: InputSummary | None = None
+    case: Case | None = field(default=None, repr=False, compare=False)  # to which the fixes apply
     usage: UsageCoverage = UsageCoverage()
     nouns: tuple[str, str] = ("copy", "copies")
     is_of_tenant: bool = False

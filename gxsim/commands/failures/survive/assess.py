@@ -222,6 +222,7 @@ def _simulate_failures(search: DamageSearch, judge: Judge, options: AssessOption
         quorum_warnings=_find_unaccepted_quorum_warnings(sweep, judge, options.label),
         start=start,
         duration_s=sweep.duration_s,
+        horizon_s=options.horizon_s,
         has_advice=options.has_advice,
         planning=_prepare_plan(sweep, suite, options),
         drains=_judge_drains(start, judge, namespace),

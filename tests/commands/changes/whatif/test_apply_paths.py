@@ -7,6 +7,7 @@ import gxsim
 from gxsim.cli import app
 from gxsim.errors import ScenarioError
 from gxsim.loader.files.reader import SUGGESTED_PATCH
+from gxsim.util.output_folder import OutputFolder
 from tests.support import builders as b
 
 CLUSTER = [*b.snapshot(b.node("a"), b.node("b"), b.service("shop/web")), *b.running(b.deployment("shop/web"), "a")]
@@ -23,7 +24,7 @@ def test_the_patches_of_a_fix_end_the_outage(tmp_path, folder):
 def test_a_patch_in_a_folder_is_applied_only_on_request(tmp_path):
     b.write_list(tmp_path / "cluster.json", CLUSTER)
     patch = b.resource("Deployment", "shop/web", spec={"replicas": 3})
-    b.write_text(tmp_path / "patches/web.yaml", f"{SUGGESTED_PATCH}\n{b.dump_yaml([patch])}")
+    OutputFolder(tmp_path).write({"patches/web.yaml": f"{SUGGESTED_PATCH}\n{b.dump_yaml([patch])}"})
     moves = gxsim.whatif(tmp_path, apply=tmp_path / "patches").difference.moves
     assert sum(moves.columns["pods"]) == 2
 

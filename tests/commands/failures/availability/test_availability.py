@@ -15,7 +15,6 @@ from gxsim.commands.failures.availability.fault_tree.system import FailureEffect
 from gxsim.commands.failures.availability.formatting import format_downtime
 from gxsim.commands.failures.availability.rates import DEFAULT_RATES, TARGETS, resolve_rates
 from gxsim.commands.failures.availability.replay import scenario_for_cut_set
-from gxsim.commands.failures.availability.report.page import write_availability
 from gxsim.commands.report.render import render
 from gxsim.commands.studies.audit.measures.long_run import measure_recovery_time
 from gxsim.commands.studies.audit.subject import AuditSubject
@@ -111,7 +110,7 @@ def test_default_rates_are_named_beside_the_figures_that_rest_on_them(answer):
 
 @pytest.mark.slow
 def test_the_command_and_the_scenario_of_each_cut_set_stop_the_service(answer, file, tmp_path):
-    write_availability(answer, tmp_path)
+    gxsim.write(answer, tmp_path)
     assert render(answer).blocks[0].title in (tmp_path / "report.html").read_text()
     for cut_set in answer.cut_sets.where(lambda one: one["kind"] == "product").rows():
         assert CliRunner().invoke(app, shlex.split(cut_set["command"])[1:]).exit_code == 1
@@ -124,7 +123,7 @@ def test_the_scenario_of_the_input_is_the_base_of_those_that_are_written(tmp_pat
     file = written(tmp_path)
     scenario = {"apiVersion": "gxsim/v1alpha1", "kind": "Scenario", "spec": {"manifests": [str(file)]}}
     (tmp_path / "calm.yaml").write_text(json.dumps(scenario))
-    write_availability(gxsim.availability(tmp_path / "calm.yaml"), tmp_path / "out")
+    gxsim.write(gxsim.availability(tmp_path / "calm.yaml"), tmp_path / "out")
     assert gxsim.simulate(tmp_path / "out" / "cut-set-1.yaml").tables["node_losses"].columns["node"] == ["a"]
 
 

@@ -10,7 +10,6 @@ import pytest
 
 import gxsim
 from gxsim.commands.studies.sweep import sweep as module
-from gxsim.commands.studies.sweep.report.page import write_sweep
 from gxsim.commands.studies.sweep.store import RunStore
 from gxsim.commands.studies.sweep.tasks import TaskFactory
 from gxsim.commands.studies.sweep.worker import KILLED, RunOutcome
@@ -30,7 +29,7 @@ class Deadly:
 
 def play(folder, **options):
     answer = gxsim.sweep("study.yaml", out=folder, **options)
-    write_sweep(answer, Path(folder))
+    gxsim.write(answer, Path(folder))
     return answer
 
 

@@ -1,4 +1,4 @@
-"""Write the files of ``availability --out``: page, JSON, tables and a Scenario for each top cause."""
+"""Build the files of ``availability --out``: page, JSON, tables and a Scenario for each top cause."""
 
 import os
 from collections.abc import Mapping
@@ -12,17 +12,15 @@ from gxsim.commands.failures.availability.report.screen import availability_answ
 from gxsim.loader.case import Case
 from gxsim.loader.scenario.kinds import bundled_name
 from gxsim.report.page.answer_page import answer_texts
-from gxsim.report.page.files import write_texts
 from gxsim.report.text.name_lists import use_name_lists
 
 
 @use_name_lists(None)
-def write_availability(result: Availability, folder: Path) -> list[Path]:
-    """Write *result* into *folder* and return the files. Raises ScenarioError."""
+def availability_files(result: Availability, folder: Path) -> dict[str, str]:
+    """Return the text of each file for *result* by its name. The Scenarios name their base relative to *folder*."""
     question = "How long is each Service down per year, and why?"
     texts = answer_texts(availability_answer(result), result.tables, name="Availability", question=question)
-    texts |= {name: scenario_text(scenario, result.case, folder) for name, scenario in result.scenarios.items()}
-    return write_texts(texts, folder, result.case)
+    return texts | {name: scenario_text(scenario, result.case, folder) for name, scenario in result.scenarios.items()}
 
 
 def scenario_text(scenario: Mapping[str, Any], case: Case, folder: Path) -> str:

@@ -15,16 +15,16 @@ from gxsim.commands.failures.survive.report.plan_summary import with_plan_summar
 from gxsim.commands.failures.survive.report.risks import list_risks
 from gxsim.commands.failures.survive.result import Survival
 from gxsim.commands.failures.survive.written_plan import WrittenPlan
-from gxsim.loader.files.reader import PATCHES
 from gxsim.report.common.answer import STATUS_WORDS, Answer, Detail, Essential
 from gxsim.report.common.block import Foot
 from gxsim.report.common.document import to_json_types
-from gxsim.report.common.patch_files import EXCEPTIONS, format_proposed_suite
+from gxsim.report.common.patch_files import format_proposed_suite
 from gxsim.report.common.plan_file import describe_plan_step
 from gxsim.report.failures.pull_request import fix_files
 from gxsim.report.failures.setting_files import setting_instructions
 from gxsim.report.failures.source import apply_instructions, describe_previews, source_caveats
 from gxsim.report.text.formatting import listed
+from gxsim.util.output_record import EXCEPTIONS, PATCHES
 from gxsim.util.units import counted
 
 

@@ -1,6 +1,4 @@
-"""Write the files of ``sweep``: a page with charts, JSON and tables."""
-
-from pathlib import Path
+"""Build the files of ``sweep``: a page with charts, JSON and tables."""
 
 import msgspec
 
@@ -10,7 +8,6 @@ from gxsim.commands.studies.sweep.report.screen import sweep_answer
 from gxsim.commands.studies.sweep.results import Sweep
 from gxsim.report.charts.figure_svg import render_svg
 from gxsim.report.page.answer_page import answer_texts
-from gxsim.report.page.files import write_texts
 from gxsim.report.text.name_lists import use_name_lists
 
 HEADER = (
@@ -19,8 +16,8 @@ HEADER = (
 
 
 @use_name_lists(None)
-def write_sweep(result: Sweep, folder: Path) -> list[Path]:
-    """Write *result* into *folder* and return the files. Raises ScenarioError."""
+def sweep_files(result: Sweep) -> dict[str, str]:
+    """Return the text of each file for *result* by its name."""
     plan = result.plan
     texts = answer_texts(
         sweep_answer(result),
@@ -31,4 +28,4 @@ def write_sweep(result: Sweep, folder: Path) -> list[Path]:
     )
     if plan.not_varied is not None:
         texts[ASSUMED_FILE] = HEADER + msgspec.yaml.encode(plan.document.value).decode()
-    return write_texts(texts, folder, plan.given.case)
+    return texts

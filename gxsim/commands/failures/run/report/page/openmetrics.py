@@ -18,7 +18,7 @@ from gxsim.monitoring.promql.store import SeriesStore
 from gxsim.monitoring.promql.syntax import VectorSelector, parse
 from gxsim.monitoring.rules.manager import evaluate_run
 from gxsim.monitoring.scrape.openmetrics import encode_openmetrics, samples_from
-from gxsim.util.atomic_write import check_folder, check_not_input, write_file
+from gxsim.util.atomic_write import check_output_file, write_file
 from gxsim.util.units import human_bytes
 
 MAX_SAMPLES = 50_000_000  # about 11 GB; promtool reads the whole file once for each block
@@ -69,7 +69,7 @@ def write_openmetrics(result: Result, path: str | Path, *, match: str | Sequence
     >>> export.series  # one per node
     3
     """
-    path, match = Path(path), ([match] if isinstance(match, str) else match)
+    path, match = Path(path).expanduser(), ([match] if isinstance(match, str) else match)
     check_export(result.case, path, match)
     scraped = collect_series(result)
     notes = (*scraped.notes, *_evaluate_rules(scraped))
@@ -95,10 +95,7 @@ def write_openmetrics(result: Result, path: str | Path, *, match: str | Sequence
 
 def check_export(case: Case, path: Path, match: Sequence[str]) -> None:
     """Raise ScenarioError for a bad *path* or *match*, before *case* is simulated."""
-    if path.is_dir():
-        raise ScenarioError(str(path), "is a folder; name a file, such as series.om")
-    check_folder(path.parent, path)
-    check_not_input([path], case.file_names, "choose another file for the series")
+    check_output_file(path, case.file_names)
     for text in match:
         _selector(text)
 

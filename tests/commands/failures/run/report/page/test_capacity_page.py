@@ -59,7 +59,7 @@ def test_the_page_of_a_replay_has_the_same_layout(tmp_path):
     assert_layout(tmp_path / "out")
 
 
-def test_the_page_leaves_the_patches_in_its_folder(tmp_path):
+def test_the_page_leaves_patches_that_gxsim_did_not_write(tmp_path):
     patch = tmp_path / "patches" / "web.yaml"
     patch.parent.mkdir()
     patch.write_text(f"{SUGGESTED_PATCH}\n")

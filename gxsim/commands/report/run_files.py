@@ -1,0 +1,52 @@
+"""Build the files of a run or a failure: the page, the JSON document, the tables and the fixes."""
+
+from collections import ChainMap
+from dataclasses import replace
+
+from gxsim.analysis.advice.advice_tables import AdviceTables, advised_plan
+from gxsim.analysis.advice.written_fixes import collect_fixes
+from gxsim.analysis.base.fix_table import list_fixes
+from gxsim.analysis.outage.impact import IMPACTS
+from gxsim.analysis.scenario.result import Result
+from gxsim.analysis.targets.root_causes import ROOT_CAUSES
+from gxsim.commands.report.render import render
+from gxsim.report.common import document
+from gxsim.report.common.input_summary import list_statements
+from gxsim.report.failures.pull_request import fix_files
+from gxsim.report.page.files import table_files
+from gxsim.report.text.name_lists import use_name_lists
+from gxsim.util.output_record import DOCUMENT, PAGE
+lazy from gxsim.commands.failures.lose.lose import rerun_as_scenario
+lazy from gxsim.commands.failures.lose.result import LossAnswer
+lazy from gxsim.commands.failures.run.report.page.html import render as render_page
+
+
+@use_name_lists(None)
+def loss_files(loss: LossAnswer, *, page: bool = True) -> dict[str, str]:
+    """Return the files that a run of the same failure as *loss* has, by their names."""
+    return run_files(rerun_as_scenario(loss), page=page, loss=loss)
+
+
+@use_name_lists(None)
+def run_files(result: Result, *, page: bool = True, loss: LossAnswer | None = None) -> dict[str, str]:
+    """Return the text of each file for *result* by its name. If it repeats a *loss*, the answer is that of the loss."""
+    if loss is not None:
+        impacts = {name: loss.tables[name] for name in (IMPACTS.name, ROOT_CAUSES.name)}
+        result = replace(result, tables=ChainMap(impacts, result.tables))  # type: ignore[arg-type]  # only read
+    answer = render(result, with_fixes=False)
+    content = answer.json_document()
+    tables = table_files(result.tables)
+    if loss is not None:  # the same answer as in the terminal and on the page
+        answer = render(loss, with_fixes=False)
+        content |= {"verdict": str(answer.verdict), "headline": answer.headline}
+        content["answer"] = list_statements(answer)
+    texts = {DOCUMENT: document.format_json(content) + "\n", **tables}
+    if page:
+        texts[PAGE] = render_page(result, loss)
+    advice, fixes = result.advice, list_fixes(result.fixes)
+    is_thorough = isinstance(advice, AdviceTables) and advice.advise is True
+    if loss is not None and isinstance(advice, AdviceTables) and advice.advise is None:
+        advice = replace(advice, advise=True)  # a patch must make no other failure worse
+    plan = advised_plan(advice)
+    written = collect_fixes(result.case, plan.patches if plan else (), plan, fixes, checks_all_failures=is_thorough)
+    return texts | fix_files(written, answer.risks)
