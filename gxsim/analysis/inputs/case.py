@@ -9,10 +9,10 @@ from gxsim.errors import ScenarioError
 from gxsim.kube.scheduler.registry import with_policy
 from gxsim.loader import case as reading
 from gxsim.loader.case import Case
+from gxsim.loader.files.damaged_files import require_intact_files
 from gxsim.loader.files.fields import as_list
 from gxsim.loader.files.files import STDIN
 from gxsim.loader.files.in_memory import Document, Frame, InMemoryInputs, OneOrMoreDocuments, accepts_in_memory
-from gxsim.loader.files.skipped_files import require_intact_files
 from gxsim.loader.node_pools.pools import ABOUT_NODE_POOLS, without_node_pools
 from gxsim.loader.objects.hpa import with_replicas_for_demand
 from gxsim.loader.reading import ParsedInput

@@ -4,10 +4,9 @@ A file that may define objects is a gap. An error message lists the collected no
 what is missing.
 """
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator
 from contextlib import contextmanager
 from contextvars import ContextVar
-from dataclasses import replace
 
 from gxsim.errors import ScenarioError
 from gxsim.model.base.notes import FILE, NO_EFFECT, UNKNOWN, Action, Gap, GapReason, Note, NoteCode
@@ -64,26 +63,6 @@ def note_skipped_file(
         spares=spares,
     )
     return record_skipped(note)
-
-
-def note_damaged_file(name: str, error: ScenarioError) -> Note:
-    """Record and return a note that the file *name* of a dump was skipped because of *error*."""
-    note = note_skipped_file(name, error.problem)
-    return replace(note, source=error.path, code=NoteCode.DAMAGED_FILE)
-
-
-def require_intact_files(notes: Sequence[Note]) -> None:
-    """Raise ScenarioError if a file of a dump is damaged. A gate must not pass, as the file may hold what blocks it."""
-    damaged = [note for note in notes if note.code is NoteCode.DAMAGED_FILE]
-    if damaged:
-        error = ScenarioError(damaged[0].source, damaged[0].reason)
-        error.add_note(advise_exclusion(" ".join(dict.fromkeys(note.gap.cause for note in damaged if note.gap))))
-        raise error
-
-
-def advise_exclusion(options: str) -> str:
-    """Say, below the error about a damaged file, that the ``--exclude`` *options* leave it out."""
-    return f"If no workload needs what cannot be read, add {options}"
 
 
 def note_ignored_file(name: str, reason: str, *, first: bool = True) -> Note:

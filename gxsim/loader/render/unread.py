@@ -106,15 +106,16 @@ def notes_on_unread(unread: Iterable[UnreadPath]) -> Iterator[Note]:
         yield record_skipped(note)
 
 
-def locate_file_gaps(given: Path, notes: Iterable[Note]) -> list[Note]:
+def locate_file_gaps(given: Path, notes: Iterable[Note], files: Iterable[str]) -> list[Note]:
     """Return *notes* with the gaps about files in the folder or archive *given* completed, except excluded ones.
 
-    Each gap names its file as the user would, and has the ``--exclude`` options that close it.
+    Each gap names its file as the user would, and has the ``--exclude`` options that close it. *files* are those
+    that were read.
     """
     notes = [note for note in notes if not (note.is_file_gap and is_excluded(Path(note.subject)))]
     unread = [Path(note.subject) for note in notes if note.gap and note.gap.reason is GapReason.UNREAD_FILE]
     is_about_change = _MUST_READ.get() is not None
-    options = format_exclusions(given, unread)
+    options = format_exclusions(given, unread, files)
     located = []
     for note in notes:
         if note.gap and note.is_file_gap:
@@ -128,10 +129,12 @@ def locate_file_gaps(given: Path, notes: Iterable[Note]) -> list[Note]:
     return located
 
 
-def format_exclusions(given: Path, unread: Sequence[Path]) -> str:
-    """Return the ``--exclude`` options that leave out the *unread* paths of the folder or archive *given*."""
-    is_about_change = _MUST_READ.get() is not None
-    patterns = _list_patterns(given, unread, prefers_names=is_about_change)  # a name matches on both sides
+def format_exclusions(given: Path, unread: Sequence[Path], files: Iterable[str]) -> str:
+    """Return the ``--exclude`` options for the *unread* paths of the folder or archive *given*, which has *files*."""
+    if given.is_dir():  # In a change, a name matches on both sides.
+        patterns = _list_patterns(given, unread, given.rglob("*"), prefers_names=_MUST_READ.get() is not None)
+    else:  # The paths in archives are long.
+        patterns = _list_patterns(given, unread, {*map(Path, files), *unread}, prefers_names=True)
     return shlex.join(word for pattern in patterns for word in ("--exclude", pattern))
 
 
@@ -158,14 +161,14 @@ def _display_path(given: Path, path: Path) -> str:
     return Path(os.path.relpath(path, Path() if _is_within(path, Path()) else given)).as_posix()
 
 
-def _list_patterns(given: Path, unread: Sequence[Path], *, prefers_names: bool) -> list[str]:
-    """Return patterns that match the *unread* paths alone.
+def _list_patterns(given: Path, unread: Sequence[Path], paths: Iterable[Path], *, prefers_names: bool) -> list[str]:
+    """Return patterns that match the *unread* ones among the *paths* in *given* alone.
 
     A name or a suffix stands for several paths if all that have it are unread. With *prefers_names*, a name also
     stands for a single one.
     """
     min_count = 1 if prefers_names else 2
-    existing = [*given.rglob("*")] if len(unread) >= min_count else []
+    existing = [*paths] if len(unread) >= min_count else []
     unread_names, all_names = Counter(path.name for path in unread), Counter(path.name for path in existing)
     unread_suffixes, all_suffixes = Counter(path.suffix for path in unread), Counter(path.suffix for path in existing)
     patterns = []

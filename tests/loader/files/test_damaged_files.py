@@ -95,6 +95,26 @@ def test_a_syntax_error_among_manifests_stays_an_error(exported):
     assert len(gxsim.load("k8s", exclude=list_suggested_patterns(error)).cluster.workloads) == 1
 
 
+def write_damaged_node(damage):
+    b.write_yaml("dump/nodes/a.yaml", [b.live(NODES[0])])
+    b.write_yaml("dump/web.yaml", b.running(WEB, "a"))
+    b.write_text("dump/nodes/b.yaml", b.dump_yaml([b.live(NODES[1])], default_flow_style=False) + damage)
+    return "dump"
+
+
+@pytest.mark.parametrize("damage", ["826\n", "ive\n  phase: Active\n"])
+def test_the_objects_before_stray_text_count(damage):
+    case = gxsim.load(write_damaged_node(damage))
+    assert [node.allocatable["cpu"] for node in case.cluster.nodes] == [4000, 2000]
+    assert len(list_file_gaps(case)) == 1
+
+
+@pytest.mark.parametrize("damage", ["spec: [\n", "826\n---\nkind: Node\n"])
+def test_an_unreadable_node_does_not_pass_for_deleted(damage):
+    with pytest.raises(ScenarioError, match=r"nodes/b\.yaml"):
+        gxsim.load(write_damaged_node(damage))
+
+
 def test_a_mistake_in_a_document_of_gxsim_is_no_damage():
     with pytest.raises(ScenarioError, match=r"model\.yaml"):
         gxsim.load(write_dump("model.yaml", b"apiVersion: gxsim/v1alpha1\nkind: Model\nspec: [\n"))
