@@ -294,10 +294,13 @@ def build_drain_plan(
     none.
     """
     names = [state.nodes[node].name for node in order]
+    # kubectl stops at a pod without a controller, even if an operator recreates it.
+    nodes_needing_force = {pod.node_name for pod in state.cluster.pods if pod.other_owner and pod.template.recreation}
     rows = []
     for node, name, starts_s, ends_s in zip(order, names, drains.starts, drains.ends, strict=True):
         causes = [obstacle.cause for obstacle in obstacles if obstacle.node == name]
         empty_dir_pods = _count_empty_dir_pods(state, node)
+        needs_force = name in nodes_needing_force or not WITHOUT_CONTROLLER.isdisjoint(causes)
         rows.append(
             {
                 "node": name,
@@ -306,9 +309,7 @@ def build_drain_plan(
                 "ends_s": _since_begin_s(ends_s),
                 "obstacles": len(causes),
                 "with_local_data": empty_dir_pods,
-                "command": _format_drain_command(
-                    name, empty_dir_pods, has_bare_pods=not WITHOUT_CONTROLLER.isdisjoint(causes)
-                ),
+                "command": _format_drain_command(name, empty_dir_pods, has_bare_pods=needs_force),
                 **as_range(starts_s=_since_begin_s(starts_s), ends_s=_since_begin_s(ends_s)),
                 **as_range(drain_s=None if ends_s is None else ends_s - starts_s),
             }

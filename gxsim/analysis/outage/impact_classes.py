@@ -218,6 +218,10 @@ class ImpactClassifier:
     def _background(self) -> frozenset[Vertex]:
         """The known controllers and exporters that no other software calls and no admission webhook needs."""
         known = {workload for workload, software in self.software.items() if software.is_background}
+        for workload in self.graph.workloads:
+            template = self._template(workload)
+            if template and template.managed and template.managed.component.background:
+                known.add(workload)
         needed = [
             dependency.target
             for dependency in self.graph.dependencies

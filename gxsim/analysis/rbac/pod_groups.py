@@ -16,7 +16,8 @@ from gxsim.kube.state.storage import Storage
 from gxsim.loader.apply.pod_security import template_path
 from gxsim.loader.objects.pod_owners import HASH_LABEL, REVISION_LABEL
 from gxsim.loader.source_locations import ObjectField
-from gxsim.model.k8s.cluster import Claim, Volume
+from gxsim.model.catalogue.openshift import is_openshift_component
+from gxsim.model.k8s.cluster import Claim, Volume, Workload
 from gxsim.model.k8s.pod import PodTemplate
 from gxsim.model.k8s.rbac import ACCOUNT, Key, RbacSubject
 
@@ -111,8 +112,7 @@ def group_pods(state: ClusterState, accounts: Mapping[Key, Object]) -> list[Work
     folders = _node_folders(state.storage)
 
     def find_or_add_group(workload: Key, source: Key, template: PodTemplate, claimed: ClaimedFolders) -> WorkloadPods:
-        labels = known[workload].labels if workload in known else {}
-        new = _group(workload, source, template, labels=labels, accounts=accounts, claimed=claimed)
+        new = _group(workload, source, template, definition=known.get(workload), accounts=accounts, claimed=claimed)
         others = groups.setdefault(workload, [])
         same = next((other for other in others if other.is_like(new)), None)
         if not same:
@@ -197,7 +197,7 @@ def _group(
     source: Key,
     template: PodTemplate,
     *,
-    labels: Mapping[str, str],
+    definition: Workload | None,
     accounts: Mapping[Key, Object],
     claimed: ClaimedFolders,
 ) -> WorkloadPods:
@@ -215,7 +215,7 @@ def _group(
         has_token=not is_static and _has_token(spec, accounts.get((ACCOUNT, account.namespace, account.name), {})),
         secrets=frozenset(_secrets(spec)),
         access=find_host_access(spec, claimed),
-        is_shipped=_is_shipped(workload, template, labels),
+        is_shipped=_is_shipped(workload, template, definition),
     )
 
 
@@ -247,13 +247,14 @@ def _secrets(spec: Object) -> Iterator[str]:
     return (str(reference.get("secretName") or reference.get("name")) for reference in references if reference)
 
 
-def _is_shipped(workload: Key, template: PodTemplate, labels: Mapping[str, str]) -> bool:
+def _is_shipped(workload: Key, template: PodTemplate, definition: Workload | None) -> bool:
     """Return True if Kubernetes or its distribution installs *workload*, judging by namespace, labels and name."""
     kind, namespace, name = workload
+    labels = definition.labels if definition else {}
     if SAVED_SHIPPED in labels or SAVED_SHIPPED in template.labels:
         return True
     if namespace != SYSTEM_NAMESPACE:
-        return namespace.startswith("openshift-")
+        return is_openshift_component(namespace, definition)
     is_kubeadm_manifest = kind == "Pod" and template.labels.get("tier") == "control-plane"
     is_static = is_kubeadm_manifest or MIRROR in template.annotations
     prefixes = (*SYSTEM_PREFIXES, *STATIC_PREFIXES) if is_static else SYSTEM_PREFIXES

@@ -12,8 +12,11 @@ from typing import NamedTuple
 from gxsim.analysis.rbac.alternatives import Alternatives
 from gxsim.analysis.rbac.authorizer import Grant
 from gxsim.analysis.rbac.pod_groups import SYSTEM_NAMESPACE
+from gxsim.loader.files.documents import Document
+from gxsim.loader.files.live_releases import has_apply_marks
 from gxsim.loader.objects.rbac import bootstrap_policy
 from gxsim.loader.source_locations import ObjectField
+from gxsim.model.catalogue.openshift import ADMIN_BINDING_BY_OC, OPENSHIFT_PREFIX
 from gxsim.model.k8s.rbac import (
     ACCOUNT,
     ACCOUNT_PREFIX,
@@ -372,3 +375,10 @@ def is_shipped(grant: Grant) -> bool:
     return (
         is_system_subject and not is_broad(subject) and grant.binding.name.startswith(prefixes)
     ) or grant.is_built_in
+
+
+def is_openshift_grant(grant: Grant, binding: Document) -> bool:
+    """Return True if OpenShift creates and restores *grant*, which is in *binding*, for one of its ServiceAccounts."""
+    if not (grant.subject.namespace.startswith(OPENSHIFT_PREFIX) and binding.is_live):
+        return False
+    return not (has_apply_marks(binding.value) or ADMIN_BINDING_BY_OC.fullmatch(grant.binding.name))

@@ -26,7 +26,7 @@ from gxsim.analysis.targets.applications import (
 from gxsim.analysis.targets.environments import EnvironmentSign, find_non_production_sign
 from gxsim.model.base.object_ref import ObjectRef
 from gxsim.model.base.table import Column
-from gxsim.model.catalogue.openshift import OPENSHIFT_PREFIX
+from gxsim.model.catalogue.openshift import is_openshift_component
 from gxsim.model.catalogue.software import Category
 from gxsim.model.spec.dependencies import DEGRADES, TELEMETRY
 from gxsim.simulation.dependencies.graph import CHANNEL, CONTROL_PLANE, DNS, ENTRY, GROUP, PATH, WEBHOOK, Vertex
@@ -322,7 +322,8 @@ class Importance:
 
     def _is_tool(self, workload: Vertex) -> bool:
         application = self._applications.of(ObjectRef(*workload))
-        is_shipped = workload.namespace == SYSTEM_NAMESPACE or workload.namespace.startswith(OPENSHIFT_PREFIX)
+        definition = self._applications.find_workload(workload)
+        is_shipped = workload.namespace == SYSTEM_NAMESPACE or is_openshift_component(workload.namespace, definition)
         if is_shipped or application in self._tool_applications:
             return True
         return self._classifier.is_background(workload)

@@ -4,6 +4,7 @@ import posixpath
 from collections.abc import Mapping
 from typing import Any
 
+from gxsim.kube.apiserver.merge import LAST_APPLIED
 from gxsim.model.base.object_ref import ObjectRef
 from gxsim.model.base.origin import DeployTool, OwningRelease
 from gxsim.util.nested_fields import field_at, list_at, mapping_at, text_at
@@ -39,6 +40,13 @@ def find_live_release(obj: Mapping[str, Any]) -> OwningRelease | None:
         ref = ObjectRef(HELM_RELEASE, text_at(annotations, HELM_NAMESPACE), name)
         return OwningRelease(ref=ref, tool=DeployTool.HELM, chart=chart)
     return None
+
+
+def has_apply_marks(obj: Mapping[str, Any]) -> bool:
+    """Return True if Argo CD, Flux, Helm or ``kubectl apply`` has left its marks on *obj*."""
+    is_of_helm = text_at(obj, "metadata", "labels", "app.kubernetes.io/managed-by") == "Helm"
+    is_of_kubectl = LAST_APPLIED in mapping_at(obj, "metadata", "annotations")
+    return is_of_helm or is_of_kubectl or find_live_release(obj) is not None
 
 
 def build_release_marks(release: OwningRelease) -> dict[str, dict[str, str]]:

@@ -35,7 +35,7 @@ from gxsim.loader.files.cache import cache_for
 from gxsim.loader.files.declared_pods import find_creator_of_pods, find_possible_server
 from gxsim.loader.files.documents import Document
 from gxsim.loader.files.live_pods import DecodedPod
-from gxsim.loader.files.live_releases import is_live_release
+from gxsim.loader.files.live_releases import has_apply_marks, is_live_release
 from gxsim.loader.objects.denials import parse_denial
 from gxsim.loader.objects.devices import (
     DEVICE_READERS,
@@ -192,6 +192,7 @@ def parse_workload(obj: Object, source: str = "") -> Workload:
         labels=metadata.labels or {},
         owner=owner_reference(metadata),
         other_owner=first_owner(metadata),
+        is_applied=has_apply_marks(obj),
         uid=metadata.uid or "",
         claim_templates=tuple(claim_template(t) for t in spec.volume_claim_templates or ()),
         claims_when_scaled=retention.when_scaled,

@@ -23,6 +23,7 @@ BUILT_IN_HINTS = {
     "cloudnative-pg": ("cnpg.io/cluster",),
     "kubevirt": ("kubevirt.io",),
     "longhorn": ("longhorn.io/component",),
+    "olm": ("olm.catalogSource",),
     "openshift": ("guard",),
     "redis-operator": ("redisfailovers-role",),
     "rook-ceph": tuple(f"rook-ceph-{name}" for name in ("mon", "osd", "mds", "mgr", "crashcollector", "exporter")),

@@ -290,6 +290,7 @@ class Component:
         doc="Whether one pod going down is no outage. The component fails with its quorum or volumes or, if it has "
         "neither, when no pod is left for its Services",
     )
+    background: bool = spec(False, doc="Whether the pods serve only the operator, so that a pause goes unnoticed")
     role: LeaderRole | None = spec(None, doc="A leader role that moves between the pods")
     recreate: Recreation | None = spec(None, doc="How the operator replaces the pods")
     migration: LiveMigration | None = spec(None, doc="How the operator moves a pod in a drain. It needs recreate")

@@ -121,6 +121,8 @@ class OwnerResolver:
             return None
         if key := pod.owner_key:
             return self.stand_ins.get(key, key)
+        if pod.other_owner and pod.template.recreation:  # its operator replaces it without being its controller
+            return pod.other_owner.kind, pod.template.namespace, pod.other_owner.name
         return self._adopting_workload(pod) if pod.node_name else None
 
     def _is_one_off(self, pod: Pod) -> bool:

@@ -110,8 +110,8 @@ def survive(
     Model's users, a recovery target or a critical workload needs it. 2, foundation: it is DNS, the control plane, an
     ingress, a mesh or a webhook that admits pods. 3, relied on: it has two replicas or an HPA, or such a production
     workload seems to call it; a datastore without known clients counts if they share its namespace. 4, ordinary: there
-    is no evidence either way. 5, tool: it is known platform software, or runs in ``kube-system`` or
-    ``openshift-*``. 6, not production: its label ``env`` or ``environment``, or else its namespace or the ending of its
+    is no evidence either way. 5, tool: it is known platform software, runs in ``kube-system`` or is part of
+    OpenShift. 6, not production: its label ``env`` or ``environment``, or else its namespace or the ending of its
     name, has a word such as ``dev``, ``qa``, ``staging`` or ``pr-482``. The annotation ``gxsim/impact-class`` gives
     class 1 for ``critical``, 4 for ``ordinary`` and 5 for ``background``. Lost data that never had a PVC follows the
     outages of classes 1 to 3.

@@ -6,6 +6,7 @@ Both ``check`` and ``diff`` use these rules.
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
 
+from gxsim.analysis.state.operator_services import is_operator_service
 from gxsim.commands.changes.review.base.change import ClusterView, ReviewedChange
 from gxsim.commands.changes.review.base.inspection import Inspection
 from gxsim.commands.changes.review.findings import ERROR, NO_ENDPOINT, WARNING, Finding, Key, qualified_name
@@ -73,7 +74,8 @@ def _findings(
     The input may be a part of the cluster, so it is an error only if the intended Service is among the workload's
     *needed* ones.
     """
-    similar = reference.resembles or find_intended_services(reference.name, side.state.cluster.services)
+    candidates = reference.resembles or find_intended_services(reference.name, side.state.cluster.services)
+    similar = [name for name in candidates if name in needed or not is_operator_service(side.state.cluster, name)]
     if not similar:
         return
     replaced = next((name for name in needed if name in similar), "")

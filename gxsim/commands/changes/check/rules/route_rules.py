@@ -4,6 +4,7 @@ from collections.abc import Iterator
 from dataclasses import replace
 
 from gxsim.analysis.base.verdict import Verdict
+from gxsim.analysis.state.operator_services import OPERATOR_NAME
 from gxsim.analysis.state.route_backends import (
     EXTERNAL_NAME,
     SERVICE,
@@ -54,7 +55,8 @@ def broken_route_finding(link: BackendLink, path: FieldPath, services: Services,
     is_certain = bool(problem)
     if not is_certain:
         near = nearest_name(link.service[2], [key[2] for key in services if key[1] == link.service[1]])
-        problem = f"is not in the input; did you mean {near}?" if near else "is not in the input"
+        is_meant = near and not OPERATOR_NAME.search(near)
+        problem = f"is not in the input; did you mean {near}?" if is_meant else "is not in the input"
     return Finding.on(
         link.route,
         NO_ENDPOINT,

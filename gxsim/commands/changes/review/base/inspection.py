@@ -18,7 +18,7 @@ from gxsim.analysis.rbac.authorizer import Grant, load_permissions
 from gxsim.analysis.rbac.escalation import EscalationGraph
 from gxsim.analysis.rbac.pod_groups import SYSTEM_LABELS, SYSTEM_NAMESPACE, WorkloadPods, group_pods
 from gxsim.analysis.rbac.pod_security import FailedCheck, failures_by_workload
-from gxsim.analysis.rbac.privileges import is_shipped, makes_account_admin
+from gxsim.analysis.rbac.privileges import is_openshift_grant, is_shipped, makes_account_admin
 from gxsim.analysis.remediation.unblock import SharedUnblocker
 from gxsim.analysis.runs.failures import node_failures
 from gxsim.analysis.runs.work_budget import WorkBudget
@@ -275,7 +275,8 @@ class Inspection:
         """Return True if *grant* ships with Kubernetes or its distribution.
 
         The signs are its names, the labels of its binding, or a binding named after the system workloads that alone use
-        it. The last sign does not count for cluster-admin, which only OpenShift gives to its components.
+        it. The last sign does not count for cluster-admin, which only OpenShift gives to its components. Their pods
+        need not be in the input.
         """
         subject, binding = grant.subject, grant.binding
         document = self.documents.get(binding.full_key)
@@ -285,7 +286,11 @@ class Inspection:
         ):
             return True
         users = self.account_users.get(subject, ())
-        if not users or subject.name == "default" or not all(group.is_shipped for group in users):
+        if not all(group.is_shipped for group in users):
+            return False
+        if document and is_openshift_grant(grant, document):
+            return True
+        if not users or subject.name == "default":
             return False
         is_named_after_user = any(
             name in binding.name for name in (subject.name, *(group.workload[2] for group in users))
