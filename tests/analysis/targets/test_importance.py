@@ -150,12 +150,12 @@ def test_users_are_named_first_then_hosts_with_more_production_pods_and_staging_
 
 
 def test_what_openshift_ships_is_a_tool():
-    importance = find_importance(
-        company(shipped=[*app("openshift-insights/operator", "1"), *app("openshift/own", "1")])
-    )
+    operator, *rest = app("openshift-insights/operator", "1")
+    owned = b.with_metadata(operator, ownerReferences=[b.owner_reference("ClusterVersion", "version")])
+    importance = find_importance(company(shipped=[owned, *rest, *app("openshift-reports/own", "1")]))
     ratings = [
         importance.of(ObjectRef("Deployment", *key.split("/")))
-        for key in ("openshift-insights/operator", "openshift/own")
+        for key in ("openshift-insights/operator", "openshift-reports/own")
     ]
     assert [rating.importance_class for rating in ratings] == [ImportanceClass.TOOL, ImportanceClass.ORDINARY]
 
