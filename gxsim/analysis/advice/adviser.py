@@ -232,6 +232,9 @@ class Adviser:
         if repair := propose_for_orphaned_webhook(self._state, impact, find_workload(self._judge, cause.object)):
             yield repair
             return
+        if other_image := self._chooser.propose_other_image(cause):
+            yield other_image  # any other fix would start pods that cannot get it either
+            return
         if cause.own and (waiting := _propose_waiting(impact)):
             yield waiting
         if cause.own and impact.obstacle and impact.obstacle.remedy:

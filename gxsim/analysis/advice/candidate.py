@@ -108,6 +108,7 @@ class Candidate:
             assumes=tuple(dict.fromkeys(assumes)),
             places=tuple(places),
             commands=tuple(command for step in steps for command in step.commands),
+            is_destructive=any(step.is_destructive for step in steps),
             accepts_harm=all(step.accepts_harm for step in steps),
             workloads=frozenset(workloads),
             label=choose_label(proposal),

@@ -61,7 +61,7 @@ def find_recovery(tables: Mapping[str, Table], cause: RootCause) -> Fix | None:
                 " ".join(f"{sentence[0].upper()}{sentence[1:]}." for sentence in sentences),
                 commands=_as_commands(action["commands"].commands),
                 safeguard=_as_commands(action["commands"].safeguard),
-                is_destructive=action["action"] != TAINT,
+                is_destructive=action["commands"].is_destructive,
             )
     return None
 

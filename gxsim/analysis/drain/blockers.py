@@ -24,7 +24,7 @@ from gxsim.analysis.remediation.causes import Unschedulable, find_fit_error
 from gxsim.analysis.remediation.proposal import Proposal
 from gxsim.analysis.remediation.propose import propose_fix
 from gxsim.analysis.remediation.recovery_actions import taint_command
-from gxsim.analysis.remediation.safety import check_edit
+from gxsim.analysis.remediation.safety import check_edit, check_ephemeral_data
 from gxsim.analysis.remediation.unblock import Unblocker, can_use_new_node
 from gxsim.analysis.runs.parallel import Nodes
 from gxsim.analysis.runs.reschedule import (
@@ -102,6 +102,7 @@ REMEDIES = {  # for a node that returns after maintenance
     LOST_MAJORITY: "wait until all members are Ready, and drain one node at a time",
     NODE_DOWN: f"power off the machine, then run {' '.join(taint_command('{node}'))}",
 }
+KEEP_EMPTY_DIRS = "bring the node back and save the data in its emptyDirs, which the out-of-service taint would erase"
 WITHOUT_NODE = (NO_CAPACITY, "volume zone", PREEMPTED)  # ``with_scheduling_fixes`` gives these their remedy
 WITHOUT_CONTROLLER = frozenset({Cause.BARE_POD, Cause.UNSIMULATED_OWNER})  # kubectl drain needs --force
 
@@ -185,6 +186,8 @@ def _explain_missing_replacement(
         names = [pod_workload_key(state, pod) for pod in range(len(state.pod_names))]
         denial = PodReasons(run.timeline).denial(int(pod_top_owners(state)[names.index(outcome["workload"])]))
         return explain_denial(denial) if denial else str(outcome["why"])
+    if outcome["cause"] == Cause.LOCAL_IMAGE:
+        return Reason(ReasonCode.IMAGE_IN_NO_REGISTRY, details={"message": str(outcome["why"])})
     if outcome["cause"] != NO_CAPACITY:
         return str(outcome["why"])
     key = pod_key_in_row(outcome, "successor")
@@ -210,12 +213,18 @@ def find_terminating_pods(
             continue
         if not state.nodes[node].ready:
             name, why = state.nodes[node].name, Reason(ReasonCode.DRAIN_NODE_DOWN)
+            remedy = REMEDIES[NODE_DOWN].format(node=shlex.quote(name))
+            if any(
+                check_ephemeral_data(state, other)
+                for other in np.flatnonzero(state.pod_exists & (state.pod_node == node)).tolist()
+            ):
+                remedy = KEEP_EMPTY_DIRS
             yield Obstacle(
                 name,
                 final_state.pod_key(pod),
                 NODE_DOWN,
                 why,
-                REMEDIES[NODE_DOWN].format(node=shlex.quote(name)),
+                remedy,
                 blocks=True,
             )
         elif at(*run.timeline.changes("pod_exists").for_row(pod), np.nextafter(timed_out_s[node], 0.0)):

@@ -26,6 +26,8 @@ ACTIONS = {
     ObjectionCode.VOLUMES_TOGETHER: "Recreate one pod of {name} and its PVC elsewhere, once the others have its data",
     ObjectionCode.MEMBERS_TOGETHER: "Keep {name} apart from the other members of its quorum, or add members",
     ObjectionCode.ONE_PRIMARY: "Set up a failover for {name}, so that another pod takes over from the primary",
+    ObjectionCode.DEVELOPMENT_MODE: "Run {name} in production mode with a shared database, then run 2 replicas",
+    ObjectionCode.EMBEDDED_DATABASE: "Move the data of {name} from {object} to a shared database, then run 2 replicas",
     ObjectionCode.MAY_BE_STORE: _REPLICATE,
     ObjectionCode.SEPARATE_STATE: _REPLICATE,
     ObjectionCode.SHARDED: "Give each shard of {name} a standby",

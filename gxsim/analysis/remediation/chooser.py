@@ -49,12 +49,14 @@ from gxsim.analysis.targets.judge import Judge, Judgement, Status
 from gxsim.analysis.targets.luck import MIN_REDUNDANT, Luck
 from gxsim.analysis.targets.mechanisms import waits_for_control_plane
 from gxsim.analysis.targets.root_causes import Harm, RootCause
+from gxsim.kube.kubelet.image_pulls import Images
 from gxsim.kube.kubelet.node_local_data import find_misplaced_data
 from gxsim.kube.scheduler import Framework
 from gxsim.kube.state import PENDING, ClusterState, pod_workload_key
 from gxsim.loader.case import Case
 from gxsim.loader.scenario.targets import ObjectTarget
 from gxsim.model.base.object_ref import ObjectRef
+from gxsim.model.catalogue.lookup import is_withdrawn_image
 from gxsim.model.k8s.fit_error import CAPACITY_CONSTRAINTS
 from gxsim.model.k8s.hpa import KEDA_BOUNDS
 from gxsim.model.k8s.node import zone_of
@@ -98,6 +100,7 @@ class Choice(NamedTuple):
     weakness: Weakness | None = None
 
 
+MIRROR_HINT = "If your nodes pull it from a mirror, list it under mirroredImages in a Model"
 FAILOVER_DELAY = "role.failover.delay"  # the field of a profile
 BY_WEAKNESS = {
     Weakness.BACKUP_ON_DISK: Remedy.OFF_DISK_BACKUP,
@@ -160,6 +163,8 @@ RUNS_ALONE = (
     ObjectionCode.SINGLETON,
     ObjectionCode.SHARDED,
     ObjectionCode.SHARED_VOLUME,
+    ObjectionCode.EMBEDDED_DATABASE,
+    ObjectionCode.DEVELOPMENT_MODE,
     ObjectionCode.CAPPED,
     ObjectionCode.FIXED_BY_CHART,
 )
@@ -185,6 +190,7 @@ DENIES_TRAFFIC = frozenset(
         ReasonCode.BACKEND_DENIED,
         ReasonCode.DNS_DENIED,
         ReasonCode.INGRESS_DENIED,
+        ReasonCode.MEMBERS_DENIED,
         ReasonCode.PROBE_TARGET_DENIED,
         ReasonCode.STARTUP_DEPENDENCY_DENIED,
     }
@@ -256,6 +262,17 @@ class RemedyChooser:
             return None
         disruption = NodeDisruption.DRAIN if cause.failure is Disruption.DRAIN else NodeDisruption.FAILURE
         return self._get_unblocker(disruption).propose(stranded)
+
+    def propose_other_image(self, cause: RootCause) -> Proposal | None:
+        """Return another image for the workload of *cause*, if its new pods cannot pull a withdrawn one."""
+        if ReasonCode.IMAGE_IN_NO_REGISTRY not in list_reason_codes(cause.lead.impact.reason):
+            return None
+        images = self._state.records.read(Images)
+        for workload in filter(None, map(self._applications.find_workload, self._applications.workloads(cause.object))):
+            for container in images.never_pulled(workload.template):
+                if is_withdrawn_image(container.image):
+                    return Proposal(Remedy.WITHDRAWN_IMAGE, workload.key, {"image": container.image}, hint=MIRROR_HINT)
+        return None
 
     def propose_shared_nodes(self, causes: Sequence[RootCause], workloads: Collection[str]) -> Proposal | None:
         """Return one set of new nodes for the pods that the failures of *causes* leave Pending in all *workloads*."""

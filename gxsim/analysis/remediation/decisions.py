@@ -24,6 +24,7 @@ NEEDS_SETUP = frozenset(
         ObjectionCode.EMPTY_DIR,
         ObjectionCode.SEPARATE_STATE,
         ObjectionCode.UNKNOWN_STATE,
+        ObjectionCode.EMBEDDED_DATABASE,
         ObjectionCode.MAY_BE_STORE,
         ObjectionCode.SHARDED,
         ObjectionCode.SINGLE_OPERATOR,

@@ -32,6 +32,8 @@ class ObjectionCode(Enum):
     EMPTY_DIR = "its data exists only in {}"
     SINGLE_OPERATOR = "{} must run as a single replica"
     SEPARATE_STATE = "a second replica of {} would be a separate store"
+    EMBEDDED_DATABASE = "it keeps its data in an embedded database ({}), which a second replica would not share"
+    DEVELOPMENT_MODE = "replicas of {} share no sessions, and by default no database"
     UNKNOWN_STATE = "replicas of {} are not known to share their state"
     MAY_BE_STORE = "it may be a datastore ({}), whose replicas would not share data"
     SERVES_NO_REQUESTS = "it seems to serve no requests ({}), so a second replica may do its work twice"

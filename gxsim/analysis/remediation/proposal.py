@@ -35,6 +35,7 @@ HIDDEN_CAUSES = (
     Remedy.STARTUP_TAINT,
     Remedy.REPAIR_NODE,
     Remedy.GIVE_UP_VOLUME,
+    Remedy.OUTDATED_POD,
     Remedy.HOST_PORT,
     Remedy.CREATE_CLASS,
 )
@@ -89,6 +90,7 @@ class Proposal(TypedCell):
     accepts_harm: bool = False
     edits: tuple[Change, ...] = field(default=(), compare=False)
     commands: tuple[Command, ...] = field(default=(), compare=False)  # those that carry out this step
+    is_destructive: bool = field(default=False, compare=False)  # whether those commands erase data
     fallbacks: tuple[Proposal, ...] = field(default=(), compare=False)
 
     @classmethod
@@ -145,7 +147,8 @@ class Proposal(TypedCell):
         """The ``action`` with its reasons and conditions, but without the further steps and what remains."""
         remarks = [self._fill(self.remedy.objection), self.blocker]
         remarks += (NOT_SIMULATED, *self.conditions) if self.changes else self.conditions
-        return self._word([*filter(None, remarks), *self.commands])
+        commands = () if self.is_destructive else self.commands
+        return self._word([*filter(None, remarks), *commands])
 
     def _word(self, remarks: Sequence[Part]) -> str:
         text = self._fill(self.remedy.action)

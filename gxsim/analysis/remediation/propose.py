@@ -59,7 +59,9 @@ from gxsim.analysis.remediation.redundancy import (
 from gxsim.analysis.remediation.remedy import Remedy
 from gxsim.analysis.remediation.remedy_finder import RemedyFinder
 from gxsim.analysis.remediation.safety import (
+    ERASES_DATA,
     check_edit,
+    check_ephemeral_data,
     check_fixes,
     check_growth,
     check_quota,
@@ -351,12 +353,15 @@ def _separate_owned_pods(cause: TooFewPods, workload: Workload, owner: Objection
 
 
 def _rebalance(cause: TooFewPods, name: str, objection: Objection, rule: str, state: ClusterState) -> Proposal:
-    details, hint = {"domain": "zone" if cause.is_zonal else "node", "rule": rule}, ""
-    if pod := find_reported_pod(state, cause.failed[-1]):
-        hint = Sentence(
-            "Run ", kubectl_command("delete", "pod", pod.name, namespace=pod.template.namespace), " to do so"
-        )
-    return Proposal(Remedy.REBALANCE, name, details, objections=(objection,), hint=hint)
+    details = {"domain": "zone" if cause.is_zonal else "node", "rule": rule}
+    proposal = Proposal(Remedy.REBALANCE, name, details, objections=(objection,))
+    pod = find_reported_pod(state, cause.failed[-1])
+    if pod is None:
+        return proposal
+    command = kubectl_command("delete", "pod", pod.name, namespace=pod.template.namespace)
+    if check_ephemeral_data(state, cause.failed[-1]):
+        return replace(proposal, hint=ERASES_DATA, commands=(command,), is_destructive=True)
+    return replace(proposal, hint=Sentence("Run ", command, " to do so"))
 
 
 def _find_quorum_remedy(cause: TooFewPods, workload: Workload | None, state: ClusterState) -> KnownRemedy | None:

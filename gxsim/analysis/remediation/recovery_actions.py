@@ -90,6 +90,7 @@ class RecoveryScript(TypedCell):
 
     safeguard: tuple[str, ...]
     commands: tuple[str, ...]
+    is_destructive: bool
 
     def __str__(self) -> str:
         return "\n".join((*self.safeguard, *self.commands))
@@ -155,10 +156,7 @@ def recovery_actions_table(
         for subject, stranded in targets.items():
             backup = _slowest_backup(before, stranded) if action == RESTORE else None
             risks = _risks(action, backup, is_lost=_is_data_destroyed(before.state, stranded))
-            deleted = _list_pods_beside(before, _merge_pods(targets), at_s) if action == TAINT else stranded.pods
-            if names := sorted(
-                {pod_workload_key(before.state, pod) for pod in deleted if check_ephemeral_data(before.state, pod)}
-            ):
+            if names := _list_erased(action, before, _merge_pods(targets) if action == TAINT else stranded.pods, at_s):
                 risks += (f"it deletes the emptyDir data of {listed(names, 2)}",)
             warnings = (*risks, *_manual_steps(action, before.state, stranded), *worse)
             misfit = (
@@ -175,7 +173,7 @@ def recovery_actions_table(
                 "left_s": left_s,
                 "left_with_action_s": left_with_action_s,
                 "restore_s": max(backup.restore_s) if backup else None,
-                "commands": _build_script(action, before.state, stranded.pods),
+                "commands": _build_script(action, before, stranded.pods, at_s),
                 "risk": Risks(warnings, "; ", misfit),
             }
         return results
@@ -198,7 +196,7 @@ def recovery_actions_table(
             if all(_best_action([*rows[subject], row]) is row for subject, row in narrowed.items()):
                 tried |= narrowed
             else:
-                commands = _build_script(action, before.state, _merge_pods(targets))
+                commands = _build_script(action, before, _merge_pods(targets), at_s)
                 tried |= {subject: tried[subject] | {"commands": commands} for subject in helped}
         for subject, row in tried.items():
             rows[subject].append(row)
@@ -271,10 +269,17 @@ def _merge_pods(by_subject: Mapping[OutageSubject, StrandedPods]) -> dict[int, i
     return {pod: node for stranded in by_subject.values() for pod, node in stranded.pods.items()}
 
 
-def _build_script(action: str, state: ClusterState, pods: Mapping[int, int]) -> RecoveryScript:
+def _build_script(action: str, run: RunSubjects, pods: Mapping[int, int], at_s: float) -> RecoveryScript:
     """Build the shell commands of *action* on *pods*. For a restore, first keep their PVs from being deleted."""
-    safeguard = _retain_commands(state, pods) if action == RESTORE else ()
-    return RecoveryScript(tuple(safeguard), tuple(_commands(action, state, pods)))
+    safeguard = _retain_commands(run.state, pods) if action == RESTORE else ()
+    is_destructive = action != TAINT or bool(_list_erased(action, run, pods, at_s))
+    return RecoveryScript(tuple(safeguard), tuple(_commands(action, run.state, pods)), is_destructive)
+
+
+def _list_erased(action: str, run: RunSubjects, pods: Mapping[int, int], at_s: float) -> list[str]:
+    """List the workloads whose emptyDir data ends with *action* on *pods*."""
+    deleted = _list_pods_beside(run, pods, at_s) if action == TAINT else pods
+    return sorted({pod_workload_key(run.state, pod) for pod in deleted if check_ephemeral_data(run.state, pod)})
 
 
 def _best_action(rows: Sequence[dict[str, Any]]) -> dict[str, Any] | None:

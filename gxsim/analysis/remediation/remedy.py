@@ -185,6 +185,10 @@ class Remedy(Enum):
         "Spread the pods of {name} over {domain}s in the settings of {owner}",
         "that would revert an edit of the workload",
     )
+    OUTDATED_POD = (
+        "Delete pod {pod}, so that {name} recreates it from its current template",
+        "its pod has an old template, and a StatefulSet does not update a pod that is not Ready",
+    )
     REPAIR_PODS = "Repair the pods of {name} that are not Ready", "kubectl describe shows what they wait for"
     SCHEDULE_PODS = "Get the Pending pods of {name} scheduled first", "gxsim place shows why they fit no node"
     THIRD_MEMBER = "Run {name} with 3 members that hold data", "a quorum of fewer than 3 tolerates no failure"

@@ -64,9 +64,11 @@ NEEDS_REPLICATION = (
     ObjectionCode.UNKNOWN_STATE,
     ObjectionCode.HAS_IDENTITY,
 )
+MAY_KEEP_DATA = (ObjectionCode.MAY_BE_STORE, ObjectionCode.EMBEDDED_DATABASE, ObjectionCode.DEVELOPMENT_MODE)
 WITHOUT_REPLICAS = {"DaemonSet": ObjectionCode.DAEMON_SET, "Job": ObjectionCode.JOB, "CronJob": ObjectionCode.JOB}
 OPENS_NODES = (Remedy.TOLERATE_TAINT, Remedy.ANY_NODE, Remedy.MOVE_VOLUME, Remedy.UNCORDON)
 STARTS_PODS = frozenset({Remedy.REPLICA, Remedy.MAX_REPLICAS, Remedy.FASTER_EVICTION, *TEMPLATE_FIXES})
+ERASES_DATA = "That erases the data which the pod keeps outside a PVC"
 ADDON_MODE = "addonmanager.kubernetes.io/mode"  # kubernetes/kubernetes: cluster/addons/addon-manager/README.md
 
 
@@ -221,7 +223,7 @@ def _check_early_replacement(state: ClusterState, workload: Workload, pod: int) 
         if _allows_many_nodes(state, workload, name) or not _is_attached(state, workload, name):
             return Objection(ObjectionCode.TWO_WRITERS, name)
     for objection in () if has_persistent_data(state, pod) else list_software_objections(state.cluster, workload):
-        if objection.code is ObjectionCode.MAY_BE_STORE:
+        if objection.code in MAY_KEEP_DATA:
             return objection
     return None if is_declared_redundant(state.cluster, workload) else check_ephemeral_data(state, pod)
 

@@ -16,6 +16,7 @@ from gxsim.analysis.remediation.fixes import Shorthand, Shorthands, target_of
 from gxsim.analysis.remediation.neighbours import find_neighbour
 from gxsim.analysis.remediation.node_copies import find_allowed_by_pod_rules, find_large_enough
 from gxsim.analysis.remediation.node_pressure import find_pressure, propose_for_condition
+from gxsim.analysis.remediation.outdated_pods import propose_for_outdated_pod
 from gxsim.analysis.remediation.proposal import Proposal
 from gxsim.analysis.remediation.remedy import Remedy
 from gxsim.analysis.remediation.safety import (
@@ -97,6 +98,9 @@ WITHOUT_OWN_CAUSE = (  # their sentences do not say what blocks the pod
 
 def propose_for_unschedulable(cause: Unschedulable, state: ClusterState, model: Model) -> Proposal:
     """Return the first step after which the pod of *cause* finds a node."""
+    pod = next((pod for pod in state.pending_pods() if state.template_of(pod) is cause.template), None)
+    if pod is not None and not cause.failed and (deletion := propose_for_outdated_pod(state, pod)):
+        return deletion
     return _with_blocker(_make_schedulable(cause, state, model), describe_blockers(cause.fit_error))
 
 
@@ -220,13 +224,16 @@ def _give_up_volume(cause: Unschedulable, state: ClusterState, volume: Volume, h
     """Return the decision on a *volume* on the disk of *host*, which has left the cluster. No new node has it."""
     namespace, pvc = split_key(volume.claim)
     users = (pod for pod in state.pending_pods() if volume.claim in state.template_of(pod).claim_keys)
-    hint = Sentence("Run ", kubectl_command("delete", "pvc", pvc, "--wait=false", namespace=namespace))
+    commands = [kubectl_command("delete", "pvc", pvc, "--wait=false", namespace=namespace)]
     if (pod := next(users, None)) is not None and pod_workload_kind(state, pod) == "StatefulSet":
-        command = kubectl_command("delete", "pod", state.pod_names[pod], namespace=namespace)
-        hint += Sentence(" and then ", command, " to get an empty volume")
+        commands.append(kubectl_command("delete", "pod", state.pod_names[pod], namespace=namespace))
+        hint = "Then delete the pod, to get an empty volume"
     else:
-        hint += " and then create the PVC again"
-    return Proposal(Remedy.GIVE_UP_VOLUME, cause.name, {"node": host, "pvc": volume.claim}, hint=hint)
+        hint = "Then create the PVC again"
+    details = {"node": host, "pvc": volume.claim}
+    return Proposal(
+        Remedy.GIVE_UP_VOLUME, cause.name, details, hint=hint, commands=tuple(commands), is_destructive=True
+    )
 
 
 def _admit_to_disk(cause: Unschedulable, state: ClusterState, node: Node) -> Proposal:

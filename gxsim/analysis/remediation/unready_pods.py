@@ -1,6 +1,7 @@
 """Propose what starts a pod that is on a node but not Ready. Start with ``propose_for_unready``."""
 
 from gxsim.analysis.remediation.causes import Unschedulable
+from gxsim.analysis.remediation.outdated_pods import propose_for_outdated_pod
 from gxsim.analysis.remediation.proposal import Proposal
 from gxsim.analysis.remediation.remedy import Remedy
 from gxsim.analysis.remediation.rollout_settings import propose_for_multi_attach
@@ -37,6 +38,8 @@ def propose_for_unready(state: ClusterState, case: Case, pod: int, reported: Pod
     is_pending = reported is None and state.pod_node[pod] == PENDING
     if is_pending and (error := Framework(state, case.profile).decide(pod).fit_error):
         return propose_for_unschedulable(Unschedulable.of_pod(state, pod, error), state, case.model)
+    if state.details.pod_stuck[pod] and (deletion := propose_for_outdated_pod(state, pod)):
+        return deletion
     reported = reported or find_reported_pod(state, pod)
     if reported is None:
         return None

@@ -6,6 +6,7 @@ from operator import is_
 
 from msgspec import Struct
 
+from gxsim.analysis.state.unpullable_images import list_unpullable_images
 from gxsim.kube.controllers.disruption.pdb import CurrentPDBs
 from gxsim.kube.datastores.resolution import declare_stores
 from gxsim.kube.kubelet.image_pulls import Images
@@ -67,7 +68,7 @@ def build_initial_state(
     state = ClusterState(case.cluster)
     declare_stores(state, case.model)
     images = state.records.get_or_create(Images)
-    images.local, images.before = case.model.local_images, case.images_before
+    images.local, images.before = list_unpullable_images(case.cluster, case.model), case.images_before
     for node in absent:
         state.remove_node(node)
     framework = Framework(state, case.profile, ties=ties, budgets=CurrentPDBs(state))

@@ -7,6 +7,7 @@ from msgspec import Struct
 
 from gxsim.kube.kubelet.image_disk import explain_disk_shortage
 from gxsim.kube.state import ClusterState, Event
+from gxsim.model.catalogue.lookup import is_withdrawn_image
 from gxsim.model.k8s.control_plane import Kubelet as Parameters
 from gxsim.model.k8s.image_names import full_image_name, image_matches, registry_host
 from gxsim.model.k8s.pod import Container, PodTemplate
@@ -95,6 +96,8 @@ class Images(Struct):
             return None
         if policy == "Never":
             return Unpullable(image, NEVER_PULLED, f"image {image} is not on {name}, and imagePullPolicy is Never")
+        if is_withdrawn_image(image):
+            return Unpullable(image, BACK_OFF, f"{name} cannot pull image {image}, which Bitnami has withdrawn")
         return Unpullable(image, BACK_OFF, f"image {image} is not on {name} or in any registry")
 
     def is_known(self, state: ClusterState, node: int, image: str) -> bool:

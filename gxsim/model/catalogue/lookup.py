@@ -65,7 +65,7 @@ def match_declared_software(
         line = " ".join(map(str, [*(fields.get("command") or ()), *(fields.get("args") or ())]))
         words = {"", *line.split(), *(word.rpartition("/")[2] for word in line.split())}
         for entry in declared:
-            if entry.component in words and any(_matches(_segments(container.image), image) for image in entry.images):
+            if entry.component in words and has_image_pattern(container.image, entry.images):
                 return entry, container
         known = find_container_software(container)
         if not (known and known.is_sidecar):
@@ -182,6 +182,11 @@ def match_image(image: str) -> ImageMatch | None:
             return match
     upstream = by_name.get(VENDOR_AFFIXES.sub("", segments[-1]), ())
     return next((match for match in upstream if match.software in DATASTORES), None)
+
+
+def has_image_pattern(image: str, patterns: Iterable[str]) -> bool:
+    """Return True if *image* matches one of *patterns*, which are written like ``Software.images``."""
+    return any(_matches(_segments(image), pattern) for pattern in patterns)
 
 
 def _segments(image: str) -> list[str]:

@@ -2,6 +2,7 @@
 
 # bitnami/charts, issue 35164. Sealed Secrets is published on its own: bitnami/sealed-secrets, issue 1785.
 WITHDRAWN_IMAGES = ("bitnami/*", "*docker.io/bitnami/*")
+WITHDRAWN_UNIX_S = 1_759_104_000.0  # 29 September 2025
 STILL_PUBLISHED_IMAGES = ("sealed-secrets-controller",)
 PULL_STEP = "make sure that new pods can pull its images, which Bitnami has moved to bitnamilegacy"
 _NO_IMAGES = "Bitnami withdrew the public images that its chart needs"

@@ -324,6 +324,9 @@ class Model:
     local_images: tuple[LocalImage, ...] = spec(
         (), doc="Images that exist only on nodes, not in a registry", merge_key=["image"]
     )
+    mirrored_images: tuple[str, ...] = spec(
+        (), doc="Patterns for withdrawn images, such as bitnami/*, that the nodes still pull from a mirror"
+    )
     node_pools: tuple[DeclaredPool, ...] = spec(
         (), doc="Node pools, or their limits and start times", merge_key=["name"]
     )

@@ -334,7 +334,8 @@ class RootCauseFinder:
             and (links := self.intrinsic.voter_links.get(vertex))
             and (why := links.describe_denial(since_s))
         ):
-            return _Cause(_SYMPTOMS[GROUP][fails].wrap(ReasonCode.BECAUSE, other=why))
+            denial = Reason(ReasonCode.MEMBERS_DENIED, details={"policy": why})
+            return _Cause(_SYMPTOMS[GROUP][fails].wrap(ReasonCode.BECAUSE, other=denial))
         if vertex.kind == SLOW_DISK:
             slow = next(degradation for degradation in self.timeline.degradations if degradation.fault == vertex.name)
             return _Cause(Reason(ReasonCode.SLOW_WRITES, details={"delay_s": slow.amount}))

@@ -427,6 +427,7 @@ class ReasonCode(Enum):
     BACKEND_NOT_IN_INPUT = "its backend {object} is not in the input"
     BACKEND_DENIED = "a NetworkPolicy denies its requests to {object}"
     INGRESS_DENIED = "a NetworkPolicy denies all requests from outside"
+    MEMBERS_DENIED = "{policy}"
     DNS_DENIED = "a NetworkPolicy denies the DNS lookups of {object}"
     BACKEND_DOWN = "its backend {object} <is|was> down"
     SCALED_TO_ZERO = "scaled to 0"

@@ -3,6 +3,7 @@
 import pytest
 
 import gxsim
+from gxsim.analysis.base.fix_table import list_finding_fixes
 from gxsim.analysis.drain.blockers import LOST_MAJORITY, REMEDIES, SPREAD_MEMBERS
 from gxsim.analysis.remediation.fixes import ObjectionCode, parse_fixes
 from gxsim.analysis.remediation.remedy import Remedy
@@ -276,3 +277,17 @@ def test_only_a_resource_that_configures_a_component_of_openshift_is_named(kind,
     owned = k8s.deployment("openshift-x/controller", metadata={"ownerReferences": [k8s.owner_reference(kind, name)]})
     case = gxsim.load(k8s.snapshot(*WORKERS, owned))
     assert check_edit(case.cluster.workloads[0]).object == owner
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(("image", "erases"), [("postgres:17", True), ("shop/web:1", False)])
+def test_a_taint_that_erases_data_is_destructive_and_is_no_remedy_of_a_drain(image, erases):
+    mount = {"name": "data", "mountPath": "/var/lib/postgresql/data" if erases else "/tmp"}
+    containers, volumes = [k8s.container(image=image, volumeMounts=[mount])], [{"name": "data", "emptyDir": {}}]
+    store = k8s.stateful_set("shop/db", containers=containers, pod_spec={"volumes": volumes})
+    nodes = [k8s.node("a", ready="Unknown"), k8s.node("b", ready=True), k8s.node("c", cpu="2", ready=True)]
+    case = gxsim.load(k8s.snapshot(*nodes, *k8s.running(store, "a"), k8s.service("shop/db")))
+    taints = [fix for fix in list_finding_fixes(gxsim.lose(case, "a").fixes) if fix.commands]
+    assert [fix.is_destructive for fix in taints] == [erases]
+    remedies = gxsim.drain(case, "a", advise=False).obstacles.columns["remedy"]
+    assert any("kubectl taint" in remedy for remedy in remedies) is not erases

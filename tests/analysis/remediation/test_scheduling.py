@@ -196,3 +196,10 @@ def test_a_new_node_comes_with_what_blocks_the_pod_on_the_old_one(options, remed
     api = k8s.running(k8s.deployment("shop/api", cpu="1"), ["big"])
     proposal = propose(big(cpu="2"), *api, *pending(k8s.deployment("shop/web", **options)))
     assert (proposal.remedy, proposal.new_nodes) == (remedy, ["big"])
+
+
+def test_the_command_that_gives_up_a_volume_is_in_no_sentence():
+    proposal = propose(SMALL, *LOCAL_VOLUME, *pending(k8s.stateful_set("shop/web", storage=k8s.pvc_spec())))
+    assert [command.arguments[:2] for command in proposal.commands] == [("delete", "pvc"), ("delete", "pod")]
+    assert proposal.is_destructive
+    assert "kubectl" not in str(proposal)

@@ -189,3 +189,32 @@ def test_a_stateful_set_is_a_sign_of_state(load):
 @pytest.mark.parametrize(("image", "is_assumed"), [("shop/web:1", True), ("coredns/coredns:1", False)])
 def test_only_unknown_applications_carry_the_condition(load, image, is_assumed):
     assert is_assumed_stateless(*load(image)) == is_assumed
+
+
+KEYCLOAK = "quay.io/keycloak/keycloak:26.3"
+FROM_SECRET = {"valueFrom": {"secretKeyRef": {"name": "login", "key": "value"}}}
+
+
+@pytest.mark.parametrize(
+    ("image", "fields", "code"),
+    [
+        (KEYCLOAK, {"args": ["start-dev"]}, ObjectionCode.DEVELOPMENT_MODE),
+        (KEYCLOAK, {"args": ["start-dev", "--db=postgres"]}, ObjectionCode.DEVELOPMENT_MODE),
+        (KEYCLOAK, {"args": ["start"]}, ObjectionCode.EMBEDDED_DATABASE),
+        (KEYCLOAK, {"args": ["start", "--db=postgres"]}, None),
+        (KEYCLOAK, {"env": [{"name": "KC_DB_URL", **FROM_SECRET}]}, None),
+        (KEYCLOAK, {"env": [{"name": "KC_BOOTSTRAP_ADMIN_PASSWORD", **FROM_SECRET}]}, ObjectionCode.EMBEDDED_DATABASE),
+        (KEYCLOAK, {"envFrom": [{"secretRef": {"name": "login"}}]}, None),
+        ("metabase/metabase:v0.55", {}, ObjectionCode.EMBEDDED_DATABASE),
+        ("n8nio/n8n:1", variable("DB_TYPE", "postgresdb"), None),
+        ("shop/web:1", variable("DATABASE_URL", "sqlite:////data/shop.db"), ObjectionCode.EMBEDDED_DATABASE),
+        ("shop/web:1", variable("DB_ENGINE", "django.db.backends.sqlite3"), ObjectionCode.EMBEDDED_DATABASE),
+        ("shop/web:1", variable("SPRING_DATASOURCE_URL", "jdbc:h2:mem:shop"), ObjectionCode.EMBEDDED_DATABASE),
+        ("shop/web:1", variable("SPRING_DATASOURCE_URL", "jdbc:h2:tcp://db/shop"), None),
+        ("shop/web:1", variable("PROTOCOL", "h2"), None),
+        ("shop/web:1", {"args": ["start-dev"]}, None),
+    ],
+)
+def test_an_embedded_database_rules_out_a_second_replica(load, image, fields, code):
+    objection = check_second_replica(*load(image, fields))
+    assert (objection and objection.code) is code

@@ -454,6 +454,10 @@ def _explain_down_quorums(baseline: Health, down: Sequence[Outage]) -> Iterator[
     """Yield the name and cause of each quorum or control plane among the outages in *down*."""
     for outage in down:
         if outage.kind == OutageKind.QUORUM:
+            links = baseline.intrinsic.voter_links.get(outage.vertex)
+            if links and (denial := links.describe_denial(0.0)):
+                yield outage.name, f"no quorum: {denial}"
+                continue
             votes = baseline.intrinsic.votes(outage.vertex)
             up = int(at(votes.times_s, votes.up, outage.start_s))
             yield outage.name, f"no quorum: {up} of {votes.members} up" if up < votes.quorum else "no leader"

@@ -14,8 +14,10 @@ from hypothesis import assume, given, settings
 from hypothesis import strategies as st
 
 import gxsim
+from gxsim.analysis.base.fix_table import list_finding_fixes
 from gxsim.analysis.drain.drain import drain
 from gxsim.analysis.edits.keep_placement import place_case, roll_out_change
+from gxsim.analysis.remediation.remedy import Remedy
 from gxsim.analysis.runs.reschedule import choose_node_sets, is_reschedulable, simulate_rescheduling
 from gxsim.analysis.state.initial_state import build_initial_state
 from gxsim.commands.failures.survive.survive import survive
@@ -360,3 +362,19 @@ def test_a_cluster_without_zones_names_the_missing_label():
     assert warning.endswith("topology.kubernetes.io/zone")
     with pytest.raises(ScenarioError, match=r"no node has the label topology\.kubernetes\.io/zone"):
         cluster.lose("zone/a")
+
+
+@pytest.mark.slow
+def test_a_quorum_that_a_policy_prevents_names_that_policy():
+    nodes = [builders.node("a"), builders.node("b", cpu="2"), builders.node("c", cpu="3")]
+    store = builders.stateful_set(
+        "app/store",
+        3,
+        containers=[builders.container(image="zookeeper:3")],
+        storage=builders.pvc_spec(storageClassName="local"),
+    )
+    spec = {"podSelector": {}, "policyTypes": ["Ingress"]}
+    policy = builders.resource("NetworkPolicy", "app/deny", "networking.k8s.io/v1", spec=spec)
+    survival = gxsim.survive([*nodes, builders.storage_class("local"), store, policy], score=False)
+    assert "app/deny" in survival.down_before["app/store"]
+    assert [fix.text for fix in list_finding_fixes(survival.fixes)] == [f"{Remedy.ALLOW_TRAFFIC.action}."]

@@ -8,12 +8,15 @@ import numpy as np
 
 from gxsim.analysis.placement.admission_denials import locate_in_pod_spec
 from gxsim.analysis.placement.restarts import workload_key
+from gxsim.analysis.remediation.proposal import Proposal
+from gxsim.analysis.remediation.remedy import Remedy
 from gxsim.commands.changes.check.rules.restart_rules import RULE
 from gxsim.commands.changes.review.base.inspection import Inspection
 from gxsim.commands.changes.review.findings import ERROR, WARNING, Finding, Key, qualified_name
 from gxsim.kube.kubelet.image_pulls import Images
 from gxsim.kube.state import PENDING, pod_workload_kind
 from gxsim.loader.source_locations import ObjectField
+from gxsim.model.catalogue.lookup import is_withdrawn_image
 from gxsim.util.units import counted, listed
 
 
@@ -66,6 +69,8 @@ def _no_failover_finding(inspection: Inspection, workload: Key, pods: list[int])
     reason = f"the image is {'only' if is_known else 'only known to be'} on {nodes}"
     effect = f"{counted(len(pods), 'pod')} cannot be rescheduled"
     finding = _finding(workload, WARNING, effect, f"{reason} ({image}; {why})")
+    if is_withdrawn_image(image):
+        finding = replace(finding, fix=Proposal(Remedy.WITHDRAWN_IMAGE, qualified_name(workload), {"image": image}))
     return replace(finding, obstacle="image on no other node", problem="image is on no other node")
 
 
