@@ -4,6 +4,7 @@ A credential is recognised by its name (``DB_PASSWORD``), its position (the pass
 Only the credential is replaced, so host names and ports remain for dependency inference.
 """
 
+import hashlib
 import re
 from collections.abc import Sequence
 from enum import Enum, auto
@@ -11,7 +12,14 @@ from functools import lru_cache
 from itertools import pairwise
 
 REDACTED = "GXSIM_REDACTED"  # needs no quoting in URLs, JSON or shells, and is not a valid host name
-_NUMBERED = re.compile(rf"{REDACTED}_\d+")
+_NUMBERED = re.compile(rf"{REDACTED}_\d+")  # how snapshots without digests tell the values of a setting apart
+# A change goes unnoticed once in 65,536 times, and countless values share each digest.
+DIGEST_DIGITS = 4
+_DIGEST = re.compile(rf"{REDACTED}_x([0-9a-f]{{{DIGEST_DIGITS}}})")
+_UNIT = r"(?i:[kmgtpe]i?b?|b|[nuµm]?s|min|[hdwy%])"
+_AMOUNT = re.compile(
+    rf"[-+]?\d{{1,5}}(?:\.\d{{1,5}})?|[-+]?(?:\d{{1,12}}(?:\.\d{{1,5}})?{_UNIT}){{1,3}}|v?\d{{1,4}}(?:\.\d{{1,4}}){{1,3}}"
+)
 
 _WORD = re.compile(r"[A-Z]+(?![a-z])|[A-Z]?[a-z]+")
 _CREDENTIAL_WORD = re.compile(
@@ -129,6 +137,27 @@ class _Evidence(Enum):
     NONE = auto()
     WEAK = auto()  # AUTH may be a password or the address of a service
     STRONG = auto()
+
+
+def digest_value(value: str) -> str:
+    """Return a digest that shows whether *value* has changed, and is too short to recover it from."""
+    return hashlib.sha256(value.encode(errors="replace")).hexdigest()[:DIGEST_DIGITS]
+
+
+def with_digest(redacted: str, original: str) -> str:
+    """Add the digest of *original* to the first placeholder in its *redacted* form."""
+    return redacted.replace(REDACTED, f"{REDACTED}_x{digest_value(original)}", 1)
+
+
+def find_digest(text: str) -> str:
+    """Return the digest that ``with_digest`` has added to *text*, or ""."""
+    match = _DIGEST.search(text)
+    return match[1] if match else ""
+
+
+def is_amount(word: str) -> bool:
+    """Return True for a short number, a quantity, a duration, a version or an IPv4 address."""
+    return bool(_AMOUNT.fullmatch(word))
 
 
 @lru_cache(maxsize=1 << 14)

@@ -54,7 +54,7 @@ def snapshot(
         typer.Option("--filename", "-f", help="Read these exports or manifests instead of a live cluster. Repeatable."),
     ] = None,
     keep_values: Annotated[
-        bool, typer.Option("--keep-values", help="Do not redact passwords and tokens. Keep such a file private.")
+        bool, typer.Option("--keep-values", help="Do not redact any value. Keep such a file private.")
     ] = False,
     kubeconfig: Kubeconfig = None,
     request_timeout: Annotated[str, typer.Option(metavar="DURATION", help="Timeout of each API request.")] = "60s",
@@ -62,7 +62,7 @@ def snapshot(
     """Save a live cluster to one file.
 
     Runs read-only commands through your kubectl. Secrets are not read. From ConfigMaps, only references to Services
-    are kept. Credentials in other objects are redacted (best effort). To share a snapshot, use --anonymise.
+    are kept. Other text that could be a credential is redacted. To replace names too, use --anonymise.
     """
     from gxsim.commands.inputs.snapshot.exported_files import read_exported_objects
     from gxsim.commands.inputs.snapshot.kubectl import Connection

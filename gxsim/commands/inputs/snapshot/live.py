@@ -5,7 +5,7 @@ from functools import cache, partial
 from typing import Any
 
 from gxsim.commands.inputs.snapshot.kubectl import Connection
-from gxsim.commands.inputs.snapshot.redact import redact
+from gxsim.commands.inputs.snapshot.redact import mask_known_credentials
 from gxsim.commands.inputs.snapshot.running_cluster import list_objects
 from gxsim.commands.inputs.snapshot.snapshot_file import encode_snapshot
 from gxsim.model.k8s.export_command import EXPORTED_KINDS, ExportedKind
@@ -18,7 +18,7 @@ from gxsim.util.shell_command import command_words
 def live_snapshot(
     connection: Connection, warn: Callable[[str], None], namespace: str = "", *, fallback: str = ""
 ) -> MemoryFile:
-    """Return what ``gxsim snapshot`` would save, as a file in memory.
+    """Return the objects that ``gxsim snapshot`` would save, as a file in memory.
 
     The cluster is contacted once, when the file is first read. *warn* receives warnings and login prompts. A user
     with rights in single namespaces gets *fallback*, or else the namespace of the kubeconfig context.
@@ -41,7 +41,7 @@ def list_cluster(
 
 
 def _read(connection: Connection, namespace: str, warn: Callable[[str], None], fallback: str) -> bytes:
-    """Fetch a live cluster and return it as snapshot JSON with credentials redacted."""
+    """Fetch a live cluster and return it as snapshot JSON with credentials masked."""
     objects, origin = list_cluster(connection, namespace, warn, fallback)
-    # Redact even though nothing is saved, because reports can quote values.
-    return b"".join(encode_snapshot(redact(objects).objects, origin))
+    # Mask even though nothing is saved, because reports can quote values.
+    return b"".join(encode_snapshot(mask_known_credentials(objects), origin))

@@ -1,68 +1,132 @@
-"""Redact the credentials of a snapshot without merging the revisions of a workload.
+"""Remove credentials from the objects of a snapshot, without hiding that a value has changed.
 
-Two ReplicaSets can differ in a password alone, and must still differ afterwards. A hash would allow offline
-guessing, so the values of a setting are numbered instead. Numbers are local to a workload and start at its current
-template, which keeps them stable between snapshots.
+Credentials that can be recognised are masked in every field. Variables, arguments and annotations may hold others, so
+they are also reduced to their harmless words. A value that lost something gets a digest of the original, which keeps
+the revisions of a workload apart and lets a manifest be compared with it.
 """
 
-from collections import defaultdict
-from collections.abc import Mapping, Sequence
+import json
+import re
+from collections.abc import Sequence
 from dataclasses import dataclass
-from functools import partial
+from functools import cache, partial
 from typing import Any
 
-from gxsim.kube.apiserver.admission_context import object_namespace
+from gxsim.commands.inputs.snapshot.harmless_text import reduce_text
+from gxsim.commands.inputs.snapshot.vocabulary import Vocabulary, build_vocabulary, is_read_annotation
+from gxsim.kube.apiserver.merge import LAST_APPLIED
 from gxsim.kube.apiserver.redaction import mask_object
-from gxsim.loader.objects.pod_owners import Key
-from gxsim.util.credentials import REDACTED
+from gxsim.util.credentials import find_digest, with_digest
 
 Object = dict[str, Any]
+
+_VARIABLES = re.compile(r"(?i)env|.*(?:envs?|envvars|headers|args)")  # also as custom resources name them
+_URL_FIELD = re.compile(r"(?i).*url|repository")
 
 
 @dataclass(frozen=True, slots=True)
 class Redacted:
-    """Objects without credentials, and the number of values that were replaced."""
+    """Objects without credentials, and the number of values that were changed."""
 
     objects: list[Object]
     count: int
 
 
-def redact(objects: Sequence[Object]) -> Redacted:
-    """Replace the credentials in *objects* with placeholders. The input is not modified."""
-    numbers = defaultdict[tuple[Key, str, str], dict[str, int]](dict)
-    count = 0
+def redact(objects: Sequence[Object], declarations: Sequence[Any] = ()) -> Redacted:
+    """Return *objects* without anything that could be a credential, for a file.
 
-    def number_placeholders(workload: Key, name: str, original: str, masked: str) -> str:
-        nonlocal count
-        count += max(0, masked.count(REDACTED) - original.count(REDACTED))
-        variants = numbers[workload, name, masked]
-        number = variants.setdefault(original, len(variants) + 1)
-        return masked if number == 1 else masked.replace(REDACTED, f"{REDACTED}_{number}")
-
-    controllers = {_key(obj): _controller(obj) for obj in objects}
-    chains = [_owner_chain(_key(obj), controllers) for obj in objects]
-    redacted = list(objects)
-    for index, chain in sorted(enumerate(chains), key=lambda entry: len(entry[1])):
-        redacted[index] = mask_object(objects[index], partial(number_placeholders, chain[-1]))
-    return Redacted(redacted, count)
+    The words of the user's *declarations*, such as a Model, are kept, because they may select by them.
+    """
+    return _Redactor(build_vocabulary(objects, declarations)).redact_all(objects)
 
 
-def _key(obj: Object) -> Key:
-    return str(obj["kind"]), str(object_namespace(obj)), str(obj["metadata"]["name"])
+def mask_known_credentials(objects: Sequence[Object]) -> list[Object]:
+    """Return *objects* without the credentials that can be recognised. That suffices for objects that are not saved."""
+    return _Redactor(None).redact_all(objects).objects
 
 
-def _controller(obj: Object) -> Key | None:
-    """Return the key of the object's controlling owner, or None."""
-    owners = obj["metadata"].get("ownerReferences")
-    for owner in owners if isinstance(owners, list) else ():
-        if isinstance(owner, dict) and owner.get("controller"):
-            return str(owner.get("kind")), str(object_namespace(obj)), str(owner.get("name"))
-    return None
+class _Redactor:
+    """Walks each object together with its masked copy. Without a *vocabulary*, it only adds the digests."""
+
+    def __init__(self, vocabulary: Vocabulary | None):
+        self._reduce = cache(partial(reduce_text, vocabulary=vocabulary)) if vocabulary else None
+        self._count = 0
+
+    def redact_all(self, objects: Sequence[Object]) -> Redacted:
+        redacted = [self._redact(obj, mask_object(obj)) for obj in objects]
+        return Redacted(redacted, self._count)
+
+    def _redact(self, original: Any, masked: Any, field: str = "") -> Any:
+        """Return the content of *field*, given its *original* and its *masked* form."""
+        if isinstance(masked, str):
+            return (
+                self._redact_text(original, masked, field)
+                if _URL_FIELD.fullmatch(field)
+                else self._mark(original, masked)
+            )
+        if isinstance(masked, list):
+            return [self._redact(*versions, field) for versions in zip(original, masked, strict=True)]
+        if not isinstance(masked, dict) or field == "managedFields":
+            return masked
+        result = self._redact_command(original, masked)
+        for key, value in masked.items():
+            if key in result:
+                continue
+            if key == "annotations" and isinstance(value, dict) and "alert" not in masked:  # a rule's are its message
+                result[key] = {name: self._redact_annotation(name, original[key][name], value[name]) for name in value}
+            elif _VARIABLES.fullmatch(field) and key != "name" and isinstance(value, str | int):
+                name = masked.get("name", key) if key == "value" else key
+                result[key] = self._redact_text(original[key], value, str(name))
+            elif field == "httpGet" and key == "path" and isinstance(value, str):
+                path, mark, query = value.partition("?")
+                result[key] = self._mark(original[key], path + mark + self._reduce_text("", query))
+            else:
+                result[key] = self._redact(original[key], value, str(key))
+        return {key: result[key] for key in masked}
+
+    def _redact_command(self, original: Object, masked: Object) -> Object:
+        """Redact ``command`` and ``args`` together, because an option in one can have its value in the other."""
+        result, previous = dict[str, Any](), ""
+        for field in ("command", "args"):
+            if not isinstance(masked.get(field), list):
+                continue
+            result[field] = []
+            for word, masked_word in zip(original[field], masked[field], strict=True):
+                option = previous if previous.startswith("-") and "=" not in previous else ""
+                is_program = field == "command" and not result[field]
+                result[field].append(self._redact_text(word, masked_word, option, is_program=is_program))
+                previous = str(word)
+        return result
+
+    def _redact_annotation(self, key: str, original: Any, masked: Any) -> Any:
+        if key == LAST_APPLIED and (manifest := _parse_manifest(original)):
+            redacted = self._redact(manifest, _parse_manifest(masked))
+            return original if redacted == manifest else json.dumps(redacted, separators=(",", ":"))
+        if is_read_annotation(str(key)):
+            return self._mark(original, masked)
+        return self._redact_text(original, masked, str(key))
+
+    def _redact_text(self, original: Any, masked: Any, name: str, *, is_program: bool = False) -> Any:
+        """Return the value of the setting *name* with only its harmless words. A number that stays keeps its type."""
+        if not isinstance(masked, str | int):
+            return self._redact(original, masked)
+        reduced = self._reduce_text(name, str(masked), is_program=is_program)
+        return self._mark(original, masked if reduced == str(masked) else reduced)
+
+    def _reduce_text(self, name: str, text: str, *, is_program: bool = False) -> str:
+        return self._reduce(name, text, is_program=is_program) if self._reduce else text
+
+    def _mark(self, original: Any, redacted: Any) -> Any:
+        """Return *redacted* with the digest of *original*, unless they are equal or *original* is redacted already."""
+        if redacted == original or find_digest(str(original)):
+            return original
+        self._count += 1
+        return with_digest(redacted, str(original))
 
 
-def _owner_chain(key: Key, controllers: Mapping[Key, Key | None]) -> list[Key]:
-    """List *key* and its controllers, ending with the top-level one."""
-    chain = [key]
-    while (controller := controllers.get(chain[-1])) and controller not in chain:
-        chain.append(controller)
-    return chain
+def _parse_manifest(text: Any) -> Object | None:
+    try:
+        manifest = json.loads(text)
+    except TypeError, ValueError, RecursionError:
+        return None
+    return manifest if isinstance(manifest, dict) else None

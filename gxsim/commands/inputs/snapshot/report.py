@@ -10,7 +10,6 @@ from gxsim.model.k8s.export_command import EXPORTED_KINDS
 from gxsim.model.k8s.snapshot_header import FORBIDDEN, LIST_FAILED, SnapshotHeader
 from gxsim.report.common.answer import Answer
 from gxsim.report.common.block import Block, Foot, NextStep
-from gxsim.report.text.formatting import plural
 from gxsim.util.sentences import Option, Sentence, gxsim_command
 from gxsim.util.units import counted, listed
 
@@ -45,8 +44,8 @@ def snapshot_answer(
     elif keep_values:
         blocks.insert(0, VALUES_KEPT)
     else:
-        redacted = f"Redacted {redactions} {plural(redactions, 'credential', 'credentials')} (best effort)."
-        checked.append(Sentence(redacted, " To share a snapshot, use ", Option("--anonymise"), "."))
+        redacted = f"Redacted {counted(redactions, 'value')} that could hold credentials."
+        checked.append(Sentence(redacted, " To replace names too, use ", Option("--anonymise"), "."))
     next_step = None
     if file and (node := _busiest_node(objects)):
         next_step = NextStep("Fail the node with the most pods", gxsim_command("lose", node, Option("-f", file)))

@@ -20,7 +20,9 @@ from gxsim.commands.inputs.snapshot.redact import redact
 from gxsim.commands.inputs.snapshot.snapshot_file import encode_snapshot
 from gxsim.errors import ScenarioError
 from gxsim.loader.apply.injection import save_injectors
+from gxsim.loader.case import Case
 from gxsim.loader.files.live_objects import is_live_object
+from gxsim.loader.operators.documents import is_operator_profile
 from gxsim.loader.snapshot.missing_nodes import MissingNodes
 from gxsim.loader.snapshot.saved_gaps import save_gap
 from gxsim.model.base.notes import GapReason, NoteCode
@@ -40,7 +42,7 @@ UNLOADED = SavedGap(
 
 
 class BuiltSnapshot(NamedTuple):
-    """The output. ``replacements`` maps words to their pseudonyms, and ``redactions`` counts masked credentials."""
+    """The output. ``replacements`` maps words to their pseudonyms, and ``redactions`` counts the redacted values."""
 
     objects: list[Object]
     header: SnapshotHeader
@@ -79,11 +81,17 @@ def build_snapshot(
     elif keep_values:
         built = BuiltSnapshot(objects, header, {})
     else:
-        redacted = redact(objects)
+        redacted = redact(objects, _list_declarations(original.case) if original else ())
         built = BuiltSnapshot(redacted.objects, replace(header, gaps=tuple(map(_redact_gap, header.gaps))), {})
         built = built._replace(redactions=redacted.count)
     has_custom_manifests = original and any(not entry.is_live for entry in original.case.cluster.unmodelled)
     return _reconcile_gaps(built, inherited) if gaps or has_custom_manifests else built
+
+
+def _list_declarations(case: Case) -> list[Any]:
+    """List the user's Models and operator profiles."""
+    models = (document for document in case.own_documents if document.kind == "Model")
+    return [document.value for document in (*models, *filter(is_operator_profile, case.objects))]
 
 
 def _load(paths: Sequence[Path | str]) -> SimulationStart | None:

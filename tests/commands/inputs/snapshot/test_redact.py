@@ -1,6 +1,11 @@
 """A snapshot holds no planted credential, gives the same answers, and shows no false change."""
 
+import base64
 import json
+import random
+import re
+import string
+from collections.abc import Callable
 from pathlib import Path
 
 import pytest
@@ -8,11 +13,13 @@ from typer.testing import CliRunner
 
 import gxsim
 from gxsim.cli import app
-from gxsim.commands.inputs.snapshot.redact import redact
+from gxsim.commands.inputs.snapshot.redact import mask_known_credentials, redact
 from gxsim.kube.apiserver.merge import LAST_APPLIED
+from gxsim.kube.apiserver.redaction import keep_redactions, mask_object
 from gxsim.util.credentials import REDACTED
 from tests.support import builders as b
 from tests.support.builders import Object
+from tests.support.sampling import examples
 
 SECRET = "pl4nted"
 
@@ -70,13 +77,11 @@ def save(folder: Path, *options: str) -> tuple[str, str]:
     return path.read_text(), result.output
 
 
-def test_no_planted_secret_is_saved_and_nothing_else_changes(tmp_path: Path) -> None:
+def test_no_planted_secret_is_saved(tmp_path: Path) -> None:
     text, output = save(tmp_path)
     assert SECRET not in text + output
-    assert f"Redacted {json.dumps(cluster()).count(SECRET)} credentials (best effort)" in output
-    assert "--anonymise" in output
-    restored = json.dumps(json.loads(text)["items"]).replace(REDACTED, SECRET)
-    assert restored.replace(" ", "") == json.dumps(cluster()).replace("Basic", "").replace(" ", "")
+    assert f"Redacted {redact(cluster()).count} values" in output
+    assert [obj["metadata"]["name"] for obj in json.loads(text)["items"]] == [o["metadata"]["name"] for o in cluster()]
 
 
 def test_keep_values_saves_everything_and_warns(tmp_path: Path) -> None:
@@ -102,7 +107,8 @@ def test_revisions_that_differ_only_in_a_credential_stay_distinct() -> None:
     previous = b.with_metadata(b.running(web("old"), on=[])[1], name="web-old")
     objects = redact([previous, current, deployment]).objects
     passwords = [obj["spec"]["template"]["spec"]["containers"][0]["env"][0]["value"] for obj in objects]
-    assert passwords == [f"{REDACTED}_2", REDACTED, REDACTED]
+    assert passwords[0] != passwords[1] == passwords[2]
+    assert all(re.fullmatch(rf"{REDACTED}_x[0-9a-f]{{4}}", password) for password in passwords)
     assert (redact(objects).objects, redact(objects).count) == (objects, 0)
 
 
@@ -124,18 +130,100 @@ def test_diff_sees_real_changes_and_no_drift(
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize(("database", "rolls_out"), [("db", False), ("cache", True)])
-def test_whatif_rolls_out_only_real_changes(tmp_path: Path, database: str, rolls_out: bool) -> None:
-    manifest = b.write_yaml(tmp_path / "web.yaml", [web(database=database), storage_class()])
+@pytest.mark.parametrize(
+    ("change", "rolls_out"), [({}, False), ({"secret": "rotated"}, True), ({"database": "cache"}, True)]
+)
+def test_whatif_rolls_out_only_real_changes(tmp_path: Path, change: dict[str, str], rolls_out: bool) -> None:
+    manifest = b.write_yaml(tmp_path / "web.yaml", [web(**change), storage_class()])
     path = b.write_list(tmp_path / "cluster.json", redact(cluster()).objects)
     result = gxsim.whatif(path, apply=str(manifest), strict=True)
     assert (set(result.after.state.pod_names) != set(result.before.state.pod_names)) == rolls_out
     assert bool(gxsim.diff(path, [path, manifest]).replaced) == rolls_out
 
 
+def old_snapshot() -> list[Object]:
+    """Return the cluster as releases without digests saved it."""
+    return [mask_object(obj) for obj in cluster()]
+
+
 @pytest.mark.parametrize("step", [1, -1])
-def test_redacted_and_plain_snapshots_do_not_differ(tmp_path: Path, step: int) -> None:
-    plain = b.write_list(tmp_path / "plain.json", cluster())
+@pytest.mark.parametrize("other", [cluster, old_snapshot, lambda: mask_known_credentials(cluster())])
+def test_snapshots_of_one_cluster_do_not_differ(tmp_path: Path, other: Callable[[], list[Object]], step: int) -> None:
+    first = b.write_list(tmp_path / "first.json", other())
     redacted = b.write_list(tmp_path / "redacted.json", redact(cluster()).objects)
-    review = gxsim.diff(*[plain, redacted][::step])
+    review = gxsim.diff(*[first, redacted][::step])
     assert (review.replaced, list(review.findings.rows())) == ((), [])
+
+
+def test_a_credential_without_a_digest_is_unchanged_unless_the_last_applied_one_differs() -> None:
+    live = mask_object(web())
+    assert keep_redactions(live, web("rotated")) == live
+    assert keep_redactions(live, web("rotated"), web()) != live
+    assert keep_redactions(live, web(database="cache")) != live
+
+
+def test_an_old_snapshot_that_is_saved_again_still_matches_its_manifest() -> None:
+    [live] = redact([mask_object(web())]).objects
+    assert keep_redactions(live, web()) == live
+    assert keep_redactions(live, web(database="cache")) != live
+
+
+def test_the_words_of_a_model_stay() -> None:
+    manifest = b.deployment("shop/web", containers=[b.container(args=["janitor"])])
+    model = {"spec": {"software": [{"component": "janitor"}]}}
+    assert "janitor" in repr(redact([manifest], [model]).objects)
+    assert "janitor" not in repr(redact([manifest]).objects)
+
+
+def draw_secret(draw: random.Random) -> str:
+    match draw.randrange(6):
+        case 0:
+            return (
+                f"{draw.choice(['violet', 'cache', 'secret'])}-{draw.choice(['otter', 'web'])}-{draw.randrange(10**4)}"
+            )
+        case 1:
+            return base64.b64encode(draw.randbytes(draw.randrange(12, 30))).decode()
+        case 2:
+            return draw.randbytes(16).hex()
+        case 3:
+            return f"{draw.randrange(10**6, 10**11)}7"
+        case 4:
+            return "".join(draw.choices(string.ascii_lowercase, k=12))
+        case _:
+            return "".join(draw.choices(string.ascii_letters + string.digits + "!#$%&*+,.;@^_~", k=16))
+
+
+TEXTS = (
+    *("%s", "https://api.example.com/v1/%s", "https://api.example.com/?x=%s", "amqp://%s@db:80", "mode=%s,level=2"),
+    *('{"value": "%s"}', "-Xmx1g -Dlogin=%s", "--login=%s", "login: %s\nhost: db\n", "Host=db;Login=%s", "app:%s"),
+    *("until nc -z db 80; do ./tool '%s'; done", "export LOGIN=%s; exec web", "${LOGIN:-%s}"),
+)
+
+
+def plant(text: str) -> list[Object]:
+    """Return a running workload that has *text* in each free field, under neutral names."""
+    probe = {"httpGet": {"port": 80, "httpHeaders": [{"name": "X-Tenant", "value": text}]}}
+    main = b.container(
+        env=[{"name": "LOGIN", "value": text}],
+        command=["web", text],
+        args=["--tenant", text],
+        readinessProbe=probe,
+        lifecycle={"postStart": {"exec": {"command": ["sh", "-c", text]}}},
+    )
+    manifest = b.deployment("shop/web", 1, containers=[main], metadata={"annotations": {"example.com/note": text}})
+    manifest["spec"]["template"]["metadata"]["annotations"] = {"note": text}
+    annotations = {"example.com/note": text, LAST_APPLIED: json.dumps(manifest)}
+    return [*b.running(b.with_metadata(manifest, annotations=annotations), on=["a"]), b.service("shop/db")]
+
+
+@pytest.mark.parametrize("text", TEXTS)
+def test_a_secret_under_a_neutral_name_is_not_saved_and_its_change_shows(text: str) -> None:
+    draw = random.Random(text)
+    for _ in range(examples(18)):
+        secret, other = draw_secret(draw), draw_secret(draw)
+        objects = plant(text % secret)
+        redacted = redact(objects).objects
+        saved = json.dumps(redacted)
+        assert not any(secret[start : start + 10] in saved for start in range(max(1, len(secret) - 9))), secret
+        assert [keep_redactions(*pair) for pair in zip(redacted, objects, strict=True)] == redacted
+        assert keep_redactions(redacted[0], plant(text % other)[0])["spec"] != redacted[0]["spec"]

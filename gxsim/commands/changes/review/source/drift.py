@@ -10,7 +10,7 @@ from gxsim.analysis.overlay.rebuild import build_edited_cluster
 from gxsim.commands.changes.review.findings import Key, parse_key, qualified_name
 from gxsim.kube.apiserver.kinds import lookup_kind
 from gxsim.kube.apiserver.merge import LAST_APPLIED, last_applied, three_way_merge
-from gxsim.kube.apiserver.redaction import has_redactions, keep_redactions
+from gxsim.kube.apiserver.redaction import has_digests, has_redactions, keep_redactions
 from gxsim.kube.apiserver.versions import convert_to_current_version
 from gxsim.loader.case import Case
 from gxsim.loader.custom_resources.generated import is_stand_in
@@ -75,13 +75,20 @@ def align_redactions(case: Case, other: Case) -> Case:
         counterpart = snapshot.get(document.identity[1:]) if document.identity else None
         if counterpart and counterpart.value != document.value:
             value = keep_redactions(counterpart.value, document.value)
-            if value != document.value and not has_redactions(document.value):
+            if value != document.value and _is_adjusted(document, counterpart):
                 aligned[document] = document.with_value(value)
     if not aligned:
         return case
     documents = tuple(aligned.get(document, document) for document in case.objects)
     cluster = build_edited_cluster(case.cluster, case.objects, documents, model=case.model)
     return replace(case, objects=documents, cluster=cluster)
+
+
+def _is_adjusted(document: Document, other: Document) -> bool:
+    """Return True if *document* is the one to adjust. The caller asks for both sides, and only one may move."""
+    if has_digests(document.value):  # The same value may keep other words, since these depend on the cluster's names.
+        return has_digests(other.value) and document.file < other.file
+    return has_digests(other.value) or not has_redactions(document.value)
 
 
 def drop_duplicate_notes(notes: Sequence[Note], case: Case) -> tuple[Note, ...]:
