@@ -164,6 +164,7 @@ class Builder:
     rejections: list[Rejection] = field(default_factory=list)
     unbuilt: list[KustomizationTree] = field(default_factory=list)
     undefined_variables: dict[str, Document] = field(default_factory=dict)  # each with an object that uses it
+    secret_values: set[str] = field(default_factory=set)  # what the output may have taken from Secrets
 
     @property
     def is_skipped(self) -> bool:

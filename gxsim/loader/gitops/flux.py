@@ -22,7 +22,7 @@ from gxsim.loader.gitops.artifacts import EXTERNAL_ARTIFACT, find_artifact
 from gxsim.loader.gitops.builder import SKIP_SCHEMA, Builder, RenderContext
 from gxsim.loader.gitops.releases import Key, Object, Release, ReleaseKind, key_of, merge_values
 from gxsim.loader.gitops.sources import GitSource, is_own_repository, list_resources, open_source, resolve_path
-from gxsim.loader.gitops.substitution import substitute_object
+from gxsim.loader.gitops.substitution import list_expansions, substitute_object
 from gxsim.loader.objects.unread_values import (
     VariableOrigin,
     list_variables,
@@ -147,6 +147,7 @@ def render_kustomization(builder: Builder) -> None:
     builder.namespace = text_at(spec, "targetNamespace")
     _find_source(builder, mapping_at(spec, "sourceRef"), release.namespace)
     variables = _read_variables(builder)
+    builder.secret_values.update(variables.secrets.values())
     git = kustomization_source(release, builder.context)
     source = open_source(git, release.checkout)
     folder = resolve_path(source, git.path, release)
@@ -160,6 +161,8 @@ def render_kustomization(builder: Builder) -> None:
     if variables.values or variables.unavailable or text_at(spec, "postBuild", "substituteStrategy") == "Always":
         written, documents = documents, [variables.substitute(document) for document in documents]
         for document, substituted in zip(written, documents, strict=True):
+            if variables.secrets:
+                builder.secret_values.update(list_expansions(repr(document.value), variables.secrets))
             if variables.guessed and _is_substituted(document):
                 builder.notes += notes_on_unread_variables(document, variables.guessed)
                 builder.context.guessed_variables[key_of(substituted)] = _find_passed_on(document, variables.guessed)
@@ -220,10 +223,11 @@ class _Variables:
 
     Otherwise they are ``undefined``, each with the first object that uses it. ``unread`` has the sources that are
     absent or encrypted, with the names that they define if those are known. ``guessed`` says of each variable that got
-    a default or a placeholder, here or in a parent, where its value may be.
+    a default or a placeholder, here or in a parent, where its value may be. ``secrets`` are those from a Secret.
     """
 
     values: dict[str, str] = field(default_factory=dict)
+    secrets: dict[str, str] = field(default_factory=dict)
     unavailable: bool = False
     assumed: dict[str, str] = field(default_factory=dict)
     undefined: dict[str, Document] = field(default_factory=dict)
@@ -275,6 +279,8 @@ def _read_variables(builder: Builder) -> _Variables:
             variables.unread[f"{key[0]} {key[2]}"] = _list_encrypted_names(holder)
         variables.define(data or {}, guesses.get(key_of(holder), {}) if holder else {})
         variables.sources += [holder] if holder and data else []
+        if data and key[0] == "Secret":
+            variables.secrets |= {name: text.replace("\n", "") for name, text in data.items()}
         variables.unavailable |= data is None and (holder is not None or not field_at(reference, "optional"))
     inline = mapping_at(release.spec, "postBuild", "substitute")
     variables.define({name: text_at(inline, name) for name in inline}, guesses.get(release.key, {}))
@@ -366,15 +372,27 @@ def _read_values(builder: Builder) -> tuple[dict[str, Any], list[str], list[Docu
             builder.notes.append(note_unread_value(ObjectRef(*release.key), reason, release.document.source))
         if text is None and (is_skipped or not target):
             continue
+        secret_values = builder.secret_values if key[0] == "Secret" and text else set[str]()
         if target:
             text = placeholder_for(target) if text is None else text
+            secret_values.add(text.strip("'\"\n"))
             is_quoted = len(text) > 1 and text[0] == text[-1] and text[0] in "'\""
             settings.append(f"--set-string={target}={text[1:-1]}" if is_quoted else f"--set={target}={text}")
         else:
             assert holder
-            values = merge_values(values, next(iter(parse_objects(text or "", Path(holder.file))), {}))
+            added = next(iter(parse_objects(text or "", Path(holder.file))), {})
+            secret_values.update(_list_texts(added))
+            values = merge_values(values, added)
             holders.append(holder)
     return merge_values(values, mapping_at(release.spec, "values")), settings, holders
+
+
+def _list_texts(value: Any) -> Iterator[str]:
+    if isinstance(value, str):
+        yield value
+    elif isinstance(value, dict | list):
+        for part in value.values() if isinstance(value, dict) else value:
+            yield from _list_texts(part)
 
 
 def _locate_chart(builder: Builder) -> tuple[Path, Checkout, list[Path]]:

@@ -11,7 +11,6 @@ from pathlib import Path
 from gxsim.errors import ScenarioError
 from gxsim.loader.files.cache import cache_for, shared_load_cache
 from gxsim.loader.files.default_namespace import (
-    Scopes,
     current_default_namespace,
     in_namespace,
     read_scopes,
@@ -47,7 +46,7 @@ from gxsim.loader.render.folders import (
 from gxsim.loader.render.helm_capabilities import detect_capabilities
 from gxsim.loader.render.kustomization import kustomization_in
 from gxsim.loader.render.options import current_render_options, is_excluded
-from gxsim.loader.render.provenance import find_chart
+from gxsim.loader.render.provenance import RenderedDocument, find_chart
 from gxsim.loader.render.random_values import make_deterministic
 from gxsim.loader.render.rendering import (
     RenderedFolders,
@@ -158,7 +157,7 @@ class RenderedInput:
                 documents[position:position] = rendered.get(given, ())
             if isinstance(override, RenderedFolders):
                 documents = self._trace_releases(documents, override.renderings)
-            documents = self._follow_releases(self._without_skipped(documents, override), read_scopes(earlier))
+            documents = self._follow_releases(self._without_skipped(documents, override), earlier)
         if self._unread and not any(map(_may_run_pods, documents)):  # the question is about what was not read
             raise self._unread[0].to_error()
         scopes = read_scopes([*earlier, *documents])
@@ -293,7 +292,7 @@ class RenderedInput:
             if document.file not in files or (document.file, identify_object(document.value)) not in hidden
         ]
 
-    def _follow_releases(self, documents: Sequence[Document], earlier_scopes: Scopes) -> list[Document]:
+    def _follow_releases(self, documents: Sequence[Document], earlier: Sequence[Document]) -> list[Document]:
         declared = [at_own_line(document) for document in documents if release_kind(document)]
         if not declared:
             return [*documents]
@@ -305,7 +304,7 @@ class RenderedInput:
         reconciler = Reconciler(context)
         reconciler.run([Release(document, checkouts[self._input_folder(document)]) for document in declared])
         builders = select_cluster([*reconciler.builders.values()])
-        scopes = {**earlier_scopes, **read_scopes(context.objects.values())}
+        scopes = {**read_scopes(earlier), **read_scopes(context.objects.values())}
         for builder in builders:
             builder.documents = [with_declared_scope(item, builder.namespace, scopes) for item in builder.documents]
         add_rejections(builders, [*reconciler.builders.values()], context)
@@ -323,7 +322,22 @@ class RenderedInput:
         ]
         has_pods = any(_may_deploy_pods(builder) for builder in reconciler.builders.values())
         self._note_undeployed_files(is_gap=not has_pods)
-        return _merge(documents, builders, reconciler)
+        return self._without_secret_names(_merge(documents, builders, reconciler), earlier, reconciler)
+
+    def _without_secret_names(
+        self, documents: list[Document], earlier: Sequence[Document], reconciler: Reconciler
+    ) -> list[Document]:
+        """Return *documents* with pseudonyms for the names that the releases took from Secrets. Gaps get them too."""
+        values = {value for builder in reconciler.builders.values() for value in builder.secret_values}
+        if not values:
+            return documents
+        from gxsim.loader.gitops.secret_values import SecretNames  # start-up time
+
+        others = [document for document in documents if not isinstance(document, RenderedDocument)]
+        rendered = [document for document in documents if isinstance(document, RenderedDocument)]
+        names = SecretNames(values, rendered, [*earlier, *others])
+        self.unrendered[:] = map(names.replace_in_gap, self.unrendered)
+        return [names.replace_in_object(item) if isinstance(item, RenderedDocument) else item for item in documents]
 
     def _input_folder(self, document: Document) -> Path:
         """Return the input folder that holds *document*, or else its own folder."""

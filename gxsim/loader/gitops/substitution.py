@@ -85,6 +85,12 @@ def substitute(text: str, lookup: Lookup) -> str:
     return _EXPRESSION.sub(expand, text)
 
 
+def list_expansions(text: str, variables: Mapping[str, str]) -> list[str]:
+    """List what each expression in *text* that names one of *variables* expands to."""
+    expressions = (match[0] for match in _EXPRESSION.finditer(text) if match["name"] in variables)
+    return [substitute(expression, lambda name, _: variables.get(name, "")) for expression in expressions]
+
+
 def _apply(operator: str, value: str, operand: str) -> str:
     """Apply one of bash's string operators to *value*."""
     if operator in _DEFAULTS:
