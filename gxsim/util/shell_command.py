@@ -1,8 +1,15 @@
-"""Build the gxsim command lines that reports suggest."""
+"""Build the gxsim command lines that reports suggest or repeat. Reports are shared, so they hold no credentials."""
 
+import re
 from collections.abc import Mapping, Sequence
+from itertools import pairwise
 
 from gxsim.util.memory_files import find_memory_file
+lazy from gxsim.util.credentials import REDACTED, is_amount, mask_text, suggests_credential
+
+_FREE_TEXT_FIELDS = frozenset({"env", "args", "command", "annotations", "data", "stringData"})
+_OWN_ANNOTATION = "annotations[gxsim/"
+_SHORT_WORD = re.compile(r"[a-z]{1,7}")  # such as prod; NIST SP 800-63B asks for passwords of at least 8 characters
 
 
 class InputFromOptions(str):
@@ -24,14 +31,33 @@ def command_words(words: Sequence[str], options: Mapping[str, Sequence[object] |
             elif isinstance(value, InputFromOptions):
                 command += value.options
             elif value not in ("", None):
-                command += [name, str(value)]
+                command += [name, mask_option(name, str(value))]
     return tuple(command)
 
 
 def format_variables(variables: Mapping[str, str]) -> list[str]:
-    """Return the values of ``--set-var`` for a command that is written to a file. Credentials become placeholders."""
-    if not variables:
-        return []
-    from gxsim.util.credentials import mask_setting  # compiling its patterns would slow down every command
+    """Return the values of ``--set-var`` that repeat *variables*."""
+    return [mask_option("--set-var", f"{name}={value}") for name, value in variables.items()]
 
-    return [f"{name}={mask_setting(name, str(value))}" for name, value in variables.items()]
+
+def mask_command_line(words: Sequence[str]) -> list[str]:
+    """Apply ``mask_option`` to each value in *words*, written as ``--option value`` or as ``--option=value``."""
+    masked = []
+    for previous, word in pairwise(["", *words]):
+        option, equals, value = word.partition("=")
+        is_joined = bool(equals) and option.startswith("--")
+        masked.append(f"{option}={mask_option(option, value)}" if is_joined else mask_option(previous, word))
+    return masked
+
+
+def mask_option(option: str, value: str) -> str:
+    """Return the *value* of *option* without anything that could be a credential. Every echo of an option uses this."""
+    if option not in ("--set", "--set-var"):
+        return mask_text(value) if "://" in value else value
+    target, equals, text = value.partition("=")
+    if text in ("", "true", "false") or _OWN_ANNOTATION in target:
+        return value
+    names = [target] if option == "--set-var" else re.findall(r"[\w-]+", value.partition(":")[2] or value)
+    is_free_text = option == "--set-var" or not _FREE_TEXT_FIELDS.isdisjoint(names)
+    is_harmless = not is_free_text or is_amount(text) or _SHORT_WORD.fullmatch(text)
+    return target + equals + (mask_text(text) if is_harmless and not any(map(suggests_credential, names)) else REDACTED)

@@ -245,7 +245,7 @@ def test_a_fault_of_gxsim_itself_is_one_line_and_a_report_without_the_input(
     assert err.count("\n") == 1
     assert all(part in err for part in ("KeyError: 'node-of-a-customer'", gxsim.__version__, str(report)))
     text = report.read_text()
-    assert "\n  gxsim place -f 'my shop.yaml' --set-var PASSWORD=...\n" in text
+    assert "\n  gxsim place -f 'my shop.yaml' --set-var PASSWORD=GXSIM_REDACTED\n" in text
     assert "--anonymise --names names.json -f 'my shop.yaml'\n" in text
     assert re.search(r"gxsim\.cli\.commands\.place:\d+ place\n  tests\.cli\.test_cli:\d+ broken\n", text)
     assert "customer" not in text
@@ -303,7 +303,7 @@ def test_the_report_of_a_fault_has_no_value_that_may_be_secret(
     monkeypatch.setattr(tempfile, "tempdir", str(tmp_path))
     command = f"whatif -f a.json {option}PASSWORD=a=b -v"
     text = Path(write_report(ValueError(), command.split(), lambda: cli.app)).read_text()
-    assert f"\n  gxsim whatif -f a.json {option}PASSWORD=... -v\n" in text
+    assert f"\n  gxsim whatif -f a.json {option}PASSWORD=GXSIM_REDACTED -v\n" in text
 
 
 @pytest.mark.parametrize(

@@ -4,6 +4,8 @@ import shlex
 from collections.abc import Iterable
 from typing import NamedTuple
 
+from gxsim.util.shell_command import mask_option
+
 WITH = "changes"  # the argument that takes the values of ``--with``
 
 
@@ -17,6 +19,11 @@ class Change(NamedTuple):
     def flag(self) -> str:
         """The option as it is typed on the command line."""
         return "--with" if self.option == WITH else f"--{self.option.replace('_', '-')}"
+
+    @property
+    def masked_value(self) -> str:
+        """The value as an output may repeat it."""
+        return mask_option(self.flag, self.value)
 
     def __str__(self) -> str:
         return shlex.join([self.flag, self.value])

@@ -1,12 +1,10 @@
 """Decide whether each of the user's changes had an effect, and record it for the answer."""
 
-import re
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import fields, is_dataclass
 from typing import Any
 
 from gxsim.analysis.base.change import Change
-from gxsim.analysis.edits.field_values import split_assignment
 from gxsim.analysis.edits.load import parse_load
 from gxsim.analysis.inputs.edit import Documents, Edit
 from gxsim.analysis.overlay.rebuild import build_edited_cluster
@@ -22,7 +20,6 @@ DECODED_KINDS = (*POD_REPLACING_KINDS, "Job", "CronJob", "Node", "PodDisruptionB
 OWN_ANNOTATIONS = "gxsim/"
 # These fields say where and how an object is written, and what is left out of the simulation.
 DESCRIPTIVE_FIELDS = ("source", "notes", "unmodelled", "stored_manifests")
-FREE_TEXT_FIELDS = ("env", "args", "command", "data", "stringData")
 STRONGEST_FIRST = (ChangeOutcome.APPLIED, ChangeOutcome.NOT_SIMULATED, ChangeOutcome.UNCHANGED)
 
 
@@ -53,20 +50,7 @@ def judge_edit(edit: Edit, case: Case, before: Documents, after: Documents) -> C
 def record_change(change: Change, outcomes: Iterable[ChangeOutcome]) -> AppliedChange:
     """Return the record of *change*, given the *outcomes* of the edits that it stands for."""
     outcome = min(outcomes, key=STRONGEST_FIRST.index, default=ChangeOutcome.UNCHANGED)
-    return AppliedChange(change.flag, mask_change(change), outcome)
-
-
-def mask_change(change: Change) -> str:
-    """Return the value of *change* without anything that could be a credential, because saved output is shared."""
-    _, value = split_assignment(change.value.partition(":")[2])
-    if change.option != "set" or not value.text:
-        return change.value
-    from gxsim.util.credentials import REDACTED, mask_text, suggests_credential  # start-up time
-
-    target = change.value.removesuffix(value.text)
-    words = re.findall(r"[\w-]+", change.value.partition(":")[2])
-    may_be_secret = any(word in FREE_TEXT_FIELDS or suggests_credential(word) for word in words)
-    return target + (REDACTED if may_be_secret else mask_text(value.text))
+    return AppliedChange(change.flag, change.masked_value, outcome)
 
 
 def _is_decoded(old: Document | None, new: Document) -> bool:

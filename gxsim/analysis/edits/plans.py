@@ -47,9 +47,10 @@ def locate_plan_errors(plans: Iterable[PlanFile]) -> Iterator[None]:
         for plan in plans:
             for path, change in _locate_changes(plan):
                 # Assignments to one object are made together, and reported together.
-                if change.option == argument.name and change.value in argument.value.split(" and "):
+                if change.option == argument.name and change.masked_value in argument.value.split(" and "):
                     where = plan.document.error(path, "").path
-                    raise ScenarioError(where, f"{change}: ", *error.args[1:]) from None
+                    masked = change._replace(value=change.masked_value)
+                    raise ScenarioError(where, f"{masked}: ", *error.args[1:]) from None
         raise
 
 

@@ -6,12 +6,12 @@ import shlex
 import tempfile
 import traceback
 from collections.abc import Callable, Iterator, Sequence
-from itertools import pairwise
 from pathlib import Path
 
 from typer import Typer
 from typer.main import get_command
 
+from gxsim.util.shell_command import mask_command_line
 from gxsim.version import VERSION
 
 WORKER_FRAME = re.compile(r'File "[^"]*?(gxsim/[^"]*)", line (\d+), in (\S+)')
@@ -34,7 +34,6 @@ To help reproduce the crash, attach an anonymised copy of the input:
 Keep names.json private. It maps the names in {shared} to the real ones."""
 NO_ADVICE = "To help reproduce the crash, attach the input if you can share it."
 SCENARIO = re.compile(rb'^\s*"?kind"?:\s*"?Scenario\b', re.MULTILINE)
-SECRET_VALUES = re.compile(r"--set(-var)?")  # options whose values may be secrets
 
 
 def write_report(error: BaseException, arguments: Sequence[str], build_app: Callable[[], Typer]) -> str:
@@ -47,7 +46,7 @@ def write_report(error: BaseException, arguments: Sequence[str], build_app: Call
         kind=type(error).__name__,
         python=platform.python_version(),
         system=platform.platform(),
-        command=shlex.join(["gxsim", *_without_values(arguments)]),
+        command=shlex.join(["gxsim", *mask_command_line(arguments)]),
         calls="\n  ".join(_calls(error)),
         advice=_advice(arguments, build_app),
     )
@@ -111,15 +110,3 @@ def _clusters(arguments: Sequence[str], build_app: Callable[[], Typer]) -> list[
 def _is_scenario(file: str) -> bool:
     """Return True if *file* holds a Scenario, which refers to other files."""
     return Path(file).is_file() and SCENARIO.search(Path(file).read_bytes()) is not None
-
-
-def _without_values(arguments: Sequence[str]) -> Iterator[str]:
-    """Yield *arguments* without the values of --set and --set-var, and without credentials in URLs."""
-    for before, argument in pairwise(["", *arguments]):
-        option, equals, value = argument.partition("=")
-        if equals and SECRET_VALUES.fullmatch(before):
-            yield f"{option}=..."
-        elif equals and SECRET_VALUES.fullmatch(option):
-            yield f"{option}={value.partition('=')[0]}=..."
-        else:
-            yield re.sub(r"://.*@", "://...@", argument)

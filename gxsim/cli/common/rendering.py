@@ -16,7 +16,8 @@ from gxsim.cli.common.view import Command, parameters_of, set_parameters
 from gxsim.errors import ScenarioError
 from gxsim.loader.render.options import use_render_options
 from gxsim.loader.render.path_patterns import exclusions_for
-from gxsim.loader.render.unrendered import collect_fetchable, mask_urls
+from gxsim.loader.render.unrendered import collect_fetchable
+from gxsim.util.shell_command import mask_command_line
 
 Exclude = Annotated[
     list[str] | None,
@@ -78,7 +79,7 @@ def with_exclusions(command: Command) -> Command:
 @contextmanager
 def _suggest_fetching() -> Iterator[None]:
     """If the command lacks charts, end its error or its output with the command line that downloads them."""
-    words = ["gxsim", *map(mask_urls, sys.argv[1:]), "--fetch-charts"]
+    words = ["gxsim", *mask_command_line(sys.argv[1:]), "--fetch-charts"]
     line = f"To download what is missing: {shlex.join(words)}"
     with collect_fetchable() as fetchable:
         try:

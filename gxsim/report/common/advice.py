@@ -1,14 +1,11 @@
 """Word the table ``recovery_actions`` of a result."""
 
-from collections.abc import Callable, Hashable, Iterable, Mapping, Sequence
-from itertools import pairwise
-from pathlib import PurePath
+from collections.abc import Callable, Hashable, Iterable, Mapping
 from typing import Any
 
 from gxsim.analysis.advice.advice_tables import ADVICE
 from gxsim.analysis.outage.outages import QUORUM
 from gxsim.analysis.remediation.recovery_actions import RECOVERY_ACTIONS, Risks
-from gxsim.loader.case import Case
 from gxsim.model.base.table import Table
 from gxsim.report.text.formatting import approximate_duration
 from gxsim.report.text.grid import Grid, Heading, row
@@ -40,17 +37,6 @@ def recovery_grids(tables: Mapping[str, Table]) -> list[Grid]:
             rows=tuple(row(", ".join(map(_subject, group)), *_recovery_cells(group[0])) for group in actions),
         ),
     ]
-
-
-def in_documents(command: Sequence[str], case: Case) -> list[str]:
-    """Remove local folders and the values of variables from *command*, for a page or comment that is stored."""
-    words = []
-    for option, word in pairwise(("", *command)):
-        if option == "--set-var":
-            words.append(f"{word.partition('=')[0]}=...")
-        else:
-            words.append(case.file_names.get(word, PurePath(word).name) if PurePath(word).is_absolute() else word)
-    return words
 
 
 def _group(rows: Iterable[Row], key: Callable[[Row], Hashable]) -> list[list[Row]]:

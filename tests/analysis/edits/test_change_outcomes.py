@@ -4,7 +4,6 @@ import pytest
 
 import gxsim
 from gxsim.analysis.base.change import Change
-from gxsim.analysis.edits.change_outcomes import mask_change
 from gxsim.model.base.applied_change import AppliedChange, ChangeOutcome
 from tests.support import builders as b
 
@@ -77,7 +76,7 @@ def test_a_credential_is_not_recorded(assignment):
 
 def test_only_the_values_of_set_are_masked():
     change = Change("apply", "manifests:env=prod.yaml")
-    assert mask_change(change) == change.value
+    assert change.masked_value == change.value
 
 
 def test_a_fix_that_is_already_in_place_has_no_effect():

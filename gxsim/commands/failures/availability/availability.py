@@ -13,7 +13,6 @@ from typing import Any, Unpack
 from gxsim.analysis.base.fix_table import FIXES, Fix, tabulate_fixes
 from gxsim.analysis.base.result import CommandResult
 from gxsim.analysis.base.verdict import Verdict, derive_verdict
-from gxsim.analysis.edits.change_outcomes import mask_change
 from gxsim.analysis.edits.edits import Changes, list_changes
 from gxsim.analysis.edits.revisions import apply_changes
 from gxsim.analysis.gaps.external_controllers import workloads_on_nodes
@@ -265,7 +264,7 @@ def availability(
     rates, seed = resolve_rates(case), case.scenario.seed if seed is None else seed
     structure = build_fault_tree(case, rates, namespace, not_in_product=not_in_product)
     options = _input_options(paths, node_shapes, scheduler, variables or {})
-    options += [word for change in list_changes(changes) for word in (change.flag, mask_change(change))]
+    options += [word for change in list_changes(changes) for word in (change.flag, change.masked_value)]
     solved = _SolvedSubjects(
         structure, rates, seed=seed, options=options, max_cut_sets=sys.maxsize if all_cut_sets else MAX_CUT_SETS
     )

@@ -7,7 +7,6 @@ from functools import cached_property
 from pathlib import Path
 from typing import Any
 
-from gxsim.analysis.edits.change_outcomes import mask_change
 from gxsim.analysis.edits.edits import Change
 from gxsim.analysis.edits.revisions import apply_changes
 from gxsim.analysis.inputs.case import resolve_case
@@ -77,7 +76,7 @@ class AuditSubject:
         files = (word for path in self.paths for word in ("-f", _short_name(path)))
         shapes = (word for shape in self._node_shapes for word in ("--node-shape", shape))
         variables = (word for variable in format_variables(self._variables) for word in ("--set-var", variable))
-        changes = (word for change in self._changes for word in (change.flag, mask_change(change)))
+        changes = (word for change in self._changes for word in (change.flag, change.masked_value))
         return shlex.join(["gxsim", *words, *files, *shapes, *variables, *changes])
 
     def _with_paths(self, paths: Sequence[str | Path], *, with_shapes: bool) -> AuditSubject:
