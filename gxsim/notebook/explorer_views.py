@@ -124,7 +124,7 @@ def _measure_limits(variants: Variants[Any], settings: Settings) -> tuple[Fullne
     if load := today.load_limits:
         headline, carried = describe_fullest(fullness, settings.load), load_headline(load)
         is_ambiguous = load.is_multiplied and settings.load != 1  # "this load" would read as the chosen one
-        situation = "At 1x load with all nodes up" if is_ambiguous else "With all nodes up"
+        situation = "At 1x load, if no node fails" if is_ambiguous else "If no node fails"
         checked = [f"{situation}: " + carried, describe_coverage(load)]
         foot = Foot(checked=checked, not_checked=list(describe_unseen_limits(load)))
     else:
@@ -148,7 +148,7 @@ def show_latency(variants: Variants[Any], settings: Settings) -> Screen:
     reports = (
         _list_problems(variants.ask(_build_question("", simulated))._report, simulated, settings) if failed else []
     )
-    curve = read_curve(healthy.answer.sweep_load(), healthy.answer.tables["saturation"], "with all nodes up")
+    curve = read_curve(healthy.answer.sweep_load(), healthy.answer.tables["saturation"], "if no node fails")
     if curve is None:
         return _show_one_load(variants, settings, reports)
     reports += _list_problems(healthy._report, simulated, settings)
@@ -189,7 +189,7 @@ def _show_one_load(variants: Variants[Any], settings: Settings, problems: Sequen
     report = variants.ask(question)._report
     reports = [*problems, report]
     if settings.failed_nodes:
-        reports[-1] = replace(report, headline=f"With all nodes up: {report.headline}")
+        reports[-1] = replace(report, headline=f"If no node fails: {report.headline}")
     table = table_html(report.table, MAX_ROWS) if report.table else ""
     above = _headlines_html(reports) + table + paragraph([NEEDS_CAPACITY])
     return Screen(reports[0].verdict_line, [question], above, _foot_html(report))
@@ -202,7 +202,7 @@ def show_storage(variants: Variants[Any], settings: Settings) -> Screen:
     question = ExplorerQuestion("forecast", settings._replace(load=1.0).changes)
     reply = variants.ask(question)
     report = reply._report
-    above = verdict_html(report) + paragraph(["The forecast is for today's growth of data, with all nodes up."])
+    above = verdict_html(report) + paragraph(["The forecast is for today's growth of data, if no node fails."])
     above += chart_image(partial(draw_result, reply.answer), f"Storage over time. {report.headline}")
     table = table_html(report.table, MAX_ROWS) if report.table else ""
     return Screen(

@@ -138,7 +138,7 @@ def test_latency_is_compared_with_and_without_a_node(shop, brief_shop):
     node = min(set(shop.nodes.node) - {find_node(shop, "shop/postgres")})
     explorer.load.value, explorer.lost.value = 2, (node,)
     rate = run_command(explorer)["tables"]["saturation"]["columns"]["saturation_rate"][0]
-    assert f"100/s (assumed rate). The cluster saturates at {rate:.0f}/s with all nodes up, and at" in shown(explorer)
+    assert f"100/s (assumed rate). The cluster saturates at {rate:.0f}/s if no node fails, and at" in shown(explorer)
     assert "--remove-node" in shown(explorer)
 
 
@@ -226,7 +226,7 @@ def test_a_full_quota_is_a_bar_and_one_short_cause():
 def test_the_carried_load_of_a_changed_cluster_does_not_refer_to_the_slider():
     explorer = gxsim.cluster(SHOP, MODEL).load(2).explore("limits")
     explorer.load.value = 4
-    assert "At 1x load with all nodes up: The cluster can carry" in shown(explorer)
+    assert "At 1x load, if no node fails: The cluster can carry" in shown(explorer)
 
 
 def test_surviving_nodes_must_hold_the_displaced_requests(shop):

@@ -1,5 +1,7 @@
 """Write the nodes of a state as Node objects."""
 
+import math
+from collections.abc import Sequence
 from dataclasses import replace
 
 import numpy as np
@@ -11,7 +13,7 @@ from gxsim.kube.state.node_pools import PoolActivity
 from gxsim.loader.node_pools.membership import name_pools
 from gxsim.loader.nodes.node_manifest import build_node_manifest
 from gxsim.model.k8s.cluster import CSINode
-from gxsim.model.k8s.node import SAVED_POOL, ZONE_OUTAGE, Taint, zone_of
+from gxsim.model.k8s.node import REPLACED, SAVED_POOL, ZONE_OUTAGE, Taint, zone_of
 from gxsim.util.nested_fields import list_at
 
 UNREACHABLE = "node.kubernetes.io/unreachable"
@@ -29,15 +31,20 @@ def export_nodes(
             objects.delete("Node", "", name)
             objects.delete("CSINode", "", name)
             objects.delete("Lease", LEASE_NAMESPACE, name)
-    renamed_pools = _find_renamed_pools(state, rows)
+    pools = name_pools(state.nodes, state.cluster)
+    renamed_pools = _find_renamed_pools(state, rows, pools)
     for row in rows:
         zone, annotations = zone_of(state.nodes[row]), dict(state.nodes[row].annotations)
+        if state.nodes[row].ready:  # A copy of a replaced node has inherited its annotation.
+            annotations.pop(REPLACED, None)
         if pool := renamed_pools.get(row):
             annotations[SAVED_POOL] = pool
         if is_down(state, row):
             objects.delete("Lease", LEASE_NAMESPACE, state.nodes[row].name)
             if zone in failed_zones or state.records.read(PoolActivity).is_zone_down(zone):
                 annotations[ZONE_OUTAGE] = "true"
+            if _has_successor(state, row, pools):
+                annotations[REPLACED] = "true"
         objects.put(_export_node(state, row, objects, clock, annotations))
     for csi_node in state.cluster.csi_nodes:
         if csi_node.name in names and objects.get("CSINode", "", csi_node.name) is None:
@@ -53,9 +60,23 @@ def _find_condition(state: ClusterState, node: int) -> int:
     return UNKNOWN if state.node_down[node] or state.node_kubelet_down[node] else int(state.node_ready[node])
 
 
-def _find_renamed_pools(state: ClusterState, rows: list[int]) -> dict[int, str]:
-    """Return the pool of each node in *rows* whose labels would put it in another one, once it is in a snapshot."""
-    current = name_pools(state.nodes, state.cluster)
+def _has_successor(state: ClusterState, node: int, pools: Sequence[str]) -> bool:
+    """Return True if the pool of the failed *node* has given it up, or has added nodes for Pending pods since.
+
+    *pools* names the pool of each node. An autoscaler launches nodes for pods, not in place of a particular node.
+    """
+    activity = state.records.read(PoolActivity)
+    if node in activity.replaced or node in activity.terminated:
+        return True
+    if not state.nodes[node].ready:  # It was down in the input, so its pods have left long ago.
+        return False
+    since_s = activity.unready_s.get(node, math.inf)
+    added = (launch.node.name for launch in activity.joined if launch.pods and launch.requested_s >= since_s)
+    return any(pools[state.node_index[name]] == pools[node] for name in added)
+
+
+def _find_renamed_pools(state: ClusterState, rows: list[int], current: Sequence[str]) -> dict[int, str]:
+    """Return the pool of each node in *rows* whose labels alone would not keep it in its *current* one."""
     reloaded = name_pools([replace(state.nodes[row], source="") for row in rows], state.cluster)
     return {row: current[row] for row, name in zip(rows, reloaded, strict=True) if name != current[row]}
 

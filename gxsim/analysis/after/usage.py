@@ -8,6 +8,7 @@ from collections.abc import Iterator, Mapping, Sequence
 
 import numpy as np
 
+from gxsim.analysis.after.nodes import is_down
 from gxsim.analysis.after.objects import Object, SnapshotClock, key_of, merge
 from gxsim.kube.demand.workloads import build_demand
 from gxsim.kube.state import PHASE_RUNNING, ClusterState, pod_workload_key
@@ -65,7 +66,7 @@ def _list_metrics(state: ClusterState) -> Iterator[Object]:
         containers = _list_containers(measured.table[workloads[0]], cpu_milli, used.memory_bytes)
         yield {"kind": POD_METRICS, "metadata": metadata, "containers": containers}
     for name, host in measured.hosts.items():
-        if name in state.node_index:
+        if name in state.node_index and not is_down(state, state.node_index[name]):
             total = np.add(on_nodes[state.node_index[name]], (host.cpu_milli, host.memory_bytes))
             yield {"kind": NODE_METRICS, "metadata": {"name": name}, "usage": _encode_usage(*total)}
 

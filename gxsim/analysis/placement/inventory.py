@@ -51,7 +51,7 @@ NODES = TableSchema(
         Column("cordoned", bool, "Whether it is cordoned"),
         Column("taints", str, "Its taints, as key:effect"),
         *NODE_REQUESTS.columns[1:],
-        Column("free_cpu_milli", int, "CPU that no pod requests"),
+        Column("free_cpu_milli", int, "CPU that no pod requests; 0 if the node is not Ready"),
         Column("free_memory_bytes", int, "Memory that no pod requests"),
         Column("free_pods", int, "Free pod slots"),
         COST["cost_per_month"],
@@ -144,6 +144,9 @@ def node_table(placed: Placed) -> Table:
         capacity["free_cpu_milli"] = int(state.allocatable[index, CPU]) - row["requests_cpu_milli"]
         capacity["free_memory_bytes"] = int(state.allocatable[index, MEMORY]) - row["requests_memory_bytes"]
         capacity["free_pods"] = int(state.allocatable[index, PODS]) - row["pods"]
+        is_ready = bool(state.node_ready[index] == READY)
+        if not is_ready:
+            capacity |= {name: 0 for name in capacity if name.startswith("free_")}
         rows.append(
             total
             | row
@@ -151,7 +154,7 @@ def node_table(placed: Placed) -> Table:
             | {
                 "zone": node.labels.get(ZONE, ""),
                 "machine_type": machine_type_of(node.labels),
-                "ready": bool(state.node_ready[index] == READY),
+                "ready": is_ready,
                 "cordoned": node.unschedulable,
                 "taints": ", ".join(f"{taint.key}:{taint.effect}" for taint in node.taints),
                 "cost_per_month": cost["cost_per_month"],

@@ -8,7 +8,7 @@ import numpy as np
 
 from gxsim.analysis.placement.cost import COST, summarise_cost
 from gxsim.analysis.placement.devices import ACCELERATOR
-from gxsim.analysis.placement.grouping import Grouping, group_nodes
+from gxsim.analysis.placement.grouping import Grouping, group_nodes, name_absence
 from gxsim.analysis.placement.place import PODS_PLACED, Placed
 from gxsim.kube.demand.loaded_usage import LoadedUsage
 from gxsim.kube.state import CPU, MEMORY, PENDING, ClusterState
@@ -25,8 +25,10 @@ REQUESTS = (
     Column("requests_memory_bytes", int, "Memory that is requested"),
 )
 USAGE = (
-    Column("usage_cpu_milli", int, "CPU that is used, as measured or configured; empty: unknown"),
-    Column("usage_memory_bytes", int, "Memory that is used, as measured or configured; empty: unknown"),
+    Column("usage_cpu_milli", int, "CPU that is used, as measured or configured; empty: unknown, or nothing runs"),
+    Column(
+        "usage_memory_bytes", int, "Memory that is used, as measured or configured; empty: unknown, or nothing runs"
+    ),
 )
 LIMITS = (
     Column("limits_cpu_milli", int, "Sum of the CPU limits that are set; empty: none is"),
@@ -97,7 +99,7 @@ class PodResources:
     def total(self, pods: Sequence[int]) -> Row:
         """Sum the rows of *pods*. Usage is None unless known for all running pods, and cost unless known for all."""
         rows = [self.pods[pod] for pod in pods]
-        running = [self.pods[pod] for pod in pods if self._state.pod_running[pod]]
+        running = [self.pods[pod] for pod in pods if self._is_running(pod)]
         cells: Row = {name: sum(row[name] for row in rows) for name in self._requests}
         for column in LIMITS:
             cells[column.name] = sum(row[column.name] or 0 for row in rows) or None
@@ -118,10 +120,14 @@ class PodResources:
             return None
         return float(max(0.0, cost - sum(self.pods[pod]["cost_per_month"] for pod in self.pods_by_node[node])))
 
+    def _is_running(self, pod: int) -> bool:
+        """Return False also on a node that is down, whose pods the API server still lists as Running."""
+        return bool(self._state.pod_running[pod]) and not name_absence(self._state, int(self._state.pod_node[pod]))
+
     def _pod_cells(self, pod: int) -> Row:
         state = self._state
         template, requests = state.template_of(pod), state.requests_of(pod)
-        usage = self._usage.for_pod(state, pod) if state.pod_running[pod] else None
+        usage = self._usage.for_pod(state, pod) if self._is_running(pod) else None
         cells = {
             "namespace": template.namespace,
             "labels": Labels(template.labels),

@@ -230,11 +230,7 @@ class NodeCharges:
 
     def _sum_pods(self, pods: Sequence[int]) -> Row:
         state, rows = self._state, [self._resources.pods[pod] for pod in pods]
-        measured = [
-            row
-            for pod, row in zip(pods, rows, strict=True)
-            if row["usage_cpu_milli"] is not None and not name_absence(state, int(state.pod_node[pod]))
-        ]
+        measured = [row for row in rows if row["usage_cpu_milli"] is not None]
         cells = self._resources.total(pods) | {"pods": len(pods), "pods_without_usage": len(pods) - len(measured)}
         cells["kind"] = ", ".join(sorted({row["kind"] for row in rows}))
         cells["nodes_spanned"] = len({row["node"] for row in rows} - {""})

@@ -8,7 +8,7 @@ from typing import NamedTuple
 from gxsim.errors import ScenarioError
 from gxsim.loader.nodes.machine_types import machine_type_of, machine_types
 from gxsim.model.base.notes import ASSUMED, Note
-from gxsim.model.k8s.node import Node
+from gxsim.model.k8s.node import Node, is_replaced
 
 PRICE = "gxsim/price"  # Node annotation with an hourly price, such as "0.38" or "0.38 EUR"
 HOURS_PER_MONTH = 730  # a twelfth of a year, as in the AWS, Azure and Google Cloud price calculators
@@ -74,11 +74,12 @@ def list_price_regions(nodes: Iterable[Node]) -> list[str]:
 
 
 def checked_price(node: Node) -> Price | None:
-    """Return the price like ``node_price``, but raise ScenarioError with the node's location."""
+    """Return what *node* is billed: its ``node_price``, or nothing once it is replaced. Raises ScenarioError."""
     try:
-        return node_price(node)
+        price = node_price(node)
     except ValueError as error:
         raise ScenarioError(node.source or f"Node {node.name}", f"annotation {PRICE}: {error}") from None
+    return price._replace(per_hour=0.0) if price and is_replaced(node) else price
 
 
 def assume_common_currency(nodes: Sequence[Node]) -> tuple[list[Node], list[Note]]:

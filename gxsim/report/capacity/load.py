@@ -36,7 +36,7 @@ from gxsim.util.sentences import Option, Sentence, capitalise, gxsim_command
 from gxsim.util.units import human_cpu
 
 FAILURES = {N_MINUS_1: "a node", ZONE_DOWN: "a zone"}
-SITUATIONS = {NOW: "all nodes up", N_MINUS_1: "a node down", ZONE_DOWN: "a zone down"}
+SITUATIONS = {NOW: "no node failing", N_MINUS_1: "a node down", ZONE_DOWN: "a zone down"}
 LIMITS = {
     Bottleneck.CPU_LIMIT: "CPU",
     Bottleneck.BUSY_NODES: "CPU",
@@ -166,7 +166,7 @@ def name_limit_kind(limit: LoadLimit) -> str:
 def describe_situation(situation: str, limit: LoadLimit) -> str:
     """Name the nodes that are down in *situation*, for a table."""
     if situation == NOW:
-        return "all up"
+        return "none fails"
     if limit.failure is None:
         return f"any {FAILURES[situation].removeprefix('a ')} down"
     is_zone = limit.failure.kind is FailureKind.ZONE

@@ -78,7 +78,7 @@ def overload_facts(impacts: Sequence[Impact]) -> Iterator[str]:
 def overloaded_already_facts(impacts: Sequence[Impact]) -> Iterator[str]:
     """Yield a sentence on the overloads that are there all along."""
     if names := [impact.name for impact in _leading_overloads(impacts) if impact.is_preexisting]:
-        yield f"{listed(names, 2)} {plural(len(names), 'is', 'are')} overloaded even with all nodes up."
+        yield f"{listed(names, 2)} {plural(len(names), 'is', 'are')} overloaded even if no node fails."
 
 
 def with_load(clause: str, load: LoadFactors) -> str:

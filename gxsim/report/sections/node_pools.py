@@ -51,7 +51,7 @@ def describe_new_nodes(nodes: Sequence[Row], *, with_price: bool = True) -> str:
         if len(types) == 1 and "node" not in types
         else counted(len(nodes), "node")
     )
-    pools = list(dict.fromkeys(node["pool"].partition("/")[0] for node in nodes))
+    pools = list(dict.fromkeys(node["pool"] for node in nodes))
     where = f"pool {pools[0]}" if len(pools) == 1 else counted(len(pools), "pool")
     added = [node for node in nodes if not node["replaces"]]
     title = "New nodes" if added else "Replacement nodes"

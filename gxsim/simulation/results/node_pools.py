@@ -6,6 +6,7 @@ from typing import Any
 
 from gxsim.kube.state import NO_OWNER, ClusterState, pod_workload_key
 from gxsim.kube.state.node_pools import NO_NODE, PoolActivity
+from gxsim.loader.node_pools.membership import name_pools
 from gxsim.loader.nodes.machine_types import machine_type_of
 from gxsim.loader.nodes.prices import checked_price, monthly_cost
 from gxsim.model.base.table import Column, Table, TableSchema
@@ -18,7 +19,7 @@ NEW_NODES = TableSchema(
     "Nodes that node pools add. Only for clusters with node pools",
     (
         Column("node", str, "Name that gxsim gives the node", "Node"),
-        Column("pool", str, "Its node pool", "Pool"),
+        Column("pool", str, "Its pool, as the tables on capacity name it", "Pool"),
         Column("instance_type", str, "Its instance type; empty: unknown", "Type"),
         Column("zone", str, "Its zone", "Zone"),
         Column("spot", bool, "Whether it is a Spot instance"),
@@ -28,6 +29,7 @@ NEW_NODES = TableSchema(
         Column("wait_s", float, "Time from the request until it takes pods", "Ready after"),
         Column("cost_per_month", float, "Its on-demand price; Spot is cheaper. Empty: unknown", "Cost/month"),
         Column("currency", str, "Currency of the cost"),
+        Column("group", str, "The node group or NodePool that launches it; a pool may have one in each zone"),
     ),
     given_by=GIVEN_BY,
 )
@@ -56,12 +58,16 @@ def pool_tables(state: ClusterState) -> tuple[Table, ...]:
 def new_node_rows(state: ClusterState) -> Iterator[dict[str, Any]]:
     """Yield a row for each node that has joined *state* or is starting."""
     activity = state.records.read(PoolActivity)
-    for launch in (*activity.joined, *activity.starting):
+    if not (launches := (*activity.joined, *activity.starting)):
+        return
+    nodes = [*state.nodes, *(launch.node for launch in activity.starting)]
+    pools = dict(zip((node.name for node in nodes), name_pools(nodes, state.cluster), strict=True))
+    for launch in launches:
         price = checked_price(launch.node)
         cost = monthly_cost([price])
         yield {
             "node": launch.node.name,
-            "pool": launch.pool,
+            "pool": pools[launch.node.name],
             "instance_type": machine_type_of(launch.node.labels),
             "zone": launch.offering.zone,
             "spot": is_spot(launch.node),
@@ -71,6 +77,7 @@ def new_node_rows(state: ClusterState) -> Iterator[dict[str, Any]]:
             "wait_s": launch.ready_s - launch.requested_s,
             "cost_per_month": None if cost is None else round(cost, 2),
             "currency": price.currency if price else "",
+            "group": launch.pool,
         }
 
 

@@ -198,6 +198,51 @@ def test_save_keeps_the_input_and_rejects_other_names(tmp_path):
             gxsim.cluster(file).save(target)
 
 
+def test_a_failed_node_uses_nothing_and_has_no_free_capacity(path):
+    usage = [{"namespace": "data", "workload": "db", "source": "test", "cpu": "300m", "memory": "1Gi"}]
+    cluster = gxsim.cluster(path, b.document("Model", usage=usage))
+    after = cluster.lose("big", advise=False).after
+    assert cluster.pods.set_index("pod").usage_cpu_milli["data/db-0"] == 300
+    assert after.pods.query("node == 'big'").usage_cpu_milli.isna().tolist() == [True]
+    nodes = after.nodes.set_index("node")
+    assert nodes.usage_cpu_milli.isna()["big"]
+    assert nodes.free_cpu_milli.to_dict() == {"big": 0, "medium": 2000, "small": 1000}
+
+
+def priced(name, price, build=pools.karpenter_node, **options):
+    return b.with_metadata(build(name, **options), annotations={"gxsim/price": f"{price} USD"})
+
+
+@pytest.mark.parametrize(("cpu", "new_nodes", "billed"), [("3", 1, False), ("500m", 0, True)])
+def test_a_failed_node_is_billed_until_its_pool_has_added_another(tmp_path, cpu, new_nodes, billed):
+    nodes = [priced("a", 2), priced("b", 1)]
+    failure = gxsim.cluster(b.snapshot(*nodes, pools.node_pool(), *pools.app("api", "ab", cpu))).lose(
+        "node/a", advise=False
+    )
+    assert len(failure.new_nodes) == new_nodes
+    failure.after.save(tmp_path / "after.json")
+    for after in (failure.after, gxsim.cluster(tmp_path / "after.json")):
+        costs = after.nodes.set_index("node").cost_per_month
+        assert (costs["a"], costs["b"]) == (1460 * billed, 730)
+        assert after.capacity("pool").totals.cost_per_month.sum() == pytest.approx(costs.sum())
+
+
+def test_a_node_that_its_group_replaces_in_another_zone_is_not_billed():
+    nodes = [priced(name, 1, pools.eks_node, zone=name) for name in "ab"]
+    failure = gxsim.cluster(b.snapshot(*nodes, *pools.app("api", "ab"))).lose("zone/a", advise=False)
+    assert failure.new_nodes.replaces.tolist() == ["a"]
+    assert failure.after.nodes.cost_per_month.tolist() == [0, 730, 730]
+
+
+@pytest.mark.parametrize("zones", ["ab", "abc"])
+def test_a_new_node_has_the_pool_that_its_zonal_group_is_part_of(zones):
+    nodes = [pools.eks_node(zone, f"web-1{zone}", zone=f"eu-west-1{zone}") for zone in zones]
+    failure = gxsim.cluster(b.snapshot(*nodes, *pools.app("api", zones))).lose("a", advise=False)
+    [(node, pool, group)] = failure.new_nodes[["node", "pool", "group"]].values.tolist()
+    assert (pool, group) == ("web", "web-1a")
+    assert failure.after.nodes.set_index("node").pool[node] == pool
+
+
 def test_the_gaps_of_the_input_remain(path, tmp_path):
     unknown = b.resource("Database", "shop/orders", "example.com/v1", spec={"replicas": 3, "image": "db"})
     cluster = gxsim.cluster(path, unknown)

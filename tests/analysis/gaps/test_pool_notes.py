@@ -29,7 +29,7 @@ def table(rows, **types):
 
 def add_notes(pool=POOL, notes=(), replaces=None, refusal=None):
     """*pool* adds a node unless *replaces* is None, and refuses one for the *refusal*."""
-    new_nodes = table([] if replaces is None else [{"pool": "web", "replaces": replaces}], pool=str, replaces=str)
+    new_nodes = table([] if replaces is None else [{"group": "web", "replaces": replaces}], group=str, replaces=str)
     refused = [{"pool": "web", "cause": "other", "is_unknown": False} | refusal] if refusal is not None else []
     return add_pool_notes(notes, [OTHER, pool], new_nodes, table(refused, pool=str, cause=str, is_unknown=bool))
 

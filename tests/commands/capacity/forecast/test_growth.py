@@ -57,9 +57,9 @@ def test_the_months_are_those_of_size(tmp_path: Path) -> None:
 @pytest.mark.parametrize(
     ("more", "shape", "first_row"),
     [
-        ((), {"requests": "memory: 3Gi"}, ("all up", "in 1 month", "memory")),
-        ((), {"requests": "cpu: 1m"}, ("all up", "in 2 months", "pods per node")),
-        ((QUOTA,), {}, ("all up", "in 1 month", "quota team (requests.cpu)")),
+        ((), {"requests": "memory: 3Gi"}, ("none fails", "in 1 month", "memory")),
+        ((), {"requests": "cpu: 1m"}, ("none fails", "in 2 months", "pods per node")),
+        ((QUOTA,), {}, ("none fails", "in 1 month", "quota team (requests.cpu)")),
         ((), {"replicas": 3, "rule": APART}, ("a down", "in 2 months", "CPU")),  # The third replica may wait.
     ],
 )

@@ -110,7 +110,7 @@ def _list_alternatives(growth: PodGrowthForecast, start: date | None) -> Iterato
     if (month := growth.shortages[NOW].month) is not None:
         outcome = "pods lack capacity" if growth.binding_excesses else "pods are Pending or rejected"
         when = in_month(month, start, end=growth.months)
-        yield Essential(f"Without this plan, {outcome} {when}, even with all nodes up.")
+        yield Essential(f"Without this plan, {outcome} {when}, even if no node fails.")
     if growth.preemption_saving:
         yield describe_preemption_saving(growth.preemption_saving)
     if growth.redundancy_saving:
@@ -211,7 +211,7 @@ def _first_overload_facts(growth: LoadForecast, start: date | None) -> Iterator[
         yield f"No workload is overloaded {horizon}."
     elif first != NOW:
         with_failure = f"{when[first]} with {FAILURES[first]} down"
-        yield f"Without this plan, load is too high {with_failure}, and {when.get(NOW, beyond)} with all nodes up."
+        yield f"Without this plan, load is too high {with_failure}, and {when.get(NOW, beyond)} if no node fails."
     elif months[NOW] > growth.timeline.first_month:
         yield f"Without this plan, load is too high {when[NOW]}."
 
@@ -236,7 +236,7 @@ def _range_facts(growth: LoadForecast, load: LoadLimits, start: date | None) -> 
 def _shortages_grid(growth: PodGrowthForecast, start: date | None) -> Grid:
     rows = tuple(
         row(
-            "all up" if situation == NOW else f"{join_nodes([shortage.worst_loss], 22) or 'one'} down",
+            "none fails" if situation == NOW else f"{join_nodes([shortage.worst_loss], 22) or 'one'} down",
             in_month(shortage.month or 0, start, end=growth.months),
             join_names([lack.workload], 36),
             str(lack.pods),

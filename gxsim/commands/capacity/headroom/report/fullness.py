@@ -31,7 +31,7 @@ def describe_fullest(fullness: Fullness, factor: float) -> str:
     if not candidates:
         return "No workload with a known load has a Ready pod."
     (is_overloaded, share, is_after_failure), limit = max(candidates, key=lambda candidate: candidate[0])
-    when = "after the failure" if is_after_failure else "with all nodes up"
+    when = "after the failure" if is_after_failure else "if no node fails"
     state = "Overloaded" if is_overloaded else "Fullest"
     return f"{state} at {factor:g}x load {when}: {name_limit(limit)} ({_format_share(share)}, {limit.basis})."
 
@@ -39,13 +39,13 @@ def describe_fullest(fullness: Fullness, factor: float) -> str:
 def describe_fullest_pool(fullness: Fullness) -> str:
     """Name the resource and the pool of which pods request most, after the failure if there is one."""
     fullest = max(chain.from_iterable(fullness.pools), key=lambda requests: requests.shares[-1])
-    when = "after the failure" if fullness.failed_nodes else "with all nodes up"
+    when = "after the failure" if fullness.failed_nodes else "if no node fails"
     return f"Fullest pool {when}: {fullest.pool} ({REQUESTS[fullest.column]}, {_format_share(fullest.shares[-1])})."
 
 
 def fullness_html(fullness: Fullness, *, has_outage: bool) -> str:
     """Tabulate *fullness*. If the failure *has_outage*, its bars are grey, because less load arrives."""
-    titles, rows, notes = ["All nodes up"], [], []
+    titles, rows, notes = ["No node fails"], [], []
     if fullness.failed_nodes:
         titles.append(f"Without {join_nodes(fullness.failed_nodes, MAX_NAMES_LENGTH)}")
     has_outage = has_outage or bool(fullness.stopped_paths)

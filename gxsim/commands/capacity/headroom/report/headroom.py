@@ -20,7 +20,7 @@ from gxsim.util.units import human_bytes, human_cpu
 
 Row = Mapping[str, Any]
 SITUATIONS = {
-    "now": "all nodes up",
+    "now": "no node fails",
     "peak": "HPAs, rollouts and Jobs at peak",
     "n-1": "1 node down",
     "n-2": "2 nodes down",

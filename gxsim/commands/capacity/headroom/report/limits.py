@@ -35,7 +35,7 @@ TITLES = {
     N_MINUS_1: "Load that fits if a node fails",
     ZONE_DOWN: "Load that fits if a zone fails",
 }
-SITUATIONS = {NOW: "all nodes up", N_MINUS_1: "worst node down", ZONE_DOWN: "worst zone down"}
+SITUATIONS = {NOW: "no node fails", N_MINUS_1: "worst node down", ZONE_DOWN: "worst zone down"}
 NAMES = {
     Resource.CPU_LIMIT: "CPU limits of {objects}",
     Resource.NODE_CPU: "node CPU for {objects}",
@@ -109,7 +109,7 @@ def explain_limit(load: LoadLimits, first: FirstLimit, throttled: Container | No
     same = (row for row in load.rows if any(other[:2] == cause[:2] for other in row.causes))
     entry = next(same, None)
     if entry and math.isfinite(entry.used):
-        sentences = [f"At {load.reference} with all nodes up, {user} uses {format_used(entry)} of {resource}."]
+        sentences = [f"At {load.reference}, {user} uses {format_used(entry)} of {resource} if no node fails."]
     else:
         sentences = [f"At that load, {user} runs out of {resource}."]
     sentences.append("Some pods get more load than others." if cause.has_hot_pods else "")

@@ -6,7 +6,7 @@ from gxsim.report.capacity.load import SITUATIONS
 from gxsim.report.charts.bar_rows import TIP_SHARE, Bar, BarRow, Key
 
 CARRIED = {
-    NOW: Key("all nodes up", "whole"),
+    NOW: Key("no node fails", "whole"),
     N_MINUS_1: Key("a node down", "answering"),
     ZONE_DOWN: Key("a zone down", "arrived"),
 }

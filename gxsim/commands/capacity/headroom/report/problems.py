@@ -162,7 +162,7 @@ def _list_load_problems(result: Headroom, load: LoadLimits) -> Iterator[Capacity
     if paths := load.down_paths:
         title = f"{plural(len(paths), 'Path', 'Paths')} {listed(paths, 3)}: down now"
         lead = f"{f'{len(paths)} paths are' if paths[1:] else f'Path {paths[0]} is'} down now."
-        why = "Requests fail with all nodes up, so the figures miss part of the load."
+        why = "Requests fail already, so the figures miss part of the load."
         yield CapacityProblem((HeadroomConcern.DOWN_PATHS,), most, title, why, lead)
     if objective := result.missed_objective:
         sentence = next(describe_objective(load))

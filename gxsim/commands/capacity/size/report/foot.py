@@ -74,7 +74,7 @@ def _list_warnings(result: Sizing) -> Iterator[str]:
 
 def _list_checks(result: Sizing) -> Iterator[str]:
     if result.lacks_n_minus_1:
-        yield "With all nodes up, the running pods fit."
+        yield "If no node fails, the running pods fit."
     if not result.depends_on_order:  # The verification has simulated one order of each failure.
         yield from describe_verification(result.verification)
     yield from map(Essential, describe_kept_reserves(result.reserve_check))
@@ -86,7 +86,7 @@ def _list_checks(result: Sizing) -> Iterator[str]:
         before, after = result.load_factors
         change = "as it does now" if after == before else f"instead of {before:g} times"
         load = "this load" if result.is_changed else "today's load"  # The factors multiply a changed load.
-        carried = f"With this plan and all nodes up, the cluster carries {after:g} times {load}, {change}."
+        carried = f"If no node fails, this plan carries {after:g} times {load}, {change}."
         yield Essential(carried) if after < before else carried  # the price of a saving
     idle = None if result.resilience or result.depends_on_order else result.idle
     withheld = [*describe_withheld(idle)] if idle and not result.lacks_n_minus_1 else []

@@ -284,7 +284,7 @@ def _overload_headline(result: Survival) -> str:
     damages = result.overloading()
     overloads = [impact for damage in damages for impact in damage.overloads]
     if already := [impact for impact in overloads if impact.payload_as(Overloaded).was_overloaded]:
-        headline = f"even with all nodes up, the cluster has {describe_lack(already)} for {overloaded_names(already)}."
+        headline = f"even if no node fails, the cluster has {describe_lack(already)} for {overloaded_names(already)}."
     else:
         nodes = damages[0].label if len(damages) == 1 else f"any of {len(damages)} nodes"
         headline = f"losing {nodes} overloads {overloaded_names(overloads)}."

@@ -52,7 +52,7 @@ def describe_nodes(result: Result) -> str:
     nodes = list(dict.fromkeys(result.tables["node_losses"].columns["node"]))
     if nodes:
         return f"{listed(nodes, MAX_NAMES)} {plural(len(nodes), 'goes', 'go')} down"
-    return "Every node stays up"
+    return "No node goes down"
 
 
 def describe_replicas(count: int) -> str:
