@@ -61,3 +61,12 @@ def walk_leaves(value: Any, path: tuple[str | int, ...] = ()) -> Iterator[tuple[
             yield from walk_leaves(part, (*path, index))
     else:
         yield path, value
+
+
+def with_leaf(parent: Any, path: tuple[str | int, ...], value: Any) -> Any:
+    """Return *parent* with *value* in the existing field at *path*. Only the containers along the path are copied."""
+    if not path:
+        return value
+    changed = parent.copy()
+    changed[path[0]] = with_leaf(parent[path[0]], path[1:], value)
+    return changed

@@ -117,6 +117,7 @@ class RenderContext:
     """Shared input: the cluster's ``capabilities``, the user's ``variables``, and the ``objects`` so far.
 
     ``guessed_variables`` has the variables that an object defines with a guessed value, and where that may be.
+    ``placeholders`` has the made-up values that were substituted into an object.
     """
 
     capabilities: HelmCapabilities = UNKNOWN_CLUSTER
@@ -124,6 +125,7 @@ class RenderContext:
     objects: dict[Key, Document] = field(default_factory=dict)
     files: SourceFiles = field(default_factory=SourceFiles)
     guessed_variables: dict[Key, dict[str, VariableOrigin]] = field(default_factory=dict)
+    placeholders: dict[Key, list[str]] = field(default_factory=dict)
 
     def find(self, key: Key) -> Document | None:
         """Return the object *key*, or else one with that kind and name that leaves its namespace to the tool."""

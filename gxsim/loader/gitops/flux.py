@@ -33,11 +33,12 @@ from gxsim.loader.render.chart_cache import cached_chart, is_pinned
 from gxsim.loader.render.checkout import Checkout
 from gxsim.loader.render.kustomization import build_kustomization, scan_kustomization
 from gxsim.loader.render.options import is_excluded
-from gxsim.loader.render.placeholders import placeholder_for, placeholder_note
+from gxsim.loader.render.placeholders import placeholder_note
 from gxsim.loader.render.provenance import RenderedDocument, sources_of
 from gxsim.loader.render.subcharts import CHART, read_mapping
 from gxsim.loader.render.tools import kustomize_command, parse_objects, to_json
 from gxsim.loader.render.unrendered import ANYWHERE, CannotRender, RemoteSource, UnrenderedCause, UnrenderedPart
+from gxsim.loader.render.valid_placeholders import find_placeholders, placeholder_for, repair_placeholders
 from gxsim.model.base.notes import ASSUMED, Note
 from gxsim.model.base.object_ref import ObjectRef
 from gxsim.util.nested_fields import field_at, list_at, mapping_at, text_at
@@ -166,6 +167,7 @@ def render_kustomization(builder: Builder) -> None:
             if variables.guessed and _is_substituted(document):
                 builder.notes += notes_on_unread_variables(document, variables.guessed)
                 builder.context.guessed_variables[key_of(substituted)] = _find_passed_on(document, variables.guessed)
+                builder.context.placeholders[key_of(substituted)] = variables.list_placeholders(document)
     builder.undefined_variables = variables.undefined
     builder.documents += documents
     builder.notes += [placeholder_note(f"${{{name}}}", text, "--set-var") for name, text in variables.assumed.items()]
@@ -253,10 +255,20 @@ class _Variables:
             self.guessed.pop(name, None)
         self.guessed |= guessed
 
+    def list_placeholders(self, document: Document) -> list[str]:
+        """List the values that were made up, here or in a parent, for the variables of *document*."""
+        names = list_variables(str(document.value)) if self.guessed else ()
+        texts = (self.assumed.get(name) or self.values.get(name) for name in names if name in self.guessed)
+        return list(filter(None, texts))
+
     def substitute(self, document: Document) -> Document:
         if not _is_substituted(document):
             return document
         value = substitute_object(document.value, partial(self.lookup, document))
+        if value is not document.value:
+            placeholders = find_placeholders(value, self.list_placeholders(document))
+            substituted = (path for path in placeholders if "${" in str(field_at(document.value, *path)))
+            value = repair_placeholders(value, {path: placeholders[path] for path in substituted})
         if value is document.value or not isinstance(document, RenderedDocument):
             return document.with_value(value)
         indices = [index for source in self.sources for index in sources_of(source)]
@@ -321,7 +333,7 @@ def render_helm_release(builder: Builder) -> None:
     _set_cluster(builder)
     builder.namespace = text_at(spec, "targetNamespace") or release.namespace
     builder.creates_namespace = bool(field_at(spec, "install", "createNamespace"))
-    values, settings, holders = _read_values(builder)
+    values, settings, holders, placeholders = _read_values(builder)
     if any(field_at(spec, action, "disableSchemaValidation") for action in ("install", "upgrade")):
         settings.append(SKIP_SCHEMA)
     folder, source, value_files = _locate_chart(builder)
@@ -342,7 +354,11 @@ def render_helm_release(builder: Builder) -> None:
         if others := [name for name in mapping_at(renderer) if name != "kustomize"]:
             raise CannotRender(UnrenderedCause.PLUGIN, f"post-renderer {others[0]}")
         documents = _post_render(builder, documents, mapping_at(renderer, "kustomize"))
-    builder.documents += [document.with_value(_with_common_metadata(document.value, spec)) for document in documents]
+    for key in (release.key, *map(key_of, holders)):
+        placeholders += builder.context.placeholders.get(key, ())
+    for document in documents:
+        value = repair_placeholders(document.value, find_placeholders(document.value, placeholders))
+        builder.documents.append(document.with_value(_with_common_metadata(value, spec)))
 
 
 def _release_name(release: Release) -> str:
@@ -352,10 +368,10 @@ def _release_name(release: Release) -> str:
     return name if len(name) <= _MAX_RELEASE_NAME else f"{name[:40]}-{hashlib.sha256(name.encode()).hexdigest()[:12]}"
 
 
-def _read_values(builder: Builder) -> tuple[dict[str, Any], list[str], list[Document]]:
-    """Return the merged values, the ``--set`` options for each ``targetPath``, and the objects that hold them."""
+def _read_values(builder: Builder) -> tuple[dict[str, Any], list[str], list[Document], list[str]]:
+    """Return the merged values, the ``--set`` options for each ``targetPath``, their objects, and placeholders."""
     release = builder.release
-    values, settings, holders = dict[str, Any](), list[str](), list[Document]()
+    values, settings, holders, placeholders = dict[str, Any](), list[str](), list[Document](), list[str]()
     for reference in list_at(release.spec, "valuesFrom"):
         key, target = _reference_key(reference, release.namespace), text_at(reference, "targetPath")
         holder = builder.context.find(key)
@@ -374,7 +390,9 @@ def _read_values(builder: Builder) -> tuple[dict[str, Any], list[str], list[Docu
             continue
         secret_values = builder.secret_values if key[0] == "Secret" and text else set[str]()
         if target:
-            text = placeholder_for(target) if text is None else text
+            if text is None:
+                text = placeholder_for(target)
+                placeholders.append(text)
             secret_values.add(text.strip("'\"\n"))
             is_quoted = len(text) > 1 and text[0] == text[-1] and text[0] in "'\""
             settings.append(f"--set-string={target}={text[1:-1]}" if is_quoted else f"--set={target}={text}")
@@ -384,7 +402,7 @@ def _read_values(builder: Builder) -> tuple[dict[str, Any], list[str], list[Docu
             secret_values.update(_list_texts(added))
             values = merge_values(values, added)
             holders.append(holder)
-    return merge_values(values, mapping_at(release.spec, "values")), settings, holders
+    return merge_values(values, mapping_at(release.spec, "values")), settings, holders, placeholders
 
 
 def _list_texts(value: Any) -> Iterator[str]:

@@ -16,20 +16,15 @@ from gxsim.loader.files.documents import Document, describe_document
 from gxsim.loader.files.reader import VARIABLE
 from gxsim.loader.objects.precedence import identity_of
 from gxsim.loader.render.template_values import TemplateAction, parse_actions
+from gxsim.loader.render.valid_placeholders import ANY_TEXT, parse_placeholder, placeholder_for, repair_placeholders
 from gxsim.model.base.notes import ASSUMED, LEFT_OUT, Note
+from gxsim.model.base.origin import FieldPath
+from gxsim.util.nested_fields import field_at, text_at, walk_leaves, with_leaf
 from gxsim.util.sentences import Option, Sentence
 
 ValuePath = tuple[str, ...]
 ABOUT_PLACEHOLDERS = "stand-ins"  # topic of notes that are shown even if a change has no effect
 
-# Keyed by the suffix of a field name. Two replicas are the minimum that exercises anti-affinity and spread rules.
-PLACEHOLDERS = {
-    r"replicas|replicacount": "2",
-    r"port|count|available|surge|seconds|threshold": "1",
-    r"cpu": "100m",
-    r"memory": "128Mi",
-    r"storage|size": "1Gi",
-}
 FREE_TEXT = ("annotations", "args", "command", "data", "env", "image", "stringData")  # fields in which ${NAME} is valid
 DECRYPTION_PLUGINS = ("ksops", "SopsSecretGenerator")  # kustomize plugins that need a decryption key
 
@@ -46,11 +41,6 @@ _SECRET = re.compile(r"passw|secret|token|credential|key\b|b64enc", re.IGNORECAS
 _NOT_IN_SCHEMA = re.compile(r"- at '([\w/-]*)': missing propert\w+ ((?:'[\w-]+',? ?)+)|- (\S+): ([\w-]+) is required")
 _QUOTED = re.compile(r"\"(?:\\.|[^\"\\])*\"")
 _SWITCH = re.compile(r"(enabled?|create)$", re.IGNORECASE)  # a missing switch means off and needs no placeholder
-
-
-def placeholder_for(field: str, otherwise: str = "stand-in") -> str:
-    """Return a valid placeholder value for the field named *field*, or *otherwise* if any text will do."""
-    return next((text for end, text in PLACEHOLDERS.items() if re.search(f"({end})$", field.lower())), otherwise)
 
 
 def placeholder_note(subject: str, assumed: str, option: str = "") -> Note:
@@ -149,8 +139,7 @@ def placeholder_values_json(paths: Sequence[ValuePath]) -> str:
             if not isinstance(inner.get(step), dict):
                 inner[step] = {}
             inner = inner[step]
-        text = placeholder_for(name)
-        inner.setdefault(name, int(text) if text.isdecimal() else text)
+        inner.setdefault(name, parse_placeholder(placeholder_for(name)))
     return json.dumps(values)
 
 
@@ -213,9 +202,32 @@ def missing_variables(
             for candidate in other
             if candidate.kind == document.kind and identity_of(candidate) == identity_of(document)
         )
+        guesses = dict[str, str]()
         for inner, text in _variables("", document.value, [None, *counterparts][-1]):
-            placeholders.setdefault(inner, text)
+            guesses.setdefault(inner, text)
+        placeholders = _make_valid(document, guesses | placeholders) | placeholders
     return placeholders
+
+
+def _make_valid(document: Document, guesses: Mapping[str, str]) -> dict[str, str]:
+    """Return the *guesses* for variables, with other values for those that would make *document* invalid."""
+    obj, variables = document.value, dict[FieldPath, re.Match[bytes]]()
+    for path, written in walk_leaves(document.value):
+        matches = list(VARIABLE.finditer(written.encode())) if isinstance(written, str) else []
+        for match in matches:
+            text = guesses.get(match["inner"].decode(), ANY_TEXT)
+            written = written.replace(match[0].decode(), text)
+            obj = with_leaf(obj, path, parse_placeholder(written) if set(FREE_TEXT).isdisjoint(path) else written)
+        if len(matches) == 1 and matches[0]["inner"].decode() in guesses and matches[0]["default"] is None:
+            variables[path] = matches[0]
+    repaired = repair_placeholders(obj, {path: guesses[match["inner"].decode()] for path, match in variables.items()})
+    valid = dict(guesses)
+    for path, match in variables.items():
+        if field_at(repaired, *path) != field_at(obj, *path):
+            encoded = text_at(repaired, *path).encode()
+            before, after = match.string[: match.start()], match.string[match.end() :]
+            valid[match["inner"].decode()] = encoded.removeprefix(before).removesuffix(after).decode()
+    return valid
 
 
 def _variables(field: str, value: Any, other: Any) -> Iterator[tuple[str, str]]:

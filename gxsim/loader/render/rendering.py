@@ -38,7 +38,6 @@ from gxsim.loader.render.kustomization import (
 )
 from gxsim.loader.render.placeholders import (
     ValuePath,
-    placeholder_for,
     placeholder_note,
     placeholder_values_json,
     prominent_assumption,
@@ -66,6 +65,7 @@ from gxsim.loader.render.tools import (
     to_json,
 )
 from gxsim.loader.render.unrendered import UnrenderedPart
+from gxsim.loader.render.valid_placeholders import find_placeholders, placeholder_for, repair_placeholders
 from gxsim.model.base.notes import ASSUMED, NO_EFFECT, Note
 from gxsim.model.base.object_ref import ObjectRef
 from gxsim.model.k8s.release import LATEST_PATCH
@@ -493,8 +493,10 @@ def _render_chart(chart: Rendering) -> Iterator[RenderedObject]:
         reason = "rendered as an install because its lookup calls fail in helm template --is-upgrade"
         chart.notes.append(prominent_assumption(f"upgrade of chart {chart.chart}", reason))
     parts, sources = [CHART, *_SOURCE.split(output)], dict[str, Path]()
+    placeholders = [placeholder_for(path[-1]) for path in chart.missing_values]
     for name, text in zip(parts[::2], parts[1::2], strict=True):
         if name not in sources:
             sources[name] = template_file(chart.folder, name)
         for value in parse_objects(text, chart.folder):
+            value = repair_placeholders(value, find_placeholders(value, placeholders))
             yield RenderedObject(value=in_namespace(value, chart.namespace), source=sources[name])
