@@ -45,6 +45,10 @@ class PodLayout:
         for group in groups:
             self.is_usable |= group.allowed
 
+    def with_removable(self, removable: NDArray[np.bool_]) -> PodLayout:
+        """Return the same layout, in which only the nodes in the mask *removable* may be emptied."""
+        return PodLayout(self.problem, dict(zip(self.rows, self.places.tolist(), strict=True)), removable)
+
     def used(self, places: Ints) -> Ints:
         """Return the total requests of the movable pods, shape (nodes, resources). *places* gives each pod's node."""
         used, has_node = np.zeros_like(self.problem.free), places != PENDING

@@ -30,7 +30,8 @@ def optimise(
 ) -> None:
     """Find pod moves that free nodes, fit Pending pods or balance load.
 
-    Lists the evictions for one goal, and simulates them with PDBs and volumes.
+    Lists the evictions for one goal, and simulates them with PDBs and volumes. Emptying nodes and balancing load keep
+    the capacity for a node failure that the cluster has today.
 
     Exits with 0 even if the placement can be improved.
     """

@@ -74,7 +74,7 @@ def test_nodes_are_freed_without_a_proof_if_the_solver_fails(web, tmp_path):
     sizing = gxsim.size(paths)
     assert (sizing.cost_of(REMOVED), sizing.is_proven) == (2, False)
     [goal] = (row for row in gxsim.optimise(paths).goals.rows() if row["goal"] == "nodes")
-    assert (goal["reached"], goal["bound"]) == (2, 0)
+    assert (goal["reached"], goal["bound"]) == (3, 0)  # with capacity for a node failure
 
 
 def test_a_plan_that_beats_its_bound_is_not_proven(web, monkeypatch):

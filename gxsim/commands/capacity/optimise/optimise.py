@@ -5,8 +5,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from itertools import product
 from math import inf
-from operator import itemgetter
-from typing import Any, NamedTuple
+from typing import Any
 
 import numpy as np
 
@@ -23,11 +22,11 @@ from gxsim.analysis.placement.cost import COST
 from gxsim.analysis.placement.movable import MovablePods, find_movable_pods
 from gxsim.analysis.placement.place import Placed, place
 from gxsim.analysis.runs.failures import BEGIN_S
-from gxsim.analysis.runs.reschedule import choose_single_nodes, simulate_rescheduling
 from gxsim.analysis.runs.runner import SimulationStart
 from gxsim.commands.capacity.optimise.affinity_patches import AffinityPatches, build_affinity_patches
+from gxsim.commands.capacity.optimise.failure_capacity import FailureCapacity, WorstFailure
 from gxsim.commands.capacity.optimise.fixes import advise_on_moves
-from gxsim.commands.capacity.optimise.mover import MovePlan, Mover
+from gxsim.commands.capacity.optimise.mover import MovePlan
 from gxsim.commands.capacity.optimise.optimum import Optimum
 from gxsim.commands.capacity.optimise.safe_optimum import find_safe_optimum
 from gxsim.commands.capacity.optimise.simulate_moves import MoveSimulation, simulate_plan
@@ -121,14 +120,6 @@ BEST_PLACEMENT = TableSchema(
 )
 
 
-class WorstFailure(NamedTuple):
-    """The worst single-node failure after the moves: its ``node``, its ``pending`` pods, and the count ``before``."""
-
-    node: str
-    pending: int
-    before: int
-
-
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Optimised(CommandResult):
     """The result of ``optimise``.
@@ -146,7 +137,10 @@ class Optimised(CommandResult):
     together : tuple of str
         Workloads whose pods all end up on one node and were spread before.
     worst_loss : WorstFailure or None
-        Set if, without the emptied nodes, one node failure leaves more pods Pending than before the moves.
+        Set if one node failure leaves more pods Pending than before the moves. That takes the goal ``pending``, or
+        moves that stop early.
+    keeps_failure_capacity : bool
+        Whether a better placement was given up, because a node failure would then leave more pods Pending.
     """
 
     goals: Table
@@ -162,6 +156,7 @@ class Optimised(CommandResult):
     failure: str = ""
     together: tuple[str, ...] = ()
     worst_loss: WorstFailure | None = None
+    keeps_failure_capacity: bool = False
     overuse: Overuse | None = None  # after the moves
     has_spread_over_nodes: bool = False
     has_affinity: bool = False  # whether any pod has a required pod affinity
@@ -213,7 +208,8 @@ def optimise(
 ) -> Optimised:
     """Compare the placement with the optimal one, and list the evictions that improve it.
 
-    Each goal is optimised on its own. Emptying nodes leaves no capacity for a failure; use ``size`` for that.
+    Each goal is optimised on its own. The goals ``nodes`` and ``load`` keep the capacity for a node failure that the
+    cluster has today, without counting on an autoscaler. Use ``size`` to plan for other failures, or for none.
     No plan puts a quorum or all of cluster DNS on one node.
 
     Parameters
@@ -255,7 +251,8 @@ def optimise(
     points = SinglePoints(placed.state, placed.case.model)
     for _ in range(MAX_PLANS):
         movable = find_movable_pods(start, held)
-        safe = {name: find_safe_optimum(start, points, movable, name, held) for name in GOALS}
+        capacity = FailureCapacity(movable.layout)
+        safe = {name: find_safe_optimum(start, points, capacity, movable, name, held) for name in GOALS}
         optima = {name: result.optimum for name, result in safe.items()}
         # another order might move the pinned pods
         bounds = bounds or {name: result.bound for name, result in optima.items()}
@@ -275,6 +272,10 @@ def optimise(
         optima[chosen] = optima[chosen]._replace(plan=no_moves)
         answer = _build_result(placed, pods, optima, chosen, MoveSimulation())
         return replace(answer, best_placement=BEST_PLACEMENT.table(()))
+    answer = replace(answer, keeps_failure_capacity=safe[chosen].keeps_failure_capacity)
+    if plan.moves and (chosen == PENDING_PODS or run.failure):  # ``find_safe_optimum`` has checked the others
+        failures = capacity.list_worse_failures(pods.layout, optima[chosen].plan.places, chosen)
+        answer = replace(answer, worst_loss=max(failures, key=lambda failure: failure.pending, default=None))
     return replace(answer, patches=_find_best_patches(placed, pods, optima[chosen])) if patches else answer
 
 
@@ -348,7 +349,6 @@ def _build_result(
         overuse=find_worst_overuse(state, placed.case.model.usage, pods.nodes_at(state, plan.places))
         if plan.moves
         else None,
-        worst_loss=_find_worse_failure(layout, plan, goal) if plan.moves else None,
         has_affinity=any(template.pod_affinity.required for template in state.templates),
         has_spread_over_nodes=any(
             (rule.when_unsatisfiable, rule.topology_key) == ("DoNotSchedule", HOSTNAME)
@@ -445,31 +445,3 @@ def _find_colocated_workloads(state: ClusterState, nodes: Ints) -> set[str]:
     for pod in np.flatnonzero(state.pod_active & (nodes != PENDING)).tolist():
         nodes_by_workload[pod_workload_key(state, pod)].append(int(nodes[pod]))
     return {name for name, hosts in nodes_by_workload.items() if len(hosts) > 1 and len(set(hosts)) == 1}
-
-
-def _find_worse_failure(layout: PodLayout, plan: MovePlan, goal: str) -> WorstFailure | None:
-    """Return the worst single-node failure after *plan*, or None unless it leaves more pods Pending than before.
-
-    For the goal ``nodes``, the emptied nodes are removed first.
-    """
-
-    def find_worst(places: Ints, removed: Sequence[int]) -> tuple[int, str]:
-        state = Mover(layout, places).state
-        for pod in np.flatnonzero(state.pod_exists & np.isin(state.pod_node, [PENDING, *removed])).tolist():
-            state.delete(pod)
-        for node in removed:
-            state.remove_node(node)
-        failures = (simulate_rescheduling(state, nodes, layout.problem.profile) for nodes in choose_single_nodes(state))
-        return max(
-            ((len(failure.pending), state.nodes[failure.nodes[0]].name) for failure in failures),
-            key=itemgetter(0),
-            default=(0, ""),
-        )
-
-    pending, node = find_worst(
-        plan.places, np.flatnonzero(layout.emptied(plan.places)).tolist() if goal == NODES else []
-    )
-    if not pending:
-        return None
-    before, _ = find_worst(layout.places, [])
-    return WorstFailure(node, pending, before) if pending > before else None

@@ -74,14 +74,16 @@ def patches_text(result: Optimised) -> str:
 def _headline(result: Optimised, goal: Row) -> str:
     now, reached = goal["now"], goal["reached"]
     moves = f" with {counted(goal['moves'], 'move')}" if goal["moves"] else ""
+    reservation = " without losing capacity for a node failure" if result.keeps_failure_capacity else ""
     if result.goal == PENDING_PODS:
         return f"{now - reached} of {counted(now, 'Pending pod')} would fit{moves}." if now else "No pod is Pending."
     if result.goal == LOAD:
-        gain = f"That falls to {reached}%{moves}." if reached < now else "No move lowers that."
+        no_gain = f"No moves were found that lower that{reservation}." if reservation else "No move lowers that."
+        gain = f"That falls to {reached}%{moves}." if reached < now else no_gain
         return f"Pods request {now}% of the fullest node. {gain}"
     emptied = [node for node in result.node_loads.rows() if node["is_emptied"]]
     if not emptied:
-        return "No node can be emptied."
+        return f"No node can be emptied{reservation}."
     state = f"can be emptied{moves}" if reached < now else f"{plural(len(emptied), 'is', 'are')} already empty"
     costs, currencies = [node["cost_per_month"] for node in emptied], {node["currency"] for node in emptied}
     saving = (
@@ -101,6 +103,8 @@ def _optimality(result: Optimised, goal: Row) -> str:
     duration = f"The moves take {approximate_duration(result.took_s)}. " if goal["moves"] else ""
     if goal["reached"] == goal["bound"]:
         return f"{duration}The search proved that no placement is better."
+    if result.keeps_failure_capacity and goal["best"] == goal["reached"]:
+        return f"{duration}The better placements that were found leave more pods Pending if a node fails."
     if goal["best"] == goal["reached"]:
         bound = _format_value(goal["bound"], result.goal)
         return f"{duration}No better placement was found, and none gets below {bound}."
@@ -173,6 +177,8 @@ def _build_block(result: Optimised, goal: Row, risks: Sequence[str]) -> Block:
         subject = f"{plural(len(emptied), 'Node', 'Nodes')} {names}" if needs_node_noun(emptied[0]) else names
         title = f"{subject}: can be emptied with {moves}"
         why = "All pods fit on the other nodes"
+        if not result.worst_loss:
+            why += ", and a node failure leaves no more of them Pending than today"
     why += ". The scheduler never moves a running pod."
     return Block(title=title, why=why, breaks=" ".join(risks), fixes=list_finding_fixes(result.fixes))
 

@@ -1,38 +1,73 @@
-"""Keep an optimum from putting a quorum or all of cluster DNS on one node, which ``check`` rates an error."""
+"""Keep an optimum from using up the capacity for a node failure, or stacking a quorum or all of cluster DNS."""
 
 from collections.abc import Mapping
 from typing import NamedTuple
 
+import numpy as np
+
+from gxsim.analysis.binpacking.layout import NODES, PENDING_PODS
 from gxsim.analysis.binpacking.patterns import Ints
 from gxsim.analysis.placement.movable import MovablePods, find_movable_pods
 from gxsim.analysis.runs.runner import SimulationStart
+from gxsim.commands.capacity.optimise.failure_capacity import FailureCapacity, WorstFailure, choose_spare_node
+from gxsim.commands.capacity.optimise.mover import MovePlan
 from gxsim.commands.capacity.optimise.optimum import Optimum, find_optimum
 from gxsim.simulation.dependencies.single_points import SinglePoints
 from gxsim.simulation.reasons import Reason, ReasonCode
 
 
 class SafeOptimum(NamedTuple):
-    """An ``optimum``, and the ``pods`` that may move to reach it."""
+    """An ``optimum``, and the ``pods`` that may move to reach it.
+
+    It ``keeps_failure_capacity`` if a better one was given up because a node failure would leave more pods Pending.
+    """
 
     pods: MovablePods
     optimum: Optimum
+    keeps_failure_capacity: bool = False
 
 
 def find_safe_optimum(
-    start: SimulationStart, points: SinglePoints, pods: MovablePods, goal: str, held: Mapping[str, str]
+    start: SimulationStart,
+    points: SinglePoints,
+    capacity: FailureCapacity,
+    pods: MovablePods,
+    goal: str,
+    held: Mapping[str, str],
 ) -> SafeOptimum:
-    """Optimise *pods* for *goal*. Pin each pod whose move creates a critical single point of failure, and try again.
+    """Optimise *pods* for *goal*, and try again with fewer choices until the result is safe.
 
-    *held* are the workloads that *pods* already leaves out. The bound stays that of all *pods*.
+    A pod whose move creates a critical single point of failure is pinned. A node whose *capacity* a node failure needs
+    is not emptied. *held* are the workloads that *pods* already leaves out. The bound stays that of all *pods*.
     """
+
+    def find_worse_failure(places: Ints) -> WorstFailure | None:
+        if goal == PENDING_PODS:  # Pods that are Pending now come before those that a failure would leave so.
+            return None
+        return next(capacity.list_worse_failures(pods.layout, places, goal), None)
+
     optimum = find_optimum(pods.layout, goal)
-    bound = optimum.bound
+    bound, removable, is_limited = optimum.bound, pods.layout.removable, False
     pinned: dict[int, Reason] = {}
-    while unsafe := _find_unsafe_moves(points, pods, optimum):
-        pinned |= unsafe
-        pods = find_movable_pods(start, held, pinned)
+    while True:
+        if unsafe := _find_unsafe_moves(points, pods, optimum):
+            pinned |= unsafe
+            pods = find_movable_pods(start, held, pinned)
+        elif (failure := find_worse_failure(optimum.plan.places)) is None:
+            break
+        elif goal == NODES and pods.layout.emptied(optimum.plan.places).any():
+            # Only these nodes remain candidates. Otherwise the search would empty another in place of the spare one.
+            removable, is_limited = pods.layout.emptied(optimum.plan.places), True
+            removable[choose_spare_node(pods.layout, optimum.plan.places, failure)] = False
+        else:
+            no_moves = MovePlan([], pods.layout.places, optimum.now, [])
+            optimum, is_limited = optimum._replace(plan=no_moves, fewest_moves=0), True
+            break
+        pods = pods._replace(layout=pods.layout.with_removable(pods.layout.removable & removable))
         optimum = find_optimum(pods.layout, goal)
-    return SafeOptimum(pods, optimum._replace(bound=min(optimum.bound, bound)))
+    if not np.array_equal(optimum.places, optimum.plan.places) and find_worse_failure(optimum.places):
+        optimum, is_limited = optimum._replace(best=optimum.plan.metric, places=optimum.plan.places), True
+    return SafeOptimum(pods, optimum._replace(bound=min(optimum.bound, bound)), is_limited)
 
 
 def _find_unsafe_moves(points: SinglePoints, pods: MovablePods, optimum: Optimum) -> dict[int, Reason]:

@@ -16,6 +16,7 @@ from gxsim.analysis.capacity.sizing.repacking import unbind_movable_pods
 from gxsim.analysis.placement.movable import find_movable_pods
 from gxsim.analysis.runs.runner import SimulationStart
 from gxsim.cli import app
+from gxsim.commands.capacity.optimise.failure_capacity import FailureCapacity
 from gxsim.commands.capacity.optimise.optimality_gap import measure_optimality_gap
 from gxsim.commands.capacity.optimise.optimise import optimise
 from gxsim.commands.capacity.optimise.optimum import find_optimum
@@ -36,6 +37,12 @@ def nodes(count, cpu=4):
 
 def goals_of(answer):
     return {row["goal"]: row for row in answer.goals.rows()}
+
+
+@pytest.fixture
+def ignoring_failures(monkeypatch):
+    """Let a plan use up the capacity for a node failure, so that two nodes suffice to show a move."""
+    monkeypatch.setattr(FailureCapacity, "list_worse_failures", lambda *_: iter(()))
 
 
 def all_placements(case):
@@ -65,6 +72,7 @@ def nodes_by_owner(state):
 
 
 @pytest.mark.slow
+@pytest.mark.usefixtures("ignoring_failures")
 @settings(max_examples=int(os.environ.get("GXSIM_SIZE_EXAMPLES", "15")))
 @given(st.lists(st.tuples(st.integers(1, 2), st.integers(1, 3), st.sampled_from(RULES)), min_size=2, max_size=3))
 def test_figures_and_fewest_moves_are_those_of_an_exhaustive_search(tmp_path_factory, workloads):
@@ -103,12 +111,11 @@ def asked(tmp_path):
     return ask
 
 
-def test_a_node_is_emptied_by_the_fewest_moves_and_the_loss_of_another_is_warned_of(tmp_path):
-    answer = optimise(write_apps(tmp_path, constrained_deployment("a", 6, 1)), node_shapes=nodes(3))
+def test_a_node_is_emptied_by_the_fewest_moves(tmp_path):
+    answer = optimise(write_apps(tmp_path, constrained_deployment("a", 8, 1)), node_shapes=nodes(4))
     goal = goals_of(answer)["nodes"]
-    assert (goal["reached"], goal["bound"], goal["moves"], goal["fewest_moves"]) == (2, 2, 2, 2)
-    assert [row["node"] for row in answer.node_loads.rows() if row["is_emptied"]] == ["n-2"]
-    assert (answer.worst_loss.node, answer.worst_loss.pending, answer.worst_loss.before) == ("n-0", 2, 0)
+    assert (goal["reached"], goal["bound"], goal["moves"], goal["fewest_moves"]) == (3, 2, 2, 2)
+    assert (sum(answer.node_loads.columns["is_emptied"]), answer.worst_loss) == (1, None)
 
 
 def test_a_pending_pod_gets_room_by_a_move_that_the_scheduler_would_not_make(tmp_path):
@@ -126,6 +133,7 @@ def test_a_swap_between_full_nodes_is_the_best_placement_and_no_plan(tmp_path):
     assert (goal["now"], goal["reached"], goal["best"], goal["bound"]) == (1, 1, 0, 0)
 
 
+@pytest.mark.usefixtures("ignoring_failures")
 def test_a_single_pod_that_moves_is_an_outage_of_its_length(tmp_path):
     slow = [constrained_deployment(name, 1, 1) for name in "ab"]
     for one in slow:
@@ -146,6 +154,7 @@ def test_pods_whose_budget_allows_no_eviction_stay(tmp_path):
 
 
 @pytest.mark.slow
+@pytest.mark.usefixtures("ignoring_failures")
 def test_a_workload_whose_successor_fails_on_the_clock_stays_and_another_moves(tmp_path):
     objects = [constrained_deployment(name, 1, 1) for name in "ab"]
     objects[1]["metadata"]["namespace"] = "capped"
@@ -210,6 +219,7 @@ def test_the_scheduler_places_every_pod_of_manifests_with_the_patches(asked, tmp
 
 
 @pytest.mark.slow
+@pytest.mark.usefixtures("ignoring_failures")
 def test_patches_are_rolled_out_in_a_running_cluster(tmp_path):
     case = gxsim.load(write_apps(tmp_path, constrained_deployment("a", 4, 2)), nodes(3))
     running = gxsim.cluster(case).scale("a", 3).scale("a", 4)
@@ -243,12 +253,14 @@ def test_a_pod_that_one_which_stays_requires_beside_itself_stays_and_counts_in_t
     assert (goals_of(answer)["load"]["now"], goals_of(answer)["load"]["bound"]) == (100, 100)
 
 
+@pytest.mark.usefixtures("ignoring_failures")
 def test_a_budget_that_is_met_lets_a_pod_go_that_is_not_ready(tmp_path):
     own = replica_set("a", 2, 1)
     case = in_snapshot(tmp_path, [(own, "n-0", True), (own, "n-1", False)], own, pdb("a", minAvailable=1))
     assert optimise(case).planned_moves.columns["pod"] == ["default/a-1"]
 
 
+@pytest.mark.usefixtures("ignoring_failures")
 def test_a_pod_with_other_requests_than_its_template_moves_on_a_stated_assumption(tmp_path):
     own, resized = replica_set("a", 2, 3), replica_set("a", 2, 1)
     case = in_snapshot(tmp_path, [(resized, "n-0", True), (resized, "n-1", True)], own)
@@ -256,6 +268,7 @@ def test_a_pod_with_other_requests_than_its_template_moves_on_a_stated_assumptio
 
 
 @pytest.mark.slow
+@pytest.mark.usefixtures("ignoring_failures")
 def test_patches_name_the_services_that_their_rollout_interrupts(tmp_path):
     own = constrained_deployment("a", 2, 1)
     own["spec"]["strategy"] = {"type": "Recreate"}

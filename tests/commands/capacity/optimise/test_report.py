@@ -13,7 +13,11 @@ def cluster(folder, replicas, *objects, nodes=3):
 
 
 def test_a_node_can_be_emptied(request, tmp_path):
-    assert_transcript(request, "optimise-nodes", screen(gxsim.optimise(cluster(tmp_path, 6))))
+    assert_transcript(request, "optimise-nodes", screen(gxsim.optimise(cluster(tmp_path, 8, nodes=4))))
+
+
+def test_the_only_node_that_could_be_emptied_is_needed_for_a_failure(request, tmp_path):
+    assert_transcript(request, "optimise-spare", screen(gxsim.optimise(cluster(tmp_path, 6))))
 
 
 def test_nothing_to_gain(request, tmp_path):

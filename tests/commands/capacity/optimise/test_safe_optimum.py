@@ -54,4 +54,4 @@ def test_emptying_nodes_keeps_critical_pods_apart(build, on, code, tmp_path):
 def test_pods_that_already_share_a_node_may_move(tmp_path):
     result = gxsim.optimise(write_cluster(tmp_path / "cluster.yaml", dns("aa")), goal="nodes")
     assert len(result.staying) == 0
-    assert [row["reached"] for row in result.goals.rows() if row["goal"] == "nodes"] == [1]
+    assert [(row["bound"], row["reached"]) for row in result.goals.rows() if row["goal"] == "nodes"] == [(1, 2)]

@@ -329,7 +329,7 @@ def test_plans_by_requests_name_the_node_whose_pods_use_more_memory_than_it_has(
     assert gxsim.size(case, FOUR, new_nodes=True).counts == (3,)  # fewer would be worse than today
     without_nodes = [write_apps(tmp_path, constrained_deployment("a", 3, 1)), tmp_path / "model.json"]
     assert gxsim.size(without_nodes, FOUR).overuse[1:3] == ("memory", 30 / 16)
-    assert gxsim.optimise(case).overuse[1:3] == ("memory", 30 / 16)
+    assert gxsim.optimise(case).overuse[1:3] == ("memory", 20 / 16)
 
 
 def test_the_disk_that_a_shape_is_taken_to_have_is_named_where_pods_request_some(tmp_path):
