@@ -6,7 +6,7 @@ kubernetes.io/docs/concepts/workloads/controllers/statefulset.
 
 from gxsim.analysis.remediation.proposal import Proposal
 from gxsim.analysis.remediation.remedy import Remedy
-from gxsim.analysis.remediation.safety import ERASES_DATA, check_ephemeral_data
+from gxsim.analysis.remediation.safety import ERASES_DATA, check_ephemeral_data, list_start_conditions
 from gxsim.kube.controllers.volume.ephemeral_claims import create_trial_pod
 from gxsim.kube.controllers.workloads.stateful_set import new_stateful_set_pod
 from gxsim.kube.scheduler import Framework, trial_state
@@ -42,6 +42,7 @@ def propose_for_outdated_pod(state: ClusterState, pod: int) -> Proposal | None:
         Remedy.OUTDATED_POD,
         pod_workload_key(state, pod),
         {"pod": name},
+        conditions=list_start_conditions(state.owners[owner].workload),
         hint=ERASES_DATA if erases_data else "",
         commands=(kubectl_command("delete", "pod", name, namespace=template.namespace),),
         is_destructive=erases_data,

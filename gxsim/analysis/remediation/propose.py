@@ -354,7 +354,8 @@ def _separate_owned_pods(cause: TooFewPods, workload: Workload, owner: Objection
 
 def _rebalance(cause: TooFewPods, name: str, objection: Objection, rule: str, state: ClusterState) -> Proposal:
     details = {"domain": "zone" if cause.is_zonal else "node", "rule": rule}
-    proposal = Proposal(Remedy.REBALANCE, name, details, objections=(objection,))
+    conditions = list_start_conditions(state.owners[pod_top_owner(state, cause.failed[-1])].workload)
+    proposal = Proposal(Remedy.REBALANCE, name, details, objections=(objection,), conditions=conditions)
     pod = find_reported_pod(state, cause.failed[-1])
     if pod is None:
         return proposal

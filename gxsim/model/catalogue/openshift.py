@@ -19,7 +19,7 @@ def is_openshift_operand(workload: Workload) -> bool:
     owner = workload.owner or workload.other_owner
     if owner and (owner.kind, owner.name) in PLATFORM_OWNERS:
         return True
-    is_manifest = not (workload.uid or owner)
+    is_manifest = not (workload.uid or owner) and workload.ready_pods is None
     return not (is_manifest or workload.is_applied)
 
 

@@ -6,6 +6,8 @@ import pytest
 
 import gxsim
 from gxsim.analysis.base.fix_table import list_finding_fixes
+from gxsim.analysis.placement.movable import list_evictable_pods
+from gxsim.analysis.runs.runner import SimulationStart
 from gxsim.analysis.state.unpullable_images import list_unpullable_images
 from tests.support import builders as k8s
 
@@ -41,6 +43,11 @@ def test_a_withdrawn_image_counts_unless_it_may_still_be_pulled(objects, counts)
     case = gxsim.load(objects)
     images = [entry.image for entry in list_unpullable_images(case.cluster, case.model)]
     assert images == ([WITHDRAWN] if counts else [])
+
+
+@pytest.mark.parametrize(("image", "is_evictable"), [(WITHDRAWN, False), ("nginx:1.25", True)])
+def test_no_fix_makes_room_by_evicting_a_pod_with_a_withdrawn_image(image, is_evictable):
+    assert bool(list_evictable_pods(SimulationStart(gxsim.load(build(image))).state, 0)) is is_evictable
 
 
 @pytest.mark.slow

@@ -239,7 +239,7 @@ def test_survive_has_one_subject_and_keeps_the_order_of_its_tables():
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize(("key", "is_minor"), [("openshift-insights/operator", True), ("shop/mail", False)])
+@pytest.mark.parametrize(("key", "is_minor"), [("kube-system/operator", True), ("shop/mail", False)])
 def test_the_headline_says_if_only_tools_go_down(key, is_minor):
     objects = snapshot_of(*app("kube-system/agent", "23"), *app("shop/web", "12"), *app(key, "1"))
     assert (

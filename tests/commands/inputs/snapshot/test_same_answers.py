@@ -203,7 +203,8 @@ def list_risks(form):
 @pytest.mark.slow
 def test_what_is_not_production_stays_behind():
     keys = ("a-staging/db", "b/billing-dev", "openshift-console/console", "shop/orders")
-    forms = forms_of(*(obj for key in keys for obj in (b.deployment(key, 1), b.service(key))))
+    metadata = {"openshift-console/console": {"ownerReferences": [b.owner_reference("ClusterVersion", "version")]}}
+    forms = forms_of(*(b.deployment(key, 1, metadata=metadata.get(key)) for key in keys), *map(b.service, keys))
     plain, *others = map(list_risks, forms)
     assert plain[1] == ["shop/orders", "openshift-console/console", "b/billing-dev", "a-staging/db"]
     assert others == [plain, plain]
