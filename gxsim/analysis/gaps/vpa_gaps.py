@@ -65,18 +65,25 @@ def find_vpa_notes(case: Case, state: ClusterState) -> Iterator[Note]:
 
 
 def is_idle_vpa(document: Document) -> bool:
-    """Return True for a VPA in mode Off, which only records recommendations."""
-    return document.kind == VPA and field_at(document.value, "spec", "updatePolicy", "updateMode") in OFF
+    """Return True for a VPA in mode Off, which only records recommendations, or one that skips all containers."""
+    if document.kind != VPA:
+        return False
+    policies = _index_by_container(list_at(document.value, "spec", "resourcePolicy", "containerPolicies"))
+    skips_all = "*" in policies and all(field_at(policy, "mode") in OFF for policy in policies.values())
+    return skips_all or field_at(document.value, "spec", "updatePolicy", "updateMode") in OFF
+
+
+def find_vpa_target(document: Document) -> tuple[str, str, str]:
+    """Return the kind, namespace and name of the workload of the VPA in *document*."""
+    kind, name = (text_at(document.value, "spec", "targetRef", field) for field in ("kind", "name"))
+    return kind, text_at(document.value, "metadata", "namespace") or "default", name
 
 
 def find_active_vpas(case: Case) -> Iterator[tuple[tuple[str, str, str], Document]]:
     """Yield the kind, namespace and name of each workload whose requests a VPA sets, together with that VPA."""
     for document in case.objects:
-        if document.kind != VPA or is_idle_vpa(document):
-            continue
-        vpa = document.value
-        kind, name = text_at(vpa, "spec", "targetRef", "kind"), text_at(vpa, "spec", "targetRef", "name")
-        yield (kind, text_at(vpa, "metadata", "namespace") or "default", name), document
+        if document.kind == VPA and not is_idle_vpa(document):
+            yield find_vpa_target(document), document
 
 
 def _find_growths(case: Case, state: ClusterState) -> Iterator[_Growth]:

@@ -148,7 +148,7 @@ TEXTS = {
     ),
     GapReason.UNKNOWN_INJECTION: GapText(
         "The pods of {objects} may need more, or fit fewer nodes, because of {cause}.",
-        "Add a snapshot in which these pods run, or accept unknown-injection in a Suite.",
+        "Add a snapshot that shows what these pods get, or accept unknown-injection in a Suite.",
     ),
     GapReason.NO_REQUESTS: GapText(
         "Growth in CPU and memory is unknown: the pods that should grow have no requests.",

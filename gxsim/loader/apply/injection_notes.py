@@ -4,12 +4,14 @@ The running pods of a snapshot show what they got, and their replacements get th
 """
 
 from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import replace
 from typing import NamedTuple
 
 from gxsim.kube.apiserver.default_values import DEFAULT_NAMESPACE
 from gxsim.kube.controllers.admission.sidecar_injection import (
     find_injectors,
     find_namespace,
+    find_requested_injectors,
     find_sidecar,
     inject_sidecars,
     is_quantity,
@@ -29,11 +31,12 @@ from gxsim.model.catalogue.injectors import (
     find_namespace_node_selectors,
     find_other_opt_ins,
 )
-from gxsim.model.k8s.cluster import POD_REPLACING_KINDS, Cluster
+from gxsim.model.k8s.cluster import POD_REPLACING_KINDS, Cluster, Workload
 from gxsim.model.k8s.injection import NamespaceMetadata
 from gxsim.model.k8s.pod import Container, PodTemplate
 from gxsim.model.k8s.webhook import NAMESPACE_LABEL
 from gxsim.util.nested_fields import text_at
+from gxsim.util.units import listed
 
 
 class _PodSource(NamedTuple):
@@ -44,6 +47,51 @@ class _PodSource(NamedTuple):
     labels: Mapping[str, str]
     running: PodTemplate | None
     source: str
+
+
+class PendingInjection(NamedTuple):
+    """A *sidecar* that the pods of *workload* ask for since a change, and that the simulated ones lack."""
+
+    workload: Workload
+    sidecar: str
+    lacks_injector: bool = False
+
+    @property
+    def note(self) -> Note:
+        ref = ObjectRef(*self.workload.full_key)
+        when = "whose injector is not in the input" if self.lacks_injector else "that they get at their next restart"
+        gap = Gap((ref,), GapReason.UNKNOWN_INJECTION, f"a sidecar ({self.sidecar}) {when}")
+        return Note(category=NOT_MODELLED, subject=ref.with_kind, reason=f"the sidecar {self.sidecar}", gap=gap)
+
+
+def find_pending_injections(before: Cluster, after: Cluster) -> Iterator[PendingInjection]:
+    """Yield the sidecars that a change adds or enlarges without a rollout, or without an injector in the input."""
+    if before.injection == after.injection and not after.injection.absent:
+        return
+    previous = {workload.full_key: workload.template for workload in before.workloads}
+    for workload in filter(_runs_pods_always, after.workloads):
+        old, new = previous.get(workload.full_key), workload.template
+        if old is None:
+            continue
+        requested = list(find_requested_injectors(after, new))
+        for injector in requested:
+            if injector.container in after.injection.absent and injector not in find_requested_injectors(before, old):
+                yield PendingInjection(workload, injector.name, lacks_injector=True)
+        if old.manifest != new.manifest:  # the rollout injects its pods
+            continue
+        old_requests, new_requests = (inject_sidecars(cluster, new).requests for cluster in (before, after))
+        if any(amount > old_requests.get(resource, 0) for resource, amount in new_requests.items()):
+            yield PendingInjection(workload, listed([injector.name for injector in requested]))
+        known = find_other_opt_ins(new, find_namespace(before, new.namespace))
+        for key in find_other_opt_ins(new, find_namespace(after, new.namespace)):
+            if key not in known:
+                yield PendingInjection(workload, key)
+
+
+def _runs_pods_always(workload: Workload) -> bool:
+    """Return True for a top owner whose pods run all the time."""
+    has_pods = workload.kind == "DaemonSet" or (workload.replicas > 0 and workload.kind in POD_REPLACING_KINDS)
+    return has_pods and (workload.owner is None or bool(workload.operator_owner))
 
 
 def find_injection_notes(
@@ -71,7 +119,22 @@ def find_injection_notes(
                 reason = f"what {cause} adds to its pods"
                 subject = source.ref.with_kind
                 yield Note(category=NOT_MODELLED, subject=subject, reason=reason, source=source.source, gap=gap)
+    yield from _notes_on_relabelled_namespaces(cluster, live_namespaces)
     yield from _default_notes(cluster, [source.template for source in sources if source.running is None])
+
+
+def _notes_on_relabelled_namespaces(cluster: Cluster, live: Mapping[str, NamespaceMetadata]) -> Iterator[Note]:
+    """Yield a gap for each running workload to which the manifest of its Namespace adds a known sidecar."""
+    if all(cluster.injection.namespaces.get(name) == metadata for name, metadata in live.items()):
+        return
+    running = replace(
+        cluster,
+        workloads=tuple(workload.live or workload for workload in cluster.workloads if workload.uid),
+        namespaces={**cluster.namespaces, **{name: metadata.labels for name, metadata in live.items()}},
+        injection=replace(cluster.injection, namespaces={**cluster.injection.namespaces, **live}),
+    )
+    names = {injector.name for injector in INJECTORS}  # ``_find_causes`` reports the others
+    yield from (pending.note for pending in find_pending_injections(running, cluster) if pending.sidecar in names)
 
 
 def _find_namespaces_with_istio_objects(documents: Sequence[Document]) -> set[str]:
@@ -93,13 +156,9 @@ def _depends_on_namespace_label(cluster: Cluster, source: _PodSource) -> bool:
 def _find_pod_sources(cluster: Cluster) -> Iterator[_PodSource]:
     """Yield the workloads that run pods all the time, and the Pods among the manifests."""
     has_live_pods = any(pod.uid for pod in cluster.pods)
-    for workload in cluster.workloads:
-        has_pods = workload.kind == "DaemonSet" or (workload.replicas and workload.kind in POD_REPLACING_KINDS)
+    for workload in filter(_runs_pods_always, cluster.workloads):
         running = (workload.live or workload).template if workload.uid and has_live_pods else None
-        if has_pods and (workload.owner is None or workload.operator_owner):
-            yield _PodSource(
-                ObjectRef(*workload.full_key), workload.template, workload.labels, running, workload.source
-            )
+        yield _PodSource(ObjectRef(*workload.full_key), workload.template, workload.labels, running, workload.source)
     for pod in cluster.pods:
         if not (pod.uid or pod.owner or pod.created_unix_s):
             ref = ObjectRef("Pod", pod.template.namespace, pod.name)

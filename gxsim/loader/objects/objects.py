@@ -65,6 +65,7 @@ from gxsim.loader.objects.webhooks import (
     with_webhooks,
 )
 from gxsim.model.base.notes import ABOUT_PATHS
+from gxsim.model.base.origin import FieldPath
 from gxsim.model.k8s.cluster import (
     CONFIGURING_KINDS,
     KIND_NOT_MODELLED,
@@ -701,3 +702,12 @@ def _or_default(value: Any, default: Any) -> Any:
 def _topology_term(term: kubernetes.TopologyTerm) -> NodeSelectorTerm:
     expressions = term.match_label_expressions or ()
     return NodeSelectorTerm(tuple(Requirement(e.key, "In", tuple(e.values)) for e in expressions))
+
+
+def pod_spec_path(kind: str) -> FieldPath:
+    """Return the path of the pod spec in an object of *kind*; empty if it has none."""
+    if kind not in WORKLOADS:
+        return ("spec",) if kind == "Pod" else ()
+    if kind == "CronJob":
+        return "spec", "jobTemplate", "spec", "template", "spec"
+    return "spec", "template", "spec"

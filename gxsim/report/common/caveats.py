@@ -40,7 +40,13 @@ MAX_CAVEAT_LENGTH = 110
 MAX_SOURCE_LENGTH = 30
 MAX_SUBJECTS = 5  # per row of the notes table
 # Notes with these codes have a rank of their own. The others are ranked by category.
-RANKED_CODES = (NoteCode.DUPLICATE, NoteCode.UNSAMPLED_TRACES, NoteCode.ASSUMED_RAFT_GROUP, NoteCode.GIVEN_PLACEMENT)
+RANKED_CODES = (
+    NoteCode.DUPLICATE,
+    NoteCode.UNSAMPLED_TRACES,
+    NoteCode.ASSUMED_RAFT_GROUP,
+    NoteCode.GIVEN_PLACEMENT,
+    NoteCode.UNSIMULATED_EDIT,
+)
 # These repeat the user's own files, or the line Changed.
 STATED_BY_USER = (NoteCode.GIVEN_PLACEMENT, NoteCode.SHORTHAND)
 # The reason of these is what is assumed about their subject.
@@ -92,6 +98,7 @@ def describe_input(answer: Answer, namespace: str = "") -> Foot:
         Foot(not_checked=[*_describe_essential_notes(beginning.notes), *input_gaps(beginning, answer.about)]),
         describe_notes(ranked[NoteCode.UNSAMPLED_TRACES]),  # the request rate may be far too low
         _mark(describe_notes(ranked[NoteCode.DUPLICATE]), Essential),  # one of two versions of an object is skipped
+        _mark(describe_notes(ranked[NoteCode.UNSIMULATED_EDIT]), Essential),
         answer.foot,
         _describe_traced_latency(beginning.notes) if ABOUT_PATHS in answer.about else Foot(),
         describe_notes(ranked[None]),

@@ -8,10 +8,11 @@ from typing import Any
 from gxsim.analysis.advice.candidate import Candidate
 from gxsim.analysis.base.change import Change
 from gxsim.analysis.remediation.changes import set_field
-from gxsim.commands.changes.review.base.edits import MINOR_FIELDS, ObjectEdits, at_path, pod_spec_path
+from gxsim.commands.changes.review.base.edits import MINOR_FIELDS, ObjectEdits, at_path
 from gxsim.commands.changes.review.base.object_changes import SENSITIVE_FIELDS, ObjectChange, is_public_kind
 from gxsim.commands.changes.review.findings import FieldPath, Finding, Key, qualified_name
 from gxsim.loader.files.documents import dotted_path
+from gxsim.loader.objects.objects import pod_spec_path
 from gxsim.model.base.object_ref import ObjectRef
 from gxsim.model.k8s.cluster import SCALABLE_KINDS
 from gxsim.util.units import counted, listed

@@ -3,7 +3,7 @@
 from collections.abc import Collection, Iterator
 from typing import NamedTuple
 
-from gxsim.commands.changes.review.base.edits import at_path, pod_spec_path
+from gxsim.commands.changes.review.base.edits import at_path
 from gxsim.commands.changes.review.base.inspection import Inspection
 from gxsim.commands.changes.review.findings import WARNING, FieldPath, Finding, Key, qualified_name
 from gxsim.kube.apiserver.admission_context import SYSTEM_PRIORITIES
@@ -13,6 +13,7 @@ from gxsim.loader.case import Case
 from gxsim.loader.files.documents import Document
 from gxsim.loader.files.fields import nearest_name
 from gxsim.loader.objects.hpa import KIND as AUTOSCALER
+from gxsim.loader.objects.objects import pod_spec_path
 from gxsim.loader.objects.precedence import identity_of
 from gxsim.loader.render.unrendered import may_create_in
 from gxsim.model.k8s.names import split_key

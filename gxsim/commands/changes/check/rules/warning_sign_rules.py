@@ -8,7 +8,7 @@ from gxsim.analysis.placement.memory_pressure import describe_overrun, find_full
 from gxsim.analysis.remediation.node_pressure import propose_higher_request
 from gxsim.analysis.remediation.unready_pods import build_logs_command, propose_for_oom_kill
 from gxsim.commands.changes.review.base.capped_hpas import find_load_caps, load_cap_finding
-from gxsim.commands.changes.review.base.edits import at_path, pod_spec_path
+from gxsim.commands.changes.review.base.edits import at_path
 from gxsim.commands.changes.review.base.inspection import Inspection
 from gxsim.commands.changes.review.base.measurements import (
     HPA_AT_MAX,
@@ -22,6 +22,7 @@ from gxsim.commands.changes.review.findings import WARNING, Finding, Key, qualif
 from gxsim.kube.demand.containers import find_memory_peaks
 from gxsim.kube.state import ClusterState
 from gxsim.loader.objects.hpa import KIND as HPA_KIND
+from gxsim.loader.objects.objects import pod_spec_path
 from gxsim.model.k8s.hpa import HorizontalPodAutoscaler
 from gxsim.model.k8s.metrics import MeasuredUsage
 from gxsim.model.k8s.pod import Pod, PodTemplate

@@ -10,7 +10,6 @@ from gxsim.analysis.remediation.proposal import Proposal
 from gxsim.analysis.remediation.remedy import Remedy
 from gxsim.analysis.remediation.rollout_settings import propose_for_multi_attach
 from gxsim.commands.changes.review.base.assumed_cluster import UNLESS_NODE_LOCAL, is_multi_attach_assumed
-from gxsim.commands.changes.review.base.edits import pod_spec_path
 from gxsim.commands.changes.review.base.inspection import Inspection
 from gxsim.commands.changes.review.base.next_pod import (
     NodeFilter,
@@ -23,6 +22,7 @@ from gxsim.commands.changes.review.base.next_pod import (
 )
 from gxsim.commands.changes.review.findings import ERROR, NOT_READY, WARNING, Finding
 from gxsim.kube.controllers.admission.admission import Admission
+from gxsim.loader.objects.objects import pod_spec_path
 from gxsim.model.k8s.cluster import SCALABLE_KINDS
 from gxsim.model.k8s.never_ready import find_broken_liveness_probes, lacks_probe_port
 

@@ -7,7 +7,6 @@ from typing import NamedTuple
 
 from gxsim.commands.changes.diff.finding_order import order_by_cause, order_findings
 from gxsim.commands.changes.diff.result import DiffResult
-from gxsim.commands.changes.review.base.edits import pod_spec_path
 from gxsim.commands.changes.review.base.object_changes import ChangeType, FieldChange, ObjectChange
 from gxsim.commands.changes.review.findings import (
     ACCEPTED,
@@ -27,6 +26,7 @@ from gxsim.commands.changes.review.report.findings import (
     format_message,
 )
 from gxsim.loader.files.documents import dotted_path
+from gxsim.loader.objects.objects import pod_spec_path
 from gxsim.report.common.scheduler_reasons import short_refusal
 from gxsim.report.text.formatting import approximate_duration, listed
 from gxsim.report.text.grid import Cell, Grid, Heading, row

@@ -5,8 +5,9 @@ This cheap test is separate from ``permission``, which is slow to import.
 
 from typing import Any
 
-from gxsim.commands.changes.review.base.edits import ObjectEdits, at_path, pod_spec_path
+from gxsim.commands.changes.review.base.edits import ObjectEdits, at_path
 from gxsim.loader.files.documents import Document
+from gxsim.loader.objects.objects import pod_spec_path
 from gxsim.model.k8s.rbac import ACCOUNT, RBAC_KINDS
 
 # Kinds without a pod spec on which an escalation step can depend.

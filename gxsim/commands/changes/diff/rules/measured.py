@@ -8,7 +8,6 @@ from typing import NamedTuple
 from gxsim.analysis.base.verdict import Verdict
 from gxsim.commands.changes.review.base.capped_hpas import find_load_caps, load_cap_finding
 from gxsim.commands.changes.review.base.change import ReviewedChange
-from gxsim.commands.changes.review.base.edits import pod_spec_path
 from gxsim.commands.changes.review.base.measurements import (
     MEMORY_LIMIT,
     NEAR_LIMIT,
@@ -19,6 +18,7 @@ from gxsim.commands.changes.review.base.measurements import (
 from gxsim.commands.changes.review.findings import ERROR, WARNING, Finding, Key, qualified_name
 from gxsim.kube.demand.containers import MemoryPeak, find_memory_peaks, long_running_containers
 from gxsim.kube.kubelet.slow_starts import find_start_deadline
+from gxsim.loader.objects.objects import pod_spec_path
 from gxsim.model.base.notes import UNKNOWN, Gap, GapReason, Note
 from gxsim.model.base.object_ref import ObjectRef
 from gxsim.model.k8s.metrics import WorkloadUsage

@@ -10,29 +10,20 @@ from collections.abc import Sequence
 from contextlib import suppress
 from typing import Any
 
+from gxsim.analysis.edits.unread_fields import MOUNTS, NETWORK_HANDLERS, PROBE_HANDLERS, SETTINGS, is_ordinary_field
 from gxsim.commands.changes.diff.rules.workload import PROBES
 from gxsim.commands.changes.review.base.change import ClusterView, ReviewedChange
-from gxsim.commands.changes.review.base.edits import pod_spec_path
 from gxsim.commands.changes.review.findings import Key
 from gxsim.kube.datastores.container_settings import objects_in
 from gxsim.kube.decode.pods import decode_pod_template
 from gxsim.loader.files.documents import Document
-from gxsim.loader.objects.objects import READ_ERRORS
+from gxsim.loader.objects.objects import READ_ERRORS, pod_spec_path
 from gxsim.model.k8s.pod import PodTemplate
 from gxsim.simulation.dependencies.cluster_dns_names import host_vertex
 from gxsim.simulation.dependencies.graph import UNRESOLVED
 from gxsim.simulation.dependencies.references import TELEMETRY, Reference, ReferenceFinder
 from gxsim.util.nested_fields import mapping_at
 
-SETTINGS = frozenset({"env", "envFrom", "args", "command"})
-NETWORK_HANDLERS = ("httpGet", "tcpSocket", "grpc")
-PROBE_HANDLERS = frozenset(f"{probe}.{handler}" for probe in PROBES.values() for handler in (*NETWORK_HANDLERS, "exec"))
-MOUNTS = "volumeMounts"
-INERT = frozenset(
-    {"workingDir", "stdin", "stdinOnce", "tty", "terminationMessagePath", "terminationMessagePolicy", "postStart"}
-    | {"enableServiceLinks", "resizePolicy"}
-    | {"securityContext"}  # ``pod_security`` reports what admission rejects
-)
 TRANSIENT_VOLUMES = frozenset({"configMap", "secret", "projected", "downwardAPI", "emptyDir"})
 
 
@@ -44,7 +35,7 @@ def describe_unknown_fields(change: ReviewedChange, key: Key, fields: Sequence[s
     old, new = _find_template(change.old, change.old_key(key), edit.old), _find_template(change.new, key, edit.new)
     if old is None or new is None:
         return list(fields)
-    unknown = [name for name in fields if name not in SETTINGS | PROBE_HANDLERS | INERT | {MOUNTS}]
+    unknown = [name for name in fields if not is_ordinary_field(name)]
     if not SETTINGS.isdisjoint(fields):
         unknown += [f"dependency on {host}" for host in _unverified_dependencies(change, old, new)]
     if not PROBE_HANDLERS.isdisjoint(fields):

@@ -1,10 +1,10 @@
 """Name the edits that make the verdict UNKNOWN, because gxsim does not simulate them or the input lacks an object."""
 
 from collections.abc import Collection, Iterator, Sequence
-from typing import Any
 
+from gxsim.analysis.edits.unread_fields import edited_unread_fields
+from gxsim.analysis.edits.unsimulated_edits import UnsimulatedParts, edits_only_metadata, list_unread_resource_fields
 from gxsim.analysis.gaps.assumed_cluster import STORAGE_CLASS
-from gxsim.analysis.gaps.vpa_gaps import is_idle_vpa
 from gxsim.analysis.inputs.input_summary import collect_notes
 from gxsim.analysis.placement.later_pods import find_autoscaled_workloads
 from gxsim.commands.changes.check.rules.reference_rules import PRIORITY
@@ -13,30 +13,18 @@ from gxsim.commands.changes.diff.rules.jobs import find_queue_of_resized_job
 from gxsim.commands.changes.diff.rules.ordinary_edits import describe_unknown_fields
 from gxsim.commands.changes.diff.rules.requests import node_selection
 from gxsim.commands.changes.diff.rules.route_edits import RouteEdits
-from gxsim.commands.changes.diff.rules.unread_fields import edited_unread_fields
 from gxsim.commands.changes.review.base.change import ReviewedChange
-from gxsim.commands.changes.review.base.edits import ObjectEdit, at_path
+from gxsim.commands.changes.review.base.edits import ObjectEdit
 from gxsim.commands.changes.review.findings import Key, qualified_name
-from gxsim.kube.controllers.admission.sidecar_injection import find_requested_injectors, inject_sidecars
 from gxsim.loader.apply.assumed_storage import find_assumed_static_volumes
 from gxsim.loader.apply.immutable_fields import PVC_KIND
+from gxsim.loader.apply.injection_notes import PendingInjection, find_pending_injections
 from gxsim.loader.custom_resources.argo_rollouts import ROLLOUT, rollout_strategy
-from gxsim.loader.custom_resources.generated import find_unread_template_edits
-from gxsim.loader.custom_resources.operator_workloads import list_template_inputs
 from gxsim.loader.files.documents import value_at
 from gxsim.loader.files.partial_objects import is_partial
 from gxsim.loader.objects.ingresses import GATEWAY, GATEWAY_GROUP, ROUTE_KINDS
-from gxsim.loader.objects.not_modelled import NO_SOURCE
-from gxsim.loader.objects.objects import PARTLY_MODELLED
-from gxsim.model.base.notes import ABOUT_SERVICES
-from gxsim.model.catalogue.custom_resources import runs_no_pods
-from gxsim.model.k8s.cluster import KIND_NOT_MODELLED, Unmodelled
 
 REFERENCE_GRANT = "ReferenceGrant"
-# Unsimulated pod fields that only shift the timing of a rollout, or whose fault the rollout itself shows.
-ORDINARY_FIELDS = ("preStop", "postStart", "sizeLimit", "limits", "containers")
-# Operators take commands through annotations, such as cnpg.io/hibernation and autoscaling.keda.sh/paused-replicas.
-COMMAND_WORDS = ("paus", "suspend", "hibernat", "fenc", "replicas", "stop", "restart", "rolling", "delete", "next-node")
 
 
 def describe_unsimulated_edits(
@@ -47,14 +35,9 @@ def describe_unsimulated_edits(
     For objects that are not among the *causes* of findings, removed parts and edited unread fields are named too.
     """
     sides = change.sides.old, change.sides.new
-    old, new = ({(part.kind, part.name, part.reason): part for part in case.cluster.unmodelled} for case in sides)
-    unknown_kinds = {(kind, name) for kind, name, reason in old | new if reason == KIND_NOT_MODELLED}
-    added = [part for identity, part in new.items() if identity not in old]
-    dropped = [part for identity, part in old.items() if identity not in new]
-    unrendered = {entry.key for case in sides for entry in case.unrendered}
-    simulated = {document for case in sides for document in list_template_inputs(case.objects)}
+    parts, unrendered = UnsimulatedParts(*sides), {entry.key for case in sides for entry in case.unrendered}
     for key, edit in change.edits.items():
-        if key in unrendered or _runs_no_pods(edit) or all(map(is_idle_vpa, filter(None, edit))):
+        if key in unrendered or not parts.can_affect_pods(key, *edit):
             continue
         if _adds_gateway_object(edit, REFERENCE_GRANT):
             continue  # it only permits references, and those of routes are already assumed to be permitted
@@ -67,41 +50,31 @@ def describe_unsimulated_edits(
             continue
         if key[0] in ROUTE_KINDS:
             unknown = routes.describe_unknown(key)
-        elif simulated.issuperset(filter(None, edit)):
-            unknown = _unread_resource_fields(edit)
-        elif {(key[0], qualified_name(key)), (key[0], key[2])} & unknown_kinds:
-            if not _edits_only_metadata(edit):
+        elif parts.is_template_input(*edit):
+            unknown = list_unread_resource_fields(*edit)
+        elif parts.has_unknown_kind(key):
+            if not edits_only_metadata(*edit):
                 yield subject
             continue
         else:
-            unknown = _reasons(added, key, edit)
+            unknown = parts.list_added(key, is_new=edit.old is None)
             if edit.new and key not in causes and not unknown:
-                unread = edited_unread_fields(edit, replaces_pods=key in change.replaced)
-                unknown = describe_unknown_fields(change, key, unread) or _reasons(dropped, key, edit)
+                unread = edited_unread_fields(*edit, replaces_pods=key in change.replaced)
+                unknown = describe_unknown_fields(change, key, unread) or parts.list_dropped(key)
         if queue := find_queue_of_resized_job(change, key):
             unknown = [*unknown, f"admission by Kueue queue {queue}"]
         if unknown:
             yield f"{subject} ({', '.join(unknown)})"
-    for namespace in () if change.has_assumed_nodes else sorted(set(_find_namespaces_with_later_sidecars(change))):
-        yield f"the sidecars that pods in {namespace} get at their next restart"
+    sidecars = {
+        pending.workload.namespace
+        for pending in _find_pending_injections(change)
+        if not (pending.lacks_injector or change.has_assumed_nodes)
+    }
+    yield from (f"the sidecars that pods in {namespace} get at their next restart" for namespace in sorted(sidecars))
 
 
-def _find_namespaces_with_later_sidecars(change: ReviewedChange) -> Iterator[str]:
-    """Yield the namespace of each workload whose sidecars will request more, although no rollout starts."""
-    clusters = change.old.state.cluster, change.new.state.cluster
-    if clusters[0].injection == clusters[1].injection:
-        return
-    for key, owner in change.new.workloads.items():
-        if key in change.old.workloads and key not in change.replaced:
-            old, new = (inject_sidecars(cluster, owner.workload.template).requests for cluster in clusters)
-            if any(amount > old.get(resource, 0) for resource, amount in new.items()):
-                yield owner.workload.namespace
-
-
-def _runs_no_pods(edit: ObjectEdit) -> bool:
-    document = edit.new or edit.old
-    assert document
-    return runs_no_pods(value_at(document.value, ("apiVersion",)).partition("/")[0], document.kind)
+def _find_pending_injections(change: ReviewedChange) -> Iterator[PendingInjection]:
+    return find_pending_injections(change.old.state.cluster, change.new.state.cluster)
 
 
 def _adds_gateway_object(edit: ObjectEdit, kind: str) -> bool:
@@ -109,49 +82,6 @@ def _adds_gateway_object(edit: ObjectEdit, kind: str) -> bool:
     if edit.old or not edit.new or edit.new.kind != kind:
         return False
     return value_at(edit.new.value, ("apiVersion",)).startswith(GATEWAY_GROUP)
-
-
-def _unread_resource_fields(edit: ObjectEdit) -> list[str]:
-    """List the edited fields of an operator's resource that do not show in the objects generated from it."""
-    if not (edit.old and edit.new):
-        return []
-    return [*find_unread_template_edits(edit.old, edit.new), *_edited_commands(edit.old.value, edit.new.value)]
-
-
-def _edits_only_metadata(edit: ObjectEdit) -> bool:
-    """Return True if only labels and annotations differ, and none of those annotations looks like a command."""
-    if not (edit.old and edit.new):
-        return False
-    old, new = edit.old.value, edit.new.value
-    return {**old, "metadata": None} == {**new, "metadata": None} and not _edited_commands(old, new)
-
-
-def _edited_commands(old: Any, new: Any) -> list[str]:
-    """List the annotations that differ between two manifests, and look like commands to an operator."""
-    before, after = _annotations(old), _annotations(new)
-    edited = sorted(str(name) for name in {*before, *after} if before.get(name) != after.get(name))
-    return [name for name in edited if any(word in name.lower() for word in COMMAND_WORDS)]
-
-
-def _annotations(manifest: Any) -> dict[Any, Any]:
-    annotations = at_path(manifest, ("metadata", "annotations"))
-    return annotations if isinstance(annotations, dict) else {}
-
-
-def _reasons(parts: Sequence[Unmodelled], key: Key, edit: ObjectEdit) -> list[str]:
-    """Return what is not simulated about those *parts* that belong to the object *key* and matter to its *edit*.
-
-    How a new Service routes, and what a new PVC is filled from, cannot make anything worse than it was.
-    """
-    reasons = []
-    for part in parts:
-        if part.kind != key[0] or part.name not in (qualified_name(key), key[2]) or part.field in ORDINARY_FIELDS:
-            continue
-        if part.reason in PARTLY_MODELLED.values():  # true of every such object, and its bounds are judged
-            continue
-        if edit.old or not (part.about == ABOUT_SERVICES or part.reason == NO_SOURCE):
-            reasons.append(part.reason)
-    return reasons
 
 
 def describe_missing_input(change: ReviewedChange, missing: Sequence[Key]) -> Iterator[str]:
@@ -193,13 +123,9 @@ def _describe_assumed_input(change: ReviewedChange) -> Iterator[str]:
 
 def _describe_missing_injectors(change: ReviewedChange) -> Iterator[str]:
     """Yield the injectors whose sidecars existing workloads now ask for, and which the snapshot does not have."""
-    old, new = change.old.state.cluster, change.new.state.cluster
-    for key, owner in change.new.workloads.items() if new.injection.absent else ():
-        if key in change.old.workloads:
-            known = list(find_requested_injectors(old, change.old.workloads[key].workload.template))
-            for injector in find_requested_injectors(new, owner.workload.template):
-                if injector.container in new.injection.absent and injector not in known:
-                    yield f"an injector for the {injector.name} in namespace {owner.workload.namespace}"
+    for pending in _find_pending_injections(change):
+        if pending.lacks_injector:
+            yield f"an injector for the {pending.sidecar} in namespace {pending.workload.namespace}"
 
 
 def _describe_missing_patch_targets(change: ReviewedChange) -> Iterator[str]:

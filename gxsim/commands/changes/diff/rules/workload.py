@@ -9,7 +9,6 @@ from gxsim.analysis.remediation.proposal import Proposal
 from gxsim.analysis.remediation.remedy import Remedy
 from gxsim.commands.changes.diff.rules.rollout_scale import stalled_before
 from gxsim.commands.changes.review.base.change import ClusterView, ReviewedChange
-from gxsim.commands.changes.review.base.edits import pod_spec_path
 from gxsim.commands.changes.review.base.next_pod import rollout_bounds, workload_size
 from gxsim.commands.changes.review.findings import ERROR, INFO, WARNING, FieldPath, Finding, Key, qualified_name
 from gxsim.kube.apiserver.admission_context import SYSTEM_PRIORITIES
@@ -17,6 +16,7 @@ from gxsim.kube.controllers.admission.new_defaults import defaulting_context, wi
 from gxsim.kube.controllers.node.node_lifecycle import UNREACHABLE
 from gxsim.kube.controllers.node.taint_eviction import toleration_s
 from gxsim.loader.objects.hpa import KIND as AUTOSCALER
+from gxsim.loader.objects.objects import pod_spec_path
 from gxsim.model.k8s.cluster import SCALABLE_KINDS
 from gxsim.model.k8s.hpa import SCALED_OBJECT, HorizontalPodAutoscaler
 from gxsim.model.k8s.never_ready import find_broken_liveness_probes

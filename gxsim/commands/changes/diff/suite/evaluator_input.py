@@ -11,12 +11,13 @@ from typing import Any
 
 from gxsim.commands.changes.review.base.change import ClusterView, ReviewedChange
 from gxsim.commands.changes.review.base.derived_input import read_cluster, read_settings, runs_known_software
-from gxsim.commands.changes.review.base.edits import at_path, pod_spec_path
+from gxsim.commands.changes.review.base.edits import at_path
 from gxsim.commands.changes.review.findings import Key
 from gxsim.kube.apiserver.apply import apply_manifest
 from gxsim.kube.apiserver.defaulting import default_fields
 from gxsim.kube.datastores.deciding_values import read_deciding_values
 from gxsim.loader.files.documents import Document
+from gxsim.loader.objects.objects import pod_spec_path
 from gxsim.model.catalogue.lookup import find_container_software
 from gxsim.model.k8s.node import zone_of
 from gxsim.model.k8s.pod import Container

@@ -96,15 +96,6 @@ def _index_objects(documents: Sequence[Document]) -> dict[Key, Document]:
     return by_key
 
 
-def pod_spec_path(kind: str) -> FieldPath:
-    """Return the path of the pod spec in an object of *kind*; empty if it has none."""
-    if kind not in WORKLOADS:
-        return ("spec",) if kind == "Pod" else ()
-    if kind == "CronJob":
-        return "spec", "jobTemplate", "spec", "template", "spec"
-    return "spec", "template", "spec"
-
-
 def at_path(value: Any, path: FieldPath) -> Any:
     """Return the nested field of *value* at *path*, or None if it is absent."""
     return field_at(value, *path)

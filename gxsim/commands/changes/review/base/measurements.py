@@ -4,13 +4,13 @@ from collections.abc import Iterator
 
 from gxsim.analysis.base.verdict import Verdict
 from gxsim.commands.changes.review.base.change import ClusterView
-from gxsim.commands.changes.review.base.edits import pod_spec_path
 from gxsim.commands.changes.review.findings import ERROR, WARNING, Finding, Key, qualified_name
 from gxsim.kube.controllers.hpa.steady_state import find_steady_states
 from gxsim.kube.demand.workloads import get_demand
 from gxsim.kube.kubelet.pod_timing import ObservedStartup, ObservedStartups, PodLifecycles
 from gxsim.kube.kubelet.slow_starts import STARTUP, find_start_deadline
 from gxsim.loader.objects.hpa import KIND as HPA_KIND
+from gxsim.loader.objects.objects import pod_spec_path
 from gxsim.model.k8s.hpa import UTILIZATION
 from gxsim.model.k8s.pod import PodTemplate
 from gxsim.util.units import human_bytes, human_duration

@@ -4,10 +4,11 @@ from collections.abc import Iterator
 from enum import StrEnum
 from typing import Any, NamedTuple
 
-from gxsim.commands.changes.review.base.edits import ObjectEdits, at_path, pod_spec_path
+from gxsim.commands.changes.review.base.edits import ObjectEdits, at_path
 from gxsim.commands.changes.review.findings import FieldPath, Key
 from gxsim.loader.custom_resources.argo_rollouts import ROLLOUT, ROLLOUT_STRATEGY, rollout_strategy
 from gxsim.loader.files.documents import Document
+from gxsim.loader.objects.objects import pod_spec_path
 from gxsim.loader.usage.metrics import is_metrics
 
 MAX_LOCATED = 100  # finding a line can mean parsing the file again

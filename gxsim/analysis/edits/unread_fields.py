@@ -8,26 +8,48 @@ from typing import Any
 
 from msgspec import inspect
 
-from gxsim.commands.changes.review.base.edits import ObjectEdit, at_path, pod_spec_path
 from gxsim.kube.apiserver.defaulting import default_fields
 from gxsim.kube.apiserver.kinds import lookup_kind
 from gxsim.kube.apiserver.versions import convert_to_current_version
 from gxsim.kube.decode import structs as kubernetes
 from gxsim.loader.custom_resources.generated import find_unread_edits
-from gxsim.loader.objects.objects import READ_ERRORS
+from gxsim.loader.files.documents import Document
+from gxsim.loader.objects.objects import READ_ERRORS, pod_spec_path
+from gxsim.util.nested_fields import field_at
 
 # Fields that are read from the raw manifest rather than through the loader's structs.
 READ_ELSEWHERE = ("serviceAccountName", "serviceAccount", "runtimeClassName", "overhead", "resources", "containerPort")
+SETTINGS = frozenset({"env", "envFrom", "args", "command"})
+NETWORK_HANDLERS = ("httpGet", "tcpSocket", "grpc")
+_PROBES = ("readinessProbe", "livenessProbe", "startupProbe")
+PROBE_HANDLERS = frozenset(f"{probe}.{handler}" for probe in _PROBES for handler in (*NETWORK_HANDLERS, "exec"))
+MOUNTS = "volumeMounts"
+INERT = frozenset(
+    {"workingDir", "stdin", "stdinOnce", "tty", "terminationMessagePath", "terminationMessagePolicy", "postStart"}
+    | {"enableServiceLinks", "resizePolicy"}
+    | {"securityContext"}  # ``pod_security`` reports what admission rejects
+)
+# A pod runs with these values as it does without the field, although the API server stores them.
+NEUTRAL_VALUES = {
+    "os": {"name": "linux"},  # ``placement_gaps`` reports nodes with another OS
+    "hostUsers": True,
+    "automountServiceAccountToken": True,
+    **dict.fromkeys(("hostPID", "hostIPC", "shareProcessNamespace", "setHostnameAsFQDN"), False),
+}
 
 
-def edited_unread_fields(edit: ObjectEdit, *, replaces_pods: bool) -> list[str]:
-    """List the pod and Service fields that differ in *edit* and that gxsim does not read, so their effect is unknown.
+def is_ordinary_field(name: str) -> bool:
+    """Return True if the unread field *name* concerns only the program in a container, which is taken on trust."""
+    return name in SETTINGS or name in PROBE_HANDLERS or name in INERT or name == MOUNTS
+
+
+def edited_unread_fields(old: Document | None, new: Document | None, *, replaces_pods: bool) -> list[str]:
+    """List the pod and Service fields that gxsim does not read, and that differ between *old* and *new*.
 
     Defaults and the order of named items are ignored. A live object has fields that its manifest lacks, and a snapshot
     omits others. A manifest is therefore compared with a live object only if it *replaces_pods*, and only in the fields
     that it sets.
     """
-    old, new = edit
     if not (old and new):
         return []
     if lookup_kind(new.value) is None:
@@ -35,7 +57,7 @@ def edited_unread_fields(edit: ObjectEdit, *, replaces_pods: bool) -> list[str]:
     is_mixed = old.is_live != new.is_live
     if is_mixed and not (old.is_live and replaces_pods):
         return []
-    if at_path(new.value, ("metadata", "ownerReferences")):  # the edit is that of its owner
+    if field_at(new.value, "metadata", "ownerReferences"):  # the edit is that of its owner
         return []
     with suppress(*READ_ERRORS):  # the loader reports malformed objects
         written = [convert_to_current_version(document.value) for document in (old, new)]
@@ -52,7 +74,7 @@ def _differing(old: dict[str, Any], new: dict[str, Any], *, ignores_removed: boo
     place, renamed = pod_spec_path(new["kind"]), dict[str, str]()
     for group in ("containers", "initContainers"):
         before, after = (
-            [container.get("name") for container in at_path(obj, (*place, group)) or ()] for obj in (old, new)
+            [container.get("name") for container in field_at(obj, *place, group) or ()] for obj in (old, new)
         )
         pairs = zip(before, after, strict=False)
         renamed |= {
@@ -76,7 +98,7 @@ def _unread_fields(obj: dict[str, Any]) -> set[tuple[tuple[str, ...], str]]:
     is_service = obj["kind"] == "Service"
     if not (path := ("spec",) if is_service else pod_spec_path(obj["kind"])):
         return set()
-    spec = at_path(obj, path)
+    spec = field_at(obj, *path)
     return set(_walk_unread(spec, _type_info(kubernetes.ServiceSpec if is_service else kubernetes.PodSpec), ()))
 
 
@@ -92,12 +114,12 @@ def _walk_unread(value: Any, schema: inspect.Type, path: tuple[str, ...]) -> Ite
             yield from _walk_unread(value, variant, path)
     elif isinstance(schema, inspect.ListType) and isinstance(value, list):
         for element in value:
-            yield from _walk_unread(element, schema.item_type, (*path, str(at_path(element, ("name",)))))
+            yield from _walk_unread(element, schema.item_type, (*path, str(field_at(element, "name"))))
     elif isinstance(schema, inspect.StructType) and isinstance(value, dict):
         types = {field.encode_name: field.type for field in schema.fields}
         for name, inner in value.items():
             if name in types:
                 yield from _walk_unread(inner, types[name], (*path, name))
-            elif name not in READ_ELSEWHERE and inner not in ("", [], {}):
+            elif name not in READ_ELSEWHERE and inner not in ("", [], {}, NEUTRAL_VALUES.get(name, "")):
                 parts = inner if isinstance(inner, list) and isinstance(inner[0], dict) else [inner]
                 yield from (((*path, str(name)), json.dumps(part, sort_keys=True, default=str)) for part in parts)
