@@ -77,7 +77,7 @@ def show_pods(variants: Variants[Any], settings: Settings) -> Screen:
     questions, reports = [question], [report]
     if settings.load != 1:
         fullness, limits = _measure_limits(variants, settings._replace(workload_growth=""))
-        if _is_overloaded(fullness):
+        if _is_overloaded(fullness) or limits.verdict is Verdict.OUTAGE:
             questions.append(ExplorerQuestion("headroom", settings.changes))
             reports = [*_list_problems(report, settings, settings), limits]
     picture = cluster_image(result) if isinstance(result, Placed) else failure_image(result)
@@ -97,7 +97,8 @@ def show_limits(variants: Variants[Any], settings: Settings) -> Screen:
         grown = variants.ask(ExplorerQuestion("headroom", simulated.changes, growth=growth))._report
         problems += _list_problems(grown, simulated, settings)
     reports = [*problems, report]
-    if not (growth or settings.failed_nodes):
+    stops_all_requests = report.verdict is Verdict.OUTAGE
+    if not (growth or settings.failed_nodes or stops_all_requests):
         # Bars can look calm where a node failure would not fit. One answer at 1x keeps the load slider quick.
         today_settings = settings._replace(load=1.0)
         overall = variants.ask(ExplorerQuestion("headroom", today_settings.changes))._report
@@ -105,7 +106,7 @@ def show_limits(variants: Variants[Any], settings: Settings) -> Screen:
             reports.insert(len(problems), overall)
         else:
             reports += _list_problems(overall, today_settings, settings)
-    has_outage = outcome.verdict is not None and outcome.verdict >= Verdict.OUTAGE
+    has_outage = stops_all_requests or (outcome.verdict is not None and outcome.verdict >= Verdict.OUTAGE)
     above = _headlines_html(reports) + fullness_html(fullness, has_outage=has_outage)
     pending = _pending_grid(variants, simulated)
     below = collapsed(pending.title, table_html(pending, MAX_ROWS)) if pending.rows and not growth else ""
@@ -121,7 +122,10 @@ def _measure_limits(variants: Variants[Any], settings: Settings) -> tuple[Fullne
     meter = variants.get_meter(simulated.changes, growth)
     fullness = meter.measure(settings.load / simulated.load, variants.list_failed_nodes(simulated))
     today = variants.get_meter(settings._replace(load=1.0).changes, growth)
-    if load := today.load_limits:
+    load = today.load_limits
+    if load and load.stops_all_requests:
+        return fullness, _build_report(load.verdict, load_headline(load))
+    if load:
         headline, carried = describe_fullest(fullness, settings.load), load_headline(load)
         is_ambiguous = load.is_multiplied and settings.load != 1  # "this load" would read as the chosen one
         situation = "At 1x load, if no node fails" if is_ambiguous else "If no node fails"

@@ -34,6 +34,7 @@ from gxsim.analysis.remediation.remedy import Remedy
 from gxsim.analysis.remediation.remedy_finder import RemedyFinder
 from gxsim.analysis.remediation.store_declarations import propose_for_question, propose_unsealing
 from gxsim.analysis.remediation.unblock import UNCHECKED
+from gxsim.analysis.remediation.unready_pods import propose_for_broken_components
 from gxsim.analysis.runs.preemption import Preemptor
 from gxsim.analysis.runs.races import Outcome
 from gxsim.analysis.runs.work_budget import is_large_cluster
@@ -49,8 +50,9 @@ from gxsim.analysis.targets.root_causes import (
 from gxsim.model.base.object_ref import ObjectRef
 from gxsim.model.base.table import Table, TypedCell
 from gxsim.model.spec.suite import Disruption
-from gxsim.simulation.dependencies.graph import GROUP
+from gxsim.simulation.dependencies.graph import CONTROL_PLANE, GROUP
 from gxsim.simulation.reasons import ReasonCode
+from gxsim.simulation.reasons.broken_components import blames_stopped_component
 from gxsim.simulation.results.unrecovered import UNRECOVERED
 from gxsim.util.units import listed
 
@@ -226,6 +228,9 @@ class Adviser:
     def _list_proposals(self, cause: RootCause) -> Iterator[Proposal]:
         """Yield the proposals for *cause*, the more specific ones first."""
         impact = cause.lead.impact
+        if (repair := propose_for_broken_components(self._state, self._case)) and self._awaits_components(cause):
+            yield repair
+            return
         if unsealing := propose_unsealing(self._judge, cause):
             yield unsealing
             return
@@ -258,6 +263,14 @@ class Adviser:
             yield Proposal.from_text(cause.remedy, cause.object)
         if choice.kind is Remedy.UNKNOWN and (proposal := self._chooser.propose_node(cause)):
             yield proposal
+
+    def _awaits_components(self, cause: RootCause) -> bool:
+        """Return True if *cause* is that of the control plane, or lasts because one of its components is broken."""
+        impact = cause.lead.impact
+        is_etcd = impact.object.kind == GROUP and CONTROL_PLANE in self._judge.classifier.graph.direct_dependents(
+            impact.vertex
+        )
+        return impact.vertex == CONTROL_PLANE or is_etcd or blames_stopped_component(impact.reason)
 
     def _is_placement_futile(self, cause: RootCause) -> bool:
         is_drain = cause.failure is Disruption.DRAIN  # it takes one node at a time

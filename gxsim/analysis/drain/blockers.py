@@ -54,6 +54,7 @@ from gxsim.simulation.dependencies.propagation import FAILS
 from gxsim.simulation.dependencies.quorum_stores import count_required, find_quorum_stores, member_count
 from gxsim.simulation.raft.lost_voters import VOTER_LOST
 from gxsim.simulation.reasons import Cause, Reason, ReasonCode
+from gxsim.simulation.reasons.broken_components import explain_stopped_component
 from gxsim.simulation.reasons.causes import ADMISSION_CAUSES, UNSEAL
 from gxsim.simulation.results.pod_reasons import PodReasons
 from gxsim.simulation.results.pods import pod_key_in_row
@@ -188,6 +189,8 @@ def _explain_missing_replacement(
         return explain_denial(denial) if denial else str(outcome["why"])
     if outcome["cause"] == Cause.LOCAL_IMAGE:
         return Reason(ReasonCode.IMAGE_IN_NO_REGISTRY, details={"message": str(outcome["why"])})
+    if outcome["cause"] == Cause.CONTROL_PLANE and (stopped := explain_stopped_component(state)):
+        return stopped
     if outcome["cause"] != NO_CAPACITY:
         return str(outcome["why"])
     key = pod_key_in_row(outcome, "successor")

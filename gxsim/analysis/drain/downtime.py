@@ -9,6 +9,7 @@ from operator import attrgetter
 import numpy as np
 
 from gxsim.analysis.drain.blockers import BEGIN_S
+from gxsim.kube.state.control_plane import BrokenComponents
 from gxsim.kube.state.timeline import Timeline
 from gxsim.simulation.dependencies.graph import CONTROL_PLANE, Vertex, group_vertex
 from gxsim.simulation.dependencies.health import Health, HealthInterval
@@ -201,7 +202,9 @@ def measure_quorums(health: Health, turns: Sequence[NodeUpgrade]) -> Iterator[Qu
             never_had_majority=bool(up.max() < needed),
         )
     if intervals := _find_downtime_intervals(health, CONTROL_PLANE):
-        yield QuorumDowntime(name=API_SERVER, downtime=measure_downtime(health.timeline, intervals, turns))
+        downtime = measure_downtime(health.timeline, intervals, turns)
+        is_broken = bool(health.timeline.state.records.read(BrokenComponents).stopped)
+        yield QuorumDowntime(name=API_SERVER, downtime=downtime, never_had_majority=is_broken)
 
 
 def _find_downtime_intervals(health: Health, vertex: Vertex) -> Sequence[HealthInterval]:

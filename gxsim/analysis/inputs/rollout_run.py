@@ -31,6 +31,7 @@ from gxsim.kube.state import (
 )
 from gxsim.kube.state.applied_objects import store_objects
 from gxsim.kube.state.columns import REPLICA_SET_CREATE_ERROR
+from gxsim.kube.state.records import APISERVER, CONTROLLERS, SCHEDULER
 from gxsim.kube.state.timeline import Timeline
 from gxsim.loader.case import Case
 from gxsim.model.base.object_ref import KindAndName
@@ -38,6 +39,7 @@ from gxsim.model.k8s.cluster import Cluster, Workload, explain_held_back
 from gxsim.model.k8s.denial import Denial
 from gxsim.model.k8s.node import Taint
 from gxsim.simulation.reasons import Reason, ReasonCode
+from gxsim.simulation.reasons.broken_components import explain_stopped_component
 from gxsim.simulation.simulator import Simulation
 from gxsim.simulation.upgrade import RollingUpgrade
 from gxsim.util.progress import SIMULATE, step
@@ -323,14 +325,22 @@ class ManifestRollout:
             rejection, pods = self.rejections.get(row, ""), np.flatnonzero(waiting & (root == row)).tolist()
             if is_cron_job := self.is_cron_job(row):
                 pods = [pod for pod in pods if self.state.pod_created_s[pod] < self.end_s - JOB_START_S]
-            if pods or rejection:
-                why: Reason | str = rejection or workload.template.why_never_ready
+            halted = None if is_cron_job else self._explain_halt(row, pods)
+            if pods or rejection or halted:
+                why: Reason | str = halted or rejection or workload.template.why_never_ready
                 why = why or self.explain_volume_failure(pods) or self._explain_out_of_memory(row, root)
                 if not why and any(is_sealed(self.state, pod) for pod in pods):
                     why = Reason(ReasonCode.SEALED)
                 why = why or (self._explain_pending(pods) if is_cron_job else "")
                 is_update = has_new_template(workload) or row in self._rolling
                 yield self.state.owners[row], len(pods), is_update and not is_cron_job, why
+
+    def _explain_halt(self, row: int, unready: Sequence[int]) -> Reason | None:
+        """Return the broken component that stops the change of the workload in *row*, whose new pods are *unready*."""
+        if row in self.changed and (stopped := explain_stopped_component(self.state, (APISERVER, CONTROLLERS))):
+            return stopped
+        is_pending = any(self.state.pod_node[pod] == PENDING for pod in unready)
+        return explain_stopped_component(self.state, (SCHEDULER,)) if is_pending else None
 
     def find_held_back(self) -> Iterator[tuple[Owner, str]]:
         """Yield each workload whose update strategy keeps pods on the old template, with the reason."""

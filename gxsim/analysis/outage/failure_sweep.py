@@ -34,6 +34,7 @@ from gxsim.analysis.runs.reschedule import choose_node_sets
 from gxsim.analysis.runs.runner import CompletedRun, RunSpec, SimulationStart, simulate_failures
 from gxsim.analysis.runs.work_budget import WORK_PER_DISPLACED_POD, WorkBudget, count_work
 from gxsim.kube.state import ClusterState
+from gxsim.kube.state.records import ETCD
 from gxsim.kube.state.selection import one_off_pods
 from gxsim.loader.scenario.targets import DOMAIN, ObjectTarget
 from gxsim.model.base.object_ref import ObjectRef
@@ -42,7 +43,6 @@ from gxsim.simulation.dependencies.graph import CONTROL_PLANE, GROUP, Vertex
 from gxsim.simulation.dependencies.health import Health
 from gxsim.simulation.dependencies.outages import Outage, find_outages
 from gxsim.simulation.dependencies.workloads import BATCH_KINDS
-from gxsim.simulation.engine.components import ETCD
 from gxsim.util.progress import SIMULATE, step
 from gxsim.util.sharing import SharedResults
 lazy from gxsim.analysis.outage.detectors import detect_impacts, may_hide_effects

@@ -46,6 +46,7 @@ from gxsim.simulation.dependencies.propagation import FAILS
 from gxsim.simulation.dependencies.root_cause import RootCauseFinder
 from gxsim.simulation.dependencies.root_cause import immediate_reason as first_reason
 from gxsim.simulation.reasons import Cause, Reason, ReasonCode
+from gxsim.simulation.reasons.broken_components import blames_stopped_component
 from gxsim.simulation.results.cached_images import find_cached_image_recoveries
 from gxsim.simulation.results.events import is_out_of_memory
 from gxsim.simulation.results.node_pools import pool_tables, uncertain_workloads
@@ -518,6 +519,8 @@ class OutageReasons:
             case Cause.ATTACH:
                 is_assumed = self.data_loss.is_topology_assumed(pods) or self.data_loss.is_attachment_assumed(pods)
                 return Reason(ReasonCode.VOLUME_ASSUMED_ATTACHED if is_assumed else ReasonCode.VOLUME_STAYS_ATTACHED)
+        if isinstance(why, Reason) and blames_stopped_component(why):
+            return why
         if cause in CAUSE_SUMMARIES:
             return Reason(CAUSE_SUMMARIES[cause])
         return why if isinstance(why, Reason) and cause in DETAILED_CAUSES else None

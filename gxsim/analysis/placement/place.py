@@ -29,6 +29,7 @@ from gxsim.kube.controllers.volume.attach_detach import VolumeHolders
 from gxsim.kube.scheduler import Framework
 from gxsim.kube.state import CPU, MEMORY, PENDING, PHASE_RUNNING, ClusterState, pod_workload_key, pod_workload_kind
 from gxsim.kube.state.columns import ORIGIN_PLACEMENT, ORIGIN_SNAPSHOT
+from gxsim.kube.state.records import SCHEDULER
 from gxsim.loader.case import Case
 from gxsim.loader.files.fields import as_list
 from gxsim.loader.nodes.node_shape import EXAMPLE
@@ -36,6 +37,7 @@ from gxsim.loader.nodes.unknown_sizes import require_node_sizes
 from gxsim.model.base.notes import Action, Gap
 from gxsim.model.base.table import Column, Table, TableSchema
 from gxsim.model.k8s.names import is_in_namespace
+from gxsim.simulation.reasons.broken_components import explain_stopped_component
 from gxsim.simulation.results.nodes import list_allocatable_cells
 from gxsim.util.rng import Streams
 
@@ -133,7 +135,7 @@ class Placed(CommandResult):
         Pending pods are first.
         """
         state = self.state
-        rows = []
+        rows, stopped = [], explain_stopped_component(state, [SCHEDULER])
         is_terminating = state.pod_exists & state.pod_terminating & (state.pod_phase <= PHASE_RUNNING)
         for pod in np.flatnonzero(state.pod_active | (is_terminating & (state.pod_node != PENDING))).tolist():
             node = int(state.pod_node[pod])
@@ -143,7 +145,7 @@ class Placed(CommandResult):
                     "workload": pod_workload_key(state, pod),
                     "kind": pod_workload_kind(state, pod),
                     "node": state.nodes[node].name if node != PENDING else "",
-                    "why": (pending_reason(self.framework.decide(pod)) or "") if node == PENDING else "",
+                    "why": (pending_reason(self.framework.decide(pod)) or stopped or "") if node == PENDING else "",
                     "terminating": bool(is_terminating[pod]),
                 }
             )

@@ -24,7 +24,7 @@ from gxsim.analysis.remediation.replica_trials import WantedReplicas
 from gxsim.analysis.remediation.safety import check_edit, list_replica_objections, list_start_conditions
 from gxsim.analysis.remediation.second_replica import is_assumed_stateless
 from gxsim.analysis.remediation.unblock import Unblocker
-from gxsim.analysis.remediation.unready_pods import propose_for_unready
+from gxsim.analysis.remediation.unready_pods import propose_for_broken_components, propose_for_unready
 from gxsim.analysis.runs.reschedule import NodeDisruption
 from gxsim.kube.controllers.admission.admission import Admission, AdmissionError
 from gxsim.kube.controllers.disruption.pdb import compute_pdb_status, pdbs_for_labels, pdbs_for_pod
@@ -40,6 +40,7 @@ from gxsim.model.base.object_ref import ObjectRef
 from gxsim.model.k8s.cluster import PodDisruptionBudget
 from gxsim.model.k8s.operator_profile import AFTER_DETACH, ManagedGroup
 from gxsim.model.k8s.remedy_entry import NO_FAILOVER, VOLUME_DOWN
+from gxsim.simulation.reasons.broken_components import explain_stopped_component
 from gxsim.util.sentences import kubectl_command
 from gxsim.util.units import listed
 
@@ -233,6 +234,8 @@ def _repair_remedy(
     if running := [pod for pod in unready if state.pod_node[pod] != PENDING]:
         text = f"repair {' and '.join(map(state.pod_key, running[:2]))} first, because the PDB counts healthy pods"
         return Proposal.from_text(text).followed_by(propose_for_unready(state, case, running[0]))
+    if explain_stopped_component(state) and (repair := propose_for_broken_components(state, case)):
+        return repair
     cordoned = set(np.flatnonzero(state.unschedulable).tolist()) - {int(state.pod_node[blocked_pod])}
 
     def is_covered(after: ClusterState, pod: int) -> bool:

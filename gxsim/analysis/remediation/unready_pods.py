@@ -6,6 +6,7 @@ from gxsim.analysis.remediation.proposal import Proposal
 from gxsim.analysis.remediation.remedy import Remedy
 from gxsim.analysis.remediation.rollout_settings import propose_for_multi_attach
 from gxsim.analysis.remediation.scheduling import propose_for_unschedulable
+from gxsim.analysis.state.reported_trouble import describe_next_step
 from gxsim.analysis.state.unready_pods import (
     describe_exceeded_limit,
     explain_unready,
@@ -17,10 +18,13 @@ from gxsim.kube.apiserver.pod_references import ACCOUNT, find_absent_references
 from gxsim.kube.controllers.volume.attach_detach import VolumeHolders
 from gxsim.kube.scheduler import Framework
 from gxsim.kube.state import NO_OWNER, PENDING, ClusterState, pod_top_owner, pod_workload_key
+from gxsim.kube.state.control_plane import BrokenComponents
 from gxsim.kube.state.ownership import pods_by_top_owner
 from gxsim.loader.case import Case
+from gxsim.model.base.object_ref import ObjectRef
 from gxsim.model.catalogue.lookup import is_withdrawn_image
 from gxsim.model.k8s.pod import Pod
+from gxsim.model.k8s.status_reports import CLUSTER_OPERATOR
 from gxsim.simulation.reasons import Reason, ReasonCode
 from gxsim.util.sentences import Command, Sentence, kubectl_command
 from gxsim.util.units import human_duration, listed
@@ -50,6 +54,18 @@ def propose_for_unready(state: ClusterState, case: Case, pod: int, reported: Pod
         if VolumeHolders(state, running).take(pod) is not None:
             return propose_for_multi_attach(state.owners[row].workload, len(pods_by_top_owner(state)[row]))
     return _after_dependency(propose_reading_events(reported, name), state, case, pod)
+
+
+def propose_for_broken_components(state: ClusterState, case: Case) -> Proposal | None:
+    """Return the first step to repair a control-plane component that the snapshot shows as broken, if there is one."""
+    broken = state.records.read(BrokenComponents)
+    for name in sorted(broken.stopped or broken.pods):
+        for pod in broken.pods.get(name, {}).values():
+            return propose_for_unready(state, case, pod.row)
+        for report in state.cluster.status_reports:
+            if (report.kind, report.name) == (CLUSTER_OPERATOR, name):
+                return Proposal.from_text(describe_next_step(report), ObjectRef(*report.full_key))
+    return None
 
 
 def propose_reading_events(pod: Pod, name: str) -> Proposal:

@@ -46,6 +46,7 @@ from gxsim.simulation.dependencies.workloads import pod_workload_vertices
 from gxsim.simulation.raft.control_plane_roles import control_plane_roles
 from gxsim.simulation.raft.members import live_voter_nodes
 from gxsim.simulation.reasons import Reason, ReasonCode
+from gxsim.simulation.reasons.broken_components import explain_lost_redundancy, explain_stopped_component
 from gxsim.util.sentences import NamedNode, Sentence
 
 PLACEMENT_CODES = (ReasonCode.ONLY_POD_AFFECTED, ReasonCode.BOTH_PODS_AFFECTED, ReasonCode.ALL_PODS_AFFECTED)
@@ -140,9 +141,18 @@ class MechanismFinder:
         if impact.object.kind == ENTRY:
             return list(self._explain_entry(impact, site)) or recorded
         if impact.object.kind == GROUP:
-            return list(self._explain_quorum(impact, site)) or recorded
+            reasons = list(self._explain_quorum(impact, site)) or recorded
+            is_etcd = any(
+                group.control_plane and group.name == impact.name for group in self._case.model.consensus_groups
+            )
+            return [*reasons, *explain_lost_redundancy(self._state)] if is_etcd else reasons
         if impact.vertex == CONTROL_PLANE:
-            return list(self._explain_control_plane(impact, site)) or recorded
+            if stopped := explain_stopped_component(self._state):
+                return [stopped]
+            return [
+                *(list(self._explain_control_plane(impact, site)) or recorded),
+                *explain_lost_redundancy(self._state),
+            ]
         if impact.dependency and impact.effect is not Effect.LOSES_MEMBER:
             return [self._explain_dependency(impact, impact.dependency, recorded)]
         return self._explain_pods(impact, recorded, site)

@@ -16,6 +16,7 @@ from gxsim.analysis.targets.judge import Judgement
 from gxsim.kube.datastores.catalog import has_valuable_data
 from gxsim.kube.kubelet.node_local_data import can_restore_data, data_directories, empty_dirs, has_host_path_pv
 from gxsim.kube.state import NO_OWNER, ClusterState, pod_top_owner, pod_workload_key
+from gxsim.simulation.reasons.broken_components import blames_stopped_component
 
 # With these effects, it depends on the pod whether the files matter.
 FILE_EFFECTS = (Effect.STARTS_EMPTY, Effect.LEAVES_FILES, Effect.POD_DELETED)
@@ -24,7 +25,7 @@ FILE_EFFECTS = (Effect.STARTS_EMPTY, Effect.LEAVES_FILES, Effect.POD_DELETED)
 class SevereHarm(IntEnum):
     """A harm that fails a gate by default. Larger is worse."""
 
-    STALLED_RELEASE = 1
+    STALLED_RELEASE = 1  # also an evicted pod that a broken control plane does not replace
     ENDLESS_OUTAGE = 2  # also one that lasts until a node is uncordoned, or a store is unsealed
     LOST_DATA = 3  # of a persistent volume, or of a datastore on any volume
 
@@ -52,7 +53,8 @@ def classify_severe_harm(state: ClusterState, impact: Impact) -> SevereHarm | No
     may_stay_down = impact.effect is Effect.MAY_GO_DOWN and impact.is_permanent and not impact.is_background
     if impact.verdict is Verdict.PERMANENT_OUTAGE or may_stay_down:
         return SevereHarm.ENDLESS_OUTAGE
-    return None
+    is_not_replaced = impact.missing_pods and blames_stopped_component(impact.reason)
+    return SevereHarm.STALLED_RELEASE if is_not_replaced else None
 
 
 def find_severe_impacts(state: ClusterState, judgements: Iterable[Judgement]) -> list[SevereImpact]:

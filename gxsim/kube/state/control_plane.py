@@ -2,6 +2,7 @@
 
 import math
 from collections import Counter
+from collections.abc import Collection, Mapping
 from dataclasses import dataclass, field
 from typing import ClassVar, NamedTuple
 
@@ -24,6 +25,7 @@ class ControlPlaneStatus:
     running: set[str] = field(default_factory=lambda: {CONTROLLERS, SCHEDULER})
     starts_s: dict[str, float] = field(default_factory=dict)  # Scheduled start time by process.
     down: Counter[str] = field(default_factory=Counter)  # Number of active faults by component.
+    without_host: set[str] = field(default_factory=set)  # Processes that are broken on every node that is up.
     levels: dict[tuple[str, ...], float] = field(default_factory=dict)  # Timeline levels set by faults.
     cuts: list[NetworkPartition] = field(default_factory=list)  # Active network partitions.
     cut_off: frozenset[int] = frozenset()  # Nodes partitioned from the control plane.
@@ -46,6 +48,28 @@ class ControlPlaneStatus:
     def write_latency_s(self) -> float:
         """The current latency of an API write by a controller or the scheduler."""
         return max(self.commit_s, self.write_s)
+
+
+class BrokenPod(NamedTuple):
+    """The ``row`` of a pod that stays unready, and its ``status``, such as CrashLoopBackOff, if it shows one."""
+
+    row: int
+    status: str
+
+
+class BrokenComponents(Struct, frozen=True):
+    """The control-plane components that the snapshot shows as broken.
+
+    ``pods`` has the broken static pods by component and node row. ``stopped`` names the components that work
+    nowhere. It omits etcd, for which the quorum decides.
+    """
+
+    pods: Mapping[str, Mapping[int, BrokenPod]] = {}
+    stopped: frozenset[str] = frozenset()
+
+    def nodes(self, component: str) -> Collection[int]:
+        """Return the rows of the nodes on which *component* does not work."""
+        return self.pods.get(component, {}).keys()
 
 
 @dataclass(slots=True)

@@ -19,6 +19,7 @@ from gxsim.kube.state.columns import Event
 
 TOLERANCE_S = 1e-6  # Tolerance for floating-point rounding when comparing times.
 CONTROLLERS, SCHEDULER = "kube-controller-manager", "kube-scheduler"  # Processes that can restart.
+APISERVER, ETCD = "kube-apiserver", "etcd"
 IMMUTABLE_TYPES = frozenset({int, float, bool, str, tuple, type(None)})
 
 

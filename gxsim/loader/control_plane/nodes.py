@@ -187,7 +187,7 @@ def _find_api_servers(cluster: Cluster, pods_by_program: Mapping[str, Sequence[P
     running = {pod.node_name for name in (API_SERVER, *CONTROLLERS) for pod in pods_by_program.get(name, ())}
     if running:
         return MemberLocations(tuple(sorted(running)))
-    labelled = {node.name for node in cluster.nodes if _has_api_server_label(node)}
+    labelled = {node.name for node in cluster.nodes if has_api_server_label(node)}
     listening = _to_locations(_nodes_by_host(cluster.api_servers, cluster))
     names = labelled | set(listening.nodes)
     if not names:
@@ -201,7 +201,8 @@ def _find_api_servers(cluster: Cluster, pods_by_program: Mapping[str, Sequence[P
     return MemberLocations(tuple(sorted(names)), max(0, outside))
 
 
-def _has_api_server_label(node: Node) -> bool:
+def has_api_server_label(node: Node) -> bool:
+    """Return True if *node* has a control-plane role other than etcd."""
     return any(key != ETCD_LABEL and is_control_plane_label(key, value) for key, value in node.labels.items())
 
 

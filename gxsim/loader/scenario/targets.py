@@ -5,10 +5,11 @@ from dataclasses import dataclass, replace
 from difflib import get_close_matches
 
 import numpy as np
+from numpy.typing import NDArray
 
 from gxsim.errors import Argument, ScenarioError
 from gxsim.kube.apiserver.kinds import KINDS as API_KINDS
-from gxsim.kube.state import NO_OWNER, ClusterState, Owner
+from gxsim.kube.state import NO_OWNER, PHASE_RUNNING, ClusterState, Owner
 from gxsim.kube.state.selection import service_pod_mask
 from gxsim.loader.files.fields import suggest_name
 from gxsim.loader.files.problems import raise_if_left_out
@@ -114,7 +115,7 @@ def find_target(
         return find_node_target(state, target.qualified_name, domains)
     if target.nodes:
         return target
-    pods = _pod_rows(state, target)
+    pods = _pod_rows(state, target, state.pod_active)
     if not pods:
         raise_if_left_out(state.cluster.notes, text)
         raise ScenarioError(text, f"the {target.kind} has no pods")
@@ -133,11 +134,17 @@ def find_node(state: ClusterState, text: str) -> int:
     return state.node_index[find_one_node(state.cluster, text, among=state.nodes).name]
 
 
-def find_pods(state: ClusterState, text: str) -> tuple[int, ...]:
-    """Return the row indices of the named pod, or of the named workload's active pods. Raises ScenarioError."""
-    known = [target for target in list_targets(state) if target.kind == "Pod" or target.owners]
+def find_pods(state: ClusterState, text: str, *, with_terminating: bool = False) -> tuple[int, ...]:
+    """Return the row indices of the named pod, or of the named workload's active pods. Raises ScenarioError.
+
+    *with_terminating* adds the pods that are stuck Terminating, such as those of a node that is down.
+    """
+    is_stuck = state.pod_exists & state.pod_terminating & (state.pod_phase <= PHASE_RUNNING)
+    is_listed = state.pod_active | is_stuck if with_terminating else state.pod_active
+    known = [target for target in list_targets(state) if target.owners]
+    known += (_pod_target(state, pod) for pod in np.flatnonzero(is_listed).tolist())
     workloads = [target for target in known if target.owners and matches_target(text, target)]
-    with_pods = [target for target in workloads if _pod_rows(state, target)]
+    with_pods = [target for target in workloads if _pod_rows(state, target, is_listed)]
     target = match_one(text, (target for target in known if not target.owners)) or match_one(text, with_pods)
     target = target or match_one(text, _absent_controllers(state))
     if target is None and workloads:
@@ -148,7 +155,7 @@ def find_pods(state: ClusterState, text: str) -> tuple[int, ...]:
                 raise ScenarioError(text, "the pod is terminating, so it is assumed to be gone; name its workload")
         names = sorted({f"{target.namespace}/{target.name}" for target in known})
         raise ScenarioError(text, f"pod or workload not found; {suggest_name(text, names)}")
-    return _pod_rows(state, target)
+    return _pod_rows(state, target, is_listed)
 
 
 def match_one(text: str, known: Iterable[ObjectTarget], where: Argument | None = None) -> ObjectTarget | None:
@@ -186,8 +193,11 @@ def list_targets(state: ClusterState) -> Iterator[ObjectTarget]:
     for service in state.cluster.services:
         if service.selector is not None or service.endpoints:
             yield ObjectTarget(kind="Service", name=service.name, namespace=service.namespace)
-    for pod in np.flatnonzero(state.pod_active).tolist():
-        yield ObjectTarget(kind="Pod", name=state.pod_names[pod], namespace=state.template_of(pod).namespace)
+    yield from (_pod_target(state, pod) for pod in np.flatnonzero(state.pod_active).tolist())
+
+
+def _pod_target(state: ClusterState, pod: int) -> ObjectTarget:
+    return ObjectTarget(kind="Pod", name=state.pod_names[pod], namespace=state.template_of(pod).namespace)
 
 
 def node_location(node: Node, kind: str) -> str:
@@ -261,19 +271,19 @@ def _services_without_pods(state: ClusterState) -> Iterator[ObjectTarget]:
             yield ObjectTarget(kind="Service", name=service.name, namespace=service.namespace)
 
 
-def _pod_rows(state: ClusterState, target: ObjectTarget) -> tuple[int, ...]:
-    """Return the row indices of the active pods of a workload or Service, or that of the pod itself."""
-    active = np.flatnonzero(state.pod_active).tolist()
+def _pod_rows(state: ClusterState, target: ObjectTarget, among: NDArray[np.bool_]) -> tuple[int, ...]:
+    """Return the rows in the mask *among* of the pods of a workload or Service, or that of the pod itself."""
+    pods = np.flatnonzero(among).tolist()
     if target.owners:
         owner_rows = set(target.owners)
         for index, owner in enumerate(state.owners):  # a ReplicaSet comes after its Deployment
             if owner.parent in owner_rows:
                 owner_rows.add(index)
-        return tuple(pod for pod in active if int(state.pod_owner[pod]) in owner_rows)
+        return tuple(pod for pod in pods if int(state.pod_owner[pod]) in owner_rows)
     if target.kind == "Pod":
-        return tuple(pod for pod in active if state.pod_key(pod) == f"{target.namespace}/{target.name}")
+        return tuple(pod for pod in pods if state.pod_key(pod) == f"{target.namespace}/{target.name}")
     service = next(s for s in state.cluster.services if (s.namespace, s.name) == (target.namespace, target.name))
-    return tuple(np.flatnonzero(service_pod_mask(state, service) & state.pod_active).tolist())
+    return tuple(np.flatnonzero(service_pod_mask(state, service) & among).tolist())
 
 
 def matches_target(text: str, target: ObjectTarget) -> bool:

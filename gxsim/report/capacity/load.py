@@ -80,6 +80,8 @@ def format_factor(limit: LoadLimit | FullAt) -> str:
 def load_headline(load: LoadLimits, *, ignores_objective: bool = False) -> str:
     """Say how much load is carried with all nodes up, and with a node down. A zone counts only if less than all is."""
     subject = f"namespace {load.scope.namespace}" if load.scope.namespace else "the cluster"
+    if load.stops_all_requests:
+        return f"All requests fail now, so {subject} has no headroom for load."
     subject = f"Without that objective, {subject}" if ignores_objective else capitalise(subject)
     now, carried = load.limits[NOW], _describe_carried(load, subject)
     shortfalls = []

@@ -178,7 +178,7 @@ def _describe_outages(judge: Judge, risks: Sequence[Risk], describe_length: Call
         describe_problem(judge, named, length),
         describe_outage(name_in_headline(judge, first), length, [first]),
     )
-    if risks[0] is not first:
+    if risks[0] is not first and not risks[0].impacts[0].is_preexisting:
         clause = join_actions(judge, risks[0], first, describe_problem(judge, [first], length))
         brief, named = join_actions(judge, risks[0], first, brief), [first]
     return EventWords(clause, _count_other_outages(risks, named), brief)

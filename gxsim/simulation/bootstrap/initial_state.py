@@ -47,7 +47,9 @@ from gxsim.kube.state import (
     ClusterState,
 )
 from gxsim.kube.state.columns import LONG_AGO_S, ReadyPod
+from gxsim.kube.state.control_plane import BrokenComponents
 from gxsim.kube.state.provided_volumes import notes_on_copies
+from gxsim.kube.state.records import SCHEDULER
 from gxsim.kube.state.rng_keys import set_draw_keys
 from gxsim.kube.state.selection import namespaces_with_known_pods
 from gxsim.kube.state.templates import extended_resources
@@ -59,6 +61,7 @@ from gxsim.model.k8s.denial import Denial
 from gxsim.model.k8s.job import COMPLETION_INDEX
 from gxsim.model.k8s.pod import Pod, PodTemplate
 from gxsim.model.spec.placement import Placement
+from gxsim.simulation.bootstrap.broken_components import restore_broken_components
 from gxsim.simulation.bootstrap.failing_revisions import mark_failing_revision
 from gxsim.simulation.bootstrap.job_durations import restore_run_times
 from gxsim.simulation.bootstrap.local_images import LocalImageCheck
@@ -154,6 +157,7 @@ class InitialStateBuilder:
             else:
                 for pod, owner in pods:
                     self._adopt(pod, owner)
+        restore_broken_components(self.state)
         self._create_ephemeral_pvcs()
         unstick_volume_waiters(self.state)
         for owner in range(len(self.state.owners)):
@@ -445,12 +449,15 @@ class InitialStateBuilder:
     def _schedule(self) -> None:
         """Schedule the Pending pods by priority, then in order of creation.
 
-        DaemonSet pods for new nodes go first, because they are created while the node joins.
+        DaemonSet pods for new nodes go first, because they are created while the node joins. If the scheduler is down,
+        the pods of the input stay Pending.
         """
         state = self.state
         pending = np.flatnonzero((state.pod_node == PENDING) & state.pod_active).tolist()
         pending.sort(key=lambda p: (p not in self.new_node_pods, -state.template_of(p).priority, p))
         pending = [pod for pod in pending if not state.template_of(pod).scheduling_gates]
+        if SCHEDULER in state.records.read(BrokenComponents).stopped:
+            pending = [pod for pod in pending if pod >= len(state.cluster.pods)]
         for was_unschedulable, group in groupby(pending, self._was_unschedulable):
             pods = list(group)
             runs = map(self._decide_unschedulable, pods) if was_unschedulable else self.framework.decide_batches(pods)

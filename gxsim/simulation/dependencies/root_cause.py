@@ -56,6 +56,7 @@ from gxsim.simulation.raft.conditions import RAFT_FAULT_ACTIONS
 from gxsim.simulation.raft.control_plane_roles import control_plane_roles
 from gxsim.simulation.raft.lost_voters import VOTER_LOST
 from gxsim.simulation.reasons import Reason, ReasonCode
+from gxsim.simulation.reasons.broken_components import explain_stopped_component
 from gxsim.util.kernels.intervals import at
 from gxsim.util.units import human_duration
 
@@ -360,6 +361,8 @@ class RootCauseFinder:
         if vertex.kind == LINK:
             return _Cause(Reason(ReasonCode.LINK_CUT) if fails else Reason(ReasonCode.LINK_DEGRADED))
         if vertex == CONTROL_PLANE:
+            if stopped := explain_stopped_component(self.state):
+                return _Cause(stopped)
             fault = self._active_fault(
                 since_s, effects=(FaultEffect.STOPS_COMPONENTS, FaultEffect.STOPS_ETCD, FaultEffect.SLOWS_DOWN)
             )

@@ -1,7 +1,7 @@
 """The control-plane processes and kubelets of a run: which of them are up, and what they forget on a restart.
 
 The API is up while one API server runs and etcd has quorum. Components outside the cluster's nodes are assumed to stay
-up.
+up. Those that the snapshot shows as broken stay down.
 """
 
 import math
@@ -50,6 +50,7 @@ from gxsim.kube.state import ClusterState, Event
 from gxsim.kube.state.control_plane import (
     AttachDetachState,
     Attachments,
+    BrokenComponents,
     ControlPlaneStatus,
     NetworkPartition,
     ProvisionedClaims,
@@ -57,7 +58,7 @@ from gxsim.kube.state.control_plane import (
 from gxsim.kube.state.degradation import OUTSIDE
 from gxsim.kube.state.node_resources import PressureState
 from gxsim.kube.state.operators import has_operators
-from gxsim.kube.state.records import CONTROLLERS, SCHEDULER
+from gxsim.kube.state.records import APISERVER, CONTROLLERS, ETCD, SCHEDULER
 from gxsim.kube.state.timeline import LevelKey
 from gxsim.simulation.dependencies.probe_controller import ProbeController
 from gxsim.simulation.dependencies.quorum_stores import voting_groups
@@ -75,7 +76,6 @@ from gxsim.simulation.raft.lost_voters import LostVoters
 from gxsim.simulation.raft.write_stalls import has_slow_disks, slow_commit_s
 from gxsim.util.rng import Streams
 
-APISERVER, ETCD = "kube-apiserver", "etcd"
 NO_NODE = -1  # the leader runs on none of the cluster's nodes
 DISK = "ephemeral-storage"
 REGISTRY = "registry"  # the image registry
@@ -155,6 +155,7 @@ class Components:
         self.etcd_profile, self.lost_voters = setup.etcd_profile, LostVoters(voting_groups(state, setup.model))
         self.etcd_group = next((group for group in setup.model.consensus_groups if group.control_plane), None)
         self.control_plane_nodes = [state.node_index[name] for name in control_plane.servers] or self.etcd
+        self.broken = state.records.read(BrokenComponents)
         self.heartbeats = Heartbeats(state, leases, self.control_plane_nodes, streams)
         self.status = take(
             ControlPlaneStatus, lambda: ControlPlaneStatus(leader=state.node_index.get(control_plane.leader, NO_NODE))
@@ -214,6 +215,8 @@ class Components:
             None  # the cuts and ``node_down`` at the last check
         )
         self._live: dict[tuple[bool, ...], list[Controller]] = {}  # cleared when a process stops or starts
+        if CONTROLLERS in self.broken.stopped and CONTROLLERS in self.status.running:
+            EndpointSlice(state).reconcile(state, 0.0)  # what it had published before it broke
         for name in (CONTROLLERS, SCHEDULER):
             if name in self.status.running:
                 self.processes[name] = self._create_process(name, 0.0, restarted=False)
@@ -227,7 +230,7 @@ class Components:
     def api_reads(self) -> bool:
         """True if the API server serves reads and deletes, as it does over quota (etcdserver/apply/capped.go)."""
         has_started = self._is_apiserver_running() and self.status.booted_s is None
-        return has_started and self.has_quorum() and self._has_control_plane_node() and not self._etcd_times_out()
+        return has_started and self.has_quorum() and self._has_host(APISERVER) and not self._etcd_times_out()
 
     # ---- what is running ----------------------------------------------------------------------------------------
 
@@ -320,11 +323,19 @@ class Components:
 
     def count_etcd_members_up(self) -> int:
         """Count the etcd members that are running and not partitioned away."""
-        return sum(self._is_serving(node) for node in self.etcd) + self.etcd_outside
+        return sum(self._can_serve(ETCD, node) for node in self.etcd) + self.etcd_outside
 
     def _is_serving(self, node: int) -> bool:
         """Return True if the control-plane process on *node* is running and reachable."""
         return bool(self.state.node_down[node] == 0) and self._is_process_running(node)
+
+    def _can_serve(self, name: str, node: int) -> bool:
+        """Return True if *node* is serving, and the snapshot does not show the component *name* as broken there."""
+        return self._is_serving(node) and node not in self.broken.nodes(name)
+
+    def _is_member_running(self, node: int) -> bool:
+        """Return True if the etcd member on *node* runs."""
+        return self._is_process_running(node) and node not in self.broken.nodes(ETCD)
 
     def _is_process_running(self, node: int) -> bool:
         """Return True if the control-plane process on *node* runs. In K3s it stops with the kubelet."""
@@ -333,7 +344,7 @@ class Components:
 
     def _server_levels(self) -> dict[LevelKey, float]:
         """Return the ``("server", node)`` levels: 0 while etcd is stopped on a running host. Absent means 1."""
-        runs = {node: self._is_process_running(node) for node in self.etcd}
+        runs = {node: self._is_member_running(node) for node in self.etcd}
         self.status.ended |= {node for node, lives in runs.items() if not lives}
         return {("server", self.state.nodes[node].name): float(runs[node]) for node in sorted(self.status.ended)}
 
@@ -375,7 +386,7 @@ class Components:
         if self.status.starts_s.get(APISERVER, math.inf) <= now + TOLERANCE_S:
             del self.status.starts_s[APISERVER]
         self._update_cold_start(now)
-        self.status.stopped = frozenset(node for node in self.etcd if not self._is_process_running(node))
+        self.status.stopped = frozenset(node for node in self.etcd if not self._is_member_running(node))
         self.status.commit_s = self._commit_s(now)
         if self._is_etcd_leaderless() or NO_LEADER in self.extra_levels:
             self.extra_levels[NO_LEADER] = float(self._is_etcd_leaderless())
@@ -395,6 +406,7 @@ class Components:
         # The timeout of the kubelet's heartbeat client is its status period (run in cmd/kubelet/app/server.go).
         renews = up and self.status.commit_s <= self.kubelets.parameters.status_period_s
         self.leases.update(now, self.state.node_heartbeats, api_up=renews, reads=reads)
+        self._update_broken_processes(now)
         self._fail_over_leader(now)
         self._update_lease_renewals(now)
         if self._leases_time_out():
@@ -424,11 +436,22 @@ class Components:
         if status.booted_s is not None and status.booted_s <= now + TOLERANCE_S:
             status.booted_s = None
 
+    def _update_broken_processes(self, now: float) -> None:
+        """Keep the controllers and the scheduler down while only nodes on which they are broken are up."""
+        for name in (CONTROLLERS, SCHEDULER):
+            lacks_host = name in self.broken.stopped or (name in self.broken.pods and not self._has_host(name))
+            if lacks_host and name not in self.status.without_host:
+                self.status.without_host.add(name)
+                self.fail(name, now)
+            elif not lacks_host and name in self.status.without_host:
+                self.status.without_host.remove(name)
+                self.repair(name, now)
+
     def _fail_over_leader(self, now: float) -> None:
         """Fail the controllers and scheduler over to another node once the old leader's lease expires."""
         if self.status.leader == NO_NODE or self._is_serving(self.status.leader):
             return
-        if not self._has_control_plane_node():
+        if not self._has_host(APISERVER) or self.status.without_host:
             return  # nothing can take over
         self.status.leader = next((node for node in self.control_plane_nodes if self._is_serving(node)), NO_NODE)
         for name in (CONTROLLERS, SCHEDULER):
@@ -482,7 +505,7 @@ class Components:
         if not self.etcd or not has_slow_disks(self.state):
             return 0.0
         nodes = [*self.etcd, *[OUTSIDE] * self.etcd_outside]
-        up = [node == OUTSIDE or self._is_serving(node) for node in nodes]
+        up = [node == OUTSIDE or self._can_serve(ETCD, node) for node in nodes]
         return slow_commit_s(self.state, self.etcd_profile, now, nodes=nodes, up=up)
 
     def _etcd_times_out(self) -> bool:
@@ -504,10 +527,10 @@ class Components:
             return False
         return not self.etcd or self.count_etcd_members_up() > (len(self.etcd) + self.etcd_outside) // 2
 
-    def _has_control_plane_node(self) -> bool:
-        """Return True if a control-plane node is up, or the control plane runs outside the cluster."""
+    def _has_host(self, name: str) -> bool:
+        """Return True if a control-plane node can run the component *name*, or it runs outside the cluster."""
         outside = not self.control_plane_nodes or self.control_plane.servers_outside > 0
-        return outside or any(self._is_serving(node) for node in self.control_plane_nodes)
+        return outside or any(self._can_serve(name, node) for node in self.control_plane_nodes)
 
     def _is_stopped(self, node: int) -> bool:
         """Return True if the host of *node* is stopped, and not just partitioned."""

@@ -3,9 +3,10 @@
 from dataclasses import dataclass, replace
 from typing import ClassVar
 
+from gxsim.kube.state.records import ETCD
 from gxsim.model.base.fields import spec
 from gxsim.model.spec.fault import FaultEffect
-from gxsim.simulation.engine.components import COMPONENTS, ETCD, QUOTA
+from gxsim.simulation.engine.components import COMPONENTS, QUOTA
 from gxsim.simulation.faults.fault_kind import FaultContext, FaultKind
 
 

@@ -11,8 +11,9 @@ from numpy.typing import NDArray
 from gxsim.kube.datastores.member import MEMBER_KINDS
 from gxsim.kube.datastores.resolution import find_stores
 from gxsim.kube.state import PENDING, ClusterState, pod_top_owner
-from gxsim.kube.state.control_plane import ControlPlaneStatus
+from gxsim.kube.state.control_plane import BrokenComponents, ControlPlaneStatus
 from gxsim.kube.state.degradation import OUTSIDE
+from gxsim.kube.state.records import ETCD
 from gxsim.kube.state.timeline import Timeline
 from gxsim.model.spec.model import ConsensusGroup
 from gxsim.simulation.raft.lost_voters import voter_logs
@@ -78,6 +79,8 @@ def live_voter_nodes(
         inside = len(voter_names(state, group, np.flatnonzero(member_pods(state, group))))
     else:
         nodes, stopped = member_nodes(state, group), state.records.read(ControlPlaneStatus).stopped
+        if group.control_plane:  # also before a run has updated the status
+            stopped = stopped.union(state.records.read(BrokenComponents).nodes(ETCD))
         up, inside = [node for node in nodes if state.node_down[node] == 0 and node not in stopped], len(nodes)
     return [*up, *[PENDING] * group.outside], inside + group.outside
 

@@ -45,6 +45,12 @@ class ReasonCode(Enum):
     )
     ETCD_TOO_SLOW = "{message}", Cause.SLOW_ETCD
     CONTROL_PLANE_DOWN = "a control-plane component <is|was> down", Cause.CONTROL_PLANE
+    API_SERVER_BROKEN = "{object} <is|was> down ({reason})", Cause.CONTROL_PLANE
+    CONTROLLERS_BROKEN = "{object} <is|was> down ({reason}), so no pod <is|was> created", Cause.CONTROL_PLANE
+    SCHEDULER_BROKEN = "{object} <is|was> down ({reason}), so new pods <stay|stayed> Pending", Cause.CONTROL_PLANE
+    STATIC_POD_BROKEN = "pod {object}: {status}"
+    OPERATOR_UNAVAILABLE = "its ClusterOperator reports Available=False"
+    COMPONENT_BROKEN_ON = "{object} is already down on {nodes:nodes}"
 
     # No replacement pod is created
     BARE_POD = "bare pod, not recreated", Cause.BARE_POD
@@ -62,6 +68,10 @@ class ReasonCode(Enum):
     TOLERATES_FAILURE = "tolerates node failure for {toleration_s:duration}", Cause.TOLERATION
     STUCK_TERMINATING = "stuck Terminating on {object}", Cause.TERMINATION
     TERMINATING = "still terminating", Cause.TERMINATION
+    DELETION_HELD = "it has been terminating for minutes, held by a finalizer, a volume or its grace period"
+    NODE_IS_NOT_READY = "its node {object} is NotReady"
+    REPLACED_ON_EVICTION = "its controller creates a replacement when it is evicted"
+    CANNOT_MOVE_BECAUSE = "it does not move ({reason})"
     OLD_REVISION = "still on a rolled-back revision: {reason}", Cause.OLD_REVISION
 
     # Admission, in the API server's words

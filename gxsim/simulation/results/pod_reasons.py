@@ -28,9 +28,11 @@ from gxsim.kube.state import (
     pod_workload_kind,
 )
 from gxsim.kube.state.columns import NOT_CREATED
+from gxsim.kube.state.control_plane import BrokenComponents
 from gxsim.kube.state.lost_disks import LostDisks
 from gxsim.kube.state.operators import returns_with_node
 from gxsim.kube.state.ownership import describe_unsimulated_owner
+from gxsim.kube.state.records import APISERVER, CONTROLLERS, SCHEDULER
 from gxsim.kube.state.timeline import Timeline
 from gxsim.kube.state.volume_nodes import describe_volume_topology, disk_nodes, volume_nodes
 from gxsim.kube.state.workloads import Jobs
@@ -42,6 +44,7 @@ from gxsim.simulation.dependencies.probe_controller import LOOKUP
 from gxsim.simulation.dependencies.propagation import FAILS
 from gxsim.simulation.dependencies.root_cause import EVENT_LOOKBACK_S
 from gxsim.simulation.reasons import Cause, Reason, ReasonCode
+from gxsim.simulation.reasons.broken_components import explain_stopped_component
 from gxsim.simulation.results.degradations import OVER_QUOTA, describe_slow_etcd
 
 # Causes that a change of the pod template can introduce.
@@ -191,13 +194,15 @@ class PodReasons:
 
     # ---- the control plane ----------------------------------------------------------------------------------------
 
-    def _control_plane_reason(self) -> Reason | None:
-        """Return why the control plane cannot act at the end of the run, or None if it can."""
+    def _control_plane_reason(self, process: str = CONTROLLERS) -> Reason | None:
+        """Return why the control plane, of which *process* is needed, cannot act at the end of the run, or None."""
         if not self._final_level("etcd_quorum", 1.0) or self._final_level("etcd_too_slow", 0.0):
             return etcd_reason(self.timeline)
-        if not self._final_level("control_plane", 1.0):
+        if self._final_level("control_plane", 1.0):
+            return None
+        if not self.state.records.read(BrokenComponents).stopped:
             return Reason(ReasonCode.CONTROL_PLANE_DOWN)
-        return None
+        return explain_stopped_component(self.state, (APISERVER, process))
 
     def _final_level(self, name: str, blank: float) -> float:
         """Return the last value that the Timeline recorded for the level *name*, or *blank* if there is none."""
@@ -257,7 +262,7 @@ class PodReasons:
         """Explain why *pod* has not been scheduled."""
         if self.state.template_of(pod).scheduling_gates:
             return Reason(ReasonCode.SCHEDULING_GATED)
-        if halted := self._control_plane_reason():
+        if halted := self._control_plane_reason(SCHEDULER):
             return halted
         event = self.last_events.get(("Pod", self.state.pod_key(pod), "FailedScheduling"))
         if event is None:

@@ -6,7 +6,7 @@ import gxsim
 from gxsim.analysis.outage.standard_failures import DURATION_S, WARM_UP_S, standard_failures, standard_faults
 from gxsim.analysis.runs.failures import FailureKind
 from gxsim.analysis.runs.runner import RunSpec, SimulationStart, simulate_failures
-from gxsim.simulation.engine.components import APISERVER, CONTROLLERS, ETCD, SCHEDULER
+from gxsim.kube.state.records import APISERVER, CONTROLLERS, ETCD, SCHEDULER
 from tests.support import builders
 
 JOB = {"spec": {"template": {"spec": {"containers": [builders.container()], "restartPolicy": "Never"}}}}

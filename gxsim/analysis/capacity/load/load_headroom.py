@@ -12,7 +12,7 @@ from gxsim.analysis.capacity.load.load_basis import describe_basis, measure_cove
 from gxsim.analysis.capacity.load.load_limits import LoadSituation, find_load_range, list_situations, search_load_limits
 from gxsim.analysis.capacity.load.load_placement import LoadPlacer
 from gxsim.analysis.capacity.load.load_result import FACTORS, N_MINUS_1, NOW, ZONE_DOWN, LoadLimits, PathOutage
-from gxsim.analysis.capacity.load.path_outages import PathOutageFinder
+from gxsim.analysis.capacity.load.path_outages import DownPaths, PathOutageFinder
 from gxsim.analysis.edits.load import LoadScope, notes_on_load
 from gxsim.analysis.gaps.gaps import node_refs
 from gxsim.analysis.gaps.unknown_processes import notes_on_processes
@@ -51,7 +51,7 @@ def find_load_limits(
     situations = list_situations(state, model, failures)
     if not with_zones:
         situations.pop(ZONE_DOWN, None)
-    down_paths, outages, skipped = _find_path_outages(placed, placer, situations, budget)
+    down, outages, skipped = _find_path_outages(placed, placer, situations, budget)
     stopped = {outage.failure.nodes for outage in outages if outage.stops_paths}
     situations = {name: situation.without(stopped) for name, situation in situations.items()}
     limits = search_load_limits(placer, situations)
@@ -65,7 +65,9 @@ def find_load_limits(
         scope=placer.scope,
         limits=limits,
         outages=outages,
-        down_paths=down_paths,
+        down_paths=down.names,
+        down_causes=down.causes,
+        stops_all_requests=down.is_total,
         coverage=measure_coverage(placer.meter.cpu, scope),
         busy_unix_s=None if first_row is None else demand.entries[first_row].busy_unix_s,
         is_multiplied=bool(demand.load),
@@ -94,19 +96,22 @@ def _find_objective_limits(placed: Placed, load: LoadLimits, suite: Suite) -> li
 
 def _find_path_outages(
     placed: Placed, placer: LoadPlacer, situations: Mapping[str, LoadSituation], budget: WorkBudget
-) -> tuple[list[str], list[PathOutage], list[Note]]:
+) -> tuple[DownPaths, list[PathOutage], list[Note]]:
     """Return the scope's paths that are down now, their outages (nodes first), and a gap for any unchecked node."""
     state, scope = placed.state, placer.scope
     paths = [path.name for path in placed.case.model.paths if path.share]
     if scope.namespace or scope.workload:
         paths = [path for path in paths if path in scope.requests.paths]
     if not paths or state.cluster.has_placeholder_nodes:
-        return [], [], []
+        return DownPaths(), [], []
     finder, outages = PathOutageFinder(SimulationStart(placed.case, state=state), placer.meter, paths, budget), []
+    down = finder.find_down_paths()
+    if down.is_total:  # no failure can make it worse
+        return down, [], []
     for name, situation in situations.items():
         outages += finder.find(node_failures(state) if name == N_MINUS_1 else situation.failures)
     skipped = (failure.nodes[0] for failure in finder.skipped if failure.kind is not FailureKind.ZONE)
-    return finder.list_down_paths(), outages, skipped_failure_notes(node_refs(state, skipped))
+    return down, outages, skipped_failure_notes(node_refs(state, skipped))
 
 
 def _narrow_gap(note: Note, limiting: set[ObjectRef]) -> Note:

@@ -229,6 +229,8 @@ class LoadLimits:
     rows: Sequence[LimitRow] = ()
     outages: Sequence[PathOutage] = ()
     down_paths: Sequence[str] = ()
+    down_causes: Sequence[ObjectRef] = ()  # the root causes of ``down_paths``
+    stops_all_requests: bool = False  # whether those are all paths
     busy_unix_s: float | None = None
     is_multiplied: bool = False  # whether the factors refer to a load that was changed already
     notes: tuple[Note, ...] = ()
@@ -277,7 +279,12 @@ class LoadLimits:
 
     @property
     def verdict(self) -> Verdict:
-        """DEGRADED for an overload or a stopped path today, AT_RISK if a node failure causes a permanent one."""
+        """DEGRADED for an overload or a stopped path today, AT_RISK if a node failure causes a permanent one.
+
+        It is OUTAGE if all requests fail today.
+        """
+        if self.stops_all_requests:
+            return Verdict.OUTAGE
         now, limits = self.limits[NOW], self.limits.values()
         bottlenecks = {entry.bottleneck for limit in limits for entry in limit.overloaded}
         verdict = derive_verdict(

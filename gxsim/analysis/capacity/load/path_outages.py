@@ -14,10 +14,12 @@ from gxsim.analysis.outage.failure_sweep import FailureSweep
 from gxsim.analysis.runs.failures import Failure
 from gxsim.analysis.runs.runner import SimulationStart
 from gxsim.analysis.runs.work_budget import WorkBudget
-from gxsim.analysis.utilisation.meter import LoadMeter, find_ready_pods
+from gxsim.analysis.utilisation.meter import LoadMeter
+from gxsim.model.base.object_ref import ObjectRef
 from gxsim.model.spec.dependencies import DEGRADES
 from gxsim.simulation.dependencies.graph import CHANNEL, PATH, Vertex
 from gxsim.simulation.dependencies.propagation import FAILS
+from gxsim.simulation.dependencies.root_cause import RootCauseFinder
 
 
 class _Need(NamedTuple):
@@ -26,6 +28,14 @@ class _Need(NamedTuple):
     path: str
     vertex: Vertex
     is_certain: bool
+
+
+class DownPaths(NamedTuple):
+    """The ``names`` of the paths that fail with all nodes up, their root ``causes``, and whether no other works."""
+
+    names: Sequence[str] = ()
+    causes: Sequence[ObjectRef] = ()
+    is_total: bool = False
 
 
 class PathOutageFinder:
@@ -52,10 +62,14 @@ class PathOutageFinder:
             filter(None, outages), key=lambda outage: (not outage.stops_paths, not outage.is_total, -len(outage.paths))
         )
 
-    def list_down_paths(self) -> list[str]:
-        """List the paths that fail with all nodes up, because none of the pods of a step is Ready."""
-        stopped = self._meter.measure(find_ready_pods(self._meter.state)).stopped_paths
-        return [path for path in self._paths if path in stopped and path not in self._working_paths]
+    def find_down_paths(self) -> DownPaths:
+        """Return the paths that fail with all nodes up."""
+        baseline = self._sweep.baseline
+        paths = (Vertex(PATH, "", name) for name in self._paths if name not in self._working_paths)
+        down = [path for path in paths if path in baseline.graph.vertices]
+        chains = (RootCauseFinder(baseline).chain(path, self._sweep.begin_s) for path in down)
+        causes = sorted({ObjectRef(*chain[-1].vertex) for chain in chains})
+        return DownPaths([path.name for path in down], causes, is_total=len(down) == len(self._paths))
 
     def _may_stay_down(self, failure: Failure) -> bool:
         screen, nodes = self._sweep.screen, failure.nodes

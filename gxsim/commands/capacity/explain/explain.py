@@ -23,9 +23,10 @@ from gxsim.analysis.runs.reschedule import pending_reason
 from gxsim.analysis.state.unready_pods import explain_unready, find_reported_pod
 from gxsim.commands.capacity.explain.explain_failure import ExplainedFailure, explain_failure, is_podless_object
 from gxsim.commands.capacity.explain.fixes import advise_on_pod
+from gxsim.commands.capacity.explain.stranded_pods import explain_stranded
 from gxsim.kube.node_pools.scale_up import can_trigger_scale_up, plan_scale_up
 from gxsim.kube.scheduler import Framework
-from gxsim.kube.state import PENDING, ClusterState
+from gxsim.kube.state import PENDING, READY, ClusterState, pod_workload_kind
 from gxsim.kube.state.node_pools import Launch, PoolActivity
 from gxsim.loader.scenario.targets import find_node, find_pods, map_replica_sets
 from gxsim.model.base.notes import Action
@@ -59,7 +60,8 @@ class Explained(CommandResult):
     pick now. ``message`` is the scheduler's message if no node fits. If the cluster then has node pools, ``new_nodes``
     has the node that one would add for the pod. ``pool_refusals`` says why none is added for it, or for other Pending
     pods of the explained workload. ``unready_reason`` is set if a snapshot shows the pod on a node but not Ready, such
-    as ``CrashLoopBackOff``.
+    as ``CrashLoopBackOff``. It is ``Terminating`` or ``NodeNotReady`` on a failed node, and ``NotScheduled`` if the
+    scheduler is down.
     """
 
     pod: str
@@ -130,9 +132,10 @@ def explain(
     placed = case if isinstance(case, Placed) else place(case)
     state = placed.state.copy()
     only_node = find_node(state, node) if node else None
-    named_pods = list(find_pods(state, name))
+    named_pods = list(find_pods(state, name, with_terminating=True))
     unready = _find_unready_reasons(state, named_pods)
-    pod = min(named_pods, key=lambda pod: (state.pod_node[pod] != PENDING, pod not in unready, pod))
+    pod = min(named_pods, key=lambda pod: _rank_pod(state, pod, is_unready=pod in unready))
+    stranded = explain_stranded(placed.state, placed.case, pod)
     key, node_before = state.pod_key(pod), int(state.pod_node[pod])
     template = state.template_of(pod)
     owner, ordinal = int(state.pod_owner[pod]), int(state.pod_ordinal[pod])
@@ -144,11 +147,13 @@ def explain(
     new_nodes, refusals = _ask_pools(placed, pod, named_pods) if decision.node == PENDING else (None, None)
     beginning = add_missing_kind_notes(placed.beginning, state, placed=[row]).with_notes(image_notes)
     beginning = beginning.touching(Action.COUNT).touching(Action.SCHEDULE, workload_refs(state, [row]))
-    fix, reported = None, find_reported_pod(placed.state, pod) if pod in unready else None
+    fix, reported = None, find_reported_pod(placed.state, pod) if pod in unready and not stranded else None
     if decision.fit_error:
         unblocker = WorkloadUnblocker(Unblocker(state, placed.case.model, framework.profile))
         fix = unblocker.propose(Unschedulable.of_pod(state, row, decision.fit_error), state.pending_pods())
-    repair = propose_for_unready(placed.state, placed.case, pod) if reported else None
+    status, cause, repair = stranded or (unready.get(pod, ""), None, None)
+    if reported:
+        cause, repair = explain_unready(placed.state, reported), propose_for_unready(placed.state, placed.case, pod)
     fix, repair = (proposal and proposal.rename(map_replica_sets(state)) for proposal in (fix, repair))
     beginning = beginning.with_pools(state.cluster, new_nodes, refusals)
     return Explained(
@@ -161,12 +166,21 @@ def explain(
         new_nodes=new_nodes,
         pool_refusals=refusals,
         fix=fix,
-        unready_reason=unready.get(pod, ""),
-        unready_cause=explain_unready(placed.state, reported) if reported else None,
+        unready_reason=status,
+        unready_cause=cause,
         fixes=tabulate_fixes(
             [*advise_on_pod(refusals, None if new_nodes else fix, repair), *list_gap_needs(beginning)]
         ),
     )
+
+
+def _rank_pod(state: ClusterState, pod: int, *, is_unready: bool) -> tuple[bool, bool, bool, int]:
+    """Order the pods of a workload so that the one in most trouble comes first."""
+    node = state.pod_node[pod]
+    is_terminating = bool(state.pod_terminating[pod])
+    is_replaced = is_terminating and pod_workload_kind(state, pod) != "StatefulSet"  # only that waits for the name
+    serves = not (is_unready or is_terminating) and node != PENDING and state.node_ready[node] == READY
+    return is_replaced, bool(node != PENDING), bool(serves), pod
 
 
 def _find_unready_reasons(state: ClusterState, pods: Sequence[int]) -> dict[int, str]:

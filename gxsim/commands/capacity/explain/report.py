@@ -8,6 +8,7 @@ from gxsim.analysis.base.fix_table import list_finding_fixes, list_fixes, select
 from gxsim.commands.capacity.explain.explain import EXPLAIN, NOT_READY, Explained
 from gxsim.commands.capacity.explain.explain_failure import CAUSES, ExplainedFailure
 from gxsim.commands.capacity.explain.fixes import NO_NODE, NOT_SERVING
+from gxsim.commands.capacity.explain.stranded_pods import NODE_NOT_READY, NOT_SCHEDULED, TERMINATING
 from gxsim.model.base.notes import ABOUT_OUTAGES
 from gxsim.report.capacity.names import join_names, join_nodes
 from gxsim.report.common.answer import Answer
@@ -24,6 +25,12 @@ from gxsim.util.sentences import join_sentences
 Row = Mapping[str, Any]
 MAX_PLUGINS = 2  # named per node; -v has all
 MAX_POOLS = 4
+STATUS_PHRASES = {
+    NOT_READY: "is not Ready",
+    NODE_NOT_READY: "is down",
+    TERMINATING: "is stuck Terminating",
+    NOT_SCHEDULED: "is not scheduled",
+}
 STATE_WORDS = {"works": "up", "degraded": "degraded", "may fail": "may be down", "fails": "down"}
 
 
@@ -55,13 +62,15 @@ def _scheduling_answer(result: Explained) -> Answer:
 
 
 def _describe_unready(result: Explained) -> str:
-    return "is not Ready" if result.unready_reason == NOT_READY else f"is in {result.unready_reason}"
+    return STATUS_PHRASES.get(result.unready_reason, f"is in {result.unready_reason}")
 
 
 def _scheduling_headline(result: Explained, nodes: Sequence[Row]) -> str:
     if len(nodes) == 1 and result.chosen not in ("", nodes[0]["node"]):
         fit = f"{result.pod} {'fits' if nodes[0]['fits'] else 'does not fit'} on {nodes[0]['node']}."
         return f"{fit} It {_describe_unready(result)}." if result.unready_reason else fit
+    if result.unready_reason == NOT_SCHEDULED:
+        return f"{result.pod} is Pending: the scheduler is down."
     if result.new_nodes and not result.runs_on:
         return f"{result.pod} is Pending until pool {result.new_nodes.columns['pool'][0]} adds a node."
     if not result.runs_on:

@@ -10,6 +10,7 @@ import numpy as np
 from gxsim.analysis.base.fix_table import defer_fixes
 from gxsim.analysis.capacity.changes import RequestedReplicas, keep_requested_replicas
 from gxsim.analysis.capacity.node_selection import without_unmatched_pods
+from gxsim.analysis.capacity.working_scheduler import assume_working_scheduler
 from gxsim.analysis.edits.revisions import Revision, apply_changes
 from gxsim.analysis.gaps.growth_gaps import find_unmatched_growth_notes
 from gxsim.analysis.inputs.case import Input, resolve_case
@@ -219,7 +220,7 @@ def forecast(
     """
     whole_days = parse_horizon(horizon_days, start)
     check_forecast(whole_days, paths)
-    case = resolve_case(case, autoscaling=autoscaling).with_seed(seed)
+    case = assume_working_scheduler(resolve_case(case, autoscaling=autoscaling).with_seed(seed))
     forecast_start = ForecastStart(parse_start(start), find_input_date(case))
     changes = {"apply": as_list(apply), "add_node": as_list(add_node), "remove_node": as_list(remove_node)}
     undated, dated = split_dated(changes)

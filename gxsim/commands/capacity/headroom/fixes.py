@@ -72,6 +72,7 @@ def find_fixes(result: Headroom, question: HeadroomQuestion) -> list[Fix]:
         *advise_on_moves(result.pending_fix.moves if result.pending_fix else None, Concern.PENDING_NOW),
         *([] if result.has_unknown_nodes else _try_fixes(result, question)),
         *advise_on_stuck_pods(PendingCounts.of(result.stuck).by_workload if result.stuck else ()),
+        *_advise_on_control_plane(result),
         *_advise_on_counts(result),
         *_advise_on_usage(result),
         *_advise_on_load(result),
@@ -187,6 +188,11 @@ def _build_node_candidate(shape: Shape, question: HeadroomQuestion) -> Candidate
 
 def _to_do(subject: str, text: str, *commands: Command) -> Fix:
     return Fix(Label.TO_DO, text, (subject,), commands=commands)
+
+
+def _advise_on_control_plane(result: Headroom) -> Iterator[Fix]:
+    if stopped := result.stopped_component:
+        yield _to_do(HeadroomConcern.BROKEN_CONTROL_PLANE, f"Repair {stopped.object}.", gxsim_command("check"))
 
 
 def _advise_on_counts(result: Headroom) -> Iterator[Fix]:

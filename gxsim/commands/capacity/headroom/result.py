@@ -45,6 +45,8 @@ from gxsim.model.k8s.fit_error import Constraint, Violation
 from gxsim.model.k8s.names import is_in_namespace
 from gxsim.model.k8s.pod import Container
 from gxsim.model.spec.model import Model
+from gxsim.simulation.reasons import Reason
+from gxsim.simulation.reasons.broken_components import explain_stopped_component
 from gxsim.simulation.reasons.pools import refusal_reason
 from gxsim.simulation.results.nodes import has_disk_size
 from gxsim.simulation.results.overloads import Bottleneck
@@ -133,6 +135,7 @@ class HeadroomConcern(StrEnum):
 
     CAPACITY = "capacity"
     FATAL_FAILURE = "fatal failure"
+    BROKEN_CONTROL_PLANE = "broken control plane"
     QUOTA = "quota"
     CAPPED_HPAS = "capped HPAs"
     FULL_NODE = "full node"
@@ -277,10 +280,18 @@ class Headroom(CommandResult):
         """AT_RISK if no copy fits, a reserve is missed, or pods lack a node today or after a failure.
 
         It is WARNING if capacity is short otherwise, a node is nearly out of memory, or any other pod is Pending.
+        It is DEGRADED if the control plane starts no pod.
         """
         has_warnings = bool(self.full_nodes or self.waiting or self.stuck)
-        today = derive_verdict(is_at_risk=self.has_waiting_pods, has_warnings=has_warnings)
+        today = derive_verdict(
+            is_degraded=bool(self.stopped_component), is_at_risk=self.has_waiting_pods, has_warnings=has_warnings
+        )
         return max(self.harm_of_headroom, self.reserves.verdict, today)
+
+    @property
+    def stopped_component(self) -> Reason | None:
+        """Why no new pod starts at all, if the snapshot shows a control-plane component as down."""
+        return explain_stopped_component(self.state)
 
     @property
     def has_waiting_pods(self) -> bool:
@@ -324,7 +335,7 @@ class Headroom(CommandResult):
 
         An overload that only follows from ``pending_pods`` is left to their fix.
         """
-        if self.load is None or not self.is_about_load:
+        if self.load is None or not self.is_about_load or self.load.stops_all_requests:
             return None
         pending, limits = set(self.pending_pods.columns["workload"]), []
         for situation, limit in self.load.limits.items():

@@ -53,6 +53,7 @@ from gxsim.commands.failures.availability.tables import (
     RECOVERIES,
     recovery_rows,
 )
+from gxsim.kube.state.records import ETCD
 from gxsim.loader.case import Case
 from gxsim.loader.files.fields import suggest_name
 from gxsim.loader.scenario.targets import DOMAIN, ObjectTarget, list_targets
@@ -62,7 +63,6 @@ from gxsim.model.spec.model import FOR_AVAILABILITY
 from gxsim.simulation.dependencies.build import get_graph
 from gxsim.simulation.dependencies.entry_failover import has_dns_failover
 from gxsim.simulation.dependencies.graph import GROUP
-from gxsim.simulation.engine.components import ETCD
 from gxsim.util.gc_tuning import collector_paused
 from gxsim.util.rng import Streams
 from gxsim.util.sentences import join_sentences

@@ -125,8 +125,31 @@ def test_workloads_without_limits_show_how_busy_their_nodes_are(tmp_path):
     assert list_limits(result, "resource", "used_percent", "factor") == [("node CPU", 25.0, 4.0)]
 
 
-def test_a_path_that_is_down_already_is_not_ok():
-    objects = [*loads.service(pod_spec={}), *loads.service("db", 1, pinned_to("missing")), loads.traffic(3, WEB, DB)]
+@pytest.mark.parametrize("db", [(1, pinned_to("missing")), (0, {})], ids=["Pending", "scaled to 0"])
+def test_no_load_is_offered_while_all_requests_fail(db):
+    objects = [*loads.service(pod_spec={}), *loads.service("db", *db), loads.traffic(3, WEB, DB)]
     result = gxsim.headroom(loads.cluster(*objects))
-    assert (result.verdict, result.load.down_paths) == (Verdict.DEGRADED, ["page"])
-    assert "Path page is down now" in screen(result)
+    assert (result.verdict, result.load.down_paths) == (Verdict.OUTAGE, ["page"])
+    assert "All requests fail now" in screen(result)
+    assert "can carry" not in screen(result)
+
+
+def test_the_load_of_the_other_paths_is_offered_if_only_one_is_down():
+    paths = [
+        {"name": "page", "share": 0.5, "steps": ["shop/web"]},
+        {"name": "order", "share": 0.5, "steps": ["shop/web", "shop/db"]},
+    ]
+    objects = [*loads.service(pod_spec={}), *loads.service("db", 0, {}), loads.traffic(3, WEB, DB, paths=paths)]
+    result = gxsim.headroom(loads.cluster(*objects))
+    assert (result.verdict, result.load.down_paths) == (Verdict.DEGRADED, ["order"])
+    assert [str(cause) for cause in result.load.down_causes] == ["shop/db"]
+    assert "Path order is down now" in screen(result)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("factor", [1.0, 2.0])
+def test_the_explorer_offers_no_load_while_all_requests_fail(factor):
+    objects = [*loads.service(pod_spec={}), *loads.service("db", 0, {}), loads.traffic(3, WEB, DB)]
+    explorer = gxsim.cluster(loads.cluster(*objects)).explore()
+    explorer.view.value, explorer.load.value = "limits", factor
+    assert repr(explorer).startswith("OUTAGE  All requests fail now")

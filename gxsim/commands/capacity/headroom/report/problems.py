@@ -35,6 +35,7 @@ def list_problems(result: Headroom, fixes: list[Fix]) -> list[CapacityProblem]:
     """List the problems of *result*, worst first. One that is no harm is listed only if *fixes* has advice for it."""
     problems = [
         *list_growth_problems(result.added, result.added.caps if result.added else ()),
+        *_list_control_plane_problems(result),
         *_list_pending(result),
         *(_list_load_problems(result, result.load) if result.load else ()),
         *(() if result.has_unknown_nodes else _list_count_problems(result)),
@@ -45,6 +46,15 @@ def list_problems(result: Headroom, fixes: list[Fix]) -> list[CapacityProblem]:
     problems.sort(key=lambda problem: -problem.harm)
     # The limit on load explains the headline, so that no lesser problem may push it off the screen.
     return problems[:1] + sorted(problems[1:], key=lambda problem: HeadroomConcern.LOAD_LIMIT not in problem.keys)
+
+
+def _list_control_plane_problems(result: Headroom) -> Iterator[CapacityProblem]:
+    if stopped := result.stopped_component:
+        title, lead = (
+            "The control plane: down now",
+            f"No new pod starts until {stopped.object} is repaired. After that:",
+        )
+        yield CapacityProblem((HeadroomConcern.BROKEN_CONTROL_PLANE,), Verdict.DEGRADED, title, f"{stopped}.", lead)
 
 
 def _list_pending(result: Headroom) -> Iterator[CapacityProblem]:
@@ -162,7 +172,11 @@ def _list_load_problems(result: Headroom, load: LoadLimits) -> Iterator[Capacity
     if paths := load.down_paths:
         title = f"{plural(len(paths), 'Path', 'Paths')} {listed(paths, 3)}: down now"
         lead = f"{f'{len(paths)} paths are' if paths[1:] else f'Path {paths[0]} is'} down now."
-        why = "Requests fail already, so the figures miss part of the load."
+        causes = listed([str(cause) for cause in load.down_causes], 3)
+        why = f"Requests fail already (cause: {causes}), so the figures miss their load."
+        if load.stops_all_requests and result.is_about_load:  # the headline's answer says so
+            yield CapacityProblem((HeadroomConcern.DOWN_PATHS,), Verdict.OUTAGE, title, why)
+            return
         yield CapacityProblem((HeadroomConcern.DOWN_PATHS,), most, title, why, lead)
     if objective := result.missed_objective:
         sentence = next(describe_objective(load))

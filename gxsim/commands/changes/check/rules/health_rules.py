@@ -20,7 +20,11 @@ from gxsim.analysis.remediation.effect_remedies import propose_scale_up
 from gxsim.analysis.remediation.proposal import Proposal
 from gxsim.analysis.remediation.remedy import Remedy
 from gxsim.analysis.remediation.rollout_settings import offer_strategy, propose_for_multi_attach
-from gxsim.analysis.remediation.unready_pods import propose_for_unready, propose_reading_events
+from gxsim.analysis.remediation.unready_pods import (
+    propose_for_broken_components,
+    propose_for_unready,
+    propose_reading_events,
+)
 from gxsim.analysis.runs.reschedule import belongs_to_node, pending_reason
 from gxsim.analysis.state.service_status import ServiceStatus
 from gxsim.analysis.state.unready_pods import explain_unready
@@ -44,6 +48,7 @@ from gxsim.kube.kubelet.image_pulls import Images
 from gxsim.kube.scheduler import Framework
 from gxsim.kube.state import NO_OWNER, PENDING, READY, ClusterState, pod_top_owner, pod_top_owners, top_owner
 from gxsim.kube.state.columns import NOT_CREATED
+from gxsim.kube.state.records import SCHEDULER
 from gxsim.loader.apply.settling import is_lingering
 from gxsim.loader.source_locations import ObjectField
 from gxsim.model.base.object_ref import ObjectRef
@@ -59,6 +64,7 @@ from gxsim.simulation.dependencies.outages import Outage, OutageKind
 from gxsim.simulation.dependencies.root_cause import RootCauseFinder
 from gxsim.simulation.dependencies.workloads import BATCH_KINDS, is_scaled_to_zero
 from gxsim.simulation.reasons import Reason, ReasonCode, brief_text
+from gxsim.simulation.reasons.broken_components import explain_stopped_component
 from gxsim.simulation.reasons.pools import NO_POOL_FITS, refusal_reason, refusal_remedy
 from gxsim.util.sentences import Sentence, kubectl_command
 from gxsim.util.units import counted, human_duration
@@ -427,6 +433,9 @@ class _PodDiagnoser:
         state, inspection = self._state, self._inspection
         decision = self._framework.decide(pod)
         reason = pending_reason(decision)
+        if reason is None and (stopped := explain_stopped_component(state, [SCHEDULER])):
+            fix = propose_for_broken_components(state, inspection.case) or ""
+            return _Problem(status="Pending", why=brief_text(stopped), fix=fix)
         if reason is None or self._framework.preempt(pod, decision):
             return _Problem(status="Pending", why="pods are being scheduled", severity=None, is_transient=True)
         document = inspection.documents.get(workload_key(state, pod))

@@ -11,6 +11,7 @@ from gxsim.analysis.remediation.causes import ExceedsMemory, Preempted, Unschedu
 from gxsim.analysis.remediation.proposal import Proposal
 from gxsim.analysis.remediation.remedy import Remedy
 from gxsim.analysis.remediation.rollout_settings import propose_for_multi_attach
+from gxsim.analysis.remediation.unready_pods import propose_for_broken_components
 from gxsim.analysis.targets.severe_harm import SevereHarm
 from gxsim.commands.changes.diff.rules.rollout_scale import is_multi_attach
 from gxsim.commands.changes.diff.rules.workload import WorkloadChange
@@ -30,6 +31,7 @@ from gxsim.kube.state import PENDING, pod_workload_key
 from gxsim.model.base.object_ref import ObjectRef
 from gxsim.model.k8s.fit_error import CAPACITY_CONSTRAINTS, Constraint, FitError
 from gxsim.simulation.reasons import Reason, ReasonCode
+from gxsim.simulation.reasons.broken_components import blames_stopped_component
 from gxsim.simulation.reasons.causes import UNSEAL
 from gxsim.util.units import counted
 
@@ -85,6 +87,10 @@ def _unready_fix(change: ReviewedChange, key: Key, why: Reason | str) -> Proposa
     The fix cannot point to events or logs, as the change is not applied yet.
     """
     name, owner = qualified_name(key), change.new.workloads.get(key)
+    if blames_stopped_component(why) and (
+        repair := propose_for_broken_components(change.old.state, change.old.placed.case)
+    ):
+        return repair
     if owner and is_multi_attach(why):
         return propose_for_multi_attach(owner.workload, len(change.new.pods[key]))
     if isinstance(why, Reason) and why.code is ReasonCode.SEALED:
@@ -175,7 +181,7 @@ def _new_unready_finding(
     """Build the error on the pods in *row*. *old* is the workload's row in a plain restart."""
     key, count, why = row["workload"].key, row["unready"], row["why"]
     name = qualified_name(key)
-    pods = "new pods are rejected"
+    pods = "the change has no effect" if blames_stopped_component(why) else "new pods are rejected"
     if count:
         noun = "new pod" if change.rollout.rolled_out and not pending_before else "pod"
         pods = f"{counted(count, noun)} {'does' if count == 1 else 'do'} not become Ready"

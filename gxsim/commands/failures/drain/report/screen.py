@@ -262,6 +262,7 @@ def _describe_harm(plan: Plan, risks: Sequence[Risk]) -> EventWords:
     noticed = [risk for risk in harmed if risk.impacts[0].verdict > Verdict.OK and not risk.impacts[0].is_pause]
     if worst_verdict(impacts).is_error:  # known harm precedes a failover that is undecided
         noticed.sort(key=lambda risk: risk.impacts[0].is_undecided_failover)
+    noticed.sort(key=lambda risk: risk.impacts[0].is_preexisting)
     if judged and noticed and not clause:
         clause = _describe_lesser_harm(name_in_headline(judged.judge, noticed[0]), noticed[0])
     return EventWords(clause or background_clause(impacts))
