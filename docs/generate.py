@@ -30,7 +30,7 @@ from gxsim.model.base.fields import unit_of, yaml_name
 from gxsim.model.base.table import TableSchema
 from gxsim.model.k8s.export_command import EXPORT, EXPORTED_KINDS
 from gxsim.model.k8s.operator_profile import OperatorProfile
-from gxsim.model.k8s.release import DISTRIBUTIONS
+from gxsim.model.k8s.release import DISTRIBUTIONS, NEWEST_KNOWN_MINOR
 from gxsim.model.spec.expectation import MEASURES
 from gxsim.model.spec.model import Model
 from gxsim.model.spec.placement import Placement
@@ -594,7 +594,7 @@ def version_reference() -> str:
 def versions(rule: VersionRule) -> str:
     """Describe the versions that *rule* applies to: ``from v1.35, before v1.35.4``."""
     if rule.since == NEVER:
-        return "off by default up to v1.37"
+        return f"off by default up to v1.{NEWEST_KNOWN_MINOR}"
     bounds = [(word, bound) for word, bound in (("from", rule.since), ("before", rule.before)) if FIRST < bound < NEVER]
     return ", ".join(f"{word} v1.{minor}{f'.{patch}' if patch else ''}" for word, (minor, patch) in bounds) or "all"
 

@@ -5,8 +5,10 @@ from collections.abc import Callable, Iterable
 from gxsim.analysis.inputs.edit import Documents
 from gxsim.analysis.overlay.resource_edits import follow_resource_edits
 from gxsim.loader.apply.admission import check_change
+from gxsim.loader.apply.server_version import ServerVersion
 from gxsim.loader.custom_resources.generated import with_generated_objects
 from gxsim.loader.files.documents import Document
+from gxsim.loader.files.problems import ProblemCollector
 from gxsim.loader.nodes.node_manifest import build_node_manifest
 from gxsim.loader.nodes.node_shape import SOURCE
 from gxsim.loader.scenario.strategic_patch import apply_patch
@@ -16,7 +18,10 @@ from gxsim.model.k8s.node import Node
 
 def with_change(documents: Documents, index: int, changed: Document) -> Documents:
     """Return *documents* with *changed* at *index*. Raises ScenarioError if the API server would reject the update."""
-    check_change(documents[index], changed)
+    server = ServerVersion(documents)
+    check_change(documents[index], changed, allows_unknown_values=server.is_newer)
+    if problems := server.find_gated_values(changed.value):
+        ProblemCollector(strict=True).reject(changed, problems)
     return [*documents[:index], changed, *documents[index + 1 :]]
 
 

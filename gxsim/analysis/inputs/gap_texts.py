@@ -196,6 +196,10 @@ TEXTS = {
     GapReason.CONFLICTING_DEFINITIONS: GapText(
         "The input has conflicting definitions of {objects}.", "Choose one. {detail}"
     ),
+    GapReason.NEWER_VALUE: GapText(
+        "gxsim is older than the cluster, and does not know the setting {cause}.",
+        "Upgrade gxsim, or correct the setting if it is misspelt.",
+    ),
     GapReason.UNREAD_VALUE: GapText("A value of {objects} is not in the input, and is guessed.", "Supply it. {detail}"),
     GapReason.UNKNOWN_KIND: GapText(
         "It is unknown whether an operator of {cause} starts pods for {objects}.",

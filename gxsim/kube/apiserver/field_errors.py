@@ -2,7 +2,7 @@
 
 import json
 from collections.abc import Iterable, Iterator
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import Any
 
 INVALID = "FieldValueInvalid"
@@ -29,6 +29,7 @@ class FieldError:
     reason: str
     hint: str = ""
     detail: str = ""
+    is_unknown_value: bool = False  # a later version may add the value
 
     def __str__(self) -> str:
         text = f"{self.path}: {self.message}" if self.path else self.message
@@ -67,7 +68,17 @@ def not_found(path: str, value: Any, detail: str = "") -> FieldError:
 def not_supported(path: str, value: Any, supported: Iterable[str]) -> FieldError:
     """Build an "Unsupported value" error that lists the *supported* values."""
     known = ", ".join(format_field_value(name) for name in supported)
-    return FieldError(path, f"Unsupported value: {format_field_value(value)}: supported values: {known}", NOT_SUPPORTED)
+    return FieldError(
+        path,
+        f"Unsupported value: {format_field_value(value)}: supported values: {known}",
+        NOT_SUPPORTED,
+        is_unknown_value=True,
+    )
+
+
+def invalid_choice(path: str, value: Any, detail: str) -> FieldError:
+    """Build an "Invalid value" error for a value that is none of those in *detail*."""
+    return replace(invalid(path, value, detail), is_unknown_value=True)
 
 
 def too_long(path: str, limit: int) -> FieldError:

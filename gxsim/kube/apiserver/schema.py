@@ -1,10 +1,10 @@
-"""The schema of the kinds that gxsim models, as declared by the Go structs of Kubernetes 1.37.
+"""The schema of the kinds that gxsim models, as declared by the Go structs of Kubernetes 1.38.
 
 Each line defines one struct. A field is a string unless a type follows its colon: ``int32 int64 bool quantity
 intOrString time base64 any``, ``[T]`` for a list, ``{T}`` for a map with string keys, or the name of another struct. A
 ``*`` marks a pointer in k8s.io/api, for which a zero value such as ``false`` differs from an absent one.
 
-Sources: types.go of each group in k8s.io/api 10b39a3, and the models of release-1.37 in kubernetes-client/python.
+Sources: types.go of each group in k8s.io/api 10b39a3, and the API reference of v1.38 on kubernetes.io.
 ``workloadRef`` is from an earlier version.
 """
 
@@ -29,12 +29,13 @@ Container: name image command:[string] args:[string] workingDir ports:[Container
   restartPolicyRules:[any] volumeMounts:[VolumeMount] volumeDevices:[VolumeDevice] livenessProbe:*Probe
   readinessProbe:*Probe startupProbe:*Probe lifecycle:*Lifecycle terminationMessagePath terminationMessagePolicy
   imagePullPolicy securityContext:*SecurityContext stdin:bool stdinOnce:bool tty:bool
+  hostCgroupNamespace:*bool
 EphemeralContainer: name image command:[string] args:[string] workingDir ports:[ContainerPort]
   envFrom:[EnvFromSource] env:[EnvVar] resources:ResourceRequirements resizePolicy:[ContainerResizePolicy]
   restartPolicy:* restartPolicyRules:[any] volumeMounts:[VolumeMount] volumeDevices:[VolumeDevice]
   livenessProbe:*Probe readinessProbe:*Probe startupProbe:*Probe lifecycle:*Lifecycle terminationMessagePath
   terminationMessagePolicy imagePullPolicy securityContext:*SecurityContext stdin:bool stdinOnce:bool tty:bool
-  targetContainerName
+  targetContainerName hostCgroupNamespace:*bool
 ContainerPort: name hostPort:int32 containerPort:int32 protocol hostIP
 ContainerResizePolicy: resourceName restartPolicy
 ResourceRequirements: limits:{quantity} requests:{quantity} claims:[ResourceClaim]
@@ -66,11 +67,11 @@ LifecycleHandler: exec:*ExecAction httpGet:*HTTPGetAction tcpSocket:*TCPSocketAc
 SecurityContext: capabilities:*Capabilities privileged:*bool seLinuxOptions:*SELinuxOptions
   windowsOptions:*WindowsSecurityContextOptions runAsUser:*int64 runAsGroup:*int64 runAsNonRoot:*bool
   readOnlyRootFilesystem:*bool allowPrivilegeEscalation:*bool procMount:* seccompProfile:*SeccompProfile
-  appArmorProfile:*AppArmorProfile
+  appArmorProfile:*AppArmorProfile cgroupOptions:any
 Capabilities: add:[string] drop:[string]
 SELinuxOptions: user role type level
 WindowsSecurityContextOptions: gmsaCredentialSpecName:* gmsaCredentialSpec:* runAsUserName:* hostProcess:*bool
-SeccompProfile: type localhostProfile:*
+SeccompProfile: type localhostProfile:* oci:any
 AppArmorProfile: type localhostProfile:*
 """
 
@@ -85,7 +86,7 @@ PodSpec: volumes:[Volume] initContainers:[Container] containers:[Container]
   enableServiceLinks:*bool preemptionPolicy:* overhead:{quantity}
   topologySpreadConstraints:[TopologySpreadConstraint] setHostnameAsFQDN:*bool os:*PodOS hostUsers:*bool
   schedulingGates:[PodSchedulingGate] resourceClaims:[PodResourceClaim] resources:*ResourceRequirements
-  hostnameOverride:* workloadRef:any schedulingGroup:any evictionResponders:[any]
+  hostnameOverride:* workloadRef:any schedulingGroup:any evictionResponders:[any] podNetwork:*
 PodTemplateSpec: metadata:ObjectMeta spec:PodSpec
 PodSecurityContext: seLinuxOptions:*SELinuxOptions windowsOptions:*WindowsSecurityContextOptions
   runAsUser:*int64 runAsGroup:*int64 runAsNonRoot:*bool supplementalGroups:[int64] supplementalGroupsPolicy:*
@@ -176,7 +177,7 @@ _WORKLOADS = """
 Pod: apiVersion kind metadata:ObjectMeta spec:PodSpec status:any
 Deployment: apiVersion kind metadata:ObjectMeta spec:DeploymentSpec status:any
 DeploymentSpec: replicas:*int32 selector:*LabelSelector template:PodTemplateSpec strategy:DeploymentStrategy
-  minReadySeconds:int32 revisionHistoryLimit:*int32 paused:bool progressDeadlineSeconds:*int32
+  minReadySeconds:int32 revisionHistoryLimit:*int32 paused:bool progressDeadlineSeconds:*int32 scheduling:any
 DeploymentStrategy: type rollingUpdate:*RollingUpdateDeployment
 RollingUpdateDeployment: maxUnavailable:*intOrString maxSurge:*intOrString
 ReplicaSet: apiVersion kind metadata:ObjectMeta spec:ReplicaSetSpec status:any
@@ -206,7 +207,7 @@ JobSpec: parallelism:*int32 completions:*int32 activeDeadlineSeconds:*int64 podF
 SuccessPolicy: rules:[SuccessPolicyRule]
 SuccessPolicyRule: succeededIndexes:* succeededCount:*int32
 PodFailurePolicy: rules:[PodFailurePolicyRule]
-PodFailurePolicyRule: action onExitCodes:*PodFailurePolicyOnExitCodesRequirement
+PodFailurePolicyRule: name:* action onExitCodes:*PodFailurePolicyOnExitCodesRequirement
   onPodConditions:[PodFailurePolicyOnPodConditionsPattern]
 PodFailurePolicyOnExitCodesRequirement: containerName:* operator values:[int32]
 PodFailurePolicyOnPodConditionsPattern: type status

@@ -217,7 +217,7 @@ def node_ports(services: Iterable[Object]) -> frozenset[int]:
     return frozenset(port["nodePort"] for port in ports if port.get("nodePort"))
 
 
-def check_change(before: Document, after: Document) -> None:
+def check_change(before: Document, after: Document, *, allows_unknown_values: bool = False) -> None:
     """Raise ScenarioError for validation errors that *after* has and *before* did not have.
 
     A changed live object is validated too, because it is no longer what the server returned.
@@ -225,6 +225,7 @@ def check_change(before: Document, after: Document) -> None:
     if not is_modelled(after.value):
         return
     violations = find_new_violations(convert_to_current_version(before.value), convert_to_current_version(after.value))
+    violations = [violation for violation in violations if not (allows_unknown_values and violation.is_unknown_value)]
     if violations:
         ProblemCollector(strict=True).reject(after, violations)
 

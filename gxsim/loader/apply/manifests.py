@@ -31,6 +31,7 @@ from gxsim.loader.apply.injection import with_injection
 from gxsim.loader.apply.missing_status import with_assumed_status
 from gxsim.loader.apply.object_index import Applied, index_objects, is_modelled
 from gxsim.loader.apply.required_objects import find_complete_lists
+from gxsim.loader.apply.server_version import apply_server_version
 from gxsim.loader.apply.service_lb import create_service_lb_daemon_sets, sync_service_lb
 from gxsim.loader.apply.settling import settle
 from gxsim.loader.apply.updates import has_same_pod_template, link_live_versions, update_live_object
@@ -106,6 +107,7 @@ def _build_uncached(documents: list[Document], overlays: list[Document], flaws: 
     documents = list(filterfalse(is_metrics, documents)) if metrics else documents
     documents = merge_partial_objects(in_apply_order(documents, flaws.notes), flaws.notes)
     applied = index_objects(documents, overlays, flaws, replaced, hooks)
+    apply_server_version(applied, replaced, flaws)
     if existing := existing_objects():
         applied = dict(sorted(applied.items(), key=lambda item: item[0] not in existing))
     autoscalers = tuple(parse_hpas([*documents, *overlays]))

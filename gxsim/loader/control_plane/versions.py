@@ -86,12 +86,20 @@ _JOB_FIELD = "earlier versions drop the field, which is reported as having no ef
 POD_REPLACEMENT_POLICY, LIMIT_PER_INDEX = "podReplacementPolicy of Jobs", "backoffLimitPerIndex of Jobs"
 SUCCESS_POLICY = "successPolicy of Jobs"
 
+RECREATE_RULE = VersionRule(
+    name="Recreate strategy of StatefulSets",
+    since=(38, 0),
+    effect="a rollout deletes all pods, and creates new ones once they are gone; earlier versions reject the manifest",
+    source="StatefulSetRecreateStrategy on kubernetes.io; pkg/controller/statefulset/stateful_set_control.go",
+    gate="StatefulSetRecreateStrategy",
+)
+
 RULES = (
     VersionRule(
         name="newer versions",
         since=(NEWEST_KNOWN_MINOR + 1, 0),
         status=NOT_SIMULATED,
-        effect=f"the rules and fields of v1.{NEWEST_KNOWN_MINOR} are used",
+        effect=f"the rules and fields of v1.{NEWEST_KNOWN_MINOR} are used; an unknown field or value is a gap",
         source="the nodes in the input",
         concerns=where.newer_versions,
     ),
@@ -230,6 +238,7 @@ RULES = (
         "no effect",
         source=f"{_gate_source('MaxUnavailableStatefulSet')}; pkg/controller/statefulset/stateful_set_control.go",
     ),
+    RECREATE_RULE,
     VersionRule(
         name="minReadySeconds of parallel StatefulSets",
         since=(34, 0),
@@ -318,7 +327,7 @@ RULES = (
         name="gang scheduling",
         since=NEVER,
         status=NOT_SIMULATED,
-        effect="pods with a workloadRef or schedulingGroup, or of a Job with a gang policy, are scheduled together",
+        effect="pods with a workloadRef or schedulingGroup, or of a workload with a gang policy, are scheduled together",
         source=_gate_source("GenericWorkload"),
         gate="GenericWorkload",
         fields=(*GANG_FIELDS, JOB_GANG_FIELD),
@@ -418,8 +427,9 @@ RULES = (
         name="in-place pod resize",
         since=(33, 0),
         status=NOT_SIMULATED,
-        effect="completion of the resize; the larger of the old and new requests is used throughout",
-        source=_gate_source("InPlacePodVerticalScaling"),
+        effect="completion of the resize; the larger of the old and new requests is used throughout, and the "
+        "preemption of other pods for it, from v1.38, is not simulated",
+        source=_gate_source("InPlacePodVerticalScaling and InPlacePodVerticalScalingSchedulerPreemption"),
         concerns=where.resizing_pods,
     ),
     VersionRule(
@@ -479,12 +489,20 @@ RULES = (
         source=_gate_source("NominatedNodeNameForExpectation and OpportunisticBatching"),
     ),
     VersionRule(
+        name="probe protocols, stop signals and volume ownership",
+        since=(38, 0),
+        status=NO_CHANGE,
+        effect="probes can use HTTP/2 or TLS, containers set their stop signal, and volumes their owner and mode",
+        source="H2CContainerProbe, GRPCContainerProbeTLS, ContainerStopSignals, AtomicWriteVolumeUserFields and "
+        "EmptyDirVolumeMode on kubernetes.io",
+    ),
+    VersionRule(
         name="other feature gates",
         since=NEVER,
         status=NO_CHANGE,
-        effect="assumed off: CompositePodGroup, EvictionRequestAPI, NodeLifecycleConditions, "
-        "ReduceDefaultCrashLoopBackOffDecay, SchedulerAsyncAPICalls, TaintTolerationComparisonOperators and "
-        "TopologyAwareWorkloadScheduling",
+        effect="assumed off: CompositePodGroup, EvictionRequestAPI, LeaderElectionRecovery, NetworkIsolatedPods, "
+        "NodeLifecycleConditions, ReduceDefaultCrashLoopBackOffDecay, SchedulerAsyncAPICalls, "
+        "TaintTolerationComparisonOperators and TopologyAwareWorkloadScheduling",
         source="pkg/features/kube_features.go",
     ),
 )

@@ -53,9 +53,13 @@ def unmodelled_parts(obj: Object, source: str) -> Iterator[Unmodelled]:
         job = spec["jobTemplate"]["spec"] if kind == "CronJob" else spec
         for reason in _job_reasons(job):
             yield Unmodelled(kind=kind, name=name, source=source, reason=reason)
-        if field_at(job, JOB_GANG_FIELD, "schedulingPolicy", "gang") is not None:
-            reason = "gang scheduling (schedulingPolicy)"
-            yield Unmodelled(kind=kind, name=name, source=source, reason=reason, field=JOB_GANG_FIELD)
+        spec = job
+    if (
+        kind in ("Job", "CronJob", "Deployment")
+        and field_at(spec, JOB_GANG_FIELD, "schedulingPolicy", "gang") is not None
+    ):
+        reason = "gang scheduling (schedulingPolicy)"
+        yield Unmodelled(kind=kind, name=name, source=source, reason=reason, field=JOB_GANG_FIELD)
 
 
 def _is_uncounted(key: str) -> bool:

@@ -8,7 +8,7 @@ DISTRIBUTIONS = {"": "kubeadm and others", "k3s": "K3s", "rke2": "RKE2", "eks": 
 MANAGED = ("eks", "gke", "aks")
 AKS_LABEL = "kubernetes.azure.com/cluster"  # identifies AKS nodes, whose version does not (AKS docs, use-labels)
 LATEST_PATCH = 999
-NEWEST_KNOWN_MINOR = 37  # of the API schema and the version rules
+NEWEST_KNOWN_MINOR = 38  # of the API schema and the version rules
 
 _VERSION = re.compile(r"v?1\.(\d+)(?:\.(\d+))?(?:[.+-].*)?", re.ASCII)
 # v1.33.5+k3s1, v1.31.2+rke2r1, v1.33.5-eks-113cf36, v1.33.5-gke.1080000; in a Model also v1.33-aks

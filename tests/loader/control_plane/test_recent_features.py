@@ -41,10 +41,10 @@ def test_the_gang_policy_of_a_job_is_a_gap_unless_its_gate_is_off(policy, versio
     assert reasons == ([GapReason.GANG_SCHEDULING] if is_gap else [])
 
 
-@pytest.mark.parametrize(("version", "is_named"), [("v1.37.9", False), ("v1.38.0", True)])
+@pytest.mark.parametrize(("version", "is_named"), [("v1.38.9", False), ("v1.39.0", True)])
 def test_a_newer_version_is_a_caveat(version, is_named):
     placed = place(b.deployment("shop/web"), version=version)
-    assert (any("after Kubernetes 1.37" in text for text in caveats(place_answer(placed))), placed.verdict) == (
+    assert (any("after Kubernetes 1.38" in text for text in caveats(place_answer(placed))), placed.verdict) == (
         is_named,
         Verdict.OK,
     )

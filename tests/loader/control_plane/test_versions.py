@@ -109,6 +109,11 @@ def fewest_ready_in_rollout(site: Site) -> tuple[int, bool]:
     return fewest_ready(result), NO_EFFECT in listed(result.case, "StatefulSet default/db")
 
 
+def fewest_ready_in_recreation(site: Site) -> int | None:
+    db = workload("StatefulSet", "db", replicas=3, updateStrategy={"type": "Recreate"})
+    return fewest_ready(site.run(db, faults=[ROLLOUT])) if site.case(db).cluster.workloads else None
+
+
 def listed_of_parallel_rollout(site: Site) -> list[str]:
     return listed(site.case(stateful_set(1), faults=[ROLLOUT]), "StatefulSet default/db")
 
@@ -297,6 +302,7 @@ OUTCOMES: dict[str, tuple[Callable[[Site], Any], dict[str, Any]]] = {
         fewest_ready_in_rollout,
         {"v1.35.3": (3, False), "v1.35.4": (4, True), "v1.36.2": (4, True), "v1.37.0": (3, False)},
     ),
+    "Recreate strategy of StatefulSets": (fewest_ready_in_recreation, {"v1.37.9": None, "v1.38.0": 0}),
     "minReadySeconds of parallel StatefulSets": (waits_for_min_ready, {"v1.33.5": False, "v1.34.0": True}),
     "stuck rollouts of StatefulSets": (listed_of_parallel_rollout, {"v1.35.3": [NOT_MODELLED], "v1.37.0": []}),
     "stale node leases": (listed_of_server_that_returns, {"v1.36.2": [], "v1.37.0": [NOT_MODELLED]}),
@@ -306,7 +312,7 @@ OUTCOMES: dict[str, tuple[Callable[[Site], Any], dict[str, Any]]] = {
     "storage capacity score": (node_for_new_volume, {"v1.36.2": "a", "v1.37.0": "c"}),
     "node declared features": (listed_with_older_node, {"v1.35.4": 1, "v1.36.0": 2}),
     "dynamic resource allocation": (listed_of(CLAIMING), {"v1.33.5": [NO_EFFECT], "v1.34.0": [NOT_MODELLED]}),
-    "newer versions": (is_named_as_newer, {"v1.37.9": False, "v1.38.0": True}),
+    "newer versions": (is_named_as_newer, {"v1.38.9": False, "v1.39.0": True}),
     "devices as extended resources": (devices_of_first_node, {"v1.35.9": 0, "v1.36.0": 2}),
     "retroactive default StorageClass": (class_of_waiting_pvc, {"v1.25.9": None, "v1.26.0": "block"}),
     "gang scheduling": (listed_of_gang, {"v1.37.0": ([NO_EFFECT], [NOT_MODELLED])}),
@@ -356,6 +362,17 @@ def test_a_row_that_changes_no_answer_sets_and_lists_nothing() -> None:
 
 
 # ---- beside the table -----------------------------------------------------------------------------------------------
+
+
+@pytest.mark.parametrize(("policy", "starts"), [("OrderedReady", 3), ("Parallel", 1)])
+def test_recreate_starts_pods_by_their_policy_once_all_old_ones_are_gone(
+    tmp_path: Path, policy: str, starts: int
+) -> None:
+    db = workload("StatefulSet", "db", replicas=3, podManagementPolicy=policy, updateStrategy={"type": "Recreate"})
+    result = Site(tmp_path, "v1.38.0").run(db, faults=[ROLLOUT])
+    stopped_s, scheduled_s = event_times_s(result, "Killing"), event_times_s(result, "Scheduled")
+    assert (stopped_s, len(scheduled_s), len(set(scheduled_s))) == ([100.0] * 3, 3, starts)
+    assert min(scheduled_s) > 100.0
 
 
 @pytest.mark.slow_variations

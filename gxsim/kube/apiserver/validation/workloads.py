@@ -8,6 +8,7 @@ from gxsim.kube.apiserver.field_errors import (
     each_invalid,
     forbidden,
     invalid,
+    invalid_choice,
     not_negative,
     not_supported,
     one_of,
@@ -49,12 +50,14 @@ def stateful_set_violations(obj: Object) -> FieldErrors:
     spec = obj.get("spec") or {}
     policy = spec.get("podManagementPolicy")
     if policy not in ("OrderedReady", "Parallel"):
-        yield invalid("spec.podManagementPolicy", policy, "must be 'OrderedReady' or 'Parallel'")
+        yield invalid_choice("spec.podManagementPolicy", policy, "must be 'OrderedReady' or 'Parallel'")
     strategy = spec.get("updateStrategy") or {}
     partition = (strategy.get("rollingUpdate") or {}).get("partition")
-    if strategy.get("type") not in ("RollingUpdate", "OnDelete"):
-        yield invalid("spec.updateStrategy", dict(strategy), "must be 'RollingUpdate' or 'OnDelete'")
-    elif strategy["type"] == "OnDelete" and strategy.get("rollingUpdate") is not None:
+    if strategy.get("type") not in ("RollingUpdate", "OnDelete", "Recreate"):
+        yield invalid_choice(
+            "spec.updateStrategy", dict(strategy), "must be 'RollingUpdate', 'OnDelete', or 'Recreate'"
+        )
+    elif strategy["type"] != "RollingUpdate" and strategy.get("rollingUpdate") is not None:
         detail = "only allowed for updateStrategy 'RollingUpdate'"
         yield invalid("spec.updateStrategy.rollingUpdate", dict(strategy["rollingUpdate"]), detail)
     yield from not_negative("spec.updateStrategy.rollingUpdate.partition", partition)

@@ -41,7 +41,10 @@ class StatefulSet:
         return self.queue.due_s
 
     def _sync(self, state: ClusterState, owner: int, now: float) -> bool:
-        """Create missing pods, delete excess ones, then continue a rolling update. Return True on any change."""
+        """Create missing pods, delete excess ones, then continue a rolling update. Return True on any change.
+
+        With the Recreate strategy, nothing else happens until all pods of older revisions are gone.
+        """
         pods = {int(state.pod_ordinal[pod]): pod for pod in self.informer.pods_of(owner)}
         stateful_set = state.owners[owner]
         if stateful_set.deleted:
@@ -49,6 +52,12 @@ class StatefulSet:
         ordered = stateful_set.workload.pod_management_policy != "Parallel"
         desired = stateful_set.ordinals
         changed = self._delete_claims(state, owner, pods)
+        if stateful_set.workload.update_strategy == "Recreate":  # recreateDeleteAndWait in stateful_set_control.go
+            revision = revision_label(stateful_set)
+            if old := [
+                pod for pod in pods.values() if state.template_of(pod).labels.get(REVISION_LABEL, "") != revision
+            ]:
+                return self._delete_all(state, old, now) or changed
         for ordinal in desired:
             pod = pods.get(ordinal)
             if pod is not None and state.pod_phase[pod] > PHASE_RUNNING and not state.pod_terminating[pod]:

@@ -39,7 +39,7 @@ def next_rollout_findings(change: ReviewedChange) -> Iterator[Finding]:
 
 def _with_default_strategy(workload: Workload) -> Workload:
     if workload.kind == "StatefulSet":
-        return replace(workload, max_unavailable=1)
+        return replace(workload, update_strategy="RollingUpdate", max_unavailable=1)
     defaults = DEFAULTS[f"RollingUpdate{workload.kind}"]
     return replace(
         workload,
