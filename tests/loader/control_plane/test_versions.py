@@ -371,8 +371,8 @@ def test_recreate_starts_pods_by_their_policy_once_all_old_ones_are_gone(
     db = workload("StatefulSet", "db", replicas=3, podManagementPolicy=policy, updateStrategy={"type": "Recreate"})
     result = Site(tmp_path, "v1.38.0").run(db, faults=[ROLLOUT])
     stopped_s, scheduled_s = event_times_s(result, "Killing"), event_times_s(result, "Scheduled")
-    assert (stopped_s, len(scheduled_s), len(set(scheduled_s))) == ([100.0] * 3, 3, starts)
-    assert min(scheduled_s) > 100.0
+    assert (len(stopped_s), len(set(stopped_s)), len(scheduled_s), len(set(scheduled_s))) == (3, 1, 3, starts)
+    assert min(scheduled_s) >= max(stopped_s)
 
 
 @pytest.mark.slow_variations

@@ -8,7 +8,7 @@ from gxsim.kube.apiserver.field_errors import (
     FieldErrors,
     each_invalid,
     forbidden,
-    invalid,
+    invalid_choice,
     required,
     too_long,
 )
@@ -84,7 +84,7 @@ def _expression_violations(path: str, term: Object) -> FieldErrors:
         if values:
             yield forbidden(f"{path}.values", "may not be specified when `operator` is 'Exists' or 'DoesNotExist'")
     else:
-        yield invalid(f"{path}.operator", operator or "", "not a valid selector operator")
+        yield invalid_choice(f"{path}.operator", operator or "", "not a valid selector operator")
     key = term.get("key") or ""
     yield from each_invalid(f"{path}.key", key, qualified_name(key))
     for index, value in enumerate(values):

@@ -10,6 +10,7 @@ from gxsim.kube.apiserver.field_errors import (
     each_invalid,
     forbidden,
     invalid,
+    invalid_choice,
     not_supported,
     one_of,
     required,
@@ -78,7 +79,7 @@ def _scope_violations(path: str, reported_value: Any, scopes: set[str], limited_
     """
     for scope in sorted(scopes):
         if scope not in _SCOPES:
-            yield invalid(path, reported_value, "unsupported scope")
+            yield invalid_choice(path, reported_value, "unsupported scope")
         elif any(name not in _SCOPE_RESOURCES[scope] for name in limited_resources if _is_quota_standard(name)):
             yield invalid(path, reported_value, "unsupported scope applied to resource")
     if any(conflict <= scopes for conflict in _CONFLICTS):
@@ -89,7 +90,7 @@ def _scope_term_violations(path: str, term: Object, limited_resources: Any) -> F
     """Yield the errors of one ``scopeSelector`` expression in a quota that limits *limited_resources*."""
     scope, operator, values = term.get("scopeName") or "", term.get("operator"), term.get("values") or []
     if scope not in _SCOPES:
-        yield invalid(f"{path}.scopeName", scope, "unsupported scope")
+        yield invalid_choice(f"{path}.scopeName", scope, "unsupported scope")
     elif any(name not in _SCOPE_RESOURCES[scope] for name in limited_resources if _is_quota_standard(name)):
         yield invalid(f"{path}.scopeName", scope, "unsupported scope applied to resource")
     if scope in _EXISTS_ONLY and operator != "Exists":
@@ -105,7 +106,7 @@ def _scope_term_violations(path: str, term: Object, limited_resources: Any) -> F
             detail = "must be no value when `operator` is 'Exists' or 'DoesNotExist' for scope selector"
             yield invalid(f"{path}.values", values, detail)
     else:
-        yield invalid(f"{path}.operator", operator, "not a valid selector operator")
+        yield invalid_choice(f"{path}.operator", operator, "not a valid selector operator")
 
 
 def _is_quota_standard(name: str) -> bool:

@@ -3,7 +3,7 @@
 from collections.abc import Mapping
 from typing import Any
 
-from gxsim.kube.apiserver.field_errors import FieldErrors, forbidden, invalid, one_of, required
+from gxsim.kube.apiserver.field_errors import FieldErrors, forbidden, invalid, invalid_choice, one_of, required
 from gxsim.kube.apiserver.validation.int_or_percent import count_or_percent_violations, max_percent_violations
 from gxsim.kube.apiserver.validation.metadata import selector_violations
 from gxsim.util.units import parse_quantity
@@ -118,7 +118,7 @@ def _target_violations(path: str, target: Object) -> FieldErrors:
     if not kind:
         yield required(f"{path}.type", "must specify a metric target type")
     if kind not in ("Utilization", "Value", "AverageValue"):
-        yield invalid(f"{path}.type", kind, "must be either Utilization, Value, or AverageValue")
+        yield invalid_choice(f"{path}.type", kind, "must be either Utilization, Value, or AverageValue")
     for field in ("value", "averageValue"):
         if target.get(field) is not None and parse_quantity(target[field]) <= 0:
             yield invalid(f"{path}.{field}", str(target[field]), "must be positive")

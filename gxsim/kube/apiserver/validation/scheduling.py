@@ -9,6 +9,7 @@ from gxsim.kube.apiserver.field_errors import (
     each_invalid,
     forbidden,
     invalid,
+    invalid_choice,
     not_supported,
     one_of,
     required,
@@ -64,7 +65,7 @@ def _node_term_violations(path: str, term: Object) -> FieldErrors:
     for index, field in enumerate(term.get("matchFields") or ()):
         field_path = f"{path}.matchFields[{index}]"
         if field.get("operator") not in ("In", "NotIn"):
-            yield invalid(f"{field_path}.operator", field.get("operator") or "", "not a valid selector operator")
+            yield invalid_choice(f"{field_path}.operator", field.get("operator") or "", "not a valid selector operator")
         elif len(field.get("values") or ()) != 1:
             detail = "must be only one value when `operator` is 'In' or 'NotIn' for node field selector"
             yield required(f"{field_path}.values", detail)
@@ -85,7 +86,7 @@ def _node_expression_violations(path: str, expression: Object) -> FieldErrors:
         if len(values) != 1:
             yield required(f"{path}.values", "must be specified single value when `operator` is 'Lt' or 'Gt'")
     else:
-        yield invalid(f"{path}.operator", operator or "", "not a valid selector operator")
+        yield invalid_choice(f"{path}.operator", operator or "", "not a valid selector operator")
     key = expression.get("key") or ""
     yield from each_invalid(f"{path}.key", key, qualified_name(key))
 
