@@ -78,7 +78,7 @@ def choose_spare_node(layout: PodLayout, places: Ints, failure: WorstFailure) ->
     sizes = (layout.allocatable / layout.allocatable.mean(axis=0)).sum(axis=1)
 
     def rank(node: int) -> tuple[bool, float, int]:
-        return is_usable[node], sizes[node], np.count_nonzero(layout.places == node)
+        return is_usable[node], sizes[node], int(np.count_nonzero(layout.places == node))
 
     return max(np.flatnonzero(layout.emptied(places)).tolist(), key=rank)
 
