@@ -128,10 +128,10 @@ READ_AS_WRITTEN = {  # what rules read in the object itself, as the model has no
 WITHOUT_RULE = {  # nothing that gxsim answers depends on these
     "PodSpec": "ephemeralContainers dnsPolicy serviceAccountName serviceAccount automountServiceAccountToken hostPID "
     "hostIPC shareProcessNamespace imagePullSecrets hostname subdomain hostAliases dnsConfig enableServiceLinks "
-    "setHostnameAsFQDN hostnameOverride evictionResponders",
+    "setHostnameAsFQDN hostnameOverride evictionResponders podNetwork",
     # restartPolicy of a container that is not an init container: the pod's is taken
     "Container": "workingDir envFrom resizePolicy restartPolicy volumeDevices terminationMessagePath "
-    "terminationMessagePolicy stdin stdinOnce tty",
+    "terminationMessagePolicy stdin stdinOnce tty hostCgroupNamespace",
     "ContainerPort": "containerPort",  # a Service reaches a port whether a container lists it or not
     "Probe": "exec httpGet tcpSocket grpc",  # how it asks; when is followed
     "StatefulSetSpec": "serviceName",
