@@ -189,6 +189,12 @@ def _is_run_by(command: str, file: MountedFile) -> bool:
     return is_shell_argument or file.name.endswith(".sh") or bool(re.match(r"#!.*sh\b", file.text))
 
 
+def list_secret_texts(configurations: Configurations) -> list[str]:
+    """List the decoded values of all Secrets."""
+    secrets = (obj for key, obj in configurations.items() if key[0] == "Secret")
+    return [text for secret in secrets for text in _texts(secret, encoded=True).values()]
+
+
 def _texts(obj: Object, *, encoded: bool) -> dict[str, str]:
     """Return the text values of a ConfigMap, or of a base64-*encoded* Secret. Binary values are skipped."""
     texts = {}

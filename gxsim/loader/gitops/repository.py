@@ -333,11 +333,10 @@ class RenderedInput:
             return documents
         from gxsim.loader.gitops.secret_values import SecretNames  # start-up time
 
-        others = [document for document in documents if not isinstance(document, RenderedDocument)]
-        rendered = [document for document in documents if isinstance(document, RenderedDocument)]
-        names = SecretNames(values, rendered, [*earlier, *others])
+        holders = {item: None for item in documents if isinstance(item, RenderedDocument) or item.kind == "Secret"}
+        names = SecretNames(values, [*holders], [*earlier, *(item for item in documents if item not in holders)])
         self.unrendered[:] = map(names.replace_in_gap, self.unrendered)
-        return [names.replace_in_object(item) if isinstance(item, RenderedDocument) else item for item in documents]
+        return [names.replace_in_object(item) if item in holders else item for item in documents]
 
     def _input_folder(self, document: Document) -> Path:
         """Return the input folder that holds *document*, or else its own folder."""

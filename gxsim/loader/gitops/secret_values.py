@@ -5,6 +5,7 @@ and is redacted when a cluster is saved. A name stays if the input shows it anyw
 So do the fields that select nodes, classes and other objects, where a pseudonym would change the result.
 """
 
+import base64
 import ipaddress
 import re
 from collections.abc import Collection, Iterable, Iterator, Sequence
@@ -18,12 +19,13 @@ from gxsim.loader.gitops.releases import key_of
 from gxsim.loader.render.unrendered import Unrendered
 from gxsim.model.catalogue.known_words import known_words, normalise_word
 from gxsim.util.credentials import REDACTED, digest_value, is_amount
+from gxsim.util.nested_fields import mapping_at
 
 # All text below these fields is free, an address or a label.
 _REPLACED_FIELDS = re.compile(
     r"env|args|command|annotations|data|stringData|parameters|volumeAttributes|httpGet|mountOptions|labels|matchLabels"
     r"|(?:label|pod|namespace)Selector|selector|hosts?|hostnames?|hostAliases|externalName|nfs|match|path|url"
-    r"|loadBalancerIP|externalIPs|ip|addresses"
+    r"|loadBalancerIP|externalIPs|ip|addresses|tls"
 )
 _NAME = re.compile(r"[A-Za-z0-9][\w.-]{4,}[A-Za-z0-9]")
 _HOST = re.compile(r"(?:://|@|@tcp\(|(?i:host|server)=)([\w.-]+)(?![^\s/]*@)|([\w.-]+):\d")
@@ -35,13 +37,13 @@ _IP_RANGE = ipaddress.ip_network("198.18.0.0/16")  # RFC 2544 reserves it, and i
 class SecretNames:
     """Replaces the names in *values* from Secrets.
 
-    *rendered* are the objects that may hold them, and *others* the rest of the input.
+    *holders* are the objects that may hold them, and *others* the rest of the input.
     """
 
-    def __init__(self, values: Collection[str], rendered: Sequence[Document], others: Sequence[Document]):
+    def __init__(self, values: Collection[str], holders: Sequence[Document], others: Sequence[Document]):
         self._values = sorted(values, key=lambda value: (-len(value), value))
         self._live = {key_of(document): document for document in others if document.is_live}
-        object_names = {name for document in (*rendered, *others) for name in key_of(document)[1:]}
+        object_names = {name for document in (*holders, *others) for name in key_of(document)[1:]}
         shown = (repr(document.value) for document in others if document.kind not in ("Secret", "Pod"))
         public_text = "\n".join([*object_names, *shown])
         names = {name for value in values for name in _list_names(value)}
@@ -51,6 +53,9 @@ class SecretNames:
 
     def replace_in_object(self, document: Document) -> Document:
         """Return *document* with pseudonyms. A value that a snapshot has redacted becomes equal to that."""
+        if document.kind == "Secret" and (data := mapping_at(document.value, "data")):  # Pods read hosts from it.
+            replaced = {key: self._replace_encoded(encoded) for key, encoded in data.items()}
+            document = document.with_value({**document.value, "data": replaced})
         if not self._pattern.search(repr(document.value)):
             return document
         live = self._live.get(key_of(document))
@@ -61,6 +66,14 @@ class SecretNames:
         """Return *entry* without the values that its source or the error of a tool may quote."""
         remote = entry.remote and entry.remote._replace(repository=self._mask(entry.remote.repository))
         return replace(entry, detail=self._mask(entry.detail), remote=remote)
+
+    def _replace_encoded(self, encoded: Any) -> Any:
+        try:
+            text = base64.b64decode(encoded).decode()
+        except TypeError, ValueError:
+            return encoded
+        replaced, count = self._pattern.subn(_build_pseudonym, text)
+        return base64.b64encode(replaced.encode()).decode() if count else encoded
 
     def _mask(self, text: str) -> str:
         text = self._pattern.sub(_build_pseudonym, text)

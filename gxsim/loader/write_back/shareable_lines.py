@@ -1,7 +1,8 @@
 """Decide which lines of the user's files a diff may quote, given that the diff will be shared.
 
-A changed line has to be quoted, so it is withheld only if it is known to be private. Context is optional, so it is
-quoted only if it is known to be harmless: no list of names recognises every credential.
+No list of names recognises every credential. Context is optional, so it is quoted only if it is known to be harmless.
+A changed line has to be quoted, so it is withheld only if it is known to be private, or if it also has free
+text, as a line in flow style may.
 
 The rules work on lines and their indentation, because templates and the YAML inside strings cannot be parsed.
 """
@@ -31,6 +32,8 @@ _NAMING_KEY = re.compile(
 _LABEL_MAPS = frozenset({"labels", "matchLabels", "nodeSelector", "selector", "tolerations"})
 _SWITCH_OR_SYNTAX = re.compile(r"(?i:true|false|null|yes|no|on|off)|[|>][-+]?|---|")
 _AMOUNT = re.compile(r"\d{1,4}(?:\.\d{1,3})?(?:[a-zA-Z%]i?)?")
+_SHORT_VALUE = re.compile(r"(?<=: )[a-z]{1,7}(?=\s*[,}])")  # such as info
+_TOKEN = re.compile(r"(?!https?://)(?=.*\d)(?=.*[A-Za-z])\S{12,}")
 _PROSE = re.compile(r"[\s#-]*(?:[A-Za-z][a-z]{0,13}[.,]?(?:\s+|$))*")
 
 
@@ -53,6 +56,8 @@ def find_private_change(old_text: str, new_text: str) -> int | None:
         removed, added = old[old_start:old_end], new[new_start:new_end]
         if any(map(_is_private, [*removed, *added])) or _has_credential("".join(removed)):
             return old_start + 1
+        if any(map(_has_other_text, removed)):
+            return old_start + 1
     return None
 
 
@@ -71,6 +76,15 @@ def mark_harmless_lines(lines: Sequence[str]) -> list[bool]:
         if key := _KEY.match(code, indent):
             parents.append(_Parent(indent, key[1]))
     return marks
+
+
+def _has_other_text(line: str) -> bool:
+    """Return True if *line* has several fields of which one may be a credential, or a comment that may hold one."""
+    code, comment = _COMMENT.sub("", line).strip(), _COMMENT.search(line)
+    if comment and any(_TOKEN.fullmatch(word) for word in comment[1].split()):
+        return True
+    without_short_words = _SHORT_VALUE.sub("", _INDENT.sub("", code, count=1))
+    return "," in code and not _has_harmless_values(without_short_words, ())
 
 
 def _is_private(line: str) -> bool:

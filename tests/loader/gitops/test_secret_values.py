@@ -1,5 +1,6 @@
 """A name that Flux takes from a Secret gets a pseudonym, unless a result depends on it."""
 
+import base64
 import json
 import re
 import shutil
@@ -67,6 +68,14 @@ def test_a_value_that_a_result_may_depend_on_stays(value):
 def test_a_pseudonym_is_stable_and_changes_with_its_value():
     first, again, other = (variable(load(fleet(value), "prod")) for value in ("otter-1", "otter-1", "otter-2"))
     assert first == again != other
+
+
+def test_an_encoded_secret_gets_the_same_pseudonym():
+    data = {"HOST": base64.b64encode(b"db.otter.example").decode()}
+    copy = yaml.safe_load(manifest("v1", "Secret", "copy", "shop", data=data))
+    case = load(fleet("db.otter.example", web(), copy), "prod")
+    encoded = case.cluster.configurations["Secret", "shop", "copy"]["data"]["HOST"]
+    assert base64.b64decode(encoded).decode() == variable(case)
 
 
 def test_a_transformed_value_is_replaced_and_a_node_selector_is_not():

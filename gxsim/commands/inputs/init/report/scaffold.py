@@ -2,7 +2,7 @@
 
 import os
 from collections.abc import Iterable, Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from importlib import resources
 from pathlib import Path
 
@@ -18,8 +18,9 @@ from gxsim.commands.inputs.init.report.scaffold_files import (
     suite_lines,
 )
 from gxsim.commands.inputs.init.scaffold import choose_scaffold_targets
-from gxsim.commands.traffic.graph.graph import graph
+from gxsim.commands.traffic.graph.graph import GraphAnswer, graph
 from gxsim.errors import Argument, ScenarioError
+from gxsim.kube.datastores.container_settings import list_secret_texts
 from gxsim.loader.case import Case
 from gxsim.loader.files.fields import as_list
 from gxsim.loader.files.files import STDIN
@@ -28,6 +29,7 @@ from gxsim.loader.scenario.inputs import SCHEDULER, InputDocuments, resolve_inpu
 from gxsim.loader.scenario.kinds import bundled_name
 from gxsim.loader.scenario.scenario_files import FIELDS
 from gxsim.model.base.notes import Note, NoteCode
+from gxsim.simulation.dependencies.graph import EXTERNAL
 from gxsim.util.atomic_write import check_folder, check_not_input, write_files
 from gxsim.util.shell_command import format_variables
 
@@ -131,7 +133,7 @@ def init(
     files = _named_files(given, inputs, scheduler, folder)
     dependencies = graph(case)
     unmatched = [note for note in dependencies.notes if note.code is NoteCode.UNMATCHED_NAMES]
-    model = _content(model_lines(subjects, dependencies))
+    model = _content(model_lines(subjects, _without_secret_hosts(dependencies, case)))
     scenario = _content(scenario_lines(subjects, files, ["gxsim", "run", SCENARIO, *options]))
     has_suite = case.suites or os.path.lexists(folder / SUITE)
     suite = {} if has_suite else {folder / SUITE: _content(suite_lines(subjects))}
@@ -164,6 +166,13 @@ def check_no_overwrite(contents: Mapping[Path, bytes | None], *, force: bool) ->
         if os.path.lexists(path) and not force and not (path.is_file() and path.read_bytes() == content):
             remedy = ("choose another folder with ", Argument("out"), ", or overwrite it with ", Argument("force"))
             raise ScenarioError(str(path), "already exists; ", *remedy)
+
+
+def _without_secret_hosts(dependencies: GraphAnswer, case: Case) -> GraphAnswer:
+    """Leave out the external hosts that a Secret names, because a Model goes into Git. They are inferred again."""
+    secrets = "\n".join(list_secret_texts(case.cluster.configurations)).lower()
+    edges = (edge for edge in dependencies.edges if edge.target.kind != EXTERNAL or edge.target.name not in secrets)
+    return replace(dependencies, edges=tuple(edges))
 
 
 def _named_files(

@@ -21,6 +21,7 @@ from gxsim.cli import app
 from gxsim.commands.inputs.init.report.scaffold_files import schema_name
 from gxsim.loader.files.reader import read_documents, read_one
 from gxsim.loader.scenario.kinds import read_kind
+from tests.support import builders as b
 from tests.support.paths import ROOT
 
 SHOP = ROOT / "docs" / "example" / "shop.yaml"
@@ -225,3 +226,14 @@ def test_the_usage_of_a_pod_without_its_workload_gets_no_note(folder, kind, owne
     case = gxsim.load(starter.scenario)
     assert any(entry.workload.startswith("lone") for entry in case.model.usage)
     assert not [note for note in case.notes if "model.yaml" in note.source]
+
+
+def test_the_model_has_no_external_host_from_a_secret(folder):
+    secret = {"apiVersion": "v1", "kind": "Secret", "metadata": {"name": "queue", "namespace": "shop"}}
+    secret["stringData"] = {"QUEUE_URL": "amqp://otter.example.com:5672"}
+    env = [{"name": "MAIL_HOST", "value": "mail.example.com"}]
+    main = b.container(env=env, envFrom=[{"secretRef": {"name": "queue"}}])
+    path = b.write_yaml(folder / "app.yaml", [secret, b.deployment("shop/web", containers=[main])])
+    gxsim.init(path, folder / "out", node_shapes=SHAPE)
+    model = (folder / "out" / "model.yaml").read_text()
+    assert ("mail.example.com" in model, "otter" in model) == (True, False)
