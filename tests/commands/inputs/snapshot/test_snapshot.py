@@ -111,7 +111,7 @@ def test_the_command_writes_a_file_and_says_what_to_ask(serve: Serve) -> None:
     kube_system = next(obj for obj in OBJECTS if obj["metadata"]["name"] == "kube-system")
     assert done.stderr.splitlines()[0] == f"Saved {len(document['items'])} objects from context prod to cluster.json."
     assert foot_of(done.stderr) == {
-        "Checked": "Redacted 0 values that could hold credentials. To replace names too, use --anonymise.",
+        "Checked": "Redacted 44 values that could hold credentials. To replace names too, use --anonymise.",
         "Next": "Fail the node with the most pods: gxsim lose srv1117946 -f cluster.json",
     }
     assert len(lines) == len(document["items"]) + 2  # one object in each line
