@@ -79,16 +79,21 @@ def case_from(
 ) -> Case:
     """Load the input of a command that takes a SCENARIO, files with ``-f``, or both. Raises ScenarioError."""
     from gxsim.analysis.inputs.case import resolve_case
-    from gxsim.loader.scenario.kinds import find_scenario
+    from gxsim.loader.scenario.kinds import CLUSTER, bundled_folder, find_scenario
 
     if not scenario and not filename:
         raise typer.BadParameter("give a scenario (see gxsim scenarios), -f FILE or --live")
-    if scenario and not Path(scenario).exists():
-        find_scenario(scenario)  # raises with the nearest name
-    inputs: list[str | Path] = [scenario] if scenario else []
-    return resolve_case(
-        [*inputs, *(filename or ())], node_shape or (), variables_of(set_var), strict=strict, autoscaling=autoscaling
-    )
+    is_bundled = bool(scenario) and not Path(scenario).exists()
+    inputs: list[str | Path] = [*filter(None, [scenario]), *(filename or ())]
+    try:
+        if is_bundled:
+            find_scenario(scenario)  # raises with the nearest name
+        return resolve_case(inputs, node_shape or (), variables_of(set_var), strict=strict, autoscaling=autoscaling)
+    except ScenarioError as error:
+        is_about_example = error.path in (scenario, CLUSTER) or error.path.startswith(str(bundled_folder()))
+        if is_bundled and filename and is_about_example:
+            error.add_note("A bundled scenario has its own cluster, so leave out -f. For yours, use gxsim lose.")
+        raise
 
 
 def variables_of(texts: list[str] | None) -> dict[str, str]:
