@@ -37,16 +37,34 @@ def read_paths(paths: Input | Sequence[Input], variables: Mapping[str, str] | No
     return ParsedInput(paths=tuple(map(str, paths)), inputs=inputs, scenario=inputs.choose("Scenario"))
 
 
+def with_more_paths(reading: ParsedInput, paths: Sequence[str]) -> ParsedInput:
+    """Return the result of ``read_paths``, *reading*, with the files at *paths* added. Raises ScenarioError."""
+    inputs = reading.inputs.copy()
+    inputs.add(paths)
+    return ParsedInput(paths=(*reading.paths, *paths), inputs=inputs, scenario=inputs.choose("Scenario"))
+
+
 def with_referenced_files(reading: ParsedInput) -> ParsedInput:
     """Read the files that the Scenario references, and choose the Model, Placement and scheduler configuration.
 
-    Raises ScenarioError.
+    The Model gets the assignments of ``--set``. Raises ScenarioError.
     """
+    return with_model_fields(read_references(reading))
+
+
+def with_model_fields(reading: ParsedInput) -> ParsedInput:
+    """Return *reading* with the assignments of ``--set`` in its Model. Raises ScenarioError."""
+    inputs = reading.inputs.copy()
+    model = with_assignments(reading.model, current_render_options().model_fields, inputs)
+    return replace(reading, inputs=inputs, model=model)
+
+
+def read_references(reading: ParsedInput) -> ParsedInput:
+    """Do the part of ``with_referenced_files`` that reads files. Raises ScenarioError."""
     inputs, scenario = reading.inputs.copy(), reading.scenario
     files = ScenarioFiles(inputs, load_layers(scenario, inputs.digests) if scenario else ())
     overlays = files.add_objects()
     model, placement, scheduler = map(files.choose, ("Model", "Placement", SCHEDULER))
-    model = with_assignments(model, current_render_options().model_fields, inputs)
     inputs.digest_rule_files()
     if (values := current_render_options().values) and not inputs.has_charts:
         raise ScenarioError(

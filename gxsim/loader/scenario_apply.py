@@ -43,9 +43,10 @@ def with_scenario_manifests(case: Case, variables: Mapping[str, str], *, strict:
         dict(case.file_names),
     )
     for name in dict.fromkeys(_applied_files(sorted(case.scenario.faults, key=attrgetter("at_s")))):
-        path, file_digests = Path(case.document.file).parent / name, dict[str, str]()
+        path = Path(case.document.file).parent / name
         with attribute_errors_to(case.document, "faults"):
-            documents = read_bundled("manifests", path, partial(read_documents, [path], file_digests, variables, notes))
+            documents, file_digests, file_notes = read_bundled("manifests", path, partial(_read, path, variables))
+        notes += file_notes
         for file, digest in file_digests.items():
             names[file] = f"{name}{file.removeprefix(str(path))}"
             digests[names[file]] = digest
@@ -77,6 +78,12 @@ def _flatten_faults(faults: Sequence[Fault]) -> Iterator[Fault]:
     for fault in faults:
         yield from _flatten_faults(fault.steps)
         yield fault
+
+
+def _read(path: Path, variables: Mapping[str, str]) -> tuple[list[Document], dict[str, str], list[Note]]:
+    """Return the documents at *path*, the digests of their files, and the notes on them."""
+    digests, notes = dict[str, str](), list[Note]()
+    return read_documents([path], digests, variables, notes), digests, notes
 
 
 def _applied_files(faults: Sequence[Fault]) -> Iterator[str]:

@@ -168,6 +168,9 @@ class Cluster(ClusterCommands):
     change and return a new cluster; unaffected pods stay on their nodes. The methods named after commands return a
     ``Reply``, which shows the command's answer and has its tables as DataFrames. Invalid names and values raise
     ScenarioError.
+
+    A cluster keeps what it has loaded, so later edits of its files do not change it. It can be pickled, as can a
+    ``Reply``, for use with the same release of gxsim.
     """
 
     __slots__ = ()
@@ -557,7 +560,7 @@ class Cluster(ClusterCommands):
         if not isinstance(other, Cluster):
             raise ScenarioError("diff", f"expected another cluster, such as c.scale(…), got {type(other).__name__}")
         review = diff_revisions(self._revision, other._revision, suite, max_downtime)
-        return Reply(review, sides=(self._placed, other._placed), build_after=lambda _: other)
+        return Reply(review, sides=(self._placed, other._placed), after=other)
 
     if not TYPE_CHECKING:  # a type checker would accept any name
 

@@ -4,7 +4,7 @@ from __future__ import annotations  # so that users can read signatures without 
 
 from collections.abc import Callable
 from dataclasses import fields, replace
-from functools import cached_property
+from functools import cached_property, partial
 from typing import TYPE_CHECKING, Any, cast
 
 from gxsim.analysis.base.result import CommandResult as Result
@@ -63,10 +63,13 @@ class Reply[ResultT: Result](TableAttributes):
         answer: ResultT,
         *,
         sides: tuple[Placed, Placed] | None = None,
+        after: Cluster | None = None,
         build_after: Callable[[FinalState], Cluster] | None = None,
         **render_options: Any,
     ):
         self.answer = answer
+        if after is not None:
+            build_after = partial(_keep_cluster, after)
         self._sides, self._build_after, self._render_options = sides, build_after, render_options
 
     @property
@@ -154,6 +157,9 @@ class Reply[ResultT: Result](TableAttributes):
         aliases = {name: value.name for name, value in values if isinstance(value, Table)}
         return aliases | {name: name for name in self.answer.tables}
 
+    def __getstate__(self) -> dict[str, Any]:
+        return {name: value for name, value in vars(self).items() if name != "_report"}  # It is rendered again.
+
     def __getitem__(self, name: str) -> pandas.DataFrame:
         return self.table(name)
 
@@ -190,6 +196,10 @@ class Reply[ResultT: Result](TableAttributes):
         footer = frames_html(names) + (paragraph([AFTER_HINT], small=True) if self._build_after else "")
         with advising_in_python():
             return answer_html(self._report, footer=footer)
+
+
+def _keep_cluster(cluster: Cluster, _: FinalState) -> Cluster:
+    return cluster
 
 
 def notes_frame(result: Result) -> pandas.DataFrame:

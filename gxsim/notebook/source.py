@@ -1,35 +1,42 @@
-"""The input of a notebook's cluster and the changes since, from which it is reloaded or written as a command."""
+"""The input of a notebook's cluster and the changes since, from which it is rebuilt or written as a command."""
 
 import warnings
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field, replace
+from functools import partial
 from pathlib import Path
-from typing import Any, NamedTuple
+from typing import Any
 
 from gxsim.analysis.after.final_state import FinalState
 from gxsim.analysis.base.change import Change
 from gxsim.analysis.edits.edits import CHANGE_ORDER, list_changes
 from gxsim.analysis.edits.revisions import Revision
-from gxsim.analysis.inputs.case import load
+from gxsim.analysis.inputs.case import resolve_case
 from gxsim.errors import ScenarioError
 from gxsim.loader.case import Case
+from gxsim.loader.files.bundled_files import FileBundle, read_bundled, use_bundle
 from gxsim.loader.files.in_memory import InMemoryInputs
+from gxsim.loader.reading import ParsedInput, read_paths, with_more_paths
 from gxsim.loader.render.options import MODEL_PREFIX, RenderOptions, use_render_options
 from gxsim.model.k8s.scheduler_policy import Policy
+from gxsim.util import progress
+from gxsim.util.gc_tuning import collector_paused
 from gxsim.util.memory_files import MemoryFile, mounted
 from gxsim.util.shell_command import command_words
 
 
-class RecipeStep(NamedTuple):
+@dataclass(frozen=True, slots=True)
+class RecipeStep:
     """One method call that changed the cluster.
 
     *python* is the call as source code, and *changes* are the equivalent options. A ``final_state`` is what a
-    simulation has left after these. It is restored, and never simulated again.
+    simulation has left after these. It is restored, and never simulated again. *files* keeps what the changes read.
     """
 
     python: str
     changes: tuple[Change, ...]
     final_state: FinalState | None = None
+    files: FileBundle = field(default_factory=dict, repr=False, compare=False)
 
     @classmethod
     def of_changes(cls, changes: Mapping[str, Any]) -> RecipeStep | None:
@@ -87,6 +94,7 @@ class ClusterRecipe:
     """How a cluster was built: the arguments of ``load``, and the changes made since (*steps*).
 
     The *inputs* apply on top of a *live* cluster. *in_memory* has the inputs that were given as dicts or DataFrames.
+    *files* keeps what the first ``load`` read, so that later edits of the files do not enter the cluster.
     """
 
     inputs: tuple[str, ...] | Case
@@ -99,6 +107,7 @@ class ClusterRecipe:
     strict: bool = False
     rendering: RenderOptions = field(default_factory=RenderOptions)
     steps: tuple[RecipeStep, ...] = ()
+    files: FileBundle = field(default_factory=dict, repr=False, compare=False)
 
     def load(self, *more_files: str) -> Revision:
         """Load the cluster, adding *more_files*, and repeat the recorded changes.
@@ -111,29 +120,35 @@ class ClusterRecipe:
         if isinstance(self.inputs, Case) and model_fields:
             raise ScenarioError(model_fields[0], "cannot be set in a Case; pass the files to gxsim.cluster")
         snapshots = [self.live.file] if self.live else []
-        usage = [self.prometheus.input] if self.prometheus else []
-        paths: Case | list[str]
-        if isinstance(self.inputs, Case):
-            paths = self.inputs
-        else:
-            paths = [*(file.name for file in snapshots), *self.inputs, *more_files, *usage]
-        scheduler = self.scheduler or None
         with (
             mounted(*snapshots, *self.in_memory),
             use_render_options(**self.rendering._replace(model_fields=model_fields)._asdict()),
+            use_bundle(dict(self.files) if more_files else self.files, has_disk=True),
         ):
-            case = load(paths, self.node_shapes, scheduler=scheduler, variables=self.variables, strict=self.strict)
+            inputs = self.inputs if isinstance(self.inputs, Case) else self._read(self.inputs, more_files)
+            scheduler = self.scheduler or None
+            case = resolve_case(
+                inputs, self.node_shapes, self.variables, scheduler, strict=self.strict, allow_unrendered=True
+            )
         revision = Revision.first(case, strict=self.strict)
         for step in self.steps:
             revision = self.apply(revision, step)
         return revision
+
+    @collector_paused()
+    def _read(self, inputs: Sequence[str], more_files: Sequence[str]) -> ParsedInput:
+        snapshots = [self.live.file.name] if self.live else []
+        usage = [self.prometheus.input] if self.prometheus else []
+        with progress.step(progress.LOAD):
+            reading = read_bundled("input", Path(), partial(read_paths, [*snapshots, *inputs, *usage], self.variables))
+            return with_more_paths(reading, more_files) if more_files else reading
 
     def apply(self, revision: Revision, step: RecipeStep) -> Revision:
         """Roll out the change *step* on the cluster *revision*, and return the result.
 
         Raise ScenarioError if it is invalid.
         """
-        with mounted(*self.in_memory):
+        with mounted(*self.in_memory), use_bundle(step.files, has_disk=True):
             revision = revision.apply_changes(step.cluster_changes, self.variables)
         if step.final_state is None:
             return revision

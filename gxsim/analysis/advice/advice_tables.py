@@ -1,7 +1,7 @@
 """The tables ``advice`` and ``recovery_actions`` of one run, and its patches. Each is computed when first read."""
 
 from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
-from dataclasses import dataclass, field, replace
+from dataclasses import dataclass, field, fields, replace
 from functools import cached_property
 from math import inf
 from typing import Any
@@ -117,6 +117,9 @@ class AdviceTables(Mapping[str, Table]):
         None  # for faults that depend on the cluster, as those of a drain or a zone do
     )
     _cache: dict[str, Table] = field(default_factory=dict, init=False)
+
+    def __getstate__(self) -> dict[str, object]:
+        return {part.name: getattr(self, part.name) for part in fields(self)}  # The plan is searched for again.
 
     def __getitem__(self, name: str) -> Table:
         if name not in self._cache:

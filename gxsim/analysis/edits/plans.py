@@ -8,6 +8,7 @@ from gxsim.analysis.base.change import Change
 from gxsim.analysis.placement.cost import summarise_cost
 from gxsim.errors import Argument, ScenarioError
 from gxsim.kube.state import ClusterState
+from gxsim.loader.files.bundled_files import read_bundled
 from gxsim.loader.scenario.plan_files import PlanFile, find_plan_file, read_plan
 from gxsim.model.base.applied_change import AppliedPlan, ClusterFigures
 from gxsim.model.spec.plan import MIGRATION
@@ -17,7 +18,13 @@ FieldPath = tuple[str | int, ...]
 
 def find_plan(change: Change) -> PlanFile | None:
     """Return the Plan that *change* applies, or None if it is another change. Raises ScenarioError."""
-    file = find_plan_file(change.value) if change.option == "apply" else None
+    if change.option != "apply":
+        return None
+    return read_bundled("plan", Path(change.value), lambda: _read_if_plan(change.value))
+
+
+def _read_if_plan(path: str) -> PlanFile | None:
+    file = find_plan_file(path)
     return read_plan(file) if file else None
 
 

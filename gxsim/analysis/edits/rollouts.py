@@ -1,7 +1,7 @@
 """Summarise the effects of a rollout: stuck workloads, preempted pods and Service outages."""
 
 from collections.abc import Callable, Collection, Iterator, Sequence
-from dataclasses import replace
+from dataclasses import dataclass, replace
 from functools import cache, partial
 from math import inf
 from typing import Any, NamedTuple
@@ -227,9 +227,7 @@ def summarise_rollout(
         possible_interruptions=tuple(possible),
         orders=(RolloutOrders(run.case, run.start, run.removed_nodes, run.timeline),) if run else (),
         overload_finders=(partial(find_rollout_overloads, run.case, run.timeline),) if run else (),
-        impact_finders=(partial(_observe_impacts, run, unchanged),)
-        if run and unchanged and not run.drains.turns
-        else (),
+        impact_finders=(_ImpactFinder(run, unchanged),) if run and unchanged and not run.drains.turns else (),
     )
 
 
@@ -256,6 +254,20 @@ def _find_possible_interruptions(health: Health, caused: Sequence[RolloutInterru
     outages = find_outages(health, from_s=APPLY_AT_S, vertices=services, include_at_risk=True)
     risks = (outage.risk if outage.is_certain else outage for outage in outages)
     return [_as_interruption(risk, ()) for risk in risks if risk and not risk.is_permanent]
+
+
+@dataclass(frozen=True, slots=True)
+class _ImpactFinder:
+    """Finds the impacts of *run* when called. A simulation cannot be pickled, so a pickle holds the impacts."""
+
+    run: ManifestRollout
+    unchanged: Callable[[], SimulationStart]
+
+    def __call__(self) -> list[Impact]:
+        return _observe_impacts(self.run, self.unchanged)
+
+    def __reduce__(self) -> tuple[object, ...]:
+        return partial, (list, self())
 
 
 def _observe_impacts(run: ManifestRollout, unchanged: Callable[[], SimulationStart]) -> list[Impact]:

@@ -17,7 +17,7 @@ from gxsim.analysis.base.change import WITH
 from gxsim.analysis.edits.node_shorthands import add_worker, mark_ready, uncordon
 from gxsim.analysis.edits.workload_shorthands import describe_effect, patch_workloads, shorten_tolerations
 from gxsim.analysis.gaps.assumed_cluster import lacks_nodes, with_nodes_assumed
-from gxsim.analysis.inputs.edit import Documents, Edit
+from gxsim.analysis.inputs.edit import Documents, Edit, apply_in_turn
 from gxsim.analysis.overlay.rebuild import without_stores
 from gxsim.analysis.overlay.state_overlay import overlay_on_state
 from gxsim.analysis.remediation.control_plane import ControlPlaneLayout, apply_control_plane_layout, plan_control_plane
@@ -113,10 +113,14 @@ def _restore_nodes(fixes: Sequence[Shorthand], start: SimulationStart) -> Edit:
     return replace(
         _start_edit(fixes),
         apply=partial(mark_ready, names),
-        amend=lambda case: replace(case, cluster=restore_nodes(case.cluster, names)),
+        amend=partial(_with_restored_nodes, names),
         is_in_place=True,
         notes=tuple(_note(f"Node {name}", effect) for name in names),
     )
+
+
+def _with_restored_nodes(names: Sequence[str], case: Case) -> Case:
+    return replace(case, cluster=restore_nodes(case.cluster, names))
 
 
 def _edit_documents(known: Remedies, fixes: Sequence[Shorthand], start: SimulationStart) -> Edit:
@@ -156,22 +160,18 @@ def _edit_documents(known: Remedies, fixes: Sequence[Shorthand], start: Simulati
     steps += (partial(edit_for_remedy, remedy, cluster=cluster) for remedy in dict.fromkeys(remedies))
     migrated = {key for remedy in remedies for key in list_recreated(remedy)}
 
-    def apply(documents: Documents) -> Documents:
-        for step in steps:
-            documents = step(documents)
-        return documents
-
-    def assume_standbys(case: Case) -> Case:
-        return replace(case, cluster=replace(case.cluster, with_standby=case.cluster.with_standby | with_standby))
-
     return replace(
         _start_edit(fixes),
-        apply=apply,
+        apply=partial(apply_in_turn, steps),
         edit_model=partial(without_stores, recreated=migrated),
-        amend=assume_standbys if with_standby else None,
+        amend=partial(_assume_standbys, with_standby) if with_standby else None,
         recreated=frozenset(recreated | migrated),
         notes=tuple(notes),
     )
+
+
+def _assume_standbys(workloads: set[str], case: Case) -> Case:
+    return replace(case, cluster=replace(case.cluster, with_standby=case.cluster.with_standby | workloads))
 
 
 def _without_quotas(namespace: str, documents: Documents) -> Documents:
@@ -189,7 +189,7 @@ def _add_dns_checks(fixes: Sequence[Shorthand], start: SimulationStart) -> Edit:
         raise ScenarioError(_argument(fix), "the Model has no dns; add its name and ttl")
     checked = replace(dns, change_s=None, check_interval_s=float(fix.size))
     note = _note("Public DNS", f"checks the entry nodes every {fix.size}s")
-    return replace(_start_edit(fixes), edit_model=lambda model: replace(model, dns=checked), notes=(note,))
+    return replace(_start_edit(fixes), edit_model=partial(replace, dns=checked), notes=(note,))
 
 
 def _resize_control_plane(leaving: Sequence[str], fixes: Sequence[Shorthand], start: SimulationStart) -> Edit:

@@ -12,7 +12,14 @@ from gxsim.loader.case import Case
 from gxsim.loader.files.damaged_files import require_intact_files
 from gxsim.loader.files.fields import as_list
 from gxsim.loader.files.files import STDIN
-from gxsim.loader.files.in_memory import Document, Frame, InMemoryInputs, OneOrMoreDocuments, accepts_in_memory
+from gxsim.loader.files.in_memory import (
+    Document,
+    Frame,
+    InMemoryInputs,
+    OneOrMoreDocuments,
+    accepts_in_memory,
+    expand_home,
+)
 from gxsim.loader.node_pools.pools import ABOUT_NODE_POOLS, without_node_pools
 from gxsim.loader.objects.hpa import with_replicas_for_demand
 from gxsim.loader.reading import ParsedInput
@@ -42,7 +49,7 @@ Scheduler = Document | Policy
 
 
 def resolve_case(
-    inputs: Input,
+    inputs: Input | ParsedInput,
     node_shapes: str | Sequence[str] = (),
     variables: Mapping[str, str] | None = None,
     scheduler: Scheduler | None = None,
@@ -293,6 +300,7 @@ def load(
     >>> [node.name for node in case.cluster.nodes]
     ['worker-1', 'worker-2', 'worker-3']
     """
+    path = expand_home(path)
     if isinstance(path, str | Path) and str(path) != STDIN and not Path(path).exists():
         find_scenario(path)  # raises an error that suggests the closest name
     with use_render_options(

@@ -1,6 +1,6 @@
 """The ``Edit`` that a ``Change`` stands for, and the ``Patch`` that ``--out`` writes."""
 
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Any
 
@@ -100,3 +100,10 @@ class Edit:
             return [*filter(None, patch_objects(documents, updates, notes=[])), *additions]
 
         return cls(name=name, apply=apply)
+
+
+def apply_in_turn(steps: Iterable[Callable[[Documents], Documents]], documents: Documents) -> Documents:
+    """Return *documents* after each of *steps*."""
+    for step in steps:
+        documents = step(documents)
+    return documents

@@ -430,7 +430,7 @@ class FailureSweep:
             targets,
             lost_s=self.begin_s,
             duration_s=self.duration_s,
-            baseline=lambda: self.observed_baseline,
+            baseline=partial(getattr, self, "observed_baseline"),
             namespace=self.namespace,
             restarts=self.restarts if self.hits_every_pod else vars(self).get("restarts"),
         )

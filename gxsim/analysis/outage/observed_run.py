@@ -37,7 +37,7 @@ class ObservedRun:
     ):
         self.start, self.case, self.from_s, self.namespace = start, start.case, from_s, namespace
         self.health, self.timeline, self.state = health, health.timeline, health.timeline.state
-        self.pods_to_evict = dict.fromkeys(pods_to_evict).keys()
+        self.pods_to_evict = dict.fromkeys(pods_to_evict)  # an ordered set
         self._simulate_baseline = baseline
         self._derived: dict[Callable[..., Any], Any] = {}
 

@@ -1,7 +1,7 @@
 """The result of the planner: fixes that were simulated together, and what is left for a person to decide."""
 
 from collections.abc import Callable, Mapping
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, fields
 from enum import IntEnum, auto
 from typing import TYPE_CHECKING, Any, NamedTuple
 
@@ -18,6 +18,7 @@ from gxsim.analysis.remediation.remedy import Remedy
 from gxsim.analysis.runs.failures import FailureKey
 from gxsim.analysis.targets.importance import Importance
 from gxsim.analysis.targets.suite import Target
+from gxsim.errors import ScenarioError
 from gxsim.kube.controllers.admission.sidecar_injection import inject_sidecars
 from gxsim.loader.case import Case
 from gxsim.loader.scenario.targets import ObjectTarget
@@ -249,6 +250,10 @@ class Verification(NamedTuple):
     measured: MeasuredTrial | None = None
 
 
+def _reject_verification(_: Case) -> Verification:
+    raise ScenarioError("", "a pickled plan cannot check its edits; ask the question again")
+
+
 @dataclass(frozen=True, slots=True, kw_only=True)
 class PatchPlan:
     """Safe fixes for *case*, most critical first, that were rolled out and simulated together.
@@ -288,6 +293,11 @@ class PatchPlan:
     measured: MeasuredTrial | None = field(default=None, repr=False, compare=False)
     get_importance: Callable[[], Importance] | None = field(default=None, repr=False, compare=False)
     verify: Callable[[Case], Verification] = field(repr=False, compare=False)
+
+    def __getstate__(self) -> list[Any]:
+        # Both functions belong to the search, which holds running simulations and cannot be pickled.
+        detached = {"get_importance": None, "verify": _reject_verification}
+        return [detached.get(part.name, getattr(self, part.name)) for part in fields(self)]
 
     @property
     def optional_replicas(self) -> tuple[ObjectTarget, ...]:

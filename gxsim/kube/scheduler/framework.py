@@ -2,8 +2,9 @@
 
 from collections.abc import Callable, Generator, Hashable, Iterable, Iterator, Sequence
 from contextlib import contextmanager
-from functools import cache
+from functools import cache, partial
 from itertools import pairwise, product
+from operator import attrgetter
 from typing import Any
 
 import numpy as np
@@ -59,7 +60,7 @@ class Framework:
         self._ties = ties
         groups = profile.redundancy_groups
         self._redundancy = None if groups is None else RedundancyTieBreaker(state, groups)
-        self._get_pdbs = self._get_current_pdbs = budgets or (lambda: state.cluster.disruption_budgets)
+        self._get_pdbs = self._get_current_pdbs = budgets or partial(attrgetter("cluster.disruption_budgets"), state)
         self._rebuild()
         self._node_revision, self._cluster = state.node_revision, state.cluster
         self._terms = 0  # Number of known affinity terms.

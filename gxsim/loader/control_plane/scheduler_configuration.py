@@ -19,6 +19,7 @@ from gxsim.kube.decode.pods import topology_spread_constraint
 from gxsim.kube.decode.selectors import node_selector, node_selector_term
 from gxsim.kube.scheduler.registry import enabled_filters, score_weights
 from gxsim.loader.control_plane import scheduler_fields as declared
+from gxsim.loader.files.bundled_files import read_bundled
 from gxsim.loader.files.documents import Document, split_path
 from gxsim.loader.files.fields import suggest_name
 from gxsim.loader.files.reader import read_one
@@ -53,7 +54,15 @@ class SchedulerConfiguration(Struct, frozen=True, kw_only=True):
 
 def read_scheduler_configuration(path: str | Path, digests: dict[str, str] | None = None) -> SchedulerConfiguration:
     """Read a KubeSchedulerConfiguration file. Raises ScenarioError for unknown fields, plugins and values."""
-    return parse_scheduler_configuration(read_one(path, digests))
+    document, file_digests = read_bundled("scheduler", Path(path), lambda: _read_with_digests(path))
+    if digests is not None:
+        digests |= file_digests
+    return parse_scheduler_configuration(document)
+
+
+def _read_with_digests(path: str | Path) -> tuple[Document, dict[str, str]]:
+    digests: dict[str, str] = {}
+    return read_one(path, digests), digests
 
 
 def parse_scheduler_configuration(document: Document) -> SchedulerConfiguration:

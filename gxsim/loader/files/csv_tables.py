@@ -20,12 +20,15 @@ def read_table(
     digests: dict[str, str] | None = None,
 ) -> CsvTable:
     """Read *file* with ``parse_table``. *digests* receives its SHA-256. Raises ScenarioError."""
-    text = read_bundled("table", file, lambda: _read_text(file, field, digests))
+    text, file_digests = read_bundled("table", file, lambda: _read_text(file, field))
+    if digests is not None:
+        digests |= file_digests
     check_rows(str(file), text.count("\n"))
     return parse_table(str(file), text, columns, is_header=is_header, field=field)
 
 
-def _read_text(file: Path, field: str, digests: dict[str, str] | None) -> str:
+def _read_text(file: Path, field: str) -> tuple[str, dict[str, str]]:
     if not (find_memory_file(file) or file.exists()):
         raise ScenarioError(field or str(file), f"file {str(file)!r} not found{nearest_file(file)}")
-    return read_text_file(file, digests)
+    digests: dict[str, str] = {}
+    return read_text_file(file, digests), digests

@@ -2,6 +2,7 @@
 
 import inspect
 import json
+import os
 import sys
 from collections.abc import Callable, Mapping, Sequence
 from datetime import date
@@ -38,6 +39,15 @@ def is_in_memory(value: object) -> bool:
     return isinstance(value, Mapping) or is_frame(value)
 
 
+def expand_home(paths: Any) -> Any:
+    """Expand ``~`` in a path or in a list of paths, since Python has no shell to do so. Other values pass unchanged."""
+    if isinstance(paths, list | tuple):
+        return [*map(expand_home, paths)]
+    if isinstance(paths, str | Path) and str(paths).startswith("~"):
+        return type(paths)(os.path.expanduser(paths))
+    return paths
+
+
 class InMemoryInputs:
     """Collects the ``files`` that stand for dicts and DataFrames. They must be ``mounted`` to be read."""
 
@@ -45,19 +55,19 @@ class InMemoryInputs:
         self.files = files
 
     def to_path(self, value: Any) -> Any:
-        """Return the name of a new file with a copy of the dict or DataFrame *value*. Other values pass unchanged.
+        """Return the name of a new file with a copy of the dict or DataFrame *value*, or else ``expand_home``.
 
         A dict is a manifest or a gxsim document, and a DataFrame is usage. Raises ScenarioError.
         """
         if not is_in_memory(value):
-            return value
+            return expand_home(value)
         name = self._next_name(value)
         return self._add(name, _usage_csv(name, value) if is_frame(value) else _json(name, value))
 
     def table_to_path(self, value: Any) -> Any:
-        """Return the name of a new CSV file with a copy of the DataFrame *value*. Other values pass unchanged."""
+        """Return the name of a new CSV file with a copy of the DataFrame *value*, or else ``expand_home``."""
         if not is_frame(value):
-            return value
+            return expand_home(value)
         return self._add(self._next_name(value), _csv(value))
 
     def to_paths(self, values: Any) -> Any:

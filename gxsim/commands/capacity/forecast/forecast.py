@@ -31,6 +31,7 @@ from gxsim.errors import Argument, ScenarioError
 from gxsim.kube.state import ClusterState
 from gxsim.loader.case import Case
 from gxsim.loader.files.fields import as_list
+from gxsim.loader.files.in_memory import expand_home
 from gxsim.loader.files.size_limits import check_forecast
 from gxsim.loader.nodes.unknown_sizes import require_node_sizes
 from gxsim.model.base.notes import Action, GapReason
@@ -222,7 +223,7 @@ def forecast(
     check_forecast(whole_days, paths)
     case = assume_working_scheduler(resolve_case(case, autoscaling=autoscaling).with_seed(seed))
     forecast_start = ForecastStart(parse_start(start), find_input_date(case))
-    changes = {"apply": as_list(apply), "add_node": as_list(add_node), "remove_node": as_list(remove_node)}
+    changes = {"apply": as_list(expand_home(apply)), "add_node": as_list(add_node), "remove_node": as_list(remove_node)}
     undated, dated = split_dated(changes)
     question = parse_plan_question(
         as_list(() if growth is None else growth),

@@ -1,7 +1,7 @@
 """The plan of ``survive``: against node and zone failures, and against drains if a target asks for them."""
 
 from collections.abc import Collection
-from dataclasses import dataclass, field, replace
+from dataclasses import dataclass, field, fields, replace
 from functools import cached_property
 
 from gxsim.analysis.advice.advice_tables import AdviceTables
@@ -34,6 +34,9 @@ class LazyPlan:
     horizon_s: float | None = None
     lends_runs: bool = False
     fixes: LazyFixes = field(default_factory=LazyFixes)
+
+    def __getstate__(self) -> dict[str, object]:
+        return {part.name: getattr(self, part.name) for part in fields(self)}  # The plan is searched for again.
 
     @cached_property
     def outcomes(self) -> Outcomes:

@@ -103,7 +103,7 @@ def sweep(
         plan = build_plan(
             paths, seed=seed, runs=runs, node_shapes=as_list(node_shapes), variables=variables, strict=strict
         )
-    return run_plan(plan, out=None if out is None else Path(out), resume=resume, jobs=jobs, dask=dask)
+    return run_plan(plan, out=None if out is None else Path(out).expanduser(), resume=resume, jobs=jobs, dask=dask)
 
 
 def run_plan(plan: StudyPlan, *, out: Path | None, resume: bool, jobs: int, dask: str) -> Sweep:

@@ -30,6 +30,7 @@ from gxsim.fabric.interruptions import interruption_table
 from gxsim.fabric.saturation import DURATION_S, saturation_sweep
 from gxsim.loader.case import Case
 from gxsim.loader.files.fields import as_list
+from gxsim.loader.files.in_memory import expand_home
 from gxsim.loader.files.size_limits import check_commands
 from gxsim.model.base.object_ref import ObjectRef
 from gxsim.model.base.table import Table
@@ -173,7 +174,7 @@ def ledger(
     if fit is None and (fit_round or fit_channel):
         argument = Argument("fit_round" if fit_round else "fit_channel")
         raise ScenarioError(argument, "only applies when fitting a Caliper report; add ", Argument("fit", "REPORT"))
-    report = None if fit is None else read_report(fit)
+    report = None if fit is None else read_report(expand_home(fit))
     case = load(case, autoscaling=autoscaling)
     _check_choice("resubmission", resubmission, (LOST, ENVELOPE, ANEW))
     _check_choice("broadcast", broadcast, (GATEWAY, PERSISTENT))

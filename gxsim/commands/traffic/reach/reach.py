@@ -264,7 +264,7 @@ def reach(
     beginning = placed.beginning.touching(Action.READ_RULES)
     answer = ReachResult(beginning=beginning, policies=len(parties.policies.in_force), namespace=namespace)
     if expect is not None:
-        answer = replace(answer, expected=check_expected_connections(connections, locations, Path(expect)))
+        answer = replace(answer, expected=check_expected_connections(connections, locations, Path(expect).expanduser()))
         return _with_fixes(_with_notes(answer, connections))
     source_party = parties.resolve(source, Argument("source", source), namespace) if source else None
     target_party = parties.resolve(target, Argument("target", target), namespace) if target else None

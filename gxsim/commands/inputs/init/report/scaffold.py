@@ -24,6 +24,7 @@ from gxsim.kube.datastores.container_settings import list_secret_texts
 from gxsim.loader.case import Case
 from gxsim.loader.files.fields import as_list
 from gxsim.loader.files.files import STDIN
+from gxsim.loader.files.in_memory import expand_home
 from gxsim.loader.scenario.bases import ScenarioLayer, has_manifests, load_layers
 from gxsim.loader.scenario.inputs import SCHEDULER, InputDocuments, resolve_input_path
 from gxsim.loader.scenario.kinds import bundled_name
@@ -108,6 +109,7 @@ def init(
     """
     if isinstance(paths, Case):
         raise ScenarioError("case", "a Scenario refers to its input by path; pass the files instead of a Case")
+    paths, out, scheduler = expand_home([paths, out, scheduler])
     given, folder = [Path(resolve_input_path(path)) for path in as_list(paths)], Path(out)
     for path in (*given, *map(Path, filter(None, [scheduler]))):
         if str(path) == STDIN or (path.exists() and not (path.is_file() or path.is_dir())):

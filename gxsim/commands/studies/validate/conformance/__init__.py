@@ -47,6 +47,7 @@ from gxsim.errors import GxsimError, ScenarioError
 from gxsim.loader.files.csv_tables import read_table
 from gxsim.loader.files.fields import as_list
 from gxsim.loader.files.files import read_text_file
+from gxsim.loader.files.in_memory import expand_home
 from gxsim.model.base.table import Column, Table, TableSchema
 from gxsim.util.csv_table import normalise_name
 
@@ -236,7 +237,7 @@ def validate(paths: Path | str | Iterable[Path | str]) -> Agreement:
     """
     replayed: dict[str, list[tuple[str, list[ConformanceCheck]]]] = {}
     unrecognised = []
-    for path in _files(as_list(paths)):
+    for path in _files(as_list(expand_home(paths))):
         document = _read(path)
         family = _detect_family(document)
         if family is None:
