@@ -119,7 +119,7 @@ def diff(
         others = {"--base": base, "--values": values, "--release": release, "--suite": suites, "--markdown": markdown}
         others |= {"--sarif": sarif, "--junit": junit, "--code-quality": code_quality, "--api-versions": api_versions}
         others |= {"--render-command": render_command, "--exclude": exclude, "--prometheus": usage}
-        others |= {"--max-downtime": max_downtime, "--by": by, "--sort-by": sort_by, "--out": out and out.path}
+        others |= {"--max-downtime": max_downtime, "--by": by, "--sort-by": sort_by, "--out": out.path if out else None}
         if option := next(filter(others.get, others), ""):
             raise typer.BadParameter(f"--runs compares two scenarios and has no findings; leave out {option}")
         loading = {"node_shapes": node_shape or (), "scheduler": scheduler_config, "variables": variables_of(set_var)}

@@ -18,7 +18,8 @@ def table_files(tables: Mapping[str, Table]) -> dict[str, str]:
 def list_inputs(case: Case) -> list[Path]:
     """Return the paths from which *case* was loaded, and those that were applied to it."""
     applied = (change.value for change in case.changes if change.flag == "--apply")
-    return [*map(Path, case.file_names), *(path for value in applied for path in list_applied_paths(value))]
+    read = (Path(file) for file, name in case.file_names.items() if name in case.digests)  # Notes name others too.
+    return [*read, *(path for value in applied for path in list_applied_paths(value))]
 
 
 def folder_of(name: str) -> Path:
