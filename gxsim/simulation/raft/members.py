@@ -3,6 +3,7 @@
 Members are identified by pod name and fixed at the start, so a replacement pod is the same voter.
 """
 
+from collections.abc import Collection
 from dataclasses import dataclass, replace
 
 import numpy as np
@@ -79,10 +80,14 @@ def live_voter_nodes(
         inside = len(voter_names(state, group, np.flatnonzero(member_pods(state, group))))
     else:
         nodes, stopped = member_nodes(state, group), state.records.read(ControlPlaneStatus).stopped
-        if group.control_plane:  # also before a run has updated the status
-            stopped = stopped.union(state.records.read(BrokenComponents).nodes(ETCD))
+        stopped = stopped.union(_find_broken_members(state, group))
         up, inside = [node for node in nodes if state.node_down[node] == 0 and node not in stopped], len(nodes)
     return [*up, *[PENDING] * group.outside], inside + group.outside
+
+
+def _find_broken_members(state: ClusterState, group: ConsensusGroup) -> Collection[int]:
+    """Return the rows of the nodes whose member of *group* the snapshot shows as broken. That needs no run."""
+    return state.records.read(BrokenComponents).nodes(ETCD) if group.control_plane else ()
 
 
 def live_voter_pods(state: ClusterState, group: ConsensusGroup, without: NDArray[np.bool_] | None = None) -> list[int]:
@@ -172,6 +177,7 @@ def _node_member_history(timeline: Timeline, group: ConsensusGroup) -> Members:
     up, running = np.ones((2, len(grid), len(nodes)), bool)
     for member, node in enumerate(nodes):
         faults, writes = at(*down.for_row(node), grid), at(*etcd_levels[member], grid, 1) > 0
+        writes &= node not in _find_broken_members(state, group)
         up[:, member] = (faults == 0) & writes
         running[:, member] = (faults == at(*cut_off[member], grid)) & writes  # being cut off counts as one fault
     on_nodes, no_pods = np.tile(np.array(nodes, np.int64), (len(grid), 1)), np.full(up.shape, OUTSIDE)

@@ -125,6 +125,12 @@ def test_a_broken_instance_is_no_redundancy(crashing, fatal):
     assert [name for name in names if gxsim.lose(path, name, advise=False).verdict >= Verdict.OUTAGE] == fatal
 
 
+@pytest.mark.parametrize(("crashing", "tolerated"), [(broken(ETCD), 0), (broken(SCHEDULER), 1)])
+def test_a_broken_etcd_member_does_not_vote(crashing, tolerated):
+    groups = gxsim.quorum(cluster(crashing, servers=3)).tables["consensus_groups"]
+    assert list(groups.columns["tolerates_members"]) == [tolerated]
+
+
 @pytest.mark.parametrize(("crashing", "waiting"), [({}, 0), (broken(SCHEDULER), 1)])
 def test_a_pending_pod_needs_the_scheduler(crashing, waiting):
     path = cluster(crashing, b.pod("shop/late", phase="Pending", ready=None))
