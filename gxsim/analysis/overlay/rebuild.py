@@ -38,15 +38,25 @@ from gxsim.loader.operators.instance_managers import with_instance_managers
 from gxsim.loader.usage.metrics import is_metrics
 from gxsim.model.base.notes import ASSUMED, Note, NoteCode
 from gxsim.model.base.object_ref import ObjectRef
-from gxsim.model.k8s.cluster import POD_REPLACING_KINDS, Cluster, Workload
+from gxsim.model.k8s.cluster import (
+    ADMITTING_KINDS,
+    CONFIGURING_KINDS,
+    PLACING_KINDS,
+    POD_REPLACING_KINDS,
+    Cluster,
+    Workload,
+)
 from gxsim.model.k8s.hpa import HorizontalPodAutoscaler
 from gxsim.model.k8s.metrics import LoadFactors
 from gxsim.model.k8s.node import Node
 from gxsim.model.k8s.node_pool import find_pool
+from gxsim.model.k8s.status_reports import Trouble
 from gxsim.model.spec.model import Model
 from gxsim.util.units import counted
 
 Key = tuple[str, str, str]  # kind, namespace, name
+# An edit of these may end what a snapshot records, such as a rejected pod. ``overlay_on_state`` judges those of Nodes.
+UNBLOCKING_KINDS = (ADMITTING_KINDS | CONFIGURING_KINDS | PLACING_KINDS) - {"Node"}
 
 
 def build_edited_cluster(
@@ -147,7 +157,26 @@ def build_edited_cluster(
             if (pod.template.namespace, pod.name) in pods or ("Pod", pod.template.namespace, pod.name) in edited
         ),
     )
-    return with_instance_managers(cluster)
+    return with_instance_managers(_outdate_statuses(cluster, present, {*before} ^ {*after}))
+
+
+def _outdate_statuses(cluster: Cluster, present: Cluster, changed: Collection[Document]) -> Cluster:
+    """Return *cluster* with what the *changed* documents mean for the statuses that the snapshot has recorded.
+
+    An object that is edited in place keeps its status, which says as little afterwards as it does after a manifest.
+    """
+    edited = {_key(document.value) for document in changed if document.is_live}
+    kinds = present.applied_kinds | {kind for kind, _, _ in edited}
+    old_limits = {pool.name: pool.limits for pool in present.node_pools}
+    if any(pool.limits != old_limits.get(pool.name, pool.limits) for pool in cluster.node_pools):
+        kinds |= {"NodePool"}  # The limit of a node group is in no object of its own.
+    reports = []
+    for report in cluster.status_reports:
+        is_unedited = report in present.status_reports and report.full_key not in edited
+        if is_unedited or report.trouble is not Trouble.STALLED:
+            reports.append(report)
+    applied_kinds = cluster.applied_kinds | (kinds & UNBLOCKING_KINDS)
+    return replace(cluster, applied_kinds=applied_kinds, status_reports=tuple(reports))
 
 
 def follow_demand(present: Cluster, cluster: Cluster, model: Model, scaled: Set[Key]) -> tuple[Cluster, list[Note]]:
