@@ -7,9 +7,7 @@ from typer.testing import CliRunner
 
 import gxsim
 from gxsim.analysis.base.verdict import Verdict
-from gxsim.analysis.remediation.remedy import Remedy
 from gxsim.cli import app as command_line
-from gxsim.commands.failures.survive.spot import propose_for_spot
 from gxsim.commands.inputs.snapshot.anonymise import anonymise_snapshot
 from gxsim.commands.inputs.snapshot.exported_files import read_exported_objects
 from tests.support.answers import outcomes
@@ -63,7 +61,7 @@ def test_survive_reclaims_all_spot_nodes_of_a_pool(write):
     result = gxsim.survive(write(*nodes, node_pool(), *app("api", "ab")), sizes=1, score=False)
     assert result.unsafe() == []
     assert [(damage.failure.name, damage.nodes) for damage in result.unsafe("spot")] == [("general", ("a", "b"))]
-    assert propose_for_spot(result.single_points("spot"), result.judge).remedy is Remedy.ON_DEMAND_NODE
+    assert "Add an on-demand node for shop/api" in " ".join(result.fixes.columns["text"])
 
 
 @pytest.mark.slow

@@ -51,7 +51,7 @@ from gxsim.model.base.object_ref import ObjectRef
 from gxsim.model.base.table import Table, TypedCell
 from gxsim.model.spec.suite import Disruption
 from gxsim.simulation.dependencies.graph import CONTROL_PLANE, GROUP
-from gxsim.simulation.reasons import ReasonCode
+from gxsim.simulation.reasons import Cause, ReasonCode
 from gxsim.simulation.reasons.broken_components import blames_stopped_component
 from gxsim.simulation.results.unrecovered import UNRECOVERED
 from gxsim.util.units import listed
@@ -290,6 +290,9 @@ class Adviser:
         if drains_quorum and cause.harm is Harm.OUTAGE and not heals:
             return Proposal(Remedy.SPREAD_MEMBERS, str(cause.object))
         victim = focus_on_victim(self._judge, cause).object
+        obstacle = cause.lead.impact.obstacle
+        if obstacle and obstacle.blocks and obstacle.cause == Cause.PDB:
+            return Proposal(Remedy.RELAX_PDB, str(victim))
         if heals:
             return Proposal(Remedy.ACCEPT, str(victim))
         # Only trouble that exists already has events and logs to read.

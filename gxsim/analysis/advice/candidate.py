@@ -55,7 +55,7 @@ class Candidate:
     spreads_pods
         Whether it helps only if the pods of its workloads get different nodes.
     raises_quota
-        Whether it raises a ResourceQuota, which may also admit the pods of another candidate.
+        Whether it raises a ResourceQuota or the limit of a pool, which may also admit the pods of another candidate.
     adds_standby
         Whether it gives a store a standby. The switchover to that is the shortest outage that a drain can cause.
     needs_old_pods
@@ -115,7 +115,7 @@ class Candidate:
             prerequisite=proposal.missing_quota,
             obstacle=known.obstacle if known else "",
             spreads_pods=any(fix.kind in TOPOLOGY_KEYS for fix in fixes),
-            raises_quota=proposal.has_step(Remedy.RAISE_QUOTA),
+            raises_quota=proposal.has_step(Remedy.RAISE_QUOTA) or proposal.has_step(Remedy.POOL_SIZE),
             adds_standby=bool(known and known.entry.when.risk == NO_FAILOVER and not known.entry.is_migration),
             needs_old_pods=bool(known and known.entry.becomes and known.entry.becomes.replaces_pods),
         )

@@ -44,6 +44,7 @@ from gxsim.kube.state.volume_nodes import pinning_volumes
 from gxsim.loader.case import Case
 from gxsim.loader.scenario.targets import find_node, find_pods
 from gxsim.model.base.notes import ASSUMED, Note, NoteCode
+from gxsim.model.spec.node_pools import DeclaredPool
 from gxsim.util.units import listed
 
 Expansion = Callable[[Sequence[Shorthand], SimulationStart], Edit]
@@ -65,11 +66,13 @@ def _list_steps(texts: Sequence[str], namespace: str, start: SimulationStart, le
         return [fix for fix in fixes if fix.kind in kinds]
 
     migrated = {key for remedy in remedies.values() for key in list_recreated(remedy)}
-    first, later = select(Remedy.ADD_NODE, Remedy.UNCORDON, Remedy.RAISE_QUOTA, Remedy.KNOWN), list[Shorthand]()
+    first = select(Remedy.ADD_NODE, Remedy.UNCORDON, Remedy.RAISE_QUOTA, Remedy.POOL_SIZE, Remedy.KNOWN)
+    later = list[Shorthand]()
     for fix in select(*WORKLOAD_FIXES):
         is_migrated = (fix.target.kind, fix.target.namespace, fix.target.name) in migrated
         (later if is_migrated else first).append(fix)
     steps: list[tuple[Expansion, list[Shorthand]]] = [(_restore_nodes, select(Remedy.NODE_UP))]
+    steps.append((_declare_max_nodes, select(Remedy.POOL_SIZE)))
     steps += ((partial(_edit_documents, remedies), together) for together in (first, later))
     steps += ((partial(_resize_control_plane, leaving), [fix]) for fix in select(*CONTROL_PLANE_FIXES))
     steps += ((SINGLE_STEPS[fix.kind], [fix]) for fix in select(*SINGLE_STEPS))
@@ -123,6 +126,16 @@ def _with_restored_nodes(names: Sequence[str], case: Case) -> Case:
     return replace(case, cluster=restore_nodes(case.cluster, names))
 
 
+def _declare_max_nodes(fixes: Sequence[Shorthand], _: SimulationStart) -> Edit:
+    """Put the limits of *fixes* into the Model, from which the next rollout builds the pools."""
+    declared = [DeclaredPool(name=fix.target.name, max_nodes=fix.size) for fix in fixes]
+    return replace(_start_edit(fixes), amend=partial(_with_declared_pools, declared), is_in_place=True)
+
+
+def _with_declared_pools(declared: Sequence[DeclaredPool], case: Case) -> Case:
+    return replace(case, model=replace(case.model, node_pools=(*case.model.node_pools, *declared)))
+
+
 def _edit_documents(known: Remedies, fixes: Sequence[Shorthand], start: SimulationStart) -> Edit:
     """Return the edit that rolls out *fixes* of nodes, quotas, workloads and their operators together."""
     cluster, model = start.case.cluster, start.case.model
@@ -154,6 +167,8 @@ def _edit_documents(known: Remedies, fixes: Sequence[Shorthand], start: Simulati
         elif fix.kind is Remedy.RAISE_QUOTA:
             steps.append(partial(_without_quotas, name))
             notes.append(_note(f"Namespace {name}", "lifts its quotas"))
+        elif fix.kind is Remedy.POOL_SIZE:
+            notes.append(_note(f"node pool {name}", f"sets its maximum size to {fix.size}"))
         elif remedy := known.get(fix):
             remedies += filter(None, (remedy.requires, remedy))
             notes.append(_note(remedy.target.with_kind, f"applies the remedy {remedy.name}: {remedy.action}"))

@@ -77,8 +77,12 @@ def _describe_remedy(denial: Denial | None) -> str:
 
 def list_decisive_refusals(refusals: Table | None) -> list[Row]:
     """Return the first row of ``pool_refusals`` for each workload, unless it only says that a pool is not scaled."""
+    return _list_decisive(refusals.rows() if refusals else ())
+
+
+def _list_decisive(rows: Iterable[Row]) -> list[Row]:
     first: dict[str, Row] = {}
-    for entry in refusals.rows() if refusals else ():
+    for entry in rows:
         if entry["cause"] != RefusalCause.FIXED_SIZE:
             first.setdefault(entry["workload"], entry)
     return sorted(first.values(), key=lambda entry: -entry["pods"])
@@ -89,13 +93,13 @@ def advise_on_pool_refusals(refusals: Table | None) -> Iterator[Fix]:
 
     Its subjects are the keys of the workloads that the same pool refuses for the same cause.
     """
-    rows = list(refusals.rows()) if refusals else []
-    entries = list_decisive_refusals(refusals)[:1]
+    rows = list(refusals.typed_rows()) if refusals else []
+    entries = _list_decisive(rows)[:1]
     if entries and entries[0]["is_unknown"]:
         others = (entry for entry in rows if entry["workload"] == entries[0]["workload"])
         entries = [entry for entry in others if entry["cause"] == RefusalCause.AT_LIMIT][:1] + entries
     for entry in entries:
-        if remedy := refusal_remedy(entry["cause"], entry["pool"]):
+        if remedy := refusal_remedy(entry["why"].details["refusal"]):
             alike = (other for other in rows if (other["cause"], other["pool"]) == (entry["cause"], entry["pool"]))
             workloads = tuple(dict.fromkeys(str(other["workload"]) for other in alike))
             yield Fix(Label.NEEDS if entry["is_unknown"] else Label.TO_DO, remedy + ".", workloads)

@@ -6,9 +6,10 @@ from math import inf
 from typing import NamedTuple
 
 from gxsim.analysis.base.change import Change
-from gxsim.analysis.remediation.fixes import TOLERATION_S, TOPOLOGY_KEYS, Shorthand
+from gxsim.analysis.remediation.fixes import MIN_DOMAINS, TOLERATION_S, TOPOLOGY_KEYS, Shorthand
 from gxsim.analysis.remediation.patches import has_unsafe_surge, pdb_patch
 from gxsim.analysis.remediation.remedy import Remedy
+from gxsim.analysis.remediation.usable_nodes import needs_min_domains
 from gxsim.kube.controllers.node.node_lifecycle import UNREACHABLE_KEY
 from gxsim.loader.scenario.targets import KINDS
 from gxsim.model.base.object_ref import ObjectRef
@@ -121,7 +122,13 @@ def _changes_of(cluster: Cluster, workload: Workload, fix: Shorthand) -> Iterato
                 ObjectRef(HPA, workload.namespace, hpa.name), "maxReplicas", str(hpa.max_replicas), str(fix.size)
             )
         case Remedy.SPREAD | Remedy.ZONE_SPREAD:
-            yield ValueChange(ref, SPREAD_FIELD, *_spread_values(template, TOPOLOGY_KEYS[fix.kind]))
+            key = TOPOLOGY_KEYS[fix.kind]
+            current, new, wording = _spread_values(template, key)
+            if needs_min_domains(cluster, template, key):
+                setting = f"minDomains {MIN_DOMAINS}"
+                wording = f"set {setting} in its {SPREAD_FIELD}" if current == new else f"{wording} with {setting}"
+                new, wording = f"{new} ({setting})", f"{wording}, so that the autoscaler adds a node"
+            yield ValueChange(ref, SPREAD_FIELD, current, new, wording)
         case Remedy.FASTER_EVICTION:
             current_s = find_toleration_s(template)
             yield ValueChange(

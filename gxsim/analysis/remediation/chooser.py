@@ -41,6 +41,7 @@ from gxsim.analysis.remediation.propose import (
 from gxsim.analysis.remediation.remedy import Remedy
 from gxsim.analysis.remediation.replica_trials import WantedReplicas, find_scaled_owner
 from gxsim.analysis.remediation.safety import NEEDS_REPLICATION, check_fixes
+from gxsim.analysis.remediation.spot_remedies import is_store, propose_on_demand
 from gxsim.analysis.remediation.unblock import Unblocker, WorkloadUnblocker
 from gxsim.analysis.remediation.unready_pods import propose_for_unready
 from gxsim.analysis.runs.reschedule import NodeDisruption, pods_on_nodes
@@ -60,6 +61,7 @@ from gxsim.model.catalogue.lookup import is_withdrawn_image
 from gxsim.model.k8s.fit_error import CAPACITY_CONSTRAINTS
 from gxsim.model.k8s.hpa import KEDA_BOUNDS
 from gxsim.model.k8s.node import zone_of
+from gxsim.model.k8s.node_pool import is_spot
 from gxsim.model.spec.model import Model
 from gxsim.model.spec.suite import Disruption
 from gxsim.simulation.dependencies.entry_nodes import entry_nodes
@@ -380,6 +382,8 @@ class RemedyChooser:
             drains_several = cause.failure is Disruption.DRAIN and (self._event is None or len(self._event.nodes) > 1)
             too_few = too_few._replace(is_drained_in_turn=drains_several or has_notice)
             for_pods = propose_for_target(too_few, self._state, self._case.model, _find_excess_s(cause))
+            if self._event and self._event.is_reclaim and (on_demand := self._propose_on_demand(cause, too_few)):
+                return classify_proposal(on_demand.or_else(for_pods))
             if has_notice and not too_few.is_quorum and (pdb := self._propose_pdb(cause)):
                 # It keeps replicas up during the notice, while new nodes start. Any Spot node may be reclaimed.
                 return classify_proposal(pdb.or_else(for_pods))
@@ -420,6 +424,14 @@ class RemedyChooser:
                     return Choice(remedy, limits)
                 return self._with_failover_timeout(_choose_plainly(remedy, cause), cause)
         return None if choice and choice.kind in REPLACES_PODS and codes & REJECTS_PODS else choice
+
+    def _propose_on_demand(self, cause: RootCause, too_few: TooFewPods) -> Proposal | None:
+        """Return on-demand nodes for a store that loses several pods to one Spot reclaim."""
+        workload = next(map(self._applications.find_workload, self._applications.workloads(cause.object)), None)
+        reclaimed = [pod for pod in too_few.failed if is_spot(self._state.nodes[self._state.pod_node[pod]])]
+        if workload is None or not is_store(workload) or len(reclaimed) < 2:
+            return None
+        return propose_on_demand(self._state, self._case.model, workload, too_few.pods)
 
     def _propose_quota(self, cause: RootCause) -> Proposal | None:
         """Return the limits under which a replacement pod of *cause* is admitted while the old one still counts."""

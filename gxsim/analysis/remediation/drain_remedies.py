@@ -17,7 +17,7 @@ from gxsim.analysis.remediation.known_remedies import KnownRemedy
 from gxsim.analysis.remediation.overlapping_pdbs import choose_pdb_to_keep, propose_single_pdb
 from gxsim.analysis.remediation.patches import ONE_AT_A_TIME, hpa_patches
 from gxsim.analysis.remediation.proposal import Proposal
-from gxsim.analysis.remediation.propose import propose_for_pinned_pdb, propose_narrower_pdb
+from gxsim.analysis.remediation.propose import propose_for_pinned_pdb, propose_narrower_pdb, propose_relaxed_pdb
 from gxsim.analysis.remediation.remedy import Remedy
 from gxsim.analysis.remediation.remedy_finder import RemedyFinder
 from gxsim.analysis.remediation.replica_trials import WantedReplicas
@@ -118,12 +118,13 @@ def _unblock_pdb(
     if selects_role:
         return during_drain if problem else _add_standby_remedy(owner, extra)
     scaled = _scale_up(state, owner, owner.replicas + extra)
-    if problem and owner.replicas > 1 and not operator:
+    can_relax = owner.replicas > 1 and not operator
+    if problem and can_relax:
         instead = "" if pdb.min_available is None else " instead of minAvailable"
         relaxed = Proposal.from_text(f"give PDB {pdb.name} maxUnavailable: 1{instead}: {problem}")
         return replace(relaxed, edits=list_edits(allow_one_eviction(pdb)))
-    if not problem:
-        return scaled
+    if not problem:  # A trial may show that the new pod takes the room that another one needs.
+        return scaled.or_else(propose_relaxed_pdb(pdb, owner.workload) if can_relax else None)
     unblocker = Unblocker(state, case.model, case.profile)
     steps = unblocker.propose_for_replicas([WantedReplicas(row, scaled.replicas)], failed=tuple(drained_nodes))
     if steps is None or any(step.is_decision for step in steps.steps):

@@ -119,6 +119,7 @@ CONTROL_PLANE_FIXES = (Remedy.CONTROL_PLANE, Remedy.ZONAL_CONTROL_PLANE)
 IN_PLACE_FIXES = frozenset((Remedy.PDB, Remedy.FASTER_EVICTION))  # simulated without adding or moving a pod
 TEMPLATE_FIXES = frozenset((Remedy.ANY_NODE, Remedy.TOLERATE_TAINT, Remedy.SPREAD, Remedy.ZONE_SPREAD))  # replace pods
 TOPOLOGY_KEYS = {Remedy.SPREAD: HOSTNAME, Remedy.ZONE_SPREAD: "topology.kubernetes.io/zone"}
+MIN_DOMAINS = 2  # of a spread whose second domain an autoscaler has yet to add
 TOLERATION_S = 30  # long enough for a node that is silent for a few seconds to keep its pods
 DNS_CHECK_INTERVAL_S = 30  # assumed: a usual interval of a DNS provider's health checks
 NOT_SIMULATED = "not simulated"  # the caveat of a fix that is only proposed
@@ -133,8 +134,8 @@ class Shorthand(NamedTuple):
     """A change to a workload, node or pod, as ``--with`` spells it.
 
     ``argument`` is the key of a taint, the node to which a volume moves, or the assignment that raises a quota.
-    ``size`` is that of a control plane, the new ``maxReplicas``, the seconds between DNS health checks, or tells
-    several new nodes of one kind apart.
+    ``size`` is that of a control plane, the new maximum of an HPA or a pool, the seconds between DNS health checks, or
+    tells several new nodes of one kind apart.
     """
 
     kind: Remedy
@@ -150,6 +151,10 @@ class Shorthand(NamedTuple):
     @classmethod
     def for_node(cls, kind: Remedy, name: str) -> Shorthand:
         return cls(kind, ObjectTarget(kind="Node", name=name))
+
+    @classmethod
+    def for_pool(cls, name: str, max_nodes: int) -> Shorthand:
+        return cls(Remedy.POOL_SIZE, ObjectTarget(kind="NodePool", name=name), size=max_nodes)
 
     @classmethod
     def for_quota(cls, key: str, resource: str, limit: Quantity) -> Shorthand:
@@ -214,6 +219,8 @@ def format_fix(fix: Shorthand, ambiguous: Collection[str]) -> str:
     target = fix.target
     if fix.kind is Remedy.DNS_HEALTH_CHECKS:
         return f"{OPTIONS[fix.kind]}={fix.size}s"
+    if fix.kind is Remedy.POOL_SIZE:
+        return f"{OPTIONS[fix.kind]}={target.name}:{fix.size}"
     if fix.kind in (*CONTROL_PLANE_FIXES, *NODE_FIXES, Remedy.RAISE_QUOTA, Remedy.KNOWN):
         return f"{OPTIONS[fix.kind]}={target.name or fix.size}"
     kind = f"{target.kind.lower()}/" if target.key in ambiguous else ""
@@ -276,6 +283,8 @@ def _parse_fix(text: str, cluster: Cluster, namespace: str, earlier: Sequence[No
         if not seconds.isdecimal() or int(seconds) < 1:
             raise ScenarioError(where, f"expected the seconds between two checks, such as {prefix}=30s")
         return Shorthand(kind, size=int(seconds))
+    if kind is Remedy.POOL_SIZE:
+        return _parse_max_nodes(name, cluster, where)
     if kind is Remedy.RAISE_QUOTA:
         namespaces = sorted({text_at(quota, "metadata", "namespace") for quota in cluster.quotas})
         if name not in namespaces:
@@ -312,6 +321,20 @@ def _parse_fix(text: str, cluster: Cluster, namespace: str, earlier: Sequence[No
     if size and not cluster.find_hpas(replicated_workloads(cluster)[target]):
         raise ScenarioError(where, f"{target.key} has no HPA")
     return Shorthand(kind, target, key, size)
+
+
+def _parse_max_nodes(text: str, cluster: Cluster, where: Argument) -> Shorthand:
+    name, _, number = text.partition(":")
+    if not number.isdecimal():
+        raise ScenarioError(where, "expected max-nodes=POOL:COUNT, such as max-nodes=workers:12")
+    groups = [pool for pool in cluster.node_pools if pool.autoscaler and pool.family == name]
+    if not groups:
+        names = sorted({pool.family for pool in cluster.node_pools if pool.autoscaler})
+        hint = suggest_name(name, names) if names else "the input has none"
+        raise ScenarioError(where, f"expected an autoscaled pool; {hint}")
+    if int(number) < (minimum := max(group.min_nodes for group in groups)):
+        raise ScenarioError(where, f"expected at least the minimum of the pool, which is {minimum}")
+    return Shorthand.for_pool(name, int(number))
 
 
 def find_replicated_workload(name: str, cluster: Cluster, namespace: str, where: Argument) -> ObjectTarget:

@@ -7,9 +7,10 @@ from collections.abc import Iterator, Mapping, Sequence
 from typing import Any
 
 from gxsim.analysis.inputs.edit import Patch
-from gxsim.analysis.remediation.fixes import TOLERATION_S, TOPOLOGY_KEYS, Shorthand
+from gxsim.analysis.remediation.fixes import MIN_DOMAINS, TOLERATION_S, TOPOLOGY_KEYS, Shorthand
 from gxsim.analysis.remediation.remedy import OPTIONS, Remedy
 from gxsim.analysis.remediation.safety import shared_volumes
+from gxsim.analysis.remediation.usable_nodes import needs_min_domains
 from gxsim.kube.controllers.admission.node_name import allowed_nodes
 from gxsim.kube.controllers.common.names import HASH_LABEL
 from gxsim.kube.controllers.node.node_lifecycle import NOT_READY_KEY, UNREACHABLE_KEY
@@ -28,7 +29,7 @@ ONE_AT_A_TIME = {"maxUnavailable": 1, "minAvailable": None}  # a PDB may have on
 def build_patches(cluster: Cluster, workload: Workload, fixes: Sequence[Shorthand]) -> list[Patch]:
     """Return the patches that apply *fixes* to *workload*, its HPA and its PDB."""
     kinds = [fix.kind for fix in fixes]
-    pod_spec = _tolerations(workload.template, fixes) | _spread_constraints(workload, kinds)
+    pod_spec = _tolerations(workload.template, fixes) | _spread_constraints(cluster, workload, kinds)
     if Remedy.ANY_NODE in kinds:
         pod_spec |= _any_node(workload.template, cluster.nodes)
     spec = template_spec(workload, pod_spec) if pod_spec else {}
@@ -136,7 +137,7 @@ def shorten_eviction(tolerations: Sequence[Mapping[str, Any]]) -> list[Mapping[s
     return [*({"key": key, **short} for key in EVICTION_TAINTS), *kept]
 
 
-def _spread_constraints(workload: Workload, kinds: Sequence[Remedy]) -> Object:
+def _spread_constraints(cluster: Cluster, workload: Workload, kinds: Sequence[Remedy]) -> Object:
     """Build the pod spec patch that adds hard spread constraints, replacing any with the same topology key."""
     keys = [TOPOLOGY_KEYS[kind] for kind in kinds if kind in TOPOLOGY_KEYS]
     # Without Honor, a failed node counts as an empty domain and keeps the replacement pods Pending.
@@ -144,6 +145,9 @@ def _spread_constraints(workload: Workload, kinds: Sequence[Remedy]) -> Object:
     if workload.kind == "Deployment":
         strict["matchLabelKeys"] = [HASH_LABEL]
     rules: list[Any] = [{"topologyKey": key, **strict, "labelSelector": _selector(workload)} for key in keys]
+    for rule in rules:
+        if needs_min_domains(cluster, workload.template, rule["topologyKey"]):
+            rule["minDomains"] = MIN_DOMAINS
     existing = _configured(workload.template, "topologySpreadConstraints")
     if any(rule["topologyKey"] in keys for rule in existing):
         rules = [REPLACE_LIST, *(rule for rule in existing if rule["topologyKey"] not in keys), *rules]

@@ -4,7 +4,7 @@ from collections import Counter
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from string import Formatter
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, NamedTuple
 
 from gxsim.analysis.base.change import Change
 from gxsim.analysis.inputs.edit import Patch
@@ -22,6 +22,7 @@ from gxsim.analysis.remediation.remedy import Remedy
 from gxsim.model.base.object_ref import ObjectRef
 from gxsim.model.base.table import TypedCell
 from gxsim.model.k8s.cluster import Cluster
+from gxsim.model.k8s.node_pool import NodePool
 from gxsim.util.sentences import Command, NamedNode, Part, Sentence, join_sentences, list_parts
 
 if TYPE_CHECKING:
@@ -39,6 +40,13 @@ HIDDEN_CAUSES = (
     Remedy.HOST_PORT,
     Remedy.CREATE_CLASS,
 )
+
+
+class RaisedLimits(NamedTuple):
+    """The new *amounts* of those limits of *pool* that bind, by resource."""
+
+    pool: NodePool
+    amounts: Mapping[str, int]
 
 
 @dataclass(frozen=True, slots=True)
@@ -80,6 +88,7 @@ class Proposal(TypedCell):
     remains: str = ""
     workloads: frozenset[str] = frozenset()
     quota_limits: RequiredQuotas = field(default_factory=dict, compare=False)  # the values of RAISE_QUOTA
+    pool_limits: RaisedLimits | None = field(default=None, compare=False)  # the values of POOL_SIZE
     replicas: int = field(default=0, compare=False)
     taints: tuple[str, ...] = field(default=(), compare=False)
     edited: frozenset[str] = field(default=frozenset(), compare=False)
@@ -125,7 +134,9 @@ class Proposal(TypedCell):
             return ()
         shorthands = (fix for step in self.steps for fix in step.fixes if fix.kind is not Remedy.ADD_NODE)
         edits = dict.fromkeys(edit for step in self.steps for edit in step.edits)
-        return (*edits, *list_fix_changes((*list_new_nodes(self.new_nodes), *shorthands), cluster))
+        # The autoscaler adds the nodes for which a limit is raised.
+        copied = [step.like for step in self.steps if step.like and not step.pool_limits for _ in range(step.times)]
+        return (*edits, *list_fix_changes((*list_new_nodes(copied), *shorthands), cluster))
 
     @property
     def steps(self) -> tuple[Proposal, ...]:

@@ -4,7 +4,7 @@ This is the source of every fix in ``check``, ``diff``, ``whatif``, ``headroom``
 spreads, moves or resizes a workload, or adds a node.
 """
 
-from collections.abc import Collection, Iterable, Sequence
+from collections.abc import Collection, Sequence
 from dataclasses import replace
 from math import ceil, isfinite
 
@@ -40,6 +40,7 @@ from gxsim.analysis.remediation.decisions import find_grounds
 from gxsim.analysis.remediation.fixes import (
     DNS_CHECK_INTERVAL_S,
     TOLERATION_S,
+    TOPOLOGY_KEYS,
     Objection,
     ObjectionCode,
     Shorthand,
@@ -75,7 +76,11 @@ from gxsim.analysis.remediation.safety import (
 )
 from gxsim.analysis.remediation.scheduling import STAYS_ATTACHED, propose_for_confinement, propose_for_unschedulable
 from gxsim.analysis.remediation.second_replica import is_assumed_stateless, needs_confirmation
-from gxsim.analysis.remediation.usable_nodes import find_tolerated_nodes, find_usable_nodes, lacks_on_demand_node
+from gxsim.analysis.remediation.usable_nodes import (
+    find_tolerated_nodes,
+    find_usable_nodes,
+    needs_min_domains,
+)
 from gxsim.analysis.runs.reschedule import rescheduling_blocker
 from gxsim.analysis.state.unready_pods import find_reported_pod
 from gxsim.kube.controllers.disruption.pdb import WITHOUT_SCALE, pdbs_for_labels, uses_controller_scale
@@ -98,7 +103,6 @@ from gxsim.model.catalogue.software import Category
 from gxsim.model.k8s.cluster import PodDisruptionBudget, Workload
 from gxsim.model.k8s.fit_error import FitError
 from gxsim.model.k8s.node import zone_of
-from gxsim.model.k8s.node_pool import is_spot
 from gxsim.model.k8s.remedy_entry import SEVERAL_NODES, SHARED_NODE, SHARED_ZONE
 from gxsim.model.spec.model import Model, find_usage
 from gxsim.simulation.dependencies.single_points import SinglePoints
@@ -239,22 +243,6 @@ def with_owner_scaled(proposal: Proposal, workload: Workload, members: int) -> P
     return proposal
 
 
-def propose_on_demand_node(state: ClusterState, workloads: Iterable[Workload]) -> Proposal | None:
-    """Return a node for the first of *workloads* that only Spot nodes take, but not by its own choice."""
-    for workload in workloads:
-        if lacks_on_demand_node(state, workload.template):
-            return Proposal(Remedy.ON_DEMAND_NODE, workload.key)
-    return None
-
-
-def propose_leaving_spot(state: ClusterState, workloads: Iterable[Workload]) -> Proposal | None:
-    """Return the decision on the first of *workloads* that may use only Spot nodes."""
-    for workload in workloads:
-        if all(is_spot(state.nodes[row]) for row in find_usable_nodes(state, workload.template)):
-            return Proposal(Remedy.ONLY_SPOT, workload.key)
-    return None
-
-
 def propose_for_overload(cause: Shortage, saturation: float | None = None) -> Proposal:
     """Return the fix for an overload once the state in which it occurred is gone.
 
@@ -325,7 +313,8 @@ def _add_redundancy(cause: TooFewPods, state: ClusterState, model: Model) -> Pro
         return _with_other_members(_decision(state, name, workload, *hazards), workload, state, model)
     if objection := find_redundancy_obstacle(cause, workload, state, model):
         return _decision(state, name, workload, objection)
-    if not cause.gets_node and (confinement := _find_confinement(state, workload, is_zonal=cause.is_zonal)):
+    gets_node = cause.gets_node or _can_spread_to_new_node(state, workload, is_zonal=cause.is_zonal)
+    if not gets_node and (confinement := _find_confinement(state, workload, is_zonal=cause.is_zonal)):
         return confinement
     for fixes in list_redundancy_fixes(cause, target_of(workload), workload, state, model):
         objection = check_fixes(state, model, fixes, pod)
@@ -460,6 +449,14 @@ def _change(state: ClusterState, workload: Workload, fixes: Shorthands) -> Propo
     return Proposal(remedy, workload.key, fixes=fixes, changes=changes, conditions=conditions, replicas=replicas)
 
 
+def _can_spread_to_new_node(state: ClusterState, workload: Workload, *, is_zonal: bool) -> bool:
+    """Return True if ``minDomains`` would make an autoscaler add the second node or zone that *workload* lacks."""
+    key = TOPOLOGY_KEYS[Remedy.ZONE_SPREAD if is_zonal else Remedy.SPREAD]
+    if not needs_min_domains(state.cluster, workload.template, key):
+        return False
+    return bool(NewNodePredictor(state).predict_for_template(workload.template).pool)
+
+
 def _find_confinement(state: ClusterState, workload: Workload, *, is_zonal: bool) -> Proposal | None:
     """Return the fix for a *workload* that has only one node or zone to run in, so that spreading it does nothing."""
 
@@ -585,10 +582,10 @@ def _allow_eviction(cause: BlockingPdb, state: ClusterState) -> Proposal:
         if pinned := propose_for_pinned_pdb(state, pdb, workload):
             return pinned
         scaled = _change(state, workload, (Shorthand(Remedy.REPLICA, target_of(workload)),))
-        if pdb.min_available == 1:
-            return scaled
-        return replace(scaled, changes=scaled.changes + relaxed, edits=list_edits(relaxed))
-    relaxing = Proposal(Remedy.CHANGE, workload.key, changes=relaxed, edits=list_edits(relaxed)) if relaxed else None
+        if pdb.min_available != 1:
+            scaled = replace(scaled, changes=scaled.changes + relaxed, edits=list_edits(relaxed))
+        return scaled.or_else(propose_relaxed_pdb(pdb, workload, "its only pod is then down during each drain"))
+    relaxing = propose_relaxed_pdb(pdb, workload)
     can_grow = has_room and not (objections or workload.template.pod_anti_affinity.required)
     if can_grow and isinstance(pdb.min_available, int) and pdb.min_available >= workload.replicas:
         replicas = pdb.min_available + 1
@@ -599,6 +596,14 @@ def _allow_eviction(cause: BlockingPdb, state: ClusterState) -> Proposal:
     return relaxing or Proposal(
         Remedy.SHARED_PDB if is_complete else Remedy.REPAIR_PODS, workload.key, {"pdb": pdb.name}
     )
+
+
+def propose_relaxed_pdb(pdb: PodDisruptionBudget, workload: Workload, *conditions: str) -> Proposal | None:
+    """Return ``maxUnavailable: 1`` for the *pdb* of *workload*, unless it has that already."""
+    changes = allow_one_eviction(pdb)
+    if not changes:
+        return None
+    return Proposal(Remedy.CHANGE, workload.key, changes=changes, conditions=conditions, edits=list_edits(changes))
 
 
 def propose_narrower_pdb(state: ClusterState, pdb: PodDisruptionBudget, workload: Workload) -> Proposal | None:
@@ -625,8 +630,8 @@ def propose_narrower_pdb(state: ClusterState, pdb: PodDisruptionBudget, workload
 
 def propose_for_pinned_pdb(state: ClusterState, pdb: PodDisruptionBudget, workload: Workload) -> Proposal | None:
     """Return the relaxed *pdb* if *workload* selects only one node, where a second replica would block it too."""
-    nodes, relaxed = find_usable_nodes(state, workload.template), allow_one_eviction(pdb)
-    if len(nodes) != 1 or len(find_tolerated_nodes(state, workload.template)) < 2 or check_edit(pdb) or not relaxed:
+    nodes = find_usable_nodes(state, workload.template)
+    if len(nodes) != 1 or len(find_tolerated_nodes(state, workload.template)) < 2 or check_edit(pdb):
         return None
     downside = "it is then down during each drain of its only node, unless you widen its nodeSelector and add a replica"
-    return Proposal(Remedy.CHANGE, workload.key, changes=relaxed, conditions=(downside,), edits=list_edits(relaxed))
+    return propose_relaxed_pdb(pdb, workload, downside)

@@ -44,6 +44,7 @@ class Remedy(Enum):
     # Drains
     SCALE_FOR_DRAIN = "Change {name}: {settings}, and back after the drain"
     SCALE_FOR_DRAIN_IF_STATELESS = "If {name} is stateless, change {settings}, and back after the drain"
+    RELAX_PDB = "Relax the PDB of {name} during the drain, and plan for the downtime that the eviction may cause"
     SWITCHOVER = (
         "Switch over {controller} to another pod, such as {pod}: the PDB protects the pod with this role; "
         "some operators switch over once the node is cordoned"
@@ -120,6 +121,9 @@ class Remedy(Enum):
     THIRD_SITE = "Add {sites}, and spread {name} over them all; with two, no placement keeps a quorum"
     SECOND_DOMAIN = "Add a node for {name} in another zone"
     SECOND_NODE = "Add another node that {name} may use"
+    ON_DEMAND = "Keep {name} on on-demand nodes: add the required node affinity {label} NotIn [{value}]"
+    MOVE_OFF_SPOT = "Move {name} to on-demand nodes, one pod at a time and each with its data"
+    ON_DEMAND_THROUGH_OWNER = "Keep {name} on on-demand nodes, in the settings of {owner}"
     ON_DEMAND_NODE = "Add an on-demand node for {name}; all nodes that it may use are Spot nodes"
     ADD_NODE = "Add {new_nodes} like {node} for {name}"
     PLANNED_NODE = "Add {new_nodes} like {node}, as gxsim size plans"
@@ -337,6 +341,7 @@ OPTIONS = {  # the remedies that can be simulated, by their name after --with
     Remedy.FASTER_EVICTION: "toleration",
     Remedy.PDB: "budget",
     Remedy.MAX_REPLICAS: "max-replicas",
+    Remedy.POOL_SIZE: "max-nodes",
     Remedy.STANDBY: "standby",
     Remedy.ANY_NODE: "any-node",
     Remedy.TOLERATE_TAINT: "taint",

@@ -25,6 +25,7 @@ from gxsim.analysis.remediation.fixes import (
 )
 from gxsim.analysis.remediation.remedy import Remedy
 from gxsim.analysis.remediation.second_replica import is_declared_redundant, list_software_objections
+from gxsim.analysis.remediation.usable_nodes import needs_min_domains
 from gxsim.kube.controllers.admission.node_name import allowed_nodes
 from gxsim.kube.controllers.disruption.pdb import pdbs_for_labels
 from gxsim.kube.controllers.node.node_lifecycle import UNREACHABLE_KEY
@@ -385,5 +386,6 @@ def _existing_setting(state: ClusterState, workload: Workload, kind: Remedy) -> 
         is_strict = rule.max_skew == 1 and rule.when_unsatisfiable == "DoNotSchedule"
         is_same = is_strict and rule.topology_key == TOPOLOGY_KEYS.get(kind)
         if is_same and rule.selector and rule.selector.matches(template.labels):
-            return f"a topology spread constraint on {rule.topology_key}"
+            is_idle = (rule.min_domains or 1) < 2 and needs_min_domains(state.cluster, template, rule.topology_key)
+            return "" if is_idle else f"a topology spread constraint on {rule.topology_key}"
     return ""

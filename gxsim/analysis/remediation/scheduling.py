@@ -9,14 +9,14 @@ from itertools import product
 
 from gxsim.analysis.buying.copy_market import choose_node_to_copy
 from gxsim.analysis.placement.blocker_labels import describe_blockers, resource_label
-from gxsim.analysis.placement.new_node import NewNodePredictor
 from gxsim.analysis.remediation.causes import Confined, Unschedulable
-from gxsim.analysis.remediation.changes import ValueChange, list_changes
+from gxsim.analysis.remediation.changes import list_changes
 from gxsim.analysis.remediation.fixes import Shorthand, Shorthands, target_of
 from gxsim.analysis.remediation.neighbours import find_neighbour
 from gxsim.analysis.remediation.node_copies import find_allowed_by_pod_rules, find_large_enough
 from gxsim.analysis.remediation.node_pressure import find_pressure, propose_for_condition
 from gxsim.analysis.remediation.outdated_pods import propose_for_outdated_pod
+from gxsim.analysis.remediation.pool_limits import find_refusal_at_limit, is_in_pool, propose_pool_limits
 from gxsim.analysis.remediation.proposal import Proposal
 from gxsim.analysis.remediation.remedy import Remedy
 from gxsim.analysis.remediation.safety import (
@@ -50,11 +50,10 @@ from gxsim.model.k8s.cluster import Volume
 from gxsim.model.k8s.fit_error import INTER_POD_CONSTRAINTS, Constraint, FitError
 from gxsim.model.k8s.names import split_key
 from gxsim.model.k8s.node import Node
-from gxsim.model.k8s.node_pool import NODE_COUNT, PoolRefusal, RefusalCause
+from gxsim.model.k8s.node_pool import PoolRefusal
 from gxsim.model.k8s.pod import PodTemplate
 from gxsim.model.spec.model import Model
 from gxsim.simulation.raft.control_plane_roles import control_plane_roles
-from gxsim.simulation.reasons.pools import format_limit
 from gxsim.util.sentences import NamedNode, Sentence, kubectl_command
 from gxsim.util.units import listed
 lazy from gxsim.analysis.remediation.replica_trials import find_scaled_owner
@@ -330,8 +329,8 @@ def _propose_first_node(cause: Unschedulable, state: ClusterState, model: Model,
     models = find_allowed_by_pod_rules(cause, state, models)
     if not models:
         return Proposal(Remedy.POD_RULES, name)
-    nodes, refusal = [state.nodes[row] for row in sorted(models)], _find_refusal_at_limit(cause, state)
-    of_full_pool = [node for node in nodes if refusal and _is_in_pool(state, node, refusal)]
+    nodes, refusal = [state.nodes[row] for row in sorted(models)], find_refusal_at_limit(cause, state)
+    of_full_pool = [node for node in nodes if refusal and is_in_pool(state, node, refusal)]
     like = choose_node_to_copy(state, of_full_pool or nodes)
     assert like is not None  # all are workers
     return _describe_new_nodes(cause, state, like, refusal)
@@ -366,13 +365,13 @@ def _propose_other_nodes(state: ClusterState, name: str, template: PodTemplate) 
 
 def propose_new_nodes(cause: Unschedulable, state: ClusterState, like: Node) -> Proposal:
     """Return the step that adds the ``new_nodes`` of *cause* as copies of the node *like*, with the reason for it."""
-    proposal = _describe_new_nodes(cause, state, like, _find_refusal_at_limit(cause, state))
+    proposal = _describe_new_nodes(cause, state, like, find_refusal_at_limit(cause, state))
     return _with_blocker(proposal, describe_blockers(cause.fit_error))
 
 
 def _describe_new_nodes(cause: Unschedulable, state: ClusterState, like: Node, refusal: PoolRefusal | None) -> Proposal:
-    if refusal and _is_in_pool(state, like, refusal):
-        return _raise_pool_limit(cause, refusal, like)
+    if refusal and is_in_pool(state, like, refusal):
+        return propose_pool_limits(cause, state, refusal, like)
     name, constraints = cause.name, cause.fit_error.constraints
     details, fixes = {"node": like.name}, (Shorthand.for_node(Remedy.ADD_NODE, like.name),)
     new_node = Proposal(Remedy.SPARE_NODE, name, details, fixes, like=like.name, times=cause.new_nodes)
@@ -410,32 +409,6 @@ def _relax_rules(cause: Unschedulable) -> Proposal:
     if error.constraints & VOLUME_PLACE_CONSTRAINTS and not error.constraints & INTER_POD_CONSTRAINTS:
         return Proposal(Remedy.REACH_VOLUME, name)
     return Proposal(Remedy.SCHEDULING_RULES, name)
-
-
-def _find_refusal_at_limit(cause: Unschedulable, state: ClusterState) -> PoolRefusal | None:
-    """Return why no pool adds a node for the pod of *cause*, if only its limit prevents that."""
-    refusal = NewNodePredictor(state).predict_for_template(cause.template).refusal
-    return refusal if refusal and refusal.cause is RefusalCause.AT_LIMIT and refusal.limit else None
-
-
-def _is_in_pool(state: ClusterState, node: Node, refusal: PoolRefusal) -> bool:
-    """Return True if *node* belongs to the pool of *refusal*, or if that has no node to measure its limit by."""
-    groups = [group for group in state.cluster.node_pools if group.family == refusal.pool.partition("/")[0]]
-    return any(group.has(node) for group in groups) or not any(
-        group.has(other) for group in groups for other in state.nodes
-    )
-
-
-def _raise_pool_limit(cause: Unschedulable, refusal: PoolRefusal, like: Node) -> Proposal:
-    """Return the limit that allows the new nodes *like* this one."""
-    assert refusal.limit is not None
-    (resource, limit), pool = refusal.limit, refusal.pool.partition("/")[0]
-    step = 1 if resource == NODE_COUNT else like.capacity.get(resource) or like.allocatable.get(resource)
-    if not step:
-        return Proposal(Remedy.POOL_LIMIT, cause.name, {"limit": f" {pool}"})
-    current, new = format_limit(resource, limit), format_limit(resource, limit + step * cause.new_nodes)
-    change = ValueChange(ObjectRef("NodePool", "", pool), "limit", current, new)
-    return Proposal(Remedy.POOL_SIZE, cause.name, {"pool": pool}, changes=(change,), like=like.name)
 
 
 def _admit_to_nodes(cause: Unschedulable, state: ClusterState, model: Model) -> Proposal:

@@ -55,6 +55,7 @@ from gxsim.model.catalogue.reservations import is_placeholder
 from gxsim.model.k8s.cluster import Workload
 from gxsim.model.k8s.fit_error import Constraint
 from gxsim.model.k8s.names import namespace_in
+from gxsim.model.k8s.node_pool import PoolRefusal
 from gxsim.model.spec.model import Model
 from gxsim.simulation.raft.control_plane_roles import control_plane_roles
 from gxsim.util.units import counted, listed
@@ -486,6 +487,7 @@ class _StepSearch:
                 continue
             cause = Unschedulable.of_pod(state, decision.pod, decision.fit_error).during(failure)
             cause = cause._replace(name=name, volumes=pinning_volumes(state, decision.pod, with_new=True))
+            cause = cause._replace(refusal=_find_refusal(state, self._profile, decision.pod))
             first_step = propose_fix(cause, self._state, self._unblocker.model)
             if not first_step.like:
                 self._decide(first_step)
@@ -681,6 +683,18 @@ class _StepSearch:
 
 def _list_names(names: Iterable[str]) -> str:
     return listed(list(names), MAX_NAMES)
+
+
+def _find_refusal(state: ClusterState, profile: SchedulerProfile, pod: int) -> PoolRefusal | None:
+    """Return why the pools leave *pod* Pending. It may have lost the last node below a limit to another pod."""
+    if not state.cluster.node_pools:
+        return None
+    predictor = NewNodePredictor(state, profile)
+    own = predictor.predict(pod)
+    if not own.pool:
+        return own.refusal
+    refusals = filter(None, (predictor.predict(other).refusal for other in state.pending_pods()))
+    return next((item for item in refusals if item.pool_limits and item.pool.partition("/")[0] == own.pool), None)
 
 
 def _find_peers(state: ClusterState, pending: Sequence[Decision], like: int) -> list[int]:

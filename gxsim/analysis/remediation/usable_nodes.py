@@ -1,12 +1,14 @@
 """Find the nodes on which a workload may run at all, however full they are."""
 
+from collections.abc import Sequence
 from dataclasses import replace
 
 from gxsim.kube.controllers.admission.node_name import allowed_nodes
 from gxsim.kube.scheduler.plugins.taint_toleration import first_untolerated
 from gxsim.kube.state import ClusterState
 from gxsim.loader.nodes.cloned_nodes import is_pool_taint
-from gxsim.model.k8s.node import Node
+from gxsim.model.k8s.cluster import Cluster
+from gxsim.model.k8s.node import HOSTNAME, Node
 from gxsim.model.k8s.node_pool import SPOT_LABELS, is_spot
 from gxsim.model.k8s.pod import PodTemplate
 
@@ -25,6 +27,28 @@ def find_tolerated_nodes(state: ClusterState, template: PodTemplate) -> set[int]
 def find_usable_nodes(state: ClusterState, template: PodTemplate) -> set[int]:
     """Return the rows of the nodes that *template* both selects and tolerates."""
     return allowed_nodes(template, state.nodes) & find_tolerated_nodes(state, template)
+
+
+def needs_min_domains(cluster: Cluster, template: PodTemplate, key: str) -> bool:
+    """Return True if the nodes for *template* have one value of the label *key*, and an autoscaler can add another.
+
+    A topology spread counts only the domains that have a node. With one, every pod fits, and so no node is added
+    (kubernetes.io/docs/concepts/scheduling-eviction/topology-spread-constraints).
+    """
+    offered = [offering.node for pool in cluster.node_pools if pool.autoscaler for offering in pool.offerings]
+    if not offered or template.names_its_nodes:
+        return False
+    domains = {node.labels.get(key) for node in select_usable_nodes(cluster.nodes, template)}
+    if len(domains) != 1:
+        return False
+    new_nodes = select_usable_nodes(offered, template)
+    return any(key == HOSTNAME or node.labels.get(key) not in domains for node in new_nodes)
+
+
+def select_usable_nodes(nodes: Sequence[Node], template: PodTemplate) -> list[Node]:
+    """Return those of *nodes* that *template* both selects and tolerates. They need not exist yet."""
+    selected = (nodes[row] for row in sorted(allowed_nodes(template, nodes)))
+    return [node for node in selected if not list_untolerated_keys(template, node)]
 
 
 def list_untolerated_keys(template: PodTemplate, node: Node) -> tuple[str, ...]:

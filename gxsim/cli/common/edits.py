@@ -24,9 +24,9 @@ HELP = {  # in the order in which the changes are applied
     "changes": "Apply a suggested fix, such as spread=shop/cart. For a workload: replica, spread, zone-spread, "
     "toleration (of 30s), standby (a copy with its own volume), any-node (no node selector) or budget (a PDB). "
     "For a node: node (one more like it), uncordon or up (Ready again). Also taint=WORKLOAD:KEY (tolerate it), "
-    "volume=POD:NODE (move both), max-replicas=WORKLOAD:COUNT, no-quota=NAMESPACE, dns-checks=30s (health checks "
-    "of public DNS), servers=3 or zone-servers=3 (control-plane nodes), and remedy=NAME:OBJECT (a known setting "
-    "or migration, which -v names).",
+    "volume=POD:NODE (move both), max-replicas=WORKLOAD:COUNT, max-nodes=POOL:COUNT, no-quota=NAMESPACE, "
+    "dns-checks=30s (health checks of public DNS), servers=3 or zone-servers=3 (control-plane nodes), and "
+    "remedy=NAME:OBJECT (a known setting or migration, which -v names).",
     "grow": "More replicas of today's workloads: 20%, shop=20% or shop/db=2x. "
     "The first scales all Deployments outside kube-system.",
     "load": "More traffic, which HPAs follow: 3x, shop=3x or shop/web=+50%. It multiplies usage and request rates.",

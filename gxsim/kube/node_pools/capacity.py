@@ -7,7 +7,7 @@ from collections.abc import Collection, Iterable, Mapping
 from gxsim.kube.state import ClusterState
 from gxsim.kube.state.node_pools import PoolActivity
 from gxsim.model.k8s.node import Node, zone_of
-from gxsim.model.k8s.node_pool import NODE_COUNT, NodePool
+from gxsim.model.k8s.node_pool import NODE_COUNT, NodePool, PoolLimit
 
 
 def pool_members(state: ClusterState, pool: NodePool) -> list[int]:
@@ -64,6 +64,11 @@ class PoolUsage:
         capacity = node_capacity(node)
         exceeded = (name for name, limit in limits.items() if self.total[name] + capacity.get(name, 0) > limit)
         return next(((name, limits[name]) for name in exceeded), None)
+
+    def list_limits(self, node: Node) -> tuple[PoolLimit, ...]:
+        """Return each limit of the pool, with what *node* would take of it."""
+        capacity, limits = node_capacity(node), self.pool.limits or {}
+        return tuple(PoolLimit(name, limits[name], self.total[name], capacity.get(name, 0)) for name in sorted(limits))
 
 
 class ClusterTotals:

@@ -315,7 +315,8 @@ def _judge(trial: Trial, fit: PodFit, pool: NodePool, blocker: RefusalCause | No
     offered = [trial.offerings[probe].node for probe in live.tolist()]
     allowed = [node for node in offered if not trial.usage[pool.name].exceeded_limit(node)]
     if not allowed:
-        return PoolRefusal(pool.name, RefusalCause.AT_LIMIT, limit=trial.usage[pool.name].exceeded_limit(offered[0]))
+        smallest = min(offered, key=lambda node: (node.allocatable.get("cpu", 0), node.allocatable.get("memory", 0)))
+        return PoolRefusal(pool.name, RefusalCause.AT_LIMIT, pool_limits=trial.usage[pool.name].list_limits(smallest))
     exceeded = [trial.cluster_totals.exceeded_maximum(node, pool.cluster_maxima) for node in allowed]
     if all(exceeded):
         return PoolRefusal(pool.name, RefusalCause.AT_CLUSTER_LIMIT, limit=exceeded[0])

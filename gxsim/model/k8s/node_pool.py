@@ -10,10 +10,11 @@ from gxsim.model.k8s.fit_error import Violation
 from gxsim.model.k8s.node import Node, Taint, labels_for_clone, zone_of
 from gxsim.model.k8s.selectors import LabelSelector, Requirement
 
+GIB = 2**30
 NODE_COUNT = "nodes"  # in a pool's limits, like a resource of which each node has one
 # The flags of cluster-autoscaler that limit the whole cluster, by resource.
 CLUSTER_LIMIT_FLAGS = {NODE_COUNT: "--max-nodes-total", "cpu": "--cores-total", "memory": "--memory-total"}
-FLAG_UNITS = {NODE_COUNT: 1, "cpu": 1000, "memory": 2**30}  # The help says gigabytes, but flags.go multiplies by GiB.
+FLAG_UNITS = {NODE_COUNT: 1, "cpu": 1000, "memory": GIB}  # The help says gigabytes, but flags.go multiplies by GiB.
 # karpenter pkg/apis/v1/labels.go
 NODE_POOL_LABEL, CAPACITY_TYPE_LABEL = "karpenter.sh/nodepool", "karpenter.sh/capacity-type"
 SPOT, ON_DEMAND = "spot", "on-demand"
@@ -305,16 +306,39 @@ class RefusalCause(StrEnum):
         return self in (self.UNKNOWN_LIMIT, self.UNKNOWN_SHAPE, self.UNKNOWN_ZONE)
 
 
+class PoolLimit(NamedTuple):
+    """A pool may have so much of a *resource*. Its nodes have *used* some, and the next one takes *per_node*."""
+
+    resource: str
+    amount: int
+    used: int
+    per_node: int
+
+    @property
+    def is_reached(self) -> bool:
+        return self.used + self.per_node > self.amount
+
+    def raise_for(self, nodes: int) -> int:
+        """Return an amount that allows so many more *nodes*. It is the present one if that does."""
+        needed = nodes * self.per_node
+        if self.used + needed <= self.amount:
+            return self.amount
+        amount = max(self.amount, self.used) + needed
+        return math.ceil(amount / GIB) * GIB if self.resource == "memory" else amount
+
+
 class PoolRefusal(NamedTuple):
     """One pool's reason for adding no node for a pod.
 
-    ``violations`` are the scheduler's reasons for a MISMATCH. ``limit`` is the resource and amount of a limit.
+    ``violations`` are the scheduler's reasons for a MISMATCH. ``limit`` is the resource and amount of the
+    cluster's limit. A pool that is AT_LIMIT gives all its ``pool_limits``, for the smallest node that suits the pod.
     """
 
     pool: str
     cause: RefusalCause
     violations: tuple[Violation, ...] = ()
     limit: tuple[str, int] | None = None
+    pool_limits: tuple[PoolLimit, ...] = ()
 
 
 def is_spot(node: Node) -> bool:

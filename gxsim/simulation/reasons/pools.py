@@ -28,7 +28,7 @@ NO_POOL_FITS = (
     "no autoscaled pool has a node that fits"  # in place of one pool's mismatch, which speaks only for itself
 )
 REMEDIES = {
-    RefusalCause.AT_LIMIT: "Raise the limit of node pool {pool}",
+    RefusalCause.AT_LIMIT: "Raise the limit of node pool {pool} to at least {needed}",
     RefusalCause.AT_CLUSTER_LIMIT: "Raise cluster-autoscaler's limit on the whole cluster",
     RefusalCause.AUTOSCALER_DOWN: "Run 2 replicas of the autoscaler, on nodes that it does not manage",
     RefusalCause.UNKNOWN_LIMIT: (
@@ -40,17 +40,18 @@ REMEDIES = {
 
 
 def refusal_reason(refusal: PoolRefusal) -> Reason:
-    """Return the reason for one pool's *refusal*."""
+    """Return the reason for one pool's *refusal*, which its detail ``refusal`` holds."""
     violations = ", ".join(violation.text(subject="") for violation in refusal.violations) or "no known type fits"
-    limit = format_limit(*refusal.limit) if refusal.limit else ""
-    if refusal.limit and refusal.cause is RefusalCause.AT_CLUSTER_LIMIT:
-        limit += f" ({CLUSTER_LIMIT_FLAGS[refusal.limit[0]]})"
-    return Reason(CODES[refusal.cause], refusal.pool, {"violations": violations, "limit": limit})
+    limit = " and ".join(format_limit(item.resource, item.amount) for item in refusal.pool_limits if item.is_reached)
+    if refusal.limit:
+        limit = f"{format_limit(*refusal.limit)} ({CLUSTER_LIMIT_FLAGS[refusal.limit[0]]})"
+    return Reason(CODES[refusal.cause], refusal.pool, {"violations": violations, "limit": limit, "refusal": refusal})
 
 
-def refusal_remedy(cause: RefusalCause, pool: str) -> str:
-    """Return what to do if *pool* refuses a pod because of *cause*, or "" if there is no standard fix."""
-    return REMEDIES.get(cause, "").format(pool=pool.partition("/")[0])
+def refusal_remedy(refusal: PoolRefusal) -> str:
+    """Return what to do about *refusal*, or "" if there is no standard fix."""
+    needed = (format_limit(limit.resource, limit.raise_for(1)) for limit in refusal.pool_limits if limit.is_reached)
+    return REMEDIES.get(refusal.cause, "").format(pool=refusal.pool.partition("/")[0], needed=" and ".join(needed))
 
 
 def decisive_refusal(refusals: Iterable[PoolRefusal]) -> PoolRefusal | None:

@@ -208,7 +208,7 @@ def change(form, changes, folder):
 
 
 def test_every_kind_of_change_is_tested():
-    assert set(OPTIONS.values()) - set(KINDS) == {"up"}  # only a snapshot has a failed node; see below
+    assert set(OPTIONS.values()) - set(KINDS) == {"up", "max-nodes"}  # they need a failed node, or an autoscaler
 
 
 @pytest.mark.slow_variations

@@ -169,8 +169,8 @@ def not_ready_finding(paths, **options):
     ("objects", "message", "fix"),
     [
         ([OPEN_POOL, *pending()], "waiting for a new node in pool general", "Wait for the new node"),
-        ([FULL_POOL, *pending()], "cpu; pool general is at its limit of 8 CPU", "Raise the limit of node pool general"),
-        ([OPEN_POOL, *pending(3)], "all but 2; pool general is at its limit", "Raise the limit of node pool general"),
+        ([FULL_POOL, *pending()], "cpu; pool general is at its limit of 8 CPU", "Change node pool general: limit 8"),
+        ([OPEN_POOL, *pending(3)], "all but 2; pool general is at its limit", "Change node pool general: limit"),
         (
             [OPEN_POOL, *pending(cpu="9")],
             "no autoscaled pool has a node that fits",

@@ -56,3 +56,11 @@ def test_a_pdb_that_waits_for_a_pending_pod_gets_no_new_node_while_another_is_co
     objects[0].setdefault("spec", {})["unschedulable"] = True
     start = SimulationStart(gxsim.load(objects))
     assert pdb_remedy(start.state, 0, [0], start.case).new_nodes == ([] if has_cordoned else ["a"])
+
+
+@pytest.mark.parametrize(("on", "is_relaxed"), [(["a", "b"], True), (["a"], False)])
+def test_the_pdb_of_several_replicas_is_relaxed_if_a_further_one_is_rejected(on, is_relaxed):
+    scaled, *fallbacks = find_remedy(on).candidates
+    assert scaled.replicas == len(on) + 1
+    edits = [edit.value for fallback in fallbacks for edit in fallback.edits]
+    assert ("shop/pdb/web:spec.maxUnavailable=1" in edits) == is_relaxed

@@ -2,13 +2,14 @@
 
 from collections.abc import Hashable, Iterable
 from dataclasses import dataclass, field, replace
-from typing import Any, NamedTuple
+from typing import Any, NamedTuple, TypeGuard
 
 from gxsim.analysis.base.assumed_load import Assumption
 from gxsim.analysis.base.fix_table import Fix, Label, list_fixes
 from gxsim.analysis.base.verdict import Verdict, derive_verdict
 from gxsim.analysis.gaps.unknown_processes import notes_on_processes
 from gxsim.analysis.outage.impact import Impact
+from gxsim.analysis.remediation.pool_limits import raise_pool_limits_for_all
 from gxsim.analysis.remediation.proposal import Proposal, Remedy
 from gxsim.analysis.remediation.unblock import raise_quota_for_all
 from gxsim.analysis.runs.preemption import Preemptor
@@ -741,13 +742,18 @@ def notes_on_undecided(findings: Iterable[Finding]) -> tuple[Note, ...]:
 
 
 def align_quota_fixes(findings: Iterable[Finding]) -> list[Finding]:
-    """Make the fixes of *findings* agree on the new limits of each quota, so that they can be applied in any order."""
+    """Make the fixes of *findings* agree on the new limits of each quota and pool, so that any order of them works."""
     aligned = list(findings)
-    proposals = [finding.fix for finding in aligned if isinstance(finding.fix, Proposal) and finding.fix.quota_limits]
+    proposals = [finding.fix for finding in aligned if _raises_limit(finding.fix)]
     for position, finding in enumerate(aligned):
-        if isinstance(finding.fix, Proposal) and finding.fix.quota_limits:
-            aligned[position] = replace(finding, fix=raise_quota_for_all(finding.fix, proposals))
+        if _raises_limit(finding.fix):
+            fix = raise_pool_limits_for_all(raise_quota_for_all(finding.fix, proposals), proposals)
+            aligned[position] = replace(finding, fix=fix)
     return aligned
+
+
+def _raises_limit(fix: object) -> TypeGuard[Proposal]:
+    return isinstance(fix, Proposal) and any(step.quota_limits or step.pool_limits for step in fix.steps)
 
 
 def rank_findings(findings: Iterable[Finding]) -> list[Finding]:

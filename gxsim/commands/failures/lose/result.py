@@ -339,7 +339,12 @@ class LossAnswer(CommandResult):
         pools = (find_pool(self.state.cluster.node_pools, node) for node in reclaimed)
         has_notice = any(handles_notices(self.state, spot_pool) for spot_pool in pools)
         return Unavailability(
-            nodes, is_area or self.selects_zone, selector=self.selector, pool=pool, has_notice=has_notice
+            nodes,
+            is_area or self.selects_zone,
+            selector=self.selector,
+            pool=pool,
+            is_reclaim=bool(reclaimed),
+            has_notice=has_notice,
         )
 
     @property

@@ -6,11 +6,11 @@ from functools import partial
 from gxsim.analysis.advice.adviser import Adviser
 from gxsim.analysis.advice.candidate import TrialFinding
 from gxsim.analysis.advice.failure_trials import MAX_REPEATED_FAILURES, FailureTrials
-from gxsim.analysis.advice.risk_fixes import PENDING_PODS, RiskFixes, build_manual_finding, build_other_findings
+from gxsim.analysis.advice.risk_fixes import PENDING_PODS, RiskFixes, build_manual_finding
 from gxsim.analysis.advice.try_fix import TrialBudget
 from gxsim.analysis.base.fix_table import Fix, Measure
 from gxsim.analysis.base.verdict import Verdict
-from gxsim.analysis.outage.damage import ONE_NODE, SPOT_POOLS, ZONES
+from gxsim.analysis.outage.damage import ONE_NODE, ZONES
 from gxsim.analysis.outage.failure_sweep import FailureSweep
 from gxsim.analysis.remediation.causes import lacks_node
 from gxsim.analysis.remediation.chooser import propose_for_luck
@@ -22,11 +22,11 @@ from gxsim.analysis.targets.luck import find_luck
 from gxsim.analysis.targets.risk_records import RiskRecord, list_cause_risks
 from gxsim.analysis.targets.tiers import MAX_BLOCKS
 from gxsim.commands.failures.survive.result import SURVIVAL, Survival
-from gxsim.commands.failures.survive.spot import propose_for_spot
+from gxsim.commands.failures.survive.spot import list_spot_findings
 from gxsim.util.units import approximate_duration
 
 # The subjects of the fixes that belong to no root cause.
-ONLY_NODE, SPOT_NODES, LUCK = "the only node", "Spot nodes", "luck"
+ONLY_NODE, LUCK = "the only node", "luck"
 ADD_SECOND_NODE = "Add a second node. Then ask again, to see which workloads also need a second replica"
 
 
@@ -57,8 +57,7 @@ def _list_other_findings(result: Survival, fixes: RiskFixes, trials: FailureTria
             measures = _track_missing_pods(result, trials)
             yield TrialFinding((PENDING_PODS,), measures, adviser.list_candidates([proposal]), _describe_missing_pods)
     if result.verdict is not Verdict.OK:
-        proposal = propose_for_spot(result.single_points(SPOT_POOLS), result.judge)
-        yield from build_other_findings(SPOT_NODES, [proposal], adviser)
+        yield from list_spot_findings(result, adviser, trials)
     if not result.verdict.is_error and result.assessment.lucky:
         proposal = propose_for_luck(result.assessment.lucky, trials.start.state, trials.start.case.model)
         yield TrialFinding((LUCK,), _track_luck(result, trials), adviser.list_candidates([proposal]), _describe_luck)

@@ -339,8 +339,10 @@ def _with_new_node(problem: _Problem, predictions: Sequence[NewNodePrediction]) 
         return replace(problem, why=f"{problem.why}; {NO_POOL_FITS}")
     if (refused := sum(not prediction.pool for prediction in predictions)) < len(predictions):
         problem = replace(problem, why=f"{problem.why}; new nodes hold all but {refused}")
-    fix = refusal_remedy(worst.refusal.cause, worst.refusal.pool)
-    return replace(problem, new_node=str(refusal_reason(worst.refusal)), fix=fix or problem.fix)
+    proposals = problem.fix.candidates if isinstance(problem.fix, Proposal) else ()
+    if not any(proposal.has_step(Remedy.POOL_SIZE) for proposal in proposals):
+        problem = replace(problem, fix=refusal_remedy(worst.refusal) or problem.fix)
+    return replace(problem, new_node=str(refusal_reason(worst.refusal)))
 
 
 class _PodDiagnoser:

@@ -32,9 +32,9 @@ from gxsim.analysis.targets.judge import Status
 from gxsim.analysis.targets.root_causes import ROOT_CAUSES, Harm
 from gxsim.analysis.targets.tiers import MAX_BLOCKS
 from gxsim.commands.failures.survive.cause_groups import CAUSE_GROUPS
-from gxsim.commands.failures.survive.fixes import LUCK, SPOT_NODES
+from gxsim.commands.failures.survive.fixes import LUCK
 from gxsim.commands.failures.survive.report.drift import drift_caveats
-from gxsim.commands.failures.survive.report.risks import list_risks
+from gxsim.commands.failures.survive.report.risks import IN_RECLAIM, list_risks
 from gxsim.commands.failures.survive.report.root_causes import summarise_accepted_risks
 from gxsim.commands.failures.survive.report.score import score_grids, score_notes
 from gxsim.commands.failures.survive.report.table import (
@@ -44,6 +44,7 @@ from gxsim.commands.failures.survive.report.table import (
     main_grid,
 )
 from gxsim.commands.failures.survive.result import IGNORES_REPAIR, Survival
+from gxsim.commands.failures.survive.spot import SPOT_NODES, list_other_outages
 from gxsim.model.base.notes import ABOUT_CONTROL_PLANE_NODES, ABOUT_OUTAGES
 from gxsim.model.spec.suite import Disruption
 from gxsim.report.capacity.names import MAX_TWO_LINES, first_that_fits, join_names, join_nodes
@@ -167,7 +168,7 @@ def _build_other_blocks(result: Survival, fixes: Sequence[Fix]) -> Iterator[Bloc
     impacts = (impact for damage in damages or result.damages for impact in damage.impacts)
     yield from build_pending_block(fixes, impacts, "after a failure")
     reclaimed = (impact for damage in result.single_points(SPOT_POOLS) for impact in damage.felt)
-    names = list(dict.fromkeys(impact.name for impact in result.spot_outages or reclaimed))
+    names = list(dict.fromkeys(impact.name for impact in list_other_outages(result) or reclaimed))
     why = "The provider can reclaim all Spot nodes of a pool at once."
     yield from build_block(fixes, SPOT_NODES, f"{listed(names, 3)}: down in a Spot reclaim", why)
     names = list(map(result.judge.applications.label, result.assessment.lucky_applications))
@@ -180,7 +181,11 @@ def survive_headline(result: Survival, risks: Sequence[Risk] | None = None) -> s
 
     Pass the *risks* of *result* if they are at hand.
     """
-    headline = _main_finding(result, list_risks(result) if risks is None else risks)
+    risks = list_risks(result) if risks is None else risks
+    headline = _main_finding(result, risks)
+    if risks and risks[0].failure == IN_RECLAIM:
+        reclaim = _describe_reclaim(risks[0].name, risks[0].impacts[0]) + "."
+        headline = first_that_fits(f"{reclaim} {headline}", headline, max_length=MAX_TWO_LINES)
     if result.lacks_nodes:
         headline = f"{describe_missing_nodes(result.beginning)} {headline}"
     return with_accepted_risks(headline, result.assessment)
@@ -426,14 +431,19 @@ def _list_quorum_warnings(result: Survival, risks: Sequence[Risk]) -> list[Impac
 
 
 def _describe_spot_outages(result: Survival) -> Iterator[str]:
-    """Yield a sentence on what a Spot reclaim takes down in production. The risks cover only nodes and zones."""
-    if not (impacts := result.spot_outages):
+    """Yield a sentence on what a Spot reclaim takes down in production, apart from the stores that are risks."""
+    if not (impacts := list_other_outages(result)):
         return
-    names, first = list(dict.fromkeys(impact.name for impact in impacts)), impacts[0]
-    length = f" for {approximate_duration(first.downtime_s)}" if first.downtime_s else ""
-    length = f" {UNTIL_REPAIR}" if first.is_permanent else length
+    names = list(dict.fromkeys(impact.name for impact in impacts))
     others = f", and {counted(len(names) - 1, 'more workload')}" if names[1:] else ""
-    yield Essential(f"A Spot reclaim takes down {names[0]}{length}{others}.")
+    yield Essential(f"{_describe_reclaim(names[0], impacts[0])}{others}.")
+
+
+def _describe_reclaim(name: str, outage: Impact) -> str:
+    if outage.is_permanent:
+        return f"A Spot reclaim takes down {name} {UNTIL_REPAIR}"
+    length = f" for {approximate_duration(outage.downtime_s)}" if outage.downtime_s else ""
+    return f"A Spot reclaim takes down {name}{length}"
 
 
 def _list_undecided_clients(result: Survival) -> Iterator[str]:
