@@ -1,11 +1,11 @@
 """Word what ``try_fix`` has found out about a candidate, as a row of the table ``fixes``."""
 
 from collections import Counter
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 from math import inf
 
-from gxsim.analysis.advice.candidate import Candidate, TrialFinding
+from gxsim.analysis.advice.candidate import HIGHER_IS_BETTER, Candidate, TrialFinding
 from gxsim.analysis.base.change import Change
 from gxsim.analysis.base.fix_table import Fix, Label, MeasuredFinding
 from gxsim.analysis.edits.edits import list_changes
@@ -64,24 +64,49 @@ def name_field(change: Change) -> str:
 def describe_tried(attempt: Attempt, earlier: Sequence[Attempt]) -> Fix:
     """Return the fix for *attempt*, which has passed. The fixes *earlier* come before it on the screen."""
     candidate, finding = attempt.candidate, attempt.findings[0]
-    _, before, after = attempt.measured[finding][0]
-    gain = (finding.describe_gain or describe_downtime)(before or 0.0, after or 0.0)
-    if finding.describe_shared_gain and len(attempt.measured) > 1:
-        gain = finding.describe_shared_gain({ended: values[0] for ended, values in attempt.measured.items()})
+    least_gains = {ended: _find_least_gain(values) for ended, values in attempt.measured.items()}
+    describe = finding.describe_shared_gain if len(least_gains) > 1 else None
+    gain = (describe or describe_gains)(least_gains)
     sentences: list[str] = []
+    adds_own_nodes = any(map(find_copied_node, candidate.changes))
     is_shared = any(_collect_new_nodes(attempt) & _collect_new_nodes(other) for other in earlier)
-    if attempt.nodes:
+    if attempt.nodes and not adds_own_nodes:
         ending = " first, unless an earlier fix has added them" if is_shared else " first"
         sentences.append("Add " + _describe_nodes(attempt.nodes) + ending)
     if attempt.quotas:
-        sentences.append(f"{'Then' if attempt.nodes else 'First'} raise {describe_quota_limits(attempt.quotas)}")
+        sentences.append(f"{'Then' if sentences else 'First'} raise {describe_quota_limits(attempt.quotas)}")
     sentences += [_with_remark(candidate.text, gain), *candidate.conditions]
-    if is_shared and not attempt.nodes:
+    if attempt.nodes and adds_own_nodes:
+        total = len(list(filter(find_copied_node, attempt.changes)))
+        sentences.append(f"These steps need {total} new nodes in all, so also add " + _describe_nodes(attempt.nodes))
+    if is_shared and (adds_own_nodes or not attempt.nodes):
         sentences.append("The nodes that an earlier fix adds count towards these")
     if attempt.not_helped:
         sentences.append(f"It does not help {listed(attempt.not_helped, MAX_NAMES)}")
     measured = tuple(item for items in attempt.measured.values() for item in items)
     return _build_fix(Label.FIX, sentences, candidate, attempt.measured, attempt.changes, measured)
+
+
+def _find_least_gain(values: Sequence[MeasuredFinding]) -> MeasuredFinding:
+    """Return the first of *values* with the worst outcome of its kind, because one remark speaks for all of them."""
+    first = values[0]
+    outcomes = [value.after or 0.0 for value in values if value.measure.name == first.measure.name]
+    return first._replace(after=min(outcomes) if first.measure.table in HIGHER_IS_BETTER else max(outcomes))
+
+
+def describe_gains(measured: Mapping[TrialFinding, MeasuredFinding]) -> str:
+    """Word what one fix does to each finding. A gain is left out if that of an earlier finding says the same."""
+    first = next(iter(measured.values()))
+    gains: dict[str, str] = {}
+    for finding, (measure, before, after) in measured.items():
+        describe = finding.describe_gain or describe_downtime
+        gain = describe(before or 0.0, after or 0.0)
+        is_alike = measure.name == first.measure.name and bool(measure.column)
+        outcome = describe(first.before or 0.0, after or 0.0) if is_alike else gain
+        if is_alike and measure.where and measure.where[:1] != first.measure.where[:1]:
+            gain = f"for {measure.where[0][1]}, {gain}"
+        gains.setdefault(outcome, gain)
+    return "; ".join(gains.values())
 
 
 def _collect_new_nodes(attempt: Attempt) -> set[str]:

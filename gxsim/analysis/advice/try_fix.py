@@ -113,14 +113,18 @@ class _Search:
         self._unshared: set[TrialFinding] = set()  # the fix of another finding has not ended these
 
     def run(self) -> list[Fix]:
+        while self._list_open():  # A fix that does not fit with the others makes way for its next candidate.
+            self._try_open_findings()
+            self._accepted.sort(key=lambda attempt: min(map(self._findings.index, attempt.measured)))
+            self._fit_together()
+        return list(dict.fromkeys(self._list_fixes()))
+
+    def _try_open_findings(self) -> None:
         while attempts := self._choose_attempts():
             shared = [attempt for attempt in attempts if not _makes_room(attempt)]  # the others could lean on these
             alone = [[attempt] for attempt in attempts if attempt not in shared]
             for group in sorted(filter(None, [shared, *alone]), key=lambda group: attempts.index(group[0])):
                 self._try(group)
-        self._accepted.sort(key=lambda attempt: min(map(self._findings.index, attempt.measured)))
-        self._fit_together()
-        return list(dict.fromkeys(self._list_fixes()))
 
     # Choosing what to try
 
@@ -139,12 +143,13 @@ class _Search:
             candidate = self._queues[finding][0]
             if self._question.reply.read(finding.measures[0]) is None:
                 self._reject(finding, Objection(ObjectionCode.UNDECIDED))
-            elif any(_contradict(candidate.changes, attempt.changes) for attempt in self._accepted):
+            elif any(_would_undo(candidate, attempt) for attempt in self._accepted):
                 self._reject(finding, Objection(ObjectionCode.CONFLICTS))
                 return attempts or self._choose_attempts()
             elif host := next((attempt for attempt in attempts if _overlap(attempt.candidate, candidate)), None):
                 is_same = host.candidate.changes == candidate.changes
-                host.findings += [finding] if is_same or finding not in self._unshared else []
+                may_share = finding not in self._unshared and _is_meant_for(host, finding, candidate)
+                host.findings += [finding] if is_same or may_share else []
             else:
                 attempts.append(Attempt(candidate, [finding]))
         return attempts
@@ -405,6 +410,22 @@ def _overlap(first: Candidate, second: Candidate) -> bool:
     """Return True if *first* includes *second*, or if they change the same workload or field."""
     is_included = Counter(second.changes) <= Counter(first.changes)
     return is_included or bool(first.workloads & second.workloads) or _contradict(first.changes, second.changes)
+
+
+def _is_meant_for(host: Attempt, finding: TrialFinding, own: Candidate) -> bool:
+    """Return True if *host* includes the *own* candidate of *finding*, rules it out, or is for the same kind of harm.
+
+    Any other fix ends the finding only by accident, as a spare node ends a stalled rollout.
+    """
+    changes = host.candidate.changes
+    is_alike = host.findings[0].measures[0].table == finding.measures[0].table
+    return is_alike or Counter(own.changes) <= Counter(changes) or _contradict(changes, own.changes)
+
+
+def _would_undo(candidate: Candidate, accepted: Attempt) -> bool:
+    """Return True if *candidate* contradicts the *accepted* fix. It may raise a limit that was not yet high enough."""
+    only_raises_limits = candidate.raises_quota and not candidate.workloads
+    return not only_raises_limits and _contradict(candidate.changes, accepted.changes)
 
 
 def _contradict(changes: Sequence[Change], others: Sequence[Change]) -> bool:

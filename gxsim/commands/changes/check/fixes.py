@@ -14,7 +14,9 @@ from gxsim.analysis.advice.try_fix import explain_budget, try_fix
 from gxsim.analysis.base.fix_table import Fix, Label, Measure
 from gxsim.analysis.base.result import tables_by_name
 from gxsim.analysis.remediation.chooser import list_reason_codes
+from gxsim.analysis.remediation.pool_limits import raise_pool_limits_for_all
 from gxsim.analysis.remediation.proposal import Proposal
+from gxsim.analysis.remediation.remedy import Remedy
 from gxsim.analysis.targets.root_causes import ROOT_CAUSES, root_causes_table
 from gxsim.analysis.targets.tiers import MAX_BLOCKS, choose_leading
 from gxsim.commands.changes.check.problems import CheckProblem, Problems, assess_failures
@@ -24,8 +26,8 @@ from gxsim.commands.changes.review.findings import ACCEPTED, ERROR, FINDINGS, Fi
 from gxsim.commands.changes.review.fixes import (
     ASKS_FOR_INPUT,
     build_trial_finding,
-    describe_gains,
     find_new_harm,
+    find_regraded,
     list_untried_fixes,
     measure_finding,
     tabulate_measures,
@@ -57,7 +59,7 @@ class _CheckFixes:
         leading = choose_leading([group[0].stake.tier for group in groups])
         errors = [at for at, group in enumerate(groups) if group[0].finding.severity == ERROR and at not in leading]
         leading = [*leading, *errors][:MAX_BLOCKS]
-        findings = [replace(self._prepare(group), describe_shared_gain=describe_gains) for group in groups]
+        findings = list(map(self._prepare, groups))
         fixes = try_fix(self._build_question(), [findings[position] for position in leading])
         for position, finding in enumerate(findings):
             if position not in leading:
@@ -91,8 +93,13 @@ class _CheckFixes:
 
     def _propose(self, finding: Finding) -> Proposal:
         if isinstance(finding.fix, Proposal):
-            return finding.fix
+            return raise_pool_limits_for_all(finding.fix, self._pool_fixes)
         return Proposal.from_text(finding.remediation, find_subject(self._judge, finding))
+
+    @cached_property
+    def _pool_fixes(self) -> list[Proposal]:
+        fixes = (problem.finding.fix for problem in self._problems.ranked if not problem.record)
+        return [fix for fix in fixes if isinstance(fix, Proposal) and fix.has_step(Remedy.POOL_SIZE)]
 
     def _prepare(self, group: Group) -> TrialFinding:
         subjects = tuple(dict.fromkeys(key for problem in group for key in problem.subjects))
@@ -127,7 +134,7 @@ class _CheckFixes:
             damages = again.failing.node_damages.values()
             failures = assess_failures(again.acceptance.judge, damages, findings, run.namespace)
             tables = tables_by_name(root_causes_table(failures.root_causes))
-            return self._reply(findings, tables, _find_untimed(measures, tables))
+            return self._reply(findings, measures, tables, _find_untimed(measures, tables))
         selections = (dict(measure.where) for measure in measures if measure.table == FINDINGS.name)
         names = {(selection["rule"], selection["object"]) for selection in selections}
         measured = self._failure_trials.measure(changed) if any(map(_is_of_cause, measures)) else {}
@@ -136,12 +143,17 @@ class _CheckFixes:
         # A finding that no rule has reported comes from the suite, or from what all of them have found.
         rules = {rule for name in names for rule in run.sources.get(name, run.rules)}
         again = RuleRun(changed.case, run.suite, run.namespace, changed.start.state)
-        return self._reply(again.find(rules), {}, measured)
+        return self._reply(again.find(rules), measures, {}, measured)
 
     def _reply(
-        self, findings: Sequence[Finding], tables: Mapping[str, Table], measured: Mapping[Measure, float | None]
+        self,
+        findings: Sequence[Finding],
+        measures: Sequence[Measure],
+        tables: Mapping[str, Table],
+        measured: Mapping[Measure, float | None],
     ) -> TrialReply:
         harm = find_new_harm(self._problems.findings, findings)
+        measured = {**measured, **find_regraded(measures, self._problems.findings, findings)}
         return TrialReply(
             tabulate_measures(findings) | dict(tables), worst_verdict(findings), measured=measured, harm=harm
         )

@@ -6,7 +6,7 @@ from dataclasses import replace
 from math import inf
 
 from gxsim.analysis.advice.candidate import Candidate, TrialFinding
-from gxsim.analysis.advice.fix_sentences import describe_untried
+from gxsim.analysis.advice.fix_sentences import describe_gains, describe_untried
 from gxsim.analysis.advice.question import ChangedCluster, Question, TrialReply
 from gxsim.analysis.advice.try_fix import TrialBudget, try_fix
 from gxsim.analysis.base.change import WITH, Change
@@ -31,7 +31,6 @@ from gxsim.commands.changes.review.findings import ERROR, INFO, Finding, align_q
 from gxsim.commands.changes.review.fixes import (
     as_plain_candidate,
     build_trial_finding,
-    describe_gains,
     find_new_harm,
     list_candidates,
     list_untried_fixes,

@@ -1,11 +1,11 @@
 """Turn findings into what ``try_fix`` needs: their measures, their candidates, and the reply to a repeated question."""
 
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Iterable, Sequence
 from math import inf
 
 from gxsim.analysis.advice.candidate import Candidate, TrialFinding
 from gxsim.analysis.advice.fix_sentences import describe_downtime, describe_untried
-from gxsim.analysis.base.fix_table import Fix, Label, Measure, MeasuredFinding, tabulate_fixes
+from gxsim.analysis.base.fix_table import Fix, Label, Measure, tabulate_fixes
 from gxsim.analysis.base.verdict import Verdict
 from gxsim.analysis.remediation.fixes import Objection, ObjectionCode
 from gxsim.analysis.remediation.proposal import Proposal
@@ -30,6 +30,7 @@ HARMFUL_WARNINGS = frozenset({NO_ENDPOINT, NOT_READY, DATA_LOSS, "preempted", "o
 GAINS = {
     NOT_READY: "its pods become Ready",
     "drain": "the PDB no longer blocks a drain",
+    "pinned": "another node can then run its pods",
     "strategy": "the next rollout succeeds",
     "capacity": "the pods fit with one node down",
     "restart": "its pods can restart",
@@ -69,14 +70,6 @@ def build_trial_finding(finding: Finding, candidates: Sequence[Candidate]) -> Tr
     return TrialFinding((finding.key,), (measure_finding(finding),), candidates, describe_gain)
 
 
-def describe_gains(measured: Mapping[TrialFinding, MeasuredFinding]) -> str:
-    """Word what one fix does to several findings. Of those with the same kind of measure, the first speaks for all."""
-    gains: dict[str, str] = {}
-    for finding, (measure, before, after) in measured.items():
-        gains.setdefault(measure.name, (finding.describe_gain or describe_downtime)(before or 0.0, after or 0.0))
-    return "; ".join(gains.values())
-
-
 def list_candidates(finding: Finding, cluster: Cluster) -> list[Candidate]:
     """Return what the rule of *finding* proposes for *cluster*, cheapest first."""
     if isinstance(finding.fix, Proposal):
@@ -113,6 +106,17 @@ def find_new_harm(before: Sequence[Finding], after: Sequence[Finding]) -> Object
         if is_harm and known.isdisjoint((finding.object, finding.rule, level) for level in (finding.severity, ERROR)):
             return Objection(ObjectionCode.HARMFUL, finding.summary)
     return None
+
+
+def find_regraded(
+    measures: Iterable[Measure], before: Sequence[Finding], after: Sequence[Finding]
+) -> dict[Measure, float | None]:
+    """Deny any gain in those *measures* whose finding has only changed its severity, and so is not cleared."""
+    known = {(finding.object, finding.rule, finding.severity) for finding in before}
+    new = (item for item in after if item.needs_action and (item.object, item.rule, item.severity) not in known)
+    regraded = {(("object", finding.object), ("rule", finding.rule)) for finding in new}
+    counts = (measure for measure in measures if measure.table == FINDINGS.name and not measure.column)
+    return {measure: inf for measure in counts if measure.where[:2] in regraded}
 
 
 def _count_permanent_outages(findings: Iterable[Finding]) -> int:
