@@ -22,11 +22,12 @@ AFTER = "after.json"
 # What a command may write, as names and patterns.
 DATA_FILES = (DOCUMENT, f"{TABLES}/*.csv")
 REPORT_FILES = (PAGE, *DATA_FILES)
+CUT_SETS = "cut-set-*.yaml"
 FIX_FILES = (PLAN, SUMMARY, "source.diff", "source-*.diff", f"{PATCHES}/*.yaml", f"{VALUES}/*.yaml")
 
 UNKNOWN_DIGEST = ""  # matches no content
 # What releases without a record wrote for the user to edit. Patches are named NAMESPACE_KIND_NAME_PURPOSE.
-_EDITABLE_FILES = (AFTER, EXCEPTIONS, f"{PATCHES}/*_*_*.yaml")
+_EDITABLE_FILES = (AFTER, EXCEPTIONS, CUT_SETS, f"{PATCHES}/*_*_*.yaml")
 
 
 class _OutputRecord(msgspec.Struct):

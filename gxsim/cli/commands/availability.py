@@ -21,7 +21,7 @@ from gxsim.cli.common.output_paths import with_output_folder
 from gxsim.cli.common.view import View, with_view
 from gxsim.errors import ScenarioError
 from gxsim.util.output_folder import OutputFolder
-from gxsim.util.output_record import REPORT_FILES
+from gxsim.util.output_record import CUT_SETS, REPORT_FILES
 
 if TYPE_CHECKING:
     from gxsim.commands.failures.availability.availability import Availability
@@ -31,7 +31,7 @@ OUT_HELP = "Write an HTML report, the tables, and Scenarios for the top causes."
 
 @with_view()
 @with_edits
-@with_output_folder(OUT_HELP, (*REPORT_FILES, "cut-set-*.yaml"))
+@with_output_folder(OUT_HELP, (*REPORT_FILES, CUT_SETS))
 def availability(
     filename: Files,
     out: OutputFolder | None = None,

@@ -55,10 +55,17 @@ def test_a_copy_is_input():
     assert load("repo")[0] == ["extra", "web"]
 
 
-def test_another_snapshot_in_the_place_of_after_json_is_pointed_out():
+def test_another_snapshot_in_the_place_of_after_json_is_a_gap():
     OutputFolder(Path("repo")).write(OUTPUT)
     b.write_list("repo/after.json", CLUSTER)
-    assert "repo/after.json" in [note.subject for note in load("repo")[1]]
+    assert [note.subject for note in load("repo")[1] if note.gap] == ["repo/after.json"]
+
+
+def test_the_output_of_a_release_without_a_record_is_skipped():
+    result = '{"apiVersion": "gxsim/v1alpha1", "tables": {}}'
+    b.write_files({"result.json": result, "after.json": "{", "patches/shop_deployment_extra.yaml": EXTRA}, Path("repo"))
+    workloads, notes, _ = load("repo")
+    assert (workloads, [note for note in notes if note.gap]) == (["web"], [])
 
 
 def test_a_folder_with_nothing_but_output_is_an_error():
