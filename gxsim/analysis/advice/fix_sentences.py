@@ -7,7 +7,7 @@ from math import inf
 
 from gxsim.analysis.advice.candidate import HIGHER_IS_BETTER, Candidate, TrialFinding
 from gxsim.analysis.base.change import Change
-from gxsim.analysis.base.fix_table import Fix, Label, MeasuredFinding
+from gxsim.analysis.base.fix_table import Fix, Label, Measure, MeasuredFinding
 from gxsim.analysis.edits.edits import list_changes
 from gxsim.analysis.placement.admission_denials import describe_quota_limits
 from gxsim.analysis.placement.required_quotas import RequiredQuotas
@@ -40,6 +40,7 @@ class Attempt:
     quotas: dict[str, Quantities] = field(default_factory=dict)
     measured: dict[TrialFinding, list[MeasuredFinding]] = field(default_factory=dict)
     not_helped: list[str] = field(default_factory=list)
+    partial_gains: Mapping[Measure, str] = field(default_factory=dict)
 
     @property
     def changes(self) -> tuple[Change, ...]:
@@ -65,8 +66,10 @@ def describe_tried(attempt: Attempt, earlier: Sequence[Attempt]) -> Fix:
     """Return the fix for *attempt*, which has passed. The fixes *earlier* come before it on the screen."""
     candidate, finding = attempt.candidate, attempt.findings[0]
     least_gains = {ended: _find_least_gain(values) for ended, values in attempt.measured.items()}
-    describe = finding.describe_shared_gain if len(least_gains) > 1 else None
-    gain = (describe or describe_gains)(least_gains)
+    if finding.describe_shared_gain and len(least_gains) > 1:
+        gain = finding.describe_shared_gain(least_gains)
+    else:
+        gain = describe_gains(least_gains, attempt.partial_gains)
     sentences: list[str] = []
     adds_own_nodes = any(map(find_copied_node, candidate.changes))
     is_shared = any(_collect_new_nodes(attempt) & _collect_new_nodes(other) for other in earlier)
@@ -94,13 +97,16 @@ def _find_least_gain(values: Sequence[MeasuredFinding]) -> MeasuredFinding:
     return first._replace(after=min(outcomes) if first.measure.table in HIGHER_IS_BETTER else max(outcomes))
 
 
-def describe_gains(measured: Mapping[TrialFinding, MeasuredFinding]) -> str:
+def describe_gains(
+    measured: Mapping[TrialFinding, MeasuredFinding], partial_gains: Mapping[Measure, str] = frozendict()
+) -> str:
     """Word what one fix does to each finding. A gain is left out if that of an earlier finding says the same."""
     first = next(iter(measured.values()))
     gains: dict[str, str] = {}
     for finding, (measure, before, after) in measured.items():
         describe = finding.describe_gain or describe_downtime
-        gain = describe(before or 0.0, after or 0.0)
+        partial = next(filter(None, map(partial_gains.get, finding.measures)), "")
+        gain = partial or describe(before or 0.0, after or 0.0)
         is_alike = measure.name == first.measure.name and bool(measure.column)
         outcome = describe(first.before or 0.0, after or 0.0) if is_alike else gain
         if is_alike and measure.where and measure.where[:1] != first.measure.where[:1]:

@@ -28,7 +28,8 @@ class TrialReply:
 
     *tables* need hold only those that the findings measure. The *verdict* and the *impacts* must not get worse. A value
     in *measured* takes the place of the one in the tables, and is None if it is undecided. *harm* is what else the
-    command holds against the changes, such as a new finding.
+    command holds against the changes, such as a new finding. *partial_gains* words the gain of each measure whose
+    finding remains in a lesser form.
     """
 
     tables: Mapping[str, Table]
@@ -36,6 +37,7 @@ class TrialReply:
     impacts: Sequence[Impact] = ()
     measured: Mapping[Measure, float | None] = field(default_factory=dict)
     harm: Objection | None = None
+    partial_gains: Mapping[Measure, str] = field(default_factory=dict)
 
     def has_value(self, measure: Measure) -> bool:
         return measure in self.measured or measure.table in self.tables

@@ -267,7 +267,7 @@ class _Search:
 
     def _measure(self, attempt: Attempt, reply: TrialReply) -> Objection | None:
         """Record the gains of *attempt*, or return why its first finding has none."""
-        attempt.measured, attempt.not_helped = {}, []
+        attempt.measured, attempt.not_helped, attempt.partial_gains = {}, [], reply.partial_gains
         for finding in attempt.findings:
             values = self._read_values(finding, reply)
             if values and values[0].measure == finding.measures[0] and _has_gain(values[0]):

@@ -26,8 +26,8 @@ from gxsim.commands.changes.review.findings import ACCEPTED, ERROR, FINDINGS, Fi
 from gxsim.commands.changes.review.fixes import (
     ASKS_FOR_INPUT,
     build_trial_finding,
+    describe_partial_gains,
     find_new_harm,
-    find_regraded,
     list_untried_fixes,
     measure_finding,
     tabulate_measures,
@@ -134,7 +134,7 @@ class _CheckFixes:
             damages = again.failing.node_damages.values()
             failures = assess_failures(again.acceptance.judge, damages, findings, run.namespace)
             tables = tables_by_name(root_causes_table(failures.root_causes))
-            return self._reply(findings, measures, tables, _find_untimed(measures, tables))
+            return self._reply(findings, tables, _find_untimed(measures, tables))
         selections = (dict(measure.where) for measure in measures if measure.table == FINDINGS.name)
         names = {(selection["rule"], selection["object"]) for selection in selections}
         measured = self._failure_trials.measure(changed) if any(map(_is_of_cause, measures)) else {}
@@ -143,20 +143,18 @@ class _CheckFixes:
         # A finding that no rule has reported comes from the suite, or from what all of them have found.
         rules = {rule for name in names for rule in run.sources.get(name, run.rules)}
         again = RuleRun(changed.case, run.suite, run.namespace, changed.start.state)
-        return self._reply(again.find(rules), measures, {}, measured)
+        return self._reply(again.find(rules), {}, measured)
 
     def _reply(
         self,
         findings: Sequence[Finding],
-        measures: Sequence[Measure],
         tables: Mapping[str, Table],
         measured: Mapping[Measure, float | None],
     ) -> TrialReply:
         harm = find_new_harm(self._problems.findings, findings)
-        measured = {**measured, **find_regraded(measures, self._problems.findings, findings)}
-        return TrialReply(
-            tabulate_measures(findings) | dict(tables), worst_verdict(findings), measured=measured, harm=harm
-        )
+        partial_gains = describe_partial_gains(self._problems.findings, findings)
+        tables = tabulate_measures(findings) | dict(tables)
+        return TrialReply(tables, worst_verdict(findings), measured=measured, harm=harm, partial_gains=partial_gains)
 
 
 def _is_of_cause(measure: Measure) -> bool:

@@ -17,6 +17,7 @@ from gxsim.commands.changes.review.findings import (
     NOT_JUDGED,
     NOT_READY,
     UNRENDERED,
+    WARNING,
     Finding,
     findings_table,
 )
@@ -108,15 +109,18 @@ def find_new_harm(before: Sequence[Finding], after: Sequence[Finding]) -> Object
     return None
 
 
-def find_regraded(
-    measures: Iterable[Measure], before: Sequence[Finding], after: Sequence[Finding]
-) -> dict[Measure, float | None]:
-    """Deny any gain in those *measures* whose finding has only changed its severity, and so is not cleared."""
-    known = {(finding.object, finding.rule, finding.severity) for finding in before}
-    new = (item for item in after if item.needs_action and (item.object, item.rule, item.severity) not in known)
-    regraded = {(("object", finding.object), ("rule", finding.rule)) for finding in new}
-    counts = (measure for measure in measures if measure.table == FINDINGS.name and not measure.column)
-    return {measure: inf for measure in counts if measure.where[:2] in regraded}
+def describe_partial_gains(before: Sequence[Finding], after: Sequence[Finding]) -> dict[Measure, str]:
+    """Word the gain for each error in *before* that is a warning in *after*, and so is not cleared."""
+    known = {(finding.object, finding.rule) for finding in before if finding.severity == WARNING}
+    warnings = {(finding.object, finding.rule): finding for finding in after if finding.severity == WARNING}
+    gains = {}
+    for error in before:
+        key = error.object, error.rule
+        if error.severity == ERROR and not error.downtime and key in warnings and key not in known:
+            gains[measure_finding(error)] = (
+                f"the error becomes a warning: {warnings[key].problem or warnings[key].summary}"
+            )
+    return gains
 
 
 def _count_permanent_outages(findings: Iterable[Finding]) -> int:

@@ -9,7 +9,7 @@ from gxsim.analysis.advice.candidate import TrialFinding
 from gxsim.analysis.advice.fix_sentences import describe_gains
 from gxsim.analysis.base.fix_table import Measure, MeasuredFinding
 from gxsim.commands.changes.review.findings import ERROR, WARNING, Finding
-from gxsim.commands.changes.review.fixes import find_regraded, measure_finding
+from gxsim.commands.changes.review.fixes import describe_partial_gains, measure_finding
 from tests.support import builders as k8s
 
 NODES = k8s.snapshot(k8s.node("a", cpu="4", ready=True), k8s.node("b", cpu="2", ready=True))
@@ -45,8 +45,10 @@ def test_an_edit_outdates_only_the_status_of_its_own_workload():
 def test_an_error_that_becomes_a_warning_is_not_cleared(severities, remains):
     error, *after = (Finding.on(("Deployment", "shop", "web"), "quota", level, "") for level in (ERROR, *severities))
     measure = measure_finding(error)
-    assert (measure in find_regraded([measure], [error], after)) == remains
-    assert not find_regraded([measure], [error, *after], after)  # that warning is another finding
+    gains = describe_partial_gains([error], after)
+    finding = TrialFinding((), (measure,), (), lambda *_: "cleared")
+    assert (describe_gains({finding: MeasuredFinding(measure, 1, 0)}, gains) != "cleared") == remains
+    assert not describe_partial_gains([error, *after], after)  # that warning is another finding
 
 
 @pytest.mark.parametrize(("after_s", "ending"), [(0.0, ""), (120.0, "; for shop/api, cuts the downtime to ~2m")])
