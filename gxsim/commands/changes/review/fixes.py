@@ -117,9 +117,8 @@ def describe_partial_gains(before: Sequence[Finding], after: Sequence[Finding]) 
     for error in before:
         key = error.object, error.rule
         if error.severity == ERROR and not error.downtime and key in warnings and key not in known:
-            gains[measure_finding(error)] = (
-                f"the error becomes a warning: {warnings[key].problem or warnings[key].summary}"
-            )
+            warning = warnings[key]
+            gains[measure_finding(error)] = f"the error becomes a warning: {warning.problem or warning.summary}"
     return gains
 
 
