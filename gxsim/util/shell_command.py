@@ -4,12 +4,16 @@ import re
 from collections.abc import Mapping, Sequence
 from itertools import pairwise
 
+from gxsim.errors import ScenarioError
 from gxsim.util.memory_files import find_memory_file
 lazy from gxsim.util.credentials import REDACTED, is_amount, mask_text, suggests_credential
 
-_FREE_TEXT_FIELDS = frozenset({"env", "args", "command", "annotations", "data", "stringData"})
+_FREE_TEXT_FIELDS = frozenset({"env", "args", "command", "annotations", "httpHeaders", "data", "stringData"})
+_CONTAINER_NAME = re.compile(r"(?<=[cC]ontainers)\[[^]]*\]")  # A container called auth is no credential.
+_KEY_IN_VALUE = re.compile(r"""(\w+)["']?\s*:""")
 _OWN_ANNOTATION = "annotations[gxsim/"
-_SHORT_WORD = re.compile(r"[a-z]{1,7}")  # such as prod; NIST SP 800-63B asks for passwords of at least 8 characters
+# Such as prod. A password that a person chooses has at least 8 characters (NIST SP 800-63B, section 5.1.1.1).
+_SHORT_WORD = re.compile(r"[a-z]{1,7}")
 
 
 class InputFromOptions(str):
@@ -57,7 +61,17 @@ def mask_option(option: str, value: str) -> str:
     target, equals, text = value.partition("=")
     if text in ("", "true", "false") or _OWN_ANNOTATION in target:
         return value
-    names = [target] if option == "--set-var" else re.findall(r"[\w-]+", value.partition(":")[2] or value)
-    is_free_text = option == "--set-var" or not _FREE_TEXT_FIELDS.isdisjoint(names)
+    names = re.findall(r"[\w-]+", _CONTAINER_NAME.sub("", target.partition(":")[2] or target))
+    is_free_text = option == "--set-var" or not _FREE_TEXT_FIELDS.isdisjoint([*names, *_KEY_IN_VALUE.findall(text)])
     is_harmless = not is_free_text or is_amount(text) or _SHORT_WORD.fullmatch(text)
     return target + equals + (mask_text(text) if is_harmless and not any(map(suggests_credential, names)) else REDACTED)
+
+
+def check_not_masked(option: str, value: str) -> None:
+    """Raise ScenarioError if the *value* of *option* was copied from an echo, and still has its placeholder.
+
+    Taken as a value, it would describe another cluster than the one that the user asked about.
+    """
+    if re.search(rf"{REDACTED}\b", value):
+        problem = f"gxsim left this value out of the command that it printed; replace {REDACTED} with the real value"
+        raise ScenarioError(f"{option} {mask_option(option, value)}", problem)

@@ -10,6 +10,7 @@ import typer
 
 from gxsim.cli.common.view import Command, View, parameters_of, set_parameters, with_options
 from gxsim.loader.render.options import MODEL_PREFIX, use_render_options
+from gxsim.util.shell_command import check_not_masked
 
 if TYPE_CHECKING:
     from gxsim.loader.case import Case
@@ -94,6 +95,8 @@ def with_model_fields(command: Command) -> Command:
     @wraps(command)
     def run(**arguments: Any) -> None:
         assignments = arguments.pop("set") or []
+        for text in assignments:
+            check_not_masked("--set", text)
         model_fields = [text for text in assignments if text.startswith(MODEL_PREFIX)]
         with use_render_options(model_fields=model_fields):
             command(**arguments, set=[text for text in assignments if text not in model_fields])

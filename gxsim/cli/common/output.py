@@ -14,6 +14,7 @@ import typer
 from gxsim.errors import ScenarioError
 from gxsim.report.progress import without_progress
 from gxsim.report.text.printable import printable_line
+from gxsim.util.shell_command import check_not_masked
 
 if TYPE_CHECKING:
     from gxsim.analysis.base.verdict import Verdict
@@ -99,9 +100,10 @@ def case_from(
 def variables_of(texts: list[str] | None) -> dict[str, str]:
     """Parse ``NAME=VALUE`` pairs. Raises ScenarioError."""
     pairs = [text.partition("=") for text in texts or ()]
-    for name, equals, _ in pairs:
+    for name, equals, value in pairs:
         if not equals or not name.isidentifier():
             raise ScenarioError("--set-var", f"expected NAME=VALUE, got {name + equals!r}")
+        check_not_masked("--set-var", f"{name}={value}")
     return {name: value for name, _, value in pairs}
 
 
