@@ -16,7 +16,7 @@ from gxsim.errors import ScenarioError, raise_all
 from gxsim.util.atomic_write import check_folder, write_files
 from gxsim.util.output_record import AFTER, RECORD, UNKNOWN_DIGEST, encode_record, is_unchanged, read_record
 
-MOVE_IT = "move it away, or choose another output folder"
+MOVE_IT = "choose another output folder, or move it out of the folders that -f reads"
 
 
 @dataclass(frozen=True, slots=True)
