@@ -31,7 +31,8 @@ _NAME = re.compile(r"[A-Za-z0-9][\w.-]{4,}[A-Za-z0-9]")
 _HOST = re.compile(r"(?:://|@|@tcp\(|(?i:host|server)=)([\w.-]+)(?![^\s/]*@)|([\w.-]+):\d")
 _PLAIN_WORD = re.compile(r"[A-Za-z]{1,11}|\d+")  # such as production, which decides more often than it is secret
 MIN_MASKED_LENGTH = 8  # A shorter value may be any word of a message.
-_IP_RANGE = ipaddress.ip_network("198.18.0.0/16")  # RFC 2544 reserves it, and it has an address for each digest
+# It has an address for each digest, and is part of 198.18.0.0/15, which is reserved for benchmarks (RFC 2544).
+_IP_RANGE = ipaddress.ip_network("198.18.0.0/16")
 
 
 class SecretNames:

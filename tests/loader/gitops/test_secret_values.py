@@ -78,6 +78,13 @@ def test_an_encoded_secret_gets_the_same_pseudonym():
     assert base64.b64decode(encoded).decode() == variable(case)
 
 
+def test_the_data_of_a_config_map_is_not_decoded():
+    data = {"HOST": base64.b64encode(b"db.otter.example").decode()}
+    copy = yaml.safe_load(manifest("v1", "ConfigMap", "copy", "shop", data=data))
+    case = load(fleet("db.otter.example", web(), copy), "prod")
+    assert case.cluster.configurations["ConfigMap", "shop", "copy"]["data"] == data
+
+
 def test_a_transformed_value_is_replaced_and_a_node_selector_is_not():
     case = load(fleet("otter.example", web("${VALUE/./-}", nodeSelector={"site": "${VALUE}"})), "prod")
     assert re.fullmatch(PSEUDONYM, variable(case))

@@ -28,6 +28,9 @@ def reduce(name: str, text: str) -> str:
         ("", "max_connections=123456"),
         ("", "--feature-gates=PodLevelResources=true,Other=false"),
         ("", "peer=orders-db; until nc -z $peer 5432; do sleep 2; done"),
+        ("", "nc -z orders-db $q"),
+        ("", "zork=5432; nc -z orders-db $zork"),
+        ("X", "s3://ledger"),
         ("", "gunicorn -w4 -k gevent"),
     ],
 )

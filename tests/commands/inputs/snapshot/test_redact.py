@@ -168,6 +168,30 @@ def test_an_old_snapshot_that_is_saved_again_still_matches_its_manifest() -> Non
     assert keep_redactions(live, web(database="cache")) != live
 
 
+def test_an_old_snapshot_matches_only_if_the_words_between_its_redactions_do() -> None:
+    def script(program: str) -> Object:
+        return b.container(args=[f"web --token {SECRET}; {program} --token {SECRET}"])
+
+    [live] = redact([script("sleep")]).objects
+    assert keep_redactions(live, mask_object(script("sleep"))) == live
+    assert keep_redactions(live, mask_object(script("nginx"))) != live
+
+
+def test_a_changed_last_applied_configuration_replaces_a_redacted_one() -> None:
+    def applied(manifest: object) -> Object:
+        return {"metadata": {"annotations": {LAST_APPLIED: json.dumps(manifest)}}}
+
+    [live] = redact([applied(web())]).objects
+    assert keep_redactions(live, applied(web())) == live
+    for other in (web("rotated"), []):
+        assert keep_redactions(live, applied(other)) == applied(other)
+
+
+def test_empty_annotations_and_an_empty_probe_path_stay() -> None:
+    manifest = {"metadata": {"annotations": None}, "spec": {"readinessProbe": {"httpGet": {"path": None}}}}
+    assert redact([manifest]).objects == [manifest]
+
+
 def test_the_words_of_a_model_stay() -> None:
     manifest = b.deployment("shop/web", containers=[b.container(args=["janitor"])])
     model = {"spec": {"software": [{"component": "janitor"}]}}
