@@ -26,12 +26,14 @@ ACTIONS = {
     ObjectionCode.VOLUMES_TOGETHER: "Recreate one pod of {name} and its PVC elsewhere, once the others have its data",
     ObjectionCode.MEMBERS_TOGETHER: "Keep {name} apart from the other members of its quorum, or add members",
     ObjectionCode.ONE_PRIMARY: "Set up a failover for {name}, so that another pod takes over from the primary",
+    ObjectionCode.SINGLE_OPERATOR: _ACCEPT,
     ObjectionCode.DEVELOPMENT_MODE: "Run {name} in production mode with a shared database, then run 2 replicas",
-    ObjectionCode.EMBEDDED_DATABASE: "Move the data of {name} from {object} to a shared database, then run 2 replicas",
+    ObjectionCode.EMBEDDED_DATABASE: (
+        "Move the data of {name} from {object} to a shared database. Then run 2 replicas if the software supports that"
+    ),
     ObjectionCode.MAY_BE_STORE: _REPLICATE,
     ObjectionCode.SEPARATE_STATE: _REPLICATE,
     ObjectionCode.SHARDED: "Give each shard of {name} a standby",
-    ObjectionCode.SINGLE_OPERATOR: _ACCEPT,
     ObjectionCode.RUNS_ONCE: _ACCEPT,
     ObjectionCode.SHARED_VOLUME: _MOVE_DATA,
     ObjectionCode.SINGLE_NODE_VOLUME: "Give each pod of {name} its own PVC, or use a ReadWriteMany volume",

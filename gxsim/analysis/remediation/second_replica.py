@@ -10,7 +10,7 @@ from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import replace
 from typing import Any
 
-from gxsim.analysis.remediation.embedded_databases import check_embedded_database
+from gxsim.analysis.remediation.embedded_databases import list_database_objections
 from gxsim.analysis.remediation.fixes import Objection, ObjectionCode, find_replicated_workload
 from gxsim.errors import Argument
 from gxsim.kube.datastores.catalog import command_line
@@ -116,8 +116,7 @@ def is_declared_redundant(cluster: Cluster, workload: Workload) -> bool:
 def _list_signs(cluster: Cluster, workload: Workload) -> Iterator[Objection]:
     """Yield the signs of a datastore, a controller, or work that must happen once, in ports, names and permissions."""
     template = workload.template
-    if embedded := check_embedded_database(cluster, template):
-        yield embedded
+    yield from list_database_objections(cluster, template)
     names = " ".join([workload.name, *(container.image_name for container in template.containers[:1])])
     guess = find_store_guess(template, _list_undeclared_ports(cluster, template), find_chart_name(workload))
     if guess:

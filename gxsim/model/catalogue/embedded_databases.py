@@ -7,7 +7,8 @@ from typing import NamedTuple
 class EmbeddedDefault(NamedTuple):
     """Software that uses the embedded *database* unless it is given a shared one.
 
-    With the word *development_command*, its replicas share no sessions, whatever their database.
+    With the word *development_command*, its replicas share no sessions, whatever their database. Software that
+    *runs_alone* supports no second replica even with a shared database.
     """
 
     name: str
@@ -15,6 +16,7 @@ class EmbeddedDefault(NamedTuple):
     database: str
     source: str
     development_command: str = ""
+    runs_alone: bool = False
 
 
 EMBEDDED_DEFAULTS = (
@@ -23,10 +25,22 @@ EMBEDDED_DEFAULTS = (
     ),
     EmbeddedDefault("Metabase", ("metabase",), "H2", "metabase/metabase: configuring-application-database.md"),
     EmbeddedDefault("n8n", ("n8n",), "SQLite", "docs.n8n.io: Choose n8n's database"),
-    EmbeddedDefault("SonarQube", ("sonarqube",), "H2", "docker-library/docs: sonarqube"),
-    EmbeddedDefault("Vaultwarden", ("vaultwarden/server",), "SQLite", "dani-garcia/vaultwarden: .env.template"),
+    EmbeddedDefault("SonarQube", ("sonarqube",), "H2", "docker-library/docs: sonarqube/content.md", runs_alone=True),
+    EmbeddedDefault(
+        "Vaultwarden",
+        ("vaultwarden/server",),
+        "SQLite",
+        "dani-garcia/vaultwarden: .env.template, issue 6305",
+        runs_alone=True,
+    ),
     EmbeddedDefault("Open WebUI", ("open-webui",), "SQLite", "open-webui/open-webui: backend/open_webui/env.py"),
-    EmbeddedDefault("Uptime Kuma", ("uptime-kuma",), "SQLite", "louislam/uptime-kuma: server/database.js"),
+    EmbeddedDefault(
+        "Uptime Kuma",
+        ("uptime-kuma",),
+        "SQLite",
+        "louislam/uptime-kuma: server/database.js, issues 1397 and 3164",
+        runs_alone=True,
+    ),
 )
 # The settings of any software that choose such a database. Each matches a command, or a variable as NAME=value.
 _CHOICE = r"(?:db|database|dialect|driver|engine|storage)\w*[= ]"

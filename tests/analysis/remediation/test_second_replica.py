@@ -3,7 +3,8 @@
 import pytest
 
 import gxsim
-from gxsim.analysis.remediation.decisions import find_grounds
+from gxsim.analysis.remediation.actions import ACTIONS, choose_action
+from gxsim.analysis.remediation.decisions import Grounds, find_grounds
 from gxsim.analysis.remediation.fixes import ObjectionCode
 from gxsim.analysis.remediation.second_replica import is_assumed_stateless, list_software_objections
 from gxsim.analysis.runs.runner import SimulationStart
@@ -206,6 +207,9 @@ FROM_SECRET = {"valueFrom": {"secretKeyRef": {"name": "login", "key": "value"}}}
         (KEYCLOAK, {"env": [{"name": "KC_BOOTSTRAP_ADMIN_PASSWORD", **FROM_SECRET}]}, ObjectionCode.EMBEDDED_DATABASE),
         (KEYCLOAK, {"envFrom": [{"secretRef": {"name": "login"}}]}, None),
         ("metabase/metabase:v0.55", {}, ObjectionCode.EMBEDDED_DATABASE),
+        ("ghcr.io/open-webui/open-webui:main", {}, ObjectionCode.EMBEDDED_DATABASE),
+        ("sonarqube:community", variable("SONAR_JDBC_URL", "jdbc:postgresql://db/a"), ObjectionCode.SINGLE_OPERATOR),
+        ("vaultwarden/server:1", variable("DATABASE_URL", "postgresql://db/a"), ObjectionCode.SINGLE_OPERATOR),
         ("n8nio/n8n:1", variable("DB_TYPE", "postgresdb"), None),
         ("shop/web:1", variable("DATABASE_URL", "sqlite:////data/shop.db"), ObjectionCode.EMBEDDED_DATABASE),
         ("shop/web:1", variable("DB_ENGINE", "django.db.backends.sqlite3"), ObjectionCode.EMBEDDED_DATABASE),
@@ -218,3 +222,9 @@ FROM_SECRET = {"valueFrom": {"secretKeyRef": {"name": "login", "key": "value"}}}
 def test_an_embedded_database_rules_out_a_second_replica(load, image, fields, code):
     objection = check_second_replica(*load(image, fields))
     assert (objection and objection.code) is code
+
+
+def test_software_that_runs_alone_is_not_sent_to_a_shared_database(load):
+    objections = tuple(list_software_objections(*load("louislam/uptime-kuma:2")))
+    assert ObjectionCode.EMBEDDED_DATABASE in {objection.code for objection in objections}  # a restart may erase it
+    assert choose_action(Grounds(objections)) == ACTIONS[ObjectionCode.SINGLE_OPERATOR]
