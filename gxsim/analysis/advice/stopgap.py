@@ -9,6 +9,7 @@ from math import inf
 from typing import NamedTuple
 
 from gxsim.analysis.base.fix_table import Fix, Label
+from gxsim.analysis.gaps.assumed_cluster import has_assumed_nodes
 from gxsim.analysis.outage.outages import RunSubjects
 from gxsim.analysis.outage.simulated_failure import failure_horizon_s
 from gxsim.analysis.remediation.causes import Unavailability, find_worst_failure
@@ -92,7 +93,8 @@ def find_stopgap(
             after_s = _measure_taint(start, cause, node)
             if after_s <= before_s / 2 and after_s < inf:
                 is_only_node = event is not None or list(cause.failed) == [node]
-                program, *arguments = taint_command(node if is_only_node else "NODE")
+                is_named = is_only_node and not has_assumed_nodes(state.cluster)
+                program, *arguments = taint_command(node if is_named else "NODE")
                 return Stopgap(cause, Fix(Label.TO_DO, STOPGAP, commands=(Command(program, tuple(arguments)),)))
             return None
     return None

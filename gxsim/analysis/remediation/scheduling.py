@@ -388,6 +388,8 @@ def _describe_new_nodes(cause: Unschedulable, state: ClusterState, like: Node, r
     for constraint, rule in SEPARATING_RULES.items():
         if constraint in constraints:
             return replace(new_node, remedy=Remedy.SEPARATE_NODE, details={**details, "rule": rule})
+    if Constraint.CORDON in constraints and constraints.isdisjoint(INTER_POD_CONSTRAINTS):  # by the drain itself
+        return Proposal(Remedy.SECOND_NODE, name)
     return _relax_rules(cause)
 
 

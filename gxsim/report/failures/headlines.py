@@ -15,9 +15,11 @@ from gxsim.analysis.targets.stakes import BRIEF_S
 from gxsim.report.capacity.names import MAX_TWO_LINES, first_that_fits
 from gxsim.report.common.risk import Risk, describe_shares
 from gxsim.report.failures.dependants import describe_hosts, name_object
+from gxsim.report.failures.risks import APPLICATION_TITLES
 from gxsim.report.failures.user_harms import describe_remaining, describe_user_harms
 from gxsim.report.text.formatting import counted, listed, plural, time_range
 from gxsim.simulation.dependencies.graph import GROUP
+from gxsim.util.sentences import capitalise
 
 MAX_QUALIFIED_NAME = 32
 FAR_LONGER = 2  # times the downtime that a headline names
@@ -204,6 +206,7 @@ def _count_other_outages(risks: Sequence[Risk], named: Sequence[Risk]) -> str:
         [application] = down
         names = (risk.short_name for risk in risks if risk.application == application and risk.stake.is_down)
         name = next(names, application.name)
+        name = capitalise(name) if application in APPLICATION_TITLES else name
         return f"{name} {'stays' if permanent else 'goes'} down too{length}."
     subject = counted(count, "more application")
     if permanent == count:

@@ -3,6 +3,7 @@
 import pytest
 
 import gxsim
+from gxsim.analysis.base.fix_table import list_fixes
 from gxsim.analysis.remediation.causes import Unschedulable
 from gxsim.analysis.remediation.remedy import Remedy
 from gxsim.analysis.remediation.unblock import Unblocker, WorkloadUnblocker
@@ -203,3 +204,9 @@ def test_the_command_that_gives_up_a_volume_is_in_no_sentence():
     assert [command.arguments[:2] for command in proposal.commands] == [("delete", "pvc"), ("delete", "pod")]
     assert proposal.is_destructive
     assert "kubectl" not in str(proposal)
+
+
+def test_the_replicas_on_the_only_drained_node_need_another_node():
+    objects = [*k8s.running(k8s.deployment("shop/web", 2), ["big", "big"]), k8s.service("shop/web")]
+    fixes = list_fixes(gxsim.upgrade(k8s.snapshot(big(), *objects)).fixes)
+    assert fixes[0].text.startswith(Remedy.SECOND_NODE.action.format(name="shop/web"))
