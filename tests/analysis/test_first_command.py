@@ -7,6 +7,7 @@ import pytest
 from typer.testing import CliRunner
 
 import gxsim
+from gxsim.analysis.base.fix_table import list_fixes
 from gxsim.analysis.base.verdict import Verdict
 from gxsim.cli import app
 from gxsim.model.base.notes import CAPACITY_NOT_JUDGED
@@ -108,3 +109,24 @@ def test_missing_charts_give_the_command_that_fetches_them(monkeypatch, has_work
     result = CliRunner().invoke(app, arguments)
     lines = result.stderr.splitlines() if has_workload else result.exception.__notes__
     assert lines[-1].endswith(": gxsim place -f 'my apps' --node-shape cpu=4,memory=8Gi --fetch-charts")
+
+
+@pytest.mark.slow
+def test_no_kubectl_command_names_an_assumed_node():
+    objects = [b.stateful_set("shop/db", 1, storage=b.pvc_spec()), b.service("shop/db")]
+    fixes = list_fixes(gxsim.survive(objects, sizes=(1,), score=False).fixes)
+    [taint] = (command for fix in fixes for command in fix.commands if "taint" in command.arguments)
+    assert taint.arguments[:3] == ("taint", "node", "NODE")
+
+
+def test_size_gives_the_requests_and_asks_for_a_shape():
+    objects = [b.deployment("shop/web", 3, cpu="500m", memory="1Gi"), b.deployment("shop/old", 0, cpu="4")]
+    result = gxsim.size([*objects, b.workload("DaemonSet", "shop/agent", cpu="100m")])
+    assert (result.verdict, result.passed, result.plans_nodes) == (Verdict.UNKNOWN, True, False)
+    assert (result.demand.pods, result.demand.requests["cpu"]) == (3, 1500)
+    assert "--shape m6i.xlarge" in screen(result)
+
+
+def test_size_rejects_an_input_with_neither_nodes_nor_workloads():
+    with pytest.raises(gxsim.ScenarioError, match="no node and no workload"):
+        gxsim.size([b.service("shop/web")])

@@ -2,7 +2,9 @@
 
 from collections.abc import Mapping
 
+from gxsim.analysis.capacity.demand import RequestTotal
 from gxsim.analysis.inputs.input_summary import InputSummary
+from gxsim.report.text.formatting import counted, plural
 from gxsim.util.units import human_bytes, human_cpu
 
 
@@ -17,3 +19,10 @@ def describe_requests(requests: Mapping[str, int]) -> str:
 def qualify_requests(beginning: InputSummary) -> str:
     """Return "at least " if the input may hide further pods, and otherwise an empty string."""
     return "at least " if any(gap.may_hide_pods for gap in beginning.gaps) else ""
+
+
+def describe_total(total: RequestTotal, beginning: InputSummary) -> str:
+    """Say what the pods of *total* request, as in "3 pods request at least 1.5 CPU and 2Gi"."""
+    pods = f"{counted(total.pods, 'pod')} {plural(total.pods, 'requests', 'request')}"
+    qualifier = qualify_requests(beginning) if total.requests["cpu"] or total.requests["memory"] else ""
+    return f"{pods} {qualifier}{describe_requests(total.requests)}"

@@ -18,6 +18,7 @@ from gxsim.analysis.binpacking.kinds import FailureTolerance
 from gxsim.analysis.buying.market import Counts
 from gxsim.analysis.buying.offers import Offer, Offers
 from gxsim.analysis.buying.shortage import PendingPods
+from gxsim.analysis.capacity.demand import RequestTotal
 from gxsim.analysis.capacity.feasibility import enumerate_failures, find_unattached_pods
 from gxsim.analysis.capacity.large_pods import PreemptionSaving
 from gxsim.analysis.capacity.load.load_result import LoadOverload
@@ -141,7 +142,8 @@ class Sizing(CommandResult):
     scale_down : Table or None
         The nodes to remove that their autoscaler would keep, and why. None without such removals or an autoscaler.
     plans_nodes : bool
-        False if only requests were right-sized, because there are neither nodes nor shapes. ``state`` is then None.
+        False if there are neither nodes nor shapes, so that requests are only summed or right-sized. ``state`` is then
+        None.
     is_priced : bool
         Whether costs are prices per hour. Otherwise they are node counts.
     bound, most_saved : float
@@ -236,6 +238,7 @@ class Sizing(CommandResult):
     most_saved: float | None = None
     withheld_nodes: int = 0
     spare_nodes: int = 0
+    demand: RequestTotal | None = None  # what the pods request, if there are no nodes to plan and no usage is asked for
     lacks_shapes: bool = False  # whether no shape was given, and there is no worker to copy
     is_enough: bool = False  # whether the existing nodes are enough
     is_at_most: bool = False  # whether a shape has reached its max and is still not enough

@@ -6,12 +6,12 @@ from gxsim.analysis.base.fix_table import list_finding_fixes
 from gxsim.analysis.capacity.demand import DemandLevel, RequestedPods, sum_demands
 from gxsim.commands.capacity.headroom.demand import DEMAND, DemandSummary
 from gxsim.model.k8s.node import is_extended
-from gxsim.report.capacity.demand import describe_requests, qualify_requests
+from gxsim.report.capacity.demand import describe_requests, describe_total
 from gxsim.report.capacity.names import join_names
 from gxsim.report.common.answer import Answer, Essential
 from gxsim.report.common.block import Block, Foot
 from gxsim.report.common.document import tables_document
-from gxsim.report.text.formatting import counted, listed, plural
+from gxsim.report.text.formatting import counted, listed
 from gxsim.report.text.grid import Grid, Heading, row
 from gxsim.util.units import human_bytes, human_cpu
 
@@ -25,9 +25,7 @@ TITLES = {
 def demand_answer(result: DemandSummary) -> Answer:
     """Report the requests today, at the maxima of HPAs and at peak, by node selector."""
     now, at_max = (sum_demands(result.workloads, level) for level in (DemandLevel.NOW, DemandLevel.HPA_MAX))
-    pods = f"{counted(now.pods, 'pod')} {plural(now.pods, 'requests', 'request')}"
-    qualifier = qualify_requests(result.beginning) if now.requests["cpu"] or now.requests["memory"] else ""
-    headline = f"{pods} {qualifier}{describe_requests(now.requests)}"
+    headline = describe_total(now, result.beginning)
     levels = [DemandLevel.NOW, DemandLevel.PEAK]
     if at_max.pods > now.pods:
         if at_max.requests != now.requests:
