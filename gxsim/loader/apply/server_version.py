@@ -73,7 +73,7 @@ def apply_server_version(applied: Applied, replaced: Applied, flaws: ProblemColl
     server = ServerVersion([document for document, _ in (*applied.values(), *replaced.values())])
     for key in list(applied) if server.is_newer else [key for key in applied if key[1] == "StatefulSet"]:
         document, obj = applied[key]
-        is_manifest = not document.is_live or key in replaced
+        is_manifest = not document.is_live
         simulated: Object | None = obj
         if is_manifest and (problems := server.find_gated_values(obj)):
             flaws.reject(document, problems, is_update=key in replaced)

@@ -86,3 +86,16 @@ def test_size_removes_no_node_while_sidecars_are_uncounted():
 def test_the_sidecars_of_a_rollout_are_simulated():
     change = 'shop/web:spec.template.metadata.labels[sidecar.istio.io/inject]="true"'
     assert list_injected(apply_changes(gxsim.load(CLUSTER), {"set": change})) == []
+
+
+@pytest.mark.parametrize(
+    ("change", "is_unsimulated"),
+    [
+        ("other/destinationrule/web:spec.host=api", True),
+        (f"shop/web:{POD}.containers[0].args=[-v]", False),
+        (f"shop/web:{POD}.containers[0].lifecycle.preStop.exec.command=[/flush]", False),
+    ],
+)
+def test_an_unknown_kind_is_named_but_an_ordinary_field_is_not(change, is_unsimulated):
+    codes = [note.code for note in apply_changes(gxsim.load(CLUSTER), {"set": change}).notes]
+    assert (NoteCode.UNSIMULATED_EDIT in codes) == is_unsimulated

@@ -57,3 +57,10 @@ def test_the_deletion_is_destructive_if_the_pod_has_data_outside_a_pvc(image, er
     pod["status"] = CRASHING
     proposal = propose(owner, pod)
     assert (proposal.remedy, proposal.is_destructive) == (Remedy.OUTDATED_POD, erases)
+
+
+def test_another_broken_pod_of_the_old_template_says_nothing_against_the_new_one():
+    owner, *pods = build(["old", "old"])
+    for pod in pods:
+        pod["status"] = CRASHING
+    assert propose(owner, *pods).remedy is Remedy.OUTDATED_POD

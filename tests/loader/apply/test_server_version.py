@@ -90,3 +90,7 @@ def test_the_rollout_of_a_live_workload_with_an_unknown_value_is_unknown(strateg
 def test_an_edit_is_rejected_like_a_manifest(version, strategy):
     with pytest.raises(ScenarioError, match="updateStrategy"):
         gxsim.cluster(cluster(version, live=[database()])).set(f"db:spec.updateStrategy.type={strategy}").place()
+
+
+def test_an_unknown_field_is_a_gap_only_in_a_manifest():
+    assert outcome(cluster(NEWER, live=[database(warmUp=True)])) == ({"db": "RollingUpdate"}, 0, 0)

@@ -62,6 +62,11 @@ def test_the_service_of_an_operator_is_known_by_its_name_or_its_pods(key, worklo
     assert is_operator_service(case.cluster, key) is is_operator
 
 
+def test_a_service_that_also_leads_to_an_application_is_not_that_of_an_operator():
+    workloads = [k8s.deployment(key, labels={"app": "api"}) for key in ("db/db-operator", "db/api")]
+    assert not is_operator_service(gxsim.load([k8s.service("db/api"), *workloads]).cluster, "db/api")
+
+
 @pytest.mark.parametrize(("service", "is_suggested"), [("openshift-apiserver/api", False), ("billing/api", True)])
 def test_a_missing_name_never_means_the_service_of_an_operator(service, is_suggested):
     caller = k8s.container(env=[{"name": "API_URL", "value": "http://api.shop.svc"}])
