@@ -8,7 +8,6 @@ import pytest
 
 import gxsim
 from gxsim.analysis.outage.effects import Effect
-from gxsim.analysis.remediation.fixes import ObjectionCode
 from gxsim.analysis.scenario.result import Result
 from gxsim.analysis.scenario.simulate import simulate
 from gxsim.fabric.backlog import STALLED
@@ -173,7 +172,6 @@ def test_lose_says_that_dns_caches_prolong_the_outage() -> None:
 
 @pytest.mark.slow
 def test_the_advice_knows_what_is_redundant_already() -> None:
-    plan = gxsim.lose(scenario_case("gx/improved"), SERVERS[0]).advice.plan
-    obstacles = {entry.subject.name: entry.obstacle.code for entry in plan.advice if entry.obstacle}
-    assert obstacles["backend-mainnet/postgres-primary"] is ObjectionCode.FAILS_OVER
-    assert obstacles["fabric/couchdb-peer0-org1"] is ObjectionCode.SETTLED  # only lost redundancy, so no standby
+    options = " ".join(gxsim.lose(scenario_case("gx/improved"), SERVERS[0]).tables["fixes"].columns["options"])
+    assert "postgres-primary" not in options  # it fails over
+    assert "couchdb-peer0-org1" not in options  # it has only lost redundancy

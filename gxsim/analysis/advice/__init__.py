@@ -7,14 +7,13 @@ For failures and drains, ``adviser`` proposes the candidates, ``risk_fixes`` gro
 ``failure_trials`` asks the question again. ``stopgap`` says what to do during an outage, and ``needs``
 what input would settle an undecided one.
 
-``whole_plan`` joins the tried fixes for ``plan.yaml``. The ``planner`` searches jointly for the patches of ``advise``
-and ``--out``: ``problems`` keeps the safe candidates, ``goals`` says what needs a fix, a ``trial`` applies the options,
-and ``scopes`` asks the evaluator for its outcomes.
+A plan is the tried rows of ``fixes``. ``whole_plan`` joins them, counts their ``missing_capacity``, and checks them
+against every failure with ``plan_harm``. ``patch_plan`` makes patches of those that are safe to apply.
 
 This package decides:
 
 - Does a fix help, and is it safe with the others? ``try_fix``.
 - When does the default screen leave out the trials? ``choose_budget`` in ``try_fix``.
 - Which steps do the Pending pods of a run get? ``pending_fixes``, and ``plan_nodes`` for those of a trial.
-- Which outages need a patch? ``Goals`` in ``goals``.
+- Which fixes get a patch? ``plan_fixes`` in ``patch_plan``.
 """

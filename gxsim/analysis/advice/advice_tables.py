@@ -1,29 +1,20 @@
-"""The tables ``advice`` and ``recovery_actions`` of one run, and its patches. Each is computed when first read."""
+"""The tables ``advice`` and ``recovery_actions`` of one run. Each is computed when first read."""
 
-from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
-from dataclasses import dataclass, field, fields, replace
+from collections.abc import Collection, Iterator, Mapping, Sequence
+from dataclasses import dataclass, field, replace
 from functools import cached_property
 from math import inf
 from typing import Any
 
-from gxsim.analysis.advice.goals import Goals
 from gxsim.analysis.advice.lazy_fixes import LazyFixes
-from gxsim.analysis.advice.planner import Planner
-from gxsim.analysis.advice.scopes import AllFailures, OneRun, sort_outages
-from gxsim.analysis.advice.trial import Trial
 from gxsim.analysis.base.change import format_options
 from gxsim.analysis.base.fix_table import Fix, Label, list_fixes, select_fixes
-from gxsim.analysis.outage.find_impacts import find_impacts
 from gxsim.analysis.outage.impact import IMPACTS, ImpactClass
 from gxsim.analysis.outage.impact_classes import ImpactClassifier, get_classifier
 from gxsim.analysis.outage.observed_run import ObservedRun
-from gxsim.analysis.outage.outages import API, WORKLOAD, OutageSubject, RunSubjects
+from gxsim.analysis.outage.outages import WORKLOAD, OutageSubject, RunSubjects
 from gxsim.analysis.outage.simulated_failure import PERMANENT_FAILURE_HORIZON_S
-from gxsim.analysis.remediation.candidates import STOPPING_EFFECTS
-from gxsim.analysis.remediation.control_plane import ControlPlaneLayout
-from gxsim.analysis.remediation.fixes import Objection, ObjectionCode, Shorthand
-from gxsim.analysis.remediation.outcomes import Outcomes
-from gxsim.analysis.remediation.plan import Advice, PatchPlan
+from gxsim.analysis.remediation.fixes import Objection, ObjectionCode
 from gxsim.analysis.remediation.recovery_actions import (
     RECOVERY_ACTIONS,
     SUBJECT_COLUMNS,
@@ -31,15 +22,14 @@ from gxsim.analysis.remediation.recovery_actions import (
     is_stranded,
     recovery_actions_table,
 )
-from gxsim.analysis.runs.runner import CompletedRun, RunSpec, SimulationStart, simulate_failures
+from gxsim.analysis.runs.runner import RunSpec, SimulationStart
 from gxsim.analysis.runs.work_budget import WorkBudget, count_work
-from gxsim.analysis.targets.judge import Judge
-from gxsim.analysis.targets.suite import Suite
+from gxsim.analysis.targets.applications import Applications
+from gxsim.analysis.targets.importance import Importance
 from gxsim.loader.case import Case
+from gxsim.model.base.object_ref import ObjectRef
 from gxsim.model.base.table import Column, Joined, Table, TableSchema
 from gxsim.model.k8s.names import is_in_namespace
-from gxsim.model.k8s.selectors import LabelSelector
-from gxsim.model.spec.suite import Disruption
 from gxsim.simulation.dependencies.health import Health
 from gxsim.simulation.dependencies.propagation import FAILS
 from gxsim.util.progress import SIMULATE, step
@@ -75,51 +65,35 @@ class AdviceTables(Mapping[str, Table]):
 
     Attributes
     ----------
-    case, made
-        The input, and the fixes of a plan that were applied to it for the run. Further fixes join their rollout.
+    case
+        The input.
     loss, health
         The faults of the run, and its outcome.
     from_s, namespace, left_out
         Only outages from this time on, in this namespace and not named in ``left_out`` get advice.
     advise
-        False plans nothing. None simulates the patches against the same faults within ``budget``. True has no limit,
-        and also checks them against every node and zone failure and drain.
+        False gives no advice. None simulates the recovery actions within ``budget``, and True has no limit.
     start
         The initial state of the run, if it is at hand.
-    suite, is_asked
-        The targets to aim at. Unless the user asked about this run, only those that name its kind of failure count.
     fixes
         Those of the result, of which ``advice`` is a view.
-    selector
-        The labels by which the failed nodes were chosen, if they were.
     is_drain, is_upgrade
         The run drains some nodes, or all nodes in turn. Neither reports a workload without a Service that recovers.
     """
 
     case: Case
-    made: Sequence[Shorthand] = ()
     loss: RunSpec
     health: Health
     from_s: float
     advise: bool | None
     budget: WorkBudget = field(default_factory=WorkBudget)
     start: SimulationStart | None = None
-    suite: Suite = field(default_factory=Suite)
-    is_asked: bool = True
     fixes: LazyFixes = field(default_factory=LazyFixes)
     namespace: str = ""
     left_out: Collection[str] = ()
-    is_zonal: bool = False
-    selector: LabelSelector | None = None
     is_drain: bool = False
     is_upgrade: bool = False
-    replay: Callable[[SimulationStart], CompletedRun] | None = (
-        None  # for faults that depend on the cluster, as those of a drain or a zone do
-    )
     _cache: dict[str, Table] = field(default_factory=dict, init=False)
-
-    def __getstate__(self) -> dict[str, object]:
-        return {part.name: getattr(self, part.name) for part in fields(self)}  # The plan is searched for again.
 
     def __getitem__(self, name: str) -> Table:
         if name not in self._cache:
@@ -139,7 +113,7 @@ class AdviceTables(Mapping[str, Table]):
 
     @cached_property
     def _outages(self) -> RunSubjects:
-        return RunSubjects(ObservedRun(self._base.start, self.health, self.from_s))
+        return RunSubjects(ObservedRun(self._start, self.health, self.from_s))
 
     @cached_property
     def _subjects(self) -> list[OutageSubject]:
@@ -165,8 +139,8 @@ class AdviceTables(Mapping[str, Table]):
         return bool(groups) and all(FAILS not in self._outages.health.status(group).states for group in groups)
 
     @cached_property
-    def _base(self) -> Trial:
-        return Trial(self.case, tuple(self.made), self.start)
+    def _start(self) -> SimulationStart:
+        return self.start or SimulationStart(self.case)
 
     @cached_property
     def _classifier(self) -> ImpactClassifier:
@@ -176,54 +150,11 @@ class AdviceTables(Mapping[str, Table]):
         """Return a budget for one table, so that its content does not depend on the order of access."""
         return WorkBudget(inf if self.advise else self.budget.remaining)
 
-    @cached_property
-    def plan(self) -> PatchPlan | None:
-        """The tried ``fixes`` that are safe to apply as patches; None if there is no outage, or no advice is wanted."""
-        return self.search_plan(list_fixes(self.fixes.table))
-
-    def search_plan(self, tried: Sequence[Fix] | None = None) -> PatchPlan | None:
-        """Plan the patches against the outages that the faults cause. For *tried*, see ``Planner``."""
-        if self.advise is False or not (self.is_upgrade or self.health.timeline.fault_events):
-            return None
-        outages = self._outages
-        subjects = list(filter(outages.was_up_before, self._subjects))
-        if outages.api_downtime_s and not self.is_upgrade:
-            failed = {outages.state.nodes[node].name for node in outages.faulted_nodes(*STOPPING_EFFECTS)}
-            subjects += [API] if failed.intersection(ControlPlaneLayout.from_start(self._base.start).names) else []
-        if not subjects:
-            return None
-        goals = self._find_goals(outages, self._classifier)
-        scope = OneRun(
-            self._base,
-            outages,
-            subjects,
-            self.rerun,
-            self._classifier,
-            goals,
-            is_zonal=self.is_zonal,
-            is_upgrade=self.is_upgrade,
-            selector=self.selector,
-        )
-        guard = AllFailures(Outcomes(self._base.start, self.suite)) if self.advise else None
-        return Planner(self._base, scope, self._new_budget(), guard=guard, tried=tried).plan()
-
-    def rerun(self, start: SimulationStart) -> Health:
-        """Simulate the same faults from another initial state."""
-        return Health(self.replay(start).timeline, start.case.model) if self.replay else _rerun(self.loss, start)
-
-    def _find_goals(self, run: RunSubjects, classifier: ImpactClassifier) -> Goals:
-        kind = Disruption.ZONE if self.is_zonal else Disruption.NODE
-        if self.is_drain or self.is_upgrade:
-            kind = Disruption.DRAIN
-        impacts = find_impacts(run.impacts, classifier)
-        judgements = Judge(self.suite, classifier).judge(impacts, kind, is_asked=self.is_asked)
-        return Goals(judgement for judgement in judgements if self.is_asked or judgement.target)
-
     def _advice(self) -> Table:
         if not self._subjects:
             return ADVICE.table(())
         fixes, roots = list_fixes(self.fixes.table), self._outages.find_root_causes(self._subjects)
-        subjects = sort_outages(self._outages, self._subjects, self._classifier, is_upgrade=self.is_upgrade)
+        subjects = _sort_outages(self._outages, self._subjects, self._classifier, is_upgrade=self.is_upgrade)
         rows = (self._build_row(item, select_fixes(fixes, [item.name]), roots.get(item)) for item in subjects)
         return ADVICE.table(rows)
 
@@ -270,43 +201,17 @@ class AdviceTables(Mapping[str, Table]):
         ]
         is_affordable = self._new_budget().can_afford(RECOVERY_COST * count_work(outages.timeline))
         upcoming = felt if is_affordable and self.loss.faults else []
-        tables = [recovery_actions_table(outages, upcoming, lambda: self._base.start, self.loss)]
+        tables = [recovery_actions_table(outages, upcoming, lambda: self._start, self.loss)]
         if ongoing:
             baseline = RunSpec(faults=(), horizon_s=PERMANENT_FAILURE_HORIZON_S)
-            waiting = RunSubjects.simulate(self._base.start, baseline, 0.0)
-            tables.insert(0, recovery_actions_table(waiting, ongoing, lambda: self._base.start, baseline))
+            waiting = RunSubjects.simulate(self._start, baseline, 0.0)
+            tables.insert(0, recovery_actions_table(waiting, ongoing, lambda: self._start, baseline))
         return Table.stacked(tables)
-
-
-def advice_row(advice: Advice) -> dict[str, Any]:
-    """Return the *advice* of a plan in the columns of the table ``advice``."""
-    caveats = advice.caveats if advice.is_tried or not advice.obstacle else (str(advice.obstacle),)
-    if advice.has_longer_indirect_outage:
-        caveats += ("it still goes down when a dependency does",)
-    return {
-        "object": advice.subject.name,
-        "kind": advice.subject.kind,
-        "is_tried": advice.is_tried,
-        "workload": advice.target.key if advice.target else "",
-        "change": advice.change,
-        "none_s": advice.downtime_s,
-        "none_with_change_s": advice.after_s if advice.fixes else None,
-        "options": advice.options,
-        "caveat": Joined(caveats, "; "),
-        "tried": advice.tried,
-        "lost_before": "",
-        "impact_class": advice.impact_class,
-    }
 
 
 def with_fixes(advice: Mapping[str, Table], fixes: LazyFixes) -> Mapping[str, Table]:
     """Return the ``advice`` attribute of a result as a view of its *fixes*."""
     return replace(advice, fixes=fixes) if isinstance(advice, AdviceTables) else advice
-
-
-def advised_plan(advice: Mapping[str, Table]) -> PatchPlan | None:
-    """Return the plan behind the ``advice`` attribute of a result, if it has one."""
-    return advice.plan if isinstance(advice, AdviceTables) else None
 
 
 def _reported_by_drain(outages: RunSubjects, subjects: Sequence[OutageSubject]) -> list[OutageSubject]:
@@ -319,6 +224,13 @@ def _reported_by_drain(outages: RunSubjects, subjects: Sequence[OutageSubject]) 
     ]
 
 
-def _rerun(spec: RunSpec, start: SimulationStart) -> Health:
-    """Simulate the faults of *spec* from *start*, and return the status of every object in that run."""
-    return Health(next(simulate_failures(start, (), [spec])).timeline, start.case.model)
+def _sort_outages(
+    run: RunSubjects, subjects: Sequence[OutageSubject], classifier: ImpactClassifier, *, is_upgrade: bool
+) -> list[OutageSubject]:
+    """Order by importance and hosts, then by dependents. An upgrade puts the longest outages first instead."""
+    ordered = run.sort_by_dependents(subjects, run.find_root_causes(subjects))
+    if is_upgrade:
+        ordered.sort(key=lambda subject: -run.downtime_s[subject])
+    ordered.sort(key=lambda subject: -run.count_hosts(subject, classifier))
+    importance = Importance(classifier, Applications(classifier))
+    return sorted(ordered, key=lambda subject: importance.of(ObjectRef(*run.vertex(subject))).importance_class)

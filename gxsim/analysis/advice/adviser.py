@@ -9,7 +9,7 @@ from dataclasses import replace
 from functools import cached_property
 
 from gxsim.analysis.advice.candidate import Candidate
-from gxsim.analysis.advice.try_fix import join_changes
+from gxsim.analysis.advice.try_fix import TrialBudget, join_changes
 from gxsim.analysis.base.fix_locations import FixLocation, find_fix_location
 from gxsim.analysis.outage.effects import FailedConnections
 from gxsim.analysis.outage.impact import Impact
@@ -125,6 +125,8 @@ class Adviser:
         The table of a Scenario's run that says why pods are down at its end. Its remedies are the last resort.
     for_pending
         The steps after which all Pending pods of the event find a node. They replace a node for a single workload.
+    budget
+        That of the trials. An unlimited one is for a plan, whose fixes also end the harm behind the reported one.
     """
 
     def __init__(
@@ -134,12 +136,14 @@ class Adviser:
         event: Unavailability | None = None,
         unrecovered: Table | None = None,
         for_pending: Proposal | None = None,
+        budget: TrialBudget | None = None,
     ):
         self._judge, self._event = judge, event
         self._unrecovered = unrecovered or UNRECOVERED.table(())
         self._for_pending = for_pending
         self._case, self._state = judge.classifier.case, judge.classifier.state
-        self._chooser, self._finder = RemedyChooser(judge, event), RemedyFinder(self._state, self._case.objects)
+        self._chooser = RemedyChooser(judge, event, for_plan=budget is not None and budget.is_unlimited)
+        self._finder = RemedyFinder(self._state, self._case.objects)
         self._proposals: dict[int, tuple[Trouble, tuple[Proposal, ...]]] = {}  # hashing a RootCause is slow
 
     def propose(self, trouble: Trouble) -> tuple[Proposal, ...]:
@@ -191,6 +195,7 @@ class Adviser:
             assumes=tuple(dict.fromkeys(text for part in parts for text in part.assumes)),
             commands=tuple(dict.fromkeys(command for part in parts for command in part.commands)),
             workloads=frozenset[str]().union(*(part.workloads for part in parts)),
+            unconfirmed=frozenset[str]().union(*(part.unconfirmed for part in parts)),
         )
 
     def _propose_for_all(self, troubles: Sequence[Trouble], *, counts_nodes: bool) -> Proposal:

@@ -7,7 +7,7 @@ from typing import Any
 
 from gxsim.analysis.base.change import Change
 from gxsim.analysis.base.fix_locations import FixLocation
-from gxsim.analysis.base.fix_table import Effort, Label, Measure, MeasuredFinding
+from gxsim.analysis.base.fix_table import Concern, Effort, Label, Measure, MeasuredFinding
 from gxsim.analysis.outage.comparison import DOWNTIME_NOISE_S
 from gxsim.analysis.remediation.fixes import TOPOLOGY_KEYS, group_by_workload
 from gxsim.analysis.remediation.proposal import Proposal
@@ -44,7 +44,7 @@ class Candidate:
         The options that make it. Without any, it is not tried, and gets its *label*.
     conditions, notes
         The sentences that follow the gain, and those of ``Fix.note``, without their full stops.
-    effort, assumes, places, commands, safeguard, is_destructive, accepts_harm
+    effort, assumes, places, commands, safeguard, is_destructive, accepts_harm, unconfirmed
         As in ``Fix``.
     workloads
         The keys of the workloads whose pods it adds or replaces.
@@ -58,6 +58,8 @@ class Candidate:
         Whether it raises a ResourceQuota or the limit of a pool, which may also admit the pods of another candidate.
     adds_standby
         Whether it gives a store a standby. The switchover to that is the shortest outage that a drain can cause.
+    keeps_nodes
+        Whether it gives way to the next candidate rather than get a new node.
     needs_old_pods
         Whether the pods that it replaces must run beside the new ones for a while, as for an import of their data.
     """
@@ -81,6 +83,8 @@ class Candidate:
     raises_quota: bool = field(default=False, kw_only=True)
     adds_standby: bool = field(default=False, kw_only=True)
     needs_old_pods: bool = field(default=False, kw_only=True)
+    keeps_nodes: bool = field(default=False, kw_only=True)
+    unconfirmed: frozenset[str] = field(default=frozenset(), kw_only=True)
 
     @classmethod
     def from_proposal(cls, proposal: Proposal, cluster: Cluster, places: Sequence[FixLocation] = ()) -> Candidate:
@@ -117,6 +121,8 @@ class Candidate:
             spreads_pods=any(fix.kind in TOPOLOGY_KEYS for fix in fixes),
             raises_quota=proposal.has_step(Remedy.RAISE_QUOTA) or proposal.has_step(Remedy.POOL_SIZE),
             adds_standby=bool(known and known.entry.when.risk == NO_FAILOVER and not known.entry.is_migration),
+            keeps_nodes=proposal.keeps_nodes,
+            unconfirmed=frozenset(step.unconfirmed for step in steps if step.unconfirmed),
             needs_old_pods=bool(known and known.entry.becomes and known.entry.becomes.replaces_pods),
         )
 
@@ -141,6 +147,8 @@ class TrialFinding:
         Words the first measure before and after a fix, for the brackets behind its action. A downtime needs none.
     describe_shared_gain
         Takes its place if the fix also ends other findings. It gets each of them with its first measure.
+    concerns
+        Its risks, for ``Fix.concerns``.
     """
 
     subjects: tuple[str, ...]
@@ -148,6 +156,7 @@ class TrialFinding:
     candidates: Sequence[Candidate]
     describe_gain: Callable[[float, float], str] | None = None
     describe_shared_gain: Callable[[Mapping[TrialFinding, MeasuredFinding]], str] | None = None
+    concerns: tuple[Concern, ...] = ()
 
 
 def choose_label(proposal: Proposal) -> Label:

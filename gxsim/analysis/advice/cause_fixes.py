@@ -27,5 +27,5 @@ def fix_root_causes(
     The ``subjects`` of each include the names of the objects in which its causes begin.
     """
     risks = list_cause_risks(assessment) if causes is None else [record_cause(assessment, cause) for cause in causes]
-    adviser, trials = Adviser(assessment.judge), FailureTrials(assessment, start, sweep)
+    adviser, trials = Adviser(assessment.judge, budget=budget), FailureTrials(assessment, start, sweep)
     return RiskFixes(risks, assessment, adviser, trials, budget).find()

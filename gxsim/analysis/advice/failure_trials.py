@@ -6,7 +6,7 @@ the victim then depends most fails too. Of a sweep, only such failures are repea
 
 from collections.abc import Callable, Collection, Iterable, Sequence
 from dataclasses import dataclass, replace
-from functools import cached_property, partial
+from functools import cache, cached_property, partial
 from math import inf
 from typing import NamedTuple
 
@@ -87,6 +87,8 @@ class _Watch(NamedTuple):
     failures: tuple[tuple[str, ...], ...]  # the names of the nodes that fail together, worst first
     is_zonal: bool
     hits_victims: bool  # False if they only depend on something on those nodes, such as a copy of their volume
+    is_drained: bool  # the harm is that of an upgrade, in a sweep
+    pod_order: int | None  # the scheduling order that showed it, unless that is the first
     bystanders: frozenset[str] = frozenset()  # victims only because a migration has created them
 
     def including(self, others: frozenset[str]) -> _Watch:
@@ -97,6 +99,7 @@ class FailureTrials:
     """Measures the harm in *assessment* again in a changed cluster.
 
     *start* is the unchanged one, and *sweep* has its failures. Without an *event*, *assessment* judges a sweep.
+    Then *drain_all* returns the impacts of an upgrade, if the fixes for its drains are to be tried too.
     """
 
     def __init__(
@@ -105,8 +108,9 @@ class FailureTrials:
         start: SimulationStart,
         sweep: FailureSweep | None = None,
         event: AskedEvent | None = None,
+        drain_all: Callable[[FailureSweep], Sequence[Impact]] | None = None,
     ):
-        self.assessment, self.start, self.event = assessment, start, event
+        self.assessment, self.start, self.event, self._drain_all = assessment, start, event, drain_all
         self.sweep = sweep or FailureSweep(start, tolerance=assessment.judge.suite.error_tolerance)
         self._watches: dict[Measure, _Watch] = {}
         self._readers: dict[Measure, Callable[[FailureSweep], float]] = {}
@@ -159,7 +163,18 @@ class FailureTrials:
         hits_victims = bool(failures) and not _find_hosts(self.start, placed).isdisjoint(failures[0].nodes)
         names = tuple(tuple(map(state.node_name, failure.nodes)) for failure in failures)
         is_zonal = bool(failures) and failures[0].is_zonal
-        self._watches[measure] = _Watch(victims, roots, placed, impacts[0], names, is_zonal, hits_victims)
+        shown = self.sweep.simulated.get(fail_nodes(state, failures[0].nodes)) if failures else None
+        self._watches[measure] = _Watch(
+            victims,
+            roots,
+            placed,
+            impacts[0],
+            names,
+            is_zonal,
+            hits_victims,
+            is_drained=self._is_drained(trouble),
+            pod_order=shown.pod_order if shown else None,
+        )
         return measure
 
     def _choose_measure(self, trouble: RootCause | Impact, *, by_service: bool) -> Measure | None:
@@ -168,7 +183,7 @@ class FailureTrials:
             return Measure(IMPACTS.name, "", where) if self.event else None
         where = ("object", str(trouble.object)), ("harm", str(trouble.harm))
         is_repeatable = trouble.harm is Harm.DOWN_NOW or (trouble.failed and not trouble.lead.impact.recovery)
-        if not (self.event or is_repeatable):
+        if not (self.event or is_repeatable or self._is_drained(trouble)):
             return None
         lead = trouble.lead.impact
         if by_service and self.event and lead.is_down and not lead.dependency:
@@ -177,6 +192,9 @@ class FailureTrials:
         if trouble.harm not in TIMED_HARMS:
             return Measure(ROOT_CAUSES.name, "", (*where, *failure))
         return Measure(ROOT_CAUSES.name, "downtime_s", (*where, *failure)) if trouble.lead.downtime_s else None
+
+    def _is_drained(self, trouble: RootCause | Impact) -> bool:
+        return bool(self._drain_all) and isinstance(trouble, RootCause) and trouble.failure is Disruption.DRAIN
 
     def _list_failures(self, trouble: RootCause | Impact) -> list[Unavailability]:
         if self.event or isinstance(trouble, Impact):
@@ -200,17 +218,20 @@ class FailureTrials:
     def measure(self, changed: ChangedCluster) -> dict[Measure, float | None]:
         """Repeat the worst failures of those findings of *changed* that were built here, and return their measures."""
         sweep, measured = changed.sweep, dict[Measure, float | None]()
+        in_order, drain_all = cache(sweep.in_order), cache(lambda: self._drain_all(sweep) if self._drain_all else ())
         leading = {finding.measures[0] for finding in changed.findings}
         for measure, watch in sorted(self._list_watches(changed), key=lambda item: item[0] not in leading):
             down = _list_down(sweep, watch)
-            if not watch.failures:  # it is down without any
+            if watch.is_drained:
+                measured[measure] = _read(drain_all(), watch, measure)
+            elif not watch.failures:  # it is down without any
                 measured[measure] = float(bool(down) or _is_unready(changed.start.state, watch.victims))
             elif down - _list_down(self.sweep, watch):
                 measured[measure] = inf  # a failure adds no outage to one that the fix itself has caused
             else:
                 failures = _choose_failures(sweep, watch)
                 if measure in leading or len(sweep.simulated.keys() | failures) <= MAX_RUNS:
-                    damages = map(sweep.evaluate, failures)
+                    damages = map((sweep if watch.pod_order is None else in_order(watch.pod_order)).evaluate, failures)
                     measured[measure] = _find_worst([_read(item.impacts, watch, measure) for item in damages])
         tracked = (measure for finding in changed.findings for measure in finding.measures if measure in self._readers)
         return measured | {measure: self._readers[measure](sweep) for measure in tracked}

@@ -1,8 +1,8 @@
 """Word what ``try_fix`` has found out about a candidate, as a row of the table ``fixes``."""
 
 from collections import Counter
-from collections.abc import Iterable, Mapping, Sequence
-from dataclasses import dataclass, field
+from collections.abc import Collection, Iterable, Mapping, Sequence
+from dataclasses import dataclass, field, replace
 from math import inf
 
 from gxsim.analysis.advice.candidate import HIGHER_IS_BETTER, Candidate, TrialFinding
@@ -14,6 +14,7 @@ from gxsim.analysis.placement.required_quotas import RequiredQuotas
 from gxsim.analysis.remediation.fixes import (
     NOT_SIMULATED,
     Objection,
+    ObjectionCode,
     Shorthand,
     find_copied_node,
     list_new_nodes,
@@ -78,6 +79,7 @@ def describe_tried(attempt: Attempt, earlier: Sequence[Attempt]) -> Fix:
         sentences.append("Add " + _describe_nodes(attempt.nodes) + ending)
     if attempt.quotas:
         sentences.append(f"{'Then' if sentences else 'First'} raise {describe_quota_limits(attempt.quotas)}")
+    action = join_sentences(map(_as_sentence, [*sentences, candidate.text]))
     sentences += [_with_remark(candidate.text, gain), *candidate.conditions]
     if attempt.nodes and adds_own_nodes:
         total = len(list(filter(find_copied_node, attempt.changes)))
@@ -87,7 +89,8 @@ def describe_tried(attempt: Attempt, earlier: Sequence[Attempt]) -> Fix:
     if attempt.not_helped:
         sentences.append(f"It does not help {listed(attempt.not_helped, MAX_NAMES)}")
     measured = tuple(item for items in attempt.measured.values() for item in items)
-    return _build_fix(Label.FIX, sentences, candidate, attempt.measured, attempt.changes, measured)
+    fix = _build_fix(Label.FIX, sentences, candidate, attempt.measured, attempt.changes, measured)
+    return replace(fix, action=action, conditions=candidate.conditions)
 
 
 def _find_least_gain(values: Sequence[MeasuredFinding]) -> MeasuredFinding:
@@ -134,7 +137,10 @@ def describe_untried(candidate: Candidate, findings: Sequence[TrialFinding], why
 def describe_rejected(candidate: Candidate, finding: TrialFinding, objection: Objection) -> Fix:
     """Say that *candidate* was tried for *finding*, and why it failed."""
     text = Sentence(f'gxsim tried this without success ({objection}): "', _as_sentence(candidate.text), '"')
-    return Fix(Label.NO_FIX, text, finding.subjects, changes=candidate.changes)
+    does_harm = objection.code is not ObjectionCode.NO_GAIN
+    return Fix(
+        Label.NO_FIX, text, finding.subjects, changes=candidate.changes, does_harm=does_harm, concerns=finding.concerns
+    )
 
 
 def describe_switchover(candidate: Candidate, finding: TrialFinding) -> Fix:
@@ -155,7 +161,7 @@ def _build_fix(
     label: Label,
     sentences: Iterable[str],
     candidate: Candidate,
-    findings: Iterable[TrialFinding],
+    findings: Collection[TrialFinding],
     changes: tuple[Change, ...],
     measured: tuple[MeasuredFinding, ...] = (),
 ) -> Fix:
@@ -173,6 +179,8 @@ def _build_fix(
         is_destructive=candidate.is_destructive,
         places=candidate.places,
         accepts_harm=candidate.accepts_harm,
+        concerns=tuple(concern for finding in findings for concern in finding.concerns),
+        unconfirmed=candidate.unconfirmed,
     )
 
 

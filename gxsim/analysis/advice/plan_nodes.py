@@ -1,13 +1,11 @@
-"""Ask ``Unblocker`` for the nodes without which a trial of the planner fails a check. The planner then tries them.
+"""Ask ``Unblocker`` for the nodes without which a trial fails a check. The search then tries them.
 
 Each function gives, for each new node, the name of the node in the input that it copies.
 """
 
-from collections.abc import Collection, Iterator, Sequence
-from operator import gt
+from collections.abc import Collection, Sequence
 
 from gxsim.analysis.advice.trial import ANY_KIND, Trial
-from gxsim.analysis.buying.copy_market import CopyMarket
 from gxsim.analysis.gaps.assumed_cluster import has_assumed_nodes
 from gxsim.analysis.remediation.causes import Unavailability
 from gxsim.analysis.remediation.proposal import Proposal
@@ -15,28 +13,23 @@ from gxsim.analysis.remediation.remedy import Remedy
 from gxsim.analysis.remediation.replica_trials import WantedReplicas
 from gxsim.analysis.remediation.unblock import Unblocker, can_use_new_node
 from gxsim.kube.state import NO_OWNER, PENDING, ClusterState, pod_top_owner, pod_workload_key
-from gxsim.loader.node_pools.membership import round_shape
 from gxsim.loader.scenario.targets import ObjectTarget
-from gxsim.model.k8s.selectors import LabelSelector
 
 
-def find_nodes_for_pods(trial: Trial, targets: Sequence[ObjectTarget], selector: LabelSelector | None) -> list[str]:
-    """Return the nodes for the Pending pods of *targets*, and a second node for those that run on only one.
-
-    A new node that matches the *selector* is of no use.
-    """
+def find_nodes_for_pods(trial: Trial, targets: Sequence[ObjectTarget]) -> list[str]:
+    """Return the nodes for the Pending pods of *targets*, and a second node for those that run on only one."""
     state, failures, pending = trial.start.state, list[Unavailability](), list[int]()
     for target in targets:
         pods = trial.list_pods(target)
         nodes = set(state.pod_node[pods].tolist())
         if waiting := [pod for pod in pods if state.pod_node[pod] == PENDING]:
-            # The replicas come first. The planner would rather drop a spread than buy a node for its rollout.
+            # The replicas come first. The search would rather drop a spread than buy a node for its rollout.
             surplus = len(pods) - state.owners[pod_top_owner(state, waiting[0])].replicas
             pending += waiting[: max(1, len(waiting) - surplus)]
         if len(nodes) == 1 and PENDING not in nodes:
-            failures.append(Unavailability(tuple(nodes), selector=selector))
+            failures.append(Unavailability(tuple(nodes)))
     if pending:
-        failures.insert(0, Unavailability(pending=tuple(pending), selector=selector))
+        failures.insert(0, Unavailability(pending=tuple(pending)))
     keys = {target.key for target in targets}
     unblocker = Unblocker(
         state, trial.case.model, trial.case.profile, is_wanted=lambda after, pod: pod_workload_key(after, pod) in keys
@@ -65,20 +58,6 @@ def find_nodes_for_failures(
     unblocker = Unblocker(trial.start.state, trial.case.model, trial.case.profile, is_wanted=is_wanted)
     proposal = unblocker.propose(failures) or unblocker.without_preemption().propose(failures)
     return _list_originals(trial, proposal)
-
-
-def propose_relief_nodes(trial: Trial, targets: Sequence[ObjectTarget]) -> Iterator[list[str]]:
-    """Yield single nodes to try in turn, like those that *targets* run on. Each is larger than the one before.
-
-    Pods that use more than they request run out of memory or CPU although the scheduler has placed them all. Only a
-    simulation tells whether a node is large enough for them.
-    """
-    state = trial.start.state
-    rows = {int(state.pod_node[pod]) for target in targets for pod in trial.list_pods(target)} - {PENDING}
-    nodes = [state.nodes[row] for row in sorted(rows)]
-    while like := CopyMarket(state, nodes, trial.case.profile).buy_one():
-        yield _find_originals(trial, [like.name])
-        nodes = [node for node in nodes if any(map(gt, round_shape(node), round_shape(like), strict=True))]
 
 
 def _list_originals(trial: Trial, proposal: Proposal | None) -> list[str]:

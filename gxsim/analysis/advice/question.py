@@ -120,13 +120,16 @@ class Question:
     @cached_property
     def first(self) -> Revision:
         """The revision of *case*, whose placement all trials share."""
-        return Revision.first(self.case, known_state=self.start.state if self.start else None, finds_outages=False)
+        known_state = self.start.state if self.start else None
+        return Revision.first(self.case.as_trial(), known_state=known_state, finds_outages=False)
 
     @cached_property
     def _unchanged(self) -> Revision:
         """The revision before the user's changes, with what the command has set since."""
         assert self.case.given_changes is not None
-        case = replace(self.case.given_changes.case, scenario=self.case.scenario, pod_order=self.case.pod_order)
+        case = replace(
+            self.case.given_changes.case, scenario=self.case.scenario, pod_order=self.case.pod_order
+        ).as_trial()
         return Revision.first(case if self.case.model.autoscaling else without_autoscaling(case), finds_outages=False)
 
 

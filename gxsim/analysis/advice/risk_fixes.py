@@ -14,7 +14,7 @@ from gxsim.analysis.advice.failure_trials import FailureTrials
 from gxsim.analysis.advice.fix_sentences import describe_untried
 from gxsim.analysis.advice.stopgap import find_recovery, find_stopgap
 from gxsim.analysis.advice.try_fix import TrialBudget, choose_budget, explain_budget, try_fix
-from gxsim.analysis.base.fix_table import Effort, Fix, Label, select_fixes
+from gxsim.analysis.base.fix_table import Concern, Effort, Fix, Label, select_fixes
 from gxsim.analysis.base.short_node_names import shorten_nodes_in_fixes
 from gxsim.analysis.outage.effects import FailedConnections, Overloaded
 from gxsim.analysis.outage.impact import Impact
@@ -123,9 +123,23 @@ class RiskFixes:
     def _build_finding(self, group: Sequence[RiskRecord], *, is_shown: bool) -> TrialFinding:
         subjects = _list_subjects(group)
         candidates = self.adviser.list_candidates([self._get_trouble(risk) for risk in group], is_shown=is_shown)
-        if self.trials is None:
-            return TrialFinding(subjects, (), candidates)
-        return self.trials.build_finding(subjects, list(map(_get_harm, group)), candidates)
+        finding = TrialFinding(subjects, (), candidates)
+        if self.trials:
+            finding = self.trials.build_finding(subjects, list(map(_get_harm, group)), candidates)
+        return replace(finding, concerns=tuple(map(self._describe_concern, group)))
+
+    def _describe_concern(self, risk: RiskRecord) -> Concern:
+        proposals = self.adviser.propose(self._get_trouble(risk))
+        objections = dict.fromkeys(
+            item for proposal in proposals for step in proposal.steps for item in step.objections
+        )
+        return Concern(
+            risk.subject,
+            risk.origin.harm if risk.origin else "",
+            is_zonal=risk.origin is not None and risk.origin.failure is Disruption.ZONE,
+            misses_target=risk.worst is not None and risk.worst.fails,
+            obstacle="; ".join(map(str, objections)),
+        )
 
     def _get_trouble(self, risk: RiskRecord) -> Trouble:
         return self.proposals.get(risk.key) or risk.trouble or _get_harm(risk)

@@ -7,14 +7,13 @@ import numpy as np
 
 from gxsim.analysis.edits.edits import parse_edits
 from gxsim.analysis.edits.revisions import Revision
-from gxsim.analysis.remediation.fixes import Objection, Shorthands, list_fix_changes, replicated_workloads
-from gxsim.analysis.remediation.safety import check_quota
+from gxsim.analysis.remediation.fixes import Shorthands, list_fix_changes
 from gxsim.analysis.runs.reschedule import choose_node_sets, pending_despite_pools, simulate_rescheduling
 from gxsim.analysis.runs.runner import SimulationStart
 from gxsim.errors import ScenarioError
 from gxsim.kube.state import NO_OWNER, PENDING, pod_top_owners, pod_workload_key
 from gxsim.loader.case import Case
-from gxsim.loader.scenario.targets import ObjectTarget, node_location
+from gxsim.loader.scenario.targets import ObjectTarget
 
 ANY_KIND = ""  # of a target that stands for all workloads with its name
 MAX_HEADROOM_CHECKS = 16  # the largest and fullest nodes, whose failure the fixes must leave capacity for
@@ -24,8 +23,7 @@ MAX_REPLACEMENT_CHECKS = 3  # the nodes of one workload whose failure tests its 
 class Trial:
     """*case* with the options of *fixes* applied, computed on first use. Pass *start* if that is at hand already.
 
-    Trials with the same *origin*, the first revision of *case*, share its placement. A *twin* has the same fixes,
-    except for the serial numbers of its new nodes.
+    Trials with the same *origin*, the first revision of *case*, share its placement.
     """
 
     def __init__(
@@ -35,17 +33,14 @@ class Trial:
         start: SimulationStart | None = None,
         *,
         origin: Revision | None = None,
-        twin: Trial | None = None,
     ):
-        self.case, self.fixes, self._start, self._twin = case, fixes, start, twin
+        self.case, self.fixes, self._start = case, fixes, start
         known_state = start.state if start and not fixes else None
         self.origin = origin or Revision.first(case, known_state=known_state, finds_outages=False)
 
     @cached_property
     def start(self) -> SimulationStart:
         """The cluster after the rollout. Raises ScenarioError if a fix cannot be applied."""
-        if self._twin:
-            return self._twin.start
         if self._start:
             return self._start
         revision = self.origin.apply_edits(parse_edits(list_fix_changes(self.fixes, self.case.cluster)))
@@ -57,24 +52,10 @@ class Trial:
         """Return the rows of the active pods of *target*."""
         return self.pods.get((target.kind, target.key), [])
 
-    def count_unready(self, target: ObjectTarget) -> int:
-        """Count the pods of *target* that are Pending or not Ready."""
-        return int(np.count_nonzero(~self.start.state.pod_ready[self.list_pods(target)]))
-
-    def check_replica_quota(self, target: ObjectTarget) -> Objection | None:
-        """Return the quota to raise if it kept *target* from getting its second pod."""
-        if len(self.list_pods(target)) > 1:
-            return None
-        return check_quota(self.start.state, replicated_workloads(self.case.cluster)[target])
-
-    def is_confined(self, target: ObjectTarget, *, is_zonal: bool, needs_majority: bool) -> bool:
-        """Return True if one node, or one zone, holds so many pods of *target* that its failure is an outage."""
-        state = self.start.state
-        rows = state.pod_node[self.list_pods(target)].tolist()
-        nodes = [state.nodes[row] for row in rows if row != PENDING]
-        domains = Counter(node_location(node, "Zone") if is_zonal else node.name for node in nodes)
-        fatal = (len(nodes) + 1) // 2 if needs_majority else len(nodes)
-        return max(domains.values(), default=0) >= fatal
+    def shares_one_node(self, target: ObjectTarget) -> bool:
+        """Return True if *target* has several pods, and at most one node runs any."""
+        pods = self.list_pods(target)
+        return len(pods) > 1 and len(set(self.start.state.pod_node[pods].tolist()) - {PENDING}) <= 1
 
     def list_displaced(self, before: Trial) -> list[str]:
         """Return the keys of the Deployments and StatefulSets with a pod that is no longer where it was *before*."""

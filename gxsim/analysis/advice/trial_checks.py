@@ -1,6 +1,6 @@
 """The checks of ``try_fix`` on a changed cluster: do its pods run, and does any other failure get worse?"""
 
-from collections import Counter, defaultdict
+from collections import Counter
 from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from dataclasses import replace
 from functools import cached_property, partial
@@ -13,9 +13,9 @@ from gxsim.analysis.base.fix_table import Effort
 from gxsim.analysis.gaps.assumed_cluster import has_assumed_nodes
 from gxsim.analysis.inputs.input_summary import rejected_pods_table
 from gxsim.analysis.inputs.rollout_notes import STALLED
-from gxsim.analysis.outage.comparison import find_regressions
+from gxsim.analysis.outage.comparison import Exemption, SweepImpacts, Tolerance, compare_sweeps
 from gxsim.analysis.outage.failure_sweep import FailureSweep
-from gxsim.analysis.outage.impact import Impact, is_route
+from gxsim.analysis.outage.impact import Impact
 from gxsim.analysis.placement.required_quotas import RequiredQuotas, find_required_quotas
 from gxsim.analysis.remediation.causes import Unavailability
 from gxsim.analysis.remediation.fixes import Objection, ObjectionCode, list_new_nodes
@@ -36,7 +36,8 @@ lazy from gxsim.analysis.advice.plan_nodes import (
     find_nodes_for_pods,
 )
 
-LONGER_FACTOR = 1.1
+TRIAL_NOISE = Tolerance(share=0.1)  # the recovery from a long outage varies by more than the usual noise
+EXEMPTIONS = (Exemption.UNNOTICED, Exemption.ROUTE, Exemption.HIDDEN_BY_OUTAGE, Exemption.CHANGED_PODS)
 CLAIM_RESOURCES = ("persistentvolumeclaims", "requests.storage")  # of a quota, also behind the name of a StorageClass
 MAX_RECEIVERS = 4  # nodes with new pods whose failure is rescheduled, besides the fullest
 
@@ -95,12 +96,17 @@ class ClusterChecks:
         self._new = Trial(self._old.case, list_new_nodes(new_nodes), changed.start, origin=self._old.origin)
         self._workloads = frozenset[str]().union(*(candidate.workloads for candidate in candidates))
 
+    @property
+    def trial(self) -> Trial:
+        """The changed cluster."""
+        return self._new
+
     def check_pods(self) -> Setback | None:
         """Check that all pods run, and that the other workloads still find nodes after a failure. Nothing is run."""
-        checks = [self._check_ready, self._check_preemption, self._check_spread]
+        checks = [self._check_ready, self._check_broken_pods, self._check_preemption, self._check_spread]
         if not has_assumed_nodes(self._old.case.cluster):
             # A migration needs most room while the old pods still run, so the nodes for that usually suffice.
-            checks = [self._check_old_pods, *checks, self._check_headroom]
+            checks = [self._check_old_pods, *checks, self._check_replacements, self._check_headroom]
         return next(filter(None, (check() for check in (self._check_quotas, *checks))), None)
 
     def _check_quotas(self) -> Setback | None:
@@ -126,9 +132,35 @@ class ClusterChecks:
         unready = set(_count_unready(self._new) - _count_unready(self._old))
         unready |= _find_stalled(self._new) - _find_stalled(self._old)
         if unready or _count_rejected(self._new) > _count_rejected(self._old):
-            find_nodes = partial(find_nodes_for_pods, self._new, _as_targets(unready), None)
+            find_nodes = partial(find_nodes_for_pods, self._new, _as_targets(unready))
             return Setback(Objection(ObjectionCode.NOT_READY), frozenset(unready), find_nodes)
         return None
+
+    def _check_broken_pods(self) -> Setback | None:
+        """Check that no spread rule gets credit for replacing broken pods. New pods are assumed to work."""
+        state = self._old.start.state
+        for target in self._spread:
+            pods = [pod for pod in self._old.list_pods(target) if state.pod_node[pod] != PENDING]
+            if any(state.nodes[state.pod_node[pod]].ready and not state.pod_ready[pod] for pod in pods):
+                return Setback(Objection(ObjectionCode.HIDES_BROKEN_PODS), frozenset([target.key]))
+        return None
+
+    def _check_replacements(self) -> Setback | None:
+        """Check that a spread rule keeps no replacement pod Pending that finds a node without it."""
+        for target in self._spread:
+            if len(self._new.list_pods(target)) > len(self._old.list_pods(target)):
+                continue  # an added pod may stay Pending
+            node = self._new.find_unreplaced_node(target)
+            if node and not self._old.find_unreplaced_node(target):
+                failure = Unavailability((self._new.start.state.node_index[node],))
+                find_nodes = partial(find_nodes_for_failures, self._new, [failure])
+                return Setback(Objection(ObjectionCode.BLOCKS_REPLACEMENT, node), frozenset([target.key]), find_nodes)
+        return None
+
+    @cached_property
+    def _spread(self) -> list[ObjectTarget]:
+        """The workloads that get a spread rule."""
+        return _as_targets({key for item in self._candidates if item.spreads_pods for key in item.workloads})
 
     def _check_preemption(self) -> Setback | None:
         revision = self._changed.revision
@@ -143,15 +175,10 @@ class ClusterChecks:
 
     def _check_spread(self) -> Setback | None:
         """Check that pods which are meant to back each other up have more than one node."""
-        spread = _as_targets({key for item in self._candidates if item.spreads_pods for key in item.workloads})
-        confined = [
-            target
-            for target in spread
-            if self._new.list_pods(target)[1:] and self._new.is_confined(target, is_zonal=False, needs_majority=False)
-        ]
+        confined = list(filter(self._new.shares_one_node, self._spread))
         if not confined:
             return None
-        find_nodes = partial(find_nodes_for_pods, self._new, confined, None)
+        find_nodes = partial(find_nodes_for_pods, self._new, confined)
         objection = Objection(ObjectionCode.MOVES_RISK, "another node")
         return Setback(objection, frozenset(target.key for target in confined), find_nodes)
 
@@ -239,24 +266,14 @@ class ClusterChecks:
 
         A moved pod takes its risks to its new node. What begins in such a pod is left to the checks above.
         """
-        known = {vertex.key for vertex in self._before.sweep.classifier.graph.vertices}
-        was_down_s = defaultdict[str, float](float)
-        for impact in (impact for impact in before if impact.is_down):
-            for key in (
-                impact.name,
-                *(workload.key for workload in self._before.applications.workloads(impact.object)),
-            ):
-                was_down_s[key] = max(was_down_s[key], impact.downtime_s or 0.0)
-        for _, impact in find_regressions(before, after):
-            # An outage hides lesser harm, and the recovery from a long one varies by more than the usual noise.
-            if impact.is_downtime and (impact.downtime_s or 0.0) < LONGER_FACTOR * was_down_s[impact.name]:
-                continue
-            is_severe = impact.is_felt or impact.is_overload or (impact.loses_files and impact.verdict.is_error)
-            if not is_severe or is_route(impact) or str(impact.root_object) not in known:
-                continue
-            behind = self._before.applications.workloads(impact.root_object)
-            if self._moved.isdisjoint([str(impact.root_object), *(workload.key for workload in behind)]):
-                return Objection(ObjectionCode.WORSE, impact.name)
+        applications = self._before.applications
+        old = SweepImpacts(
+            before,
+            names={vertex.key for vertex in self._before.sweep.classifier.graph.vertices},
+            list_workloads=lambda subject: [workload.key for workload in applications.workloads(subject)],
+        )
+        for _, impact in compare_sweeps(old, SweepImpacts(after, changed=self._moved), TRIAL_NOISE, EXEMPTIONS):
+            return Objection(ObjectionCode.WORSE, impact.name)
         return None
 
     @cached_property

@@ -3,6 +3,9 @@
 The first candidates of all findings share a rollout. After a setback that none of them is to blame for, they are tried
 apart, and each gets the quota and the nodes that it lacks. A last rollout checks that the accepted ones fit together,
 and that none undoes another.
+
+More candidates than a screen holds are only ever made as a plan. The nodes that they lack together are counted before
+their rollout, and belong to none of them. ``whole_plan`` adds those, and checks that all fit together.
 """
 
 from collections import Counter
@@ -36,6 +39,7 @@ from gxsim.analysis.targets.root_causes import ROOT_CAUSES
 from gxsim.errors import ScenarioError
 from gxsim.util.progress import SIMULATE, step
 from gxsim.util.sentences import Option, Sentence
+lazy from gxsim.analysis.advice.missing_capacity import count_missing_capacity
 
 MAX_ROLLOUTS, MAX_FAILURE_RUNS = 12, 6  # for a default screen
 MAX_REPAIRS = 4  # of one trial: pods that a quota has rejected may then lack a node, and their PVCs more quota
@@ -113,18 +117,14 @@ class _Search:
         self._unshared: set[TrialFinding] = set()  # the fix of another finding has not ended these
 
     def run(self) -> list[Fix]:
-        while self._list_open():  # A fix that does not fit with the others makes way for its next candidate.
-            self._try_open_findings()
+        is_settled = False
+        while not is_settled:
+            while attempts := self._choose_attempts():
+                for group in sorted(_group_attempts(attempts), key=lambda group: attempts.index(group[0])):
+                    self._try(group)
             self._accepted.sort(key=lambda attempt: min(map(self._findings.index, attempt.measured)))
-            self._fit_together()
+            is_settled = self._fit_together()
         return list(dict.fromkeys(self._list_fixes()))
-
-    def _try_open_findings(self) -> None:
-        while attempts := self._choose_attempts():
-            shared = [attempt for attempt in attempts if not _makes_room(attempt)]  # the others could lean on these
-            alone = [[attempt] for attempt in attempts if attempt not in shared]
-            for group in sorted(filter(None, [shared, *alone]), key=lambda group: attempts.index(group[0])):
-                self._try(group)
 
     # Choosing what to try
 
@@ -192,20 +192,34 @@ class _Search:
 
     def _repair(self, group: Sequence[Attempt], *, asks: bool) -> Setback | None:
         """Check *group*, and add the quota and the nodes that it lacks. Return the setback that remains."""
-        setback = None
+        setback, room = None, self._count_room(group)
         for repairs in range(1 + MAX_REPAIRS):
             if asks and (self._budget.rollouts < 2 or not self._budget.questions):  # one is for ``_fit_together``
                 return Setback(OVER_BUDGET)
-            rollout = self._roll_out(group)
-            if asks and repairs > 1 and isinstance(rollout, _Rollout):
+            rollout = self._roll_out([*group, room] if room else group)
+            if asks and repairs > 1 and not room and isinstance(rollout, _Rollout):
                 rollout = self._drop_spare_nodes(group) or rollout
             if isinstance(rollout, _Rollout):
                 setback = self._ask(group, rollout) if asks else None
             else:
                 setback = rollout
-            if setback is None or not _supply(group, setback, shares_nodes=not asks):
+            if setback and room and not setback.workloads and (likes := setback.find_nodes()):
+                room.nodes += likes
+            elif setback is None or not _supply(group, setback, shares_nodes=not asks):
                 break
         return setback
+
+    def _count_room(self, group: Sequence[Attempt]) -> Attempt | None:
+        """Return the nodes that a large *group* lacks as a whole. Give each attempt those that it lacks alone."""
+        if len(group) <= MAX_SINGLE_TRIALS or group[0].candidate.keeps_nodes or not self._question.start:
+            return None
+        start, shared = self._question.start, _list_new_nodes(group)
+        if missing := count_missing_capacity(start, _join_changes(group)).nodes:
+            for attempt in group:
+                attempt.nodes += count_missing_capacity(start, attempt.changes).nodes
+            shared = _list_new_nodes(group)
+            missing = count_missing_capacity(start, _join_changes(group)).nodes
+        return Attempt(Candidate(""), [], [*shared, *missing])
 
     def _roll_out(self, group: Sequence[Attempt]) -> _Rollout | Setback:
         """Apply the changes of *group*, and check all that takes no further run."""
@@ -308,15 +322,20 @@ class _Search:
 
     # All fixes together
 
-    def _fit_together(self) -> None:
-        """Give the accepted fixes what they need to be made together. If nothing does, withdraw the last."""
-        while len(self._accepted) > 1 and not any(set(self._accepted) <= set(group) for group in self._passed_together):
-            supplied = [(attempt, list(attempt.nodes), dict(attempt.quotas)) for attempt in self._accepted]
-            if self._repair(self._accepted, asks=False) is None and self._keep_their_gains(self._accepted):
-                return
-            for attempt, nodes, quotas in supplied:
-                attempt.nodes, attempt.quotas = nodes, quotas
-            self._reject_attempt(self._accepted.pop(), Objection(ObjectionCode.CONFLICTS))
+    def _fit_together(self) -> bool:
+        """Give the accepted fixes what they need together, and return True. If nothing does, withdraw the last."""
+        accepted = self._accepted
+        if not 1 < len(accepted) <= MAX_SINGLE_TRIALS or any(
+            set(accepted) <= set(group) for group in self._passed_together
+        ):
+            return True
+        supplied = [(attempt, list(attempt.nodes), dict(attempt.quotas)) for attempt in accepted]
+        if self._repair(accepted, asks=False) is None and self._keep_their_gains(accepted):
+            return True
+        for attempt, nodes, quotas in supplied:
+            attempt.nodes, attempt.quotas = nodes, quotas
+        self._reject_attempt(accepted.pop(), Objection(ObjectionCode.CONFLICTS))
+        return False
 
     def _keep_their_gains(self, group: Sequence[Attempt]) -> bool:
         """Return True unless a fix of *group* undoes another. Only those that change the same workload are measured."""
@@ -358,6 +377,15 @@ def _explain_error(error: ScenarioError) -> Setback:
     return Setback(Objection(ObjectionCode.REPLACES_NAMED_PODS if names_pods else ObjectionCode.INVALID))
 
 
+def _group_attempts(attempts: Sequence[Attempt]) -> Iterator[Sequence[Attempt]]:
+    """Yield the *attempts* that share a rollout. None may lean on the room that another makes."""
+    shared = [attempt for attempt in attempts if not _makes_room(attempt)]
+    for keeps_nodes in (True, False):
+        if group := [attempt for attempt in shared if attempt.candidate.keeps_nodes is keeps_nodes]:
+            yield group
+    yield from ([attempt] for attempt in attempts if attempt not in shared)
+
+
 def _separate(attempts: Sequence[Attempt]) -> list[Sequence[Attempt]]:
     """Return each of a few *attempts* by itself. Halves of many usually pass, which takes far fewer trials."""
     if len(attempts) <= MAX_SINGLE_TRIALS:
@@ -380,9 +408,10 @@ def _supply(group: Sequence[Attempt], setback: Setback, *, shares_nodes: bool) -
     for attempt in group:
         own_quotas = setback.quotas_by_candidate.get(attempt.candidate, {})
         attempt.raise_quotas(setback.quotas if len(group) == 1 else own_quotas)
-    if not setback.quotas and (shares_nodes or len(group) == 1) and (likes := setback.find_nodes()):
-        blamed = [attempt for attempt in group if attempt.candidate.workloads & setback.workloads]
-        last = (blamed or [attempt for attempt in group if attempt.candidate.workloads] or group)[-1]
+    takers = [attempt for attempt in group if not attempt.candidate.keeps_nodes]
+    if takers and not setback.quotas and (shares_nodes or len(group) == 1) and (likes := setback.find_nodes()):
+        blamed = [attempt for attempt in takers if attempt.candidate.workloads & setback.workloads]
+        last = (blamed or [attempt for attempt in takers if attempt.candidate.workloads] or takers)[-1]
         shared = Counter(_list_new_nodes(group)) - Counter(_list_new_nodes([last]))
         last.nodes += [*(like for like in shared.elements() if like in likes), *likes]
     return _join_changes(group) != changes

@@ -1,58 +1,51 @@
-"""Join the tried fixes of a result into the plan that ``--out`` writes, and check it against all failures.
+"""Join the tried fixes of a result into one plan, and check it against all failures. Start with ``PlanChecker.build``.
 
-Start with ``build_whole_plan``. Each fix has passed its own trial, which fails only a few nodes. Together they may lack
-quota or nodes, which a first step then adds. A step that does harm nevertheless is left out.
+Each fix has passed its own trial, which fails only a few nodes. Together they may lack quota or nodes, which a first
+step then adds. A step that does harm nevertheless is left out.
 """
 
 from bisect import bisect_left
 from collections import Counter
-from collections.abc import Callable, Iterable, Iterator, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass, field, replace
 from functools import partial
 from typing import NamedTuple
 
 from gxsim.analysis.advice.candidate import Candidate
 from gxsim.analysis.advice.fix_sentences import Attempt, name_field
+from gxsim.analysis.advice.missing_capacity import count_missing_capacity
+from gxsim.analysis.advice.plan_harm import PlanBaseline, PlanComparison, PlanHarm, TradeOff
 from gxsim.analysis.advice.plan_nodes import find_nodes_for_failures
 from gxsim.analysis.advice.question import ChangedCluster, Question, TrialReply
 from gxsim.analysis.advice.trial import Trial
 from gxsim.analysis.advice.trial_checks import ClusterBefore, ClusterChecks, Setback
 from gxsim.analysis.advice.try_fix import join_changes
 from gxsim.analysis.base.change import WITH, Change, without_date
-from gxsim.analysis.base.fix_table import Effort, Fix, Label, list_measured_objects
+from gxsim.analysis.base.fix_table import Effort, Fix, Label
+from gxsim.analysis.gaps.assumed_cluster import has_assumed_nodes, lacks_nodes
 from gxsim.analysis.placement.admission_denials import describe_quota_limits
 from gxsim.analysis.remediation.causes import Unavailability
-from gxsim.analysis.remediation.fixes import OPTIONS, Objection, ObjectionCode, find_copied_node, list_new_nodes
-from gxsim.analysis.remediation.outcomes import Outcomes, list_harm
+from gxsim.analysis.remediation.fixes import OPTIONS, Objection, ObjectionCode, find_copied_node
+from gxsim.analysis.remediation.outcomes import ZONE, Outcomes
 from gxsim.analysis.remediation.plan import Standing
 from gxsim.analysis.remediation.proposal import count_nodes
 from gxsim.analysis.remediation.remedy import Remedy
+from gxsim.analysis.runs.failures import FailureKey
+from gxsim.analysis.runs.runner import SimulationStart
+from gxsim.analysis.targets.suite import resolve_suite
 from gxsim.errors import ScenarioError
+from gxsim.loader.case import Case
 from gxsim.util.progress import SIMULATE, step
+from gxsim.util.sentences import join_sentences
 from gxsim.util.units import listed
 
 MAX_REPAIRS = 4  # rounds of more quota or more nodes
-MAX_LEFT_OUT = 4  # each takes a bisection; after these, the plan ends before the next harmful step
-
-
-@dataclass(frozen=True, slots=True)
-class Step:
-    """One step of a plan: its *text*, the *changes* that simulate it, its *effort* and what it *assumes*.
-
-    It *helps* the objects with these keys, if it is for any.
-    """
-
-    text: str
-    changes: tuple[Change, ...]
-    effort: Effort = Effort.SETTING
-    assumes: tuple[str, ...] = ()
-    helps: tuple[str, ...] = ()
 
 
 class LeftOutStep(NamedTuple):
     """A *step* that the plan lacks, and the *objection* to it together with the earlier ones."""
 
-    step: Step
+    step: Fix
     objection: Objection
 
 
@@ -68,13 +61,14 @@ class Standings(NamedTuple):
 class WholePlan:
     """*steps* that hold together, most important first. No two have the same change.
 
-    *outcomes* are those of all node and zone failures with the plan, unless it is empty or was not checked.
-    *standings* compare it with today, if they are known.
+    *outcomes* are those of all node and zone failures with the plan, unless it is empty or was not checked. It accepts
+    the *trade_offs* among them. *standings* compare it with today, if they are known.
     """
 
-    steps: tuple[Step, ...] = ()
+    steps: tuple[Fix, ...] = ()
     left_out: tuple[LeftOutStep, ...] = ()
     outcomes: Outcomes | None = field(default=None, repr=False, compare=False)
+    trade_offs: Sequence[TradeOff] = ()
     standings: Standings | None = None
 
     @property
@@ -86,132 +80,147 @@ class WholePlan:
         return sum(item.effort is Effort.MIGRATION for item in self.steps)
 
 
-def list_steps(fixes: Iterable[Fix]) -> list[Step]:
-    """Return a step for each of *fixes* that was tried, and helps. Only ``forecast`` reads dates, so it has none."""
-    return [
-        Step(
-            str(fix.text_with_note),
-            tuple(map(without_date, fix.changes)),
-            fix.effort,
-            fix.assumes,
-            tuple(list_measured_objects(fix)),
-        )
-        for fix in fixes
-        if fix.label is Label.FIX
-    ]
+def list_steps(fixes: Iterable[Fix]) -> list[Fix]:
+    """Return those of *fixes* that were tried, and help. Only ``forecast`` reads dates, so they lose theirs."""
+    return [replace(fix, changes=tuple(map(without_date, fix.changes))) for fix in fixes if fix.label is Label.FIX]
 
 
-def build_whole_plan(steps: Sequence[Step], before: Outcomes | None) -> WholePlan:
-    """Return the plan of those *steps* that together make none of the failures in *before* worse.
-
-    Without *before*, all steps are kept. Pass None only if there are no nodes, or the command has checked them as one.
-    """
-    steps = _with_one_spread(steps)
-    if before is None or not steps:
-        return WholePlan(tuple(_without_repeats(steps)))
-    check, kept, left_out = partial(_check_steps, _Checker(before)), list(steps), list[LeftOutStep]()
-    with step(SIMULATE, "the whole plan"):
-        while isinstance(result := check(kept), Objection):
-            harmful = _find_first_harmful(kept, result, check)
-            end = harmful.position + 1 if len(left_out) < MAX_LEFT_OUT else len(kept)
-            left_out.append(LeftOutStep(kept[harmful.position], harmful.objection))
-            left_out += (
-                LeftOutStep(item, Objection(ObjectionCode.OVER_BUDGET)) for item in kept[harmful.position + 1 : end]
-            )
-            del kept[harmful.position : end]
-    return replace(result, left_out=tuple(left_out))
+def join_steps(steps: Sequence[Fix]) -> WholePlan:
+    """Return the plan of all *steps* without a check. It is for steps that a command has checked as one."""
+    return WholePlan(tuple(_without_repeats(_with_one_spread(steps))))
 
 
-def simulate_steps(steps: Sequence[Step], before: Outcomes) -> Outcomes:
-    """Return the outcomes of the failures in *before* after *steps*, unchecked. Raises ScenarioError."""
-    changes = join_changes(item.changes for item in steps)
-    return before.after_change(_ask_nothing(before).apply_changes(changes).checked_start) if changes else before
+def prepare_checker(case: Case) -> PlanChecker | None:
+    """Return the checker of plans for *case*, or None if the input has no nodes to fail."""
+    if lacks_nodes(case) or has_assumed_nodes(case.cluster):
+        return None
+    return PlanChecker(Outcomes.of_cluster(SimulationStart(case), resolve_suite(case)))
 
 
-def _ask_nothing(before: Outcomes) -> Question:
-    """Return a question that only applies changes to the cluster of *before*, together with the user's."""
-    return Question(before.start.case, TrialReply({}), lambda _: TrialReply({}), start=before.start)
+def _ask_nothing(_changed: ChangedCluster) -> TrialReply:
+    return TrialReply({})
 
 
-class _HarmfulStep(NamedTuple):
-    position: int
-    objection: Objection
+class _Failed(NamedTuple):
+    """The *setback* of a plan, the *harm* behind it if its pods run, and the *supplies* with which it occurred."""
+
+    setback: Setback
+    harm: PlanHarm | None
+    supplies: Attempt
 
 
-def _find_first_harmful(
-    steps: Sequence[Step], objection: Objection, check: Callable[[Sequence[Step]], WholePlan | Objection]
-) -> _HarmfulStep:
-    """Find the first of *steps* with which *check* fails. All of them together meet *objection*."""
-    objections = {len(steps): objection}
-
-    def is_harmful(count: int) -> bool:
-        if isinstance(result := check(steps[:count]), Objection):
-            objections[count] = result
-        return count in objections
-
-    position = bisect_left(range(1, len(steps)), True, key=is_harmful)
-    return _HarmfulStep(position, objections[position + 1])
-
-
-class _Checker:
-    """Rolls changes out on the cluster of *before*, and compares all failures."""
+class PlanChecker:
+    """Rolls plans out on the cluster of *before*, and compares all its failures."""
 
     def __init__(self, before: Outcomes):
-        self._before = before
-        self._question = _ask_nothing(before)
+        self.before, self._baseline = before, PlanBaseline(before)
+        self._question = Question(before.start.case, TrialReply({}), _ask_nothing, start=before.start)
         self._cluster = ClusterBefore(self._question)
+        self._certified: dict[tuple[Change, ...], PlanComparison] = {}  # the patches are often the whole plan
+        self._witnesses: list[FailureKey] = []  # a plan that lacks one step often fails in the same run again
 
-    def check(self, changes: tuple[Change, ...]) -> Outcomes | Setback:
-        """Return the outcomes with *changes*, or what is wrong with them."""
+    def build(self, steps: Sequence[Fix], *, raises_quotas: bool = True) -> WholePlan:
+        """Return the plan of those *steps* that together make no failure worse."""
+        kept, left_out = list(steps), list[LeftOutStep]()
+        with step(SIMULATE, "the whole plan"):
+            while isinstance(result := self._certify(kept, raises_quotas=raises_quotas), _Failed):
+                position, objection = self._blame(kept, result)
+                left_out.append(LeftOutStep(kept.pop(position), objection))
+        return replace(result, left_out=tuple(left_out))
+
+    def compare(self, new: Trial) -> PlanComparison:
+        """Return the comparison of today's cluster with that of the trial *new*."""
+        old = self._cluster.trial
+        grown = {key for (kind, key), pods in new.pods.items() if len(pods) > len(old.pods.get((kind, key), ()))}
+        return PlanComparison(self._baseline, new, grown)
+
+    def _certify(self, steps: Sequence[Fix], *, raises_quotas: bool) -> WholePlan | _Failed:
+        """Return the plan of *steps*, with the quota and nodes that they lack together, or the harm that remains."""
+        if not steps:
+            return WholePlan()
+        changes = join_steps(steps).changes
+        adds_nodes = not any(change.option == "remove_node" for change in changes)  # that would only undo the removal
+        missing = count_missing_capacity(self.before.start, changes)
+        supplies = Attempt(Candidate(""), [], list(missing.nodes) if adds_nodes else [])
+        supplies.raise_quotas(missing.quotas if raises_quotas and steps[1:] else {})
+        repairs = 0
+        while True:
+            plan = _add_supplies(steps, supplies)
+            result = self._check(plan, supplies)
+            if isinstance(result, PlanComparison):
+                return replace(plan, outcomes=result.after, trade_offs=result.list_trade_offs())
+            if repairs == MAX_REPAIRS:
+                return result
+            repairs += 1
+            supplied, setback = supplies.changes, result.setback
+            if setback.quotas and raises_quotas:
+                supplies.raise_quotas(setback.quotas)
+            elif adds_nodes:
+                supplies.nodes += setback.find_nodes()
+            if supplies.changes == supplied:
+                return result
+
+    def _check(self, plan: WholePlan, supplies: Attempt) -> PlanComparison | _Failed:
+        if plan.changes in self._certified:
+            return self._certified[plan.changes]
+        trial = self._roll_out(plan.changes)
+        if isinstance(trial, Setback):
+            return _Failed(trial, None, supplies)
+        comparison = self.compare(trial)
+        suspected = (harm for witness in self._witnesses for harm in comparison.repeat(witness))
+        harm = next(suspected, None) or next(comparison.list_harm(), None)
+        if harm is None:
+            self._certified[plan.changes] = comparison
+            return comparison
+        if harm.witness and harm.witness not in self._witnesses:
+            self._witnesses.append(harm.witness)
+        find_nodes = partial(_find_nodes, trial, comparison, harm.witness)
+        return _Failed(Setback(Objection(ObjectionCode.HARMFUL, harm.text), find_nodes=find_nodes), harm, supplies)
+
+    def _roll_out(self, changes: tuple[Change, ...]) -> Trial | Setback:
+        """Return the cluster with *changes* if its pods run, or else what is wrong with it."""
         new_nodes = list(filter(None, map(find_copied_node, changes)))
         try:
             changed = ChangedCluster(self._question, self._question.apply_changes(changes), changes, ())
             for update in changed.revision.refused.values():
                 return Setback(Objection(ObjectionCode.INVALID, f"{update.subject}: {update.why}"))
-            old = self._cluster.trial
-            new = Trial(old.case, list_new_nodes(new_nodes), changed.start, origin=old.origin)
+            checks = ClusterChecks(self._cluster, changed, (), new_nodes)
         except ScenarioError as error:
             return Setback(Objection(ObjectionCode.INVALID, error.problem))
-        if setback := ClusterChecks(self._cluster, changed, (), new_nodes).check_pods():
-            return setback
-        after = self._before.after_change(changed.start)
-        grown = {key for (kind, key), pods in new.pods.items() if len(pods) > len(old.pods.get((kind, key), ()))}
-        if harm := next(list_harm(self._before, after, grown), ""):
-            failures = [Unavailability((new.start.state.node_index[node],)) for node in new.costliest_nodes]
-            find_nodes = partial(find_nodes_for_failures, new, failures, grown)
-            return Setback(Objection(ObjectionCode.HARMFUL, harm), find_nodes=find_nodes)
-        return after
+        return checks.check_pods() or checks.trial
+
+    def _blame(self, steps: Sequence[Fix], failed: _Failed) -> tuple[int, Objection]:
+        """Find the first of *steps* with which the plan has *failed*. Only the run that showed its harm is repeated."""
+        objections = {len(steps): failed.setback.objection}
+
+        def is_harmful(count: int) -> bool:
+            trial = self._roll_out(_add_supplies(steps[:count], failed.supplies).changes)
+            if isinstance(trial, Setback):
+                objections[count] = trial.objection
+            elif failed.harm and (harm := next(self.compare(trial).repeat(failed.harm.witness), None)):
+                objections[count] = Objection(ObjectionCode.HARMFUL, harm.text)
+            return count in objections
+
+        position = bisect_left(range(1, len(steps)), True, key=is_harmful)
+        return position, objections[position + 1]
 
 
-def _check_steps(checker: _Checker, steps: Sequence[Step]) -> WholePlan | Objection:
-    """Return the plan of *steps*, with the quota and the nodes that they lack together, or the harm that remains."""
-    if not steps:
-        return WholePlan()
-    supplies = Attempt(Candidate(""), [])
-    removes_nodes = any(change.option == "remove_node" for item in steps for change in item.changes)
-    for _ in range(1 + MAX_REPAIRS):
-        plan = WholePlan(tuple(_add_supplies(steps, supplies)))
-        result = checker.check(plan.changes)
-        if isinstance(result, Outcomes):
-            return replace(plan, outcomes=result)
-        supplied = supplies.changes
-        supplies.raise_quotas(result.quotas)
-        if not (result.quotas or removes_nodes):  # a new node would only undo a removal
-            supplies.nodes += result.find_nodes()
-        if supplies.changes == supplied:
-            break
-    assert isinstance(result, Setback)
-    return result.objection
+def _find_nodes(trial: Trial, comparison: PlanComparison, witness: FailureKey | None) -> list[str]:
+    """Name the nodes to copy, so that neither the failure *witness* nor that of a full node leaves pods Pending."""
+    failures = [Unavailability((trial.start.state.node_index[node],)) for node in trial.costliest_nodes]
+    if failure := witness and comparison.after.failures.get(witness):
+        failures.insert(0, Unavailability(failure.nodes, failure.kind == ZONE))
+    return find_nodes_for_failures(trial, failures, comparison.grown)
 
 
-def _add_supplies(steps: Sequence[Step], supplies: Attempt) -> Iterator[Step]:
-    """Yield a step for the *supplies*, if there are any, and then *steps* without the lower limits that they set."""
-    if supplies.changes:
-        yield Step(_describe_supplies(supplies), supplies.changes)
+def _add_supplies(steps: Sequence[Fix], supplies: Attempt) -> WholePlan:
+    """Return a step for the *supplies*, if there are any, and then *steps* without the lower limits that they set."""
+    joined = [Fix(Label.TO_DO, _describe_supplies(supplies), changes=supplies.changes)] if supplies.changes else []
     raised = set(filter(None, map(name_field, supplies.changes)))
-    for item in _without_repeats(steps):
+    for item in join_steps(steps).steps:
         if changes := tuple(change for change in item.changes if name_field(change) not in raised):
-            yield replace(item, changes=changes)
+            joined.append(replace(item, changes=changes))
+    return WholePlan(tuple(joined))
 
 
 def _describe_supplies(supplies: Attempt) -> str:
@@ -221,7 +230,7 @@ def _describe_supplies(supplies: Attempt) -> str:
     return f"So that all steps fit together, first {listed(actions, len(actions))}."
 
 
-def _with_one_spread(steps: Sequence[Step]) -> list[Step]:
+def _with_one_spread(steps: Sequence[Fix]) -> list[Fix]:
     """Spread a workload only over zones if one of *steps* does that, because it also parts the pods by node."""
     by_zone = {}
     for change in (change for item in steps for change in item.changes):
@@ -231,14 +240,14 @@ def _with_one_spread(steps: Sequence[Step]) -> list[Step]:
     joined = []
     for item in steps:
         if workloads := [by_zone[change][1] for change in item.changes if change in by_zone]:
-            text = f"{item.text} In this plan, spread {listed(workloads)} over zones instead of nodes."
+            note = join_sentences([item.note, f"In this plan, spread {listed(workloads)} over zones instead of nodes."])
             changes = tuple(by_zone[change][0] if change in by_zone else change for change in item.changes)
-            item = replace(item, text=text, changes=changes)
+            item = replace(item, note=note, changes=changes)
         joined.append(item)
     return joined
 
 
-def _without_repeats(steps: Iterable[Step]) -> Iterator[Step]:
+def _without_repeats(steps: Iterable[Fix]) -> Iterator[Fix]:
     """Yield *steps* without the changes that earlier ones make, such as the nodes that they share."""
     made: tuple[Change, ...] = ()
     for item in steps:

@@ -8,6 +8,7 @@ from typing import Any, NamedTuple
 
 from gxsim.analysis.base.change import Change, format_options
 from gxsim.analysis.base.fix_locations import FixLocation
+from gxsim.model.base.object_ref import ObjectRef
 from gxsim.model.base.table import Column, Table, TableSchema, TypedCell
 from gxsim.util.sentences import Command, Sentence, join_sentences
 
@@ -84,6 +85,19 @@ class MeasuredFinding(NamedTuple):
     after: float | None = None
 
 
+class Concern(NamedTuple):
+    """A risk that a fix is for: the *harm* to an *object*. It *is_zonal* if only the failure of a zone sets it off.
+
+    *obstacle* says why no routine change ends it, if that is known.
+    """
+
+    object: ObjectRef
+    harm: str = ""
+    is_zonal: bool = False
+    misses_target: bool = False
+    obstacle: str = ""
+
+
 @dataclass(frozen=True, slots=True)
 class Fix(TypedCell):
     """One piece of advice.
@@ -106,6 +120,12 @@ class Fix(TypedCell):
         Where the user makes the change.
     accepts_harm
         The advice is to leave things as they are.
+    action, conditions
+        The parts of the text of a tried fix before and after its gain.
+    does_harm
+        Its trial has shown new harm, and not only a lack of gain.
+    concerns, unconfirmed
+        The risks that it is for, and the keys of the workloads whose second replica would need the user's word.
     """
 
     label: Label
@@ -121,6 +141,11 @@ class Fix(TypedCell):
     is_destructive: bool = field(default=False, kw_only=True)
     places: tuple[FixLocation, ...] = field(default=(), kw_only=True)
     accepts_harm: bool = field(default=False, kw_only=True)
+    action: str = field(default="", kw_only=True, compare=False)
+    conditions: tuple[str, ...] = field(default=(), kw_only=True, compare=False)
+    does_harm: bool = field(default=False, kw_only=True, compare=False)
+    concerns: tuple[Concern, ...] = field(default=(), kw_only=True, compare=False)
+    unconfirmed: frozenset[str] = field(default=frozenset(), kw_only=True, compare=False)
 
     def __post_init__(self) -> None:
         is_tried = self.changes and self.findings and all(finding.after is not None for finding in self.findings)

@@ -17,10 +17,11 @@ from gxsim.analysis.capacity.feasibility import (
     list_displaced_pods,
     reschedule_displaced,
 )
+from gxsim.analysis.runs.arrival_orders import draw_arrivals
 from gxsim.analysis.runs.failure_rescheduler import list_pods_without_slack
 from gxsim.analysis.runs.parallel import Nodes
 from gxsim.analysis.runs.races import MIN_RUNS, OrderSearch
-from gxsim.analysis.runs.reschedule import NodeDisruption, Rescheduling, list_eviction_waves
+from gxsim.analysis.runs.reschedule import NodeDisruption, Rescheduling
 from gxsim.analysis.runs.trial_scheduler import TrialScheduler
 from gxsim.analysis.runs.work_budget import WorkBudget
 from gxsim.kube.scheduler import Framework
@@ -95,7 +96,8 @@ class OrderTrial:
 
     def _try_order(self, failure: TightFailure, order: int) -> PendingPods | None:
         scheduler, streams = self._scheduler, Streams(order)
-        arrivals = self._draw_arrivals(failure, order, streams)
+        last = failure.tight[(order - 1) % len(failure.tight)] if order < MIN_RUNS else None
+        arrivals = draw_arrivals(scheduler.state, failure.nodes, failure.moving, streams, last)
         with scheduler.framework.random_ties(streams):
             trial = scheduler.try_failure(failure.nodes, arrivals, NodeDisruption.DRAIN, by_priority=False)
         shortage = None
@@ -106,17 +108,6 @@ class OrderTrial:
         shortage = shortage and self._select(shortage)
         failure.search.record(frozenset(count_by_workload(shortage) if shortage else ()), is_tight=bool(shortage))
         return shortage
-
-    def _draw_arrivals(self, failure: TightFailure, order: int, streams: Streams) -> list[int]:
-        """Shuffle the displaced pods. Those that tolerate the failure for longer still come later."""
-        state, moving = self._scheduler.state, failure.moving
-        draws = streams.draw("capacity/arrival", state.pod_draw_key[list(moving)])
-        shuffled = [moving[index] for index in draws.argsort().tolist()]
-        if order < MIN_RUNS:
-            last = failure.tight[(order - 1) % len(failure.tight)]
-            shuffled.sort(key=lambda pod: pod == last)
-        waves, displaced = list_eviction_waves(state, failure.nodes, shuffled, NodeDisruption.FAILURE), set(shuffled)
-        return [pod for wave in waves for pod in wave if pod in displaced]
 
 
 def _select_on_full_nodes(state: ClusterState, pods: list[int]) -> list[int]:

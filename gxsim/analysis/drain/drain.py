@@ -168,7 +168,7 @@ def drain(
     names = name_nodes(case, as_list(nodes), selector, added=fixed.cluster.nodes)
     simulate_run = partial(_simulate_plan, fixed, nodes=names, timeout_s=max_drain_s, with_range=with_range)
     with start_extra_runs(simulate_run, case.scenario.seed, runs) as others:
-        build_advice = partial(AdviceTables, case=fixed, advise=advise, namespace=namespace, suite=suite, is_drain=True)
+        build_advice = partial(AdviceTables, case=fixed, advise=advise, namespace=namespace, is_drain=True)
         plan = simulate_run(
             None, given=given, build_advice=build_advice, namespace=namespace, is_only_run=runs == 1 and not suite
         )
@@ -236,6 +236,7 @@ def _simulate_plan(
             lambda other: replay(other).timeline,
             from_s=BEGIN_S,
             draining=nodes,
+            unavailable=[tuple(drained_nodes)],
             decides_verdict=None not in drains.ends,  # whatever else goes wrong, a blocked drain sets the exit code
         )
         orders = choose_worst_order(orders, start, namespace)
@@ -297,7 +298,6 @@ def _simulate_plan(
             loss=drains.run.spec,
             health=health,
             from_s=BEGIN_S,
-            replay=replay,
             budget=fix_budget,
         )
         run_end = FinalState.of_run(case, drains.run.timeline, "after the drain", start=state)

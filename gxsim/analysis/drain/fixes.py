@@ -105,7 +105,7 @@ def _find_fixes(
         impact = risk.impacts[0]
         if not risk.trouble and (proposal := for_upgrade.get(impact.object) or propose_for_drained_pool(impact)):
             proposals[risk.key] = proposal
-    adviser = Adviser(outcome.judged.judge, event=nodes, for_pending=for_pending)
+    adviser = Adviser(outcome.judged.judge, event=nodes, for_pending=for_pending, budget=budget)
     budget = budget or choose_budget(trials.question, run_work)
     fixes = RiskFixes(risks, outcome.judged, adviser, trials, budget, proposals, plan.advice)
     races = races_in_namespace(plan.races, plan.namespace)

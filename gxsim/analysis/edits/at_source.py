@@ -104,7 +104,7 @@ class SourceChange:
     rendered
         The objects that differ when the edited source is rendered.
     verification
-        The outcome of simulating those objects, with the outages that the edits were meant to end but do not.
+        The outcome of simulating those objects, with the edited workloads that still go down.
     """
 
     edits: tuple[WorkloadEdit, ...] = ()
@@ -183,13 +183,9 @@ def write_at_source(case: Case, patches: Sequence[Patch], plan: PatchPlan | None
         return _withhold(change, Omission(Obstacle.NOT_RENDERED, str(error)))
     if verification.harm:
         return _withhold(change, Omission(Obstacle.HARMFUL, str(verification.harm)))
-    targets = {(ref.kind, str(ref)) for ref in change.written}
-    unfixed = (
-        advice
-        for advice in verification.unfixed
-        if advice.target and (advice.target.kind, advice.target.key) in targets
-    )
-    return replace(change, verification=verification._replace(unfixed=tuple(unfixed)))
+    written = set(map(str, change.written))
+    unfixed = tuple(key for key in verification.unfixed if key in written)
+    return replace(change, verification=verification._replace(unfixed=unfixed))
 
 
 def _withhold(change: SourceChange, omission: Omission) -> SourceChange:

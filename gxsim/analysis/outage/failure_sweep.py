@@ -423,6 +423,12 @@ class FailureSweep:
             measure=self._measure,
         )
 
+    def with_new_cluster(self, start: SimulationStart) -> FailureSweep:
+        """Like ``with_start``, but failures begin when they would in a sweep that was made for that cluster."""
+        sweep = self.with_start(start)
+        sweep._at_s, sweep._warm_up_s, sweep.jobs = self._at_s, self._warm_up_s, self.jobs
+        return sweep
+
     def _observe(self, targets: tuple[ObjectTarget, ...], run: CompletedRun) -> SimulatedFailure:
         return SimulatedFailure(
             self.start,

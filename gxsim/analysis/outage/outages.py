@@ -9,7 +9,7 @@ from typing import NamedTuple
 
 import numpy as np
 
-from gxsim.analysis.outage.comparison import find_regressions
+from gxsim.analysis.outage.comparison import SweepImpacts, compare_sweeps
 from gxsim.analysis.outage.find_impacts import outage_impacts
 from gxsim.analysis.outage.impact import Impact, ImpactClass
 from gxsim.analysis.outage.impact_classes import ImpactClassifier
@@ -26,10 +26,8 @@ from gxsim.simulation.dependencies.graph import SERVICE, Vertex, group_vertex
 from gxsim.simulation.dependencies.health import Health, HealthInterval
 from gxsim.simulation.dependencies.outages import Outage, api_status, evaluated_groups
 from gxsim.simulation.results.health import count_dependents
-from gxsim.util.kernels.intervals import at, durations
 
 WORKLOAD, QUORUM, CONTROL_PLANE = "workload", "majority", "control plane"
-REPLICA_NOISE_S = 120.0  # assumed: event order alone can leave a workload with fewer pods for this long
 
 
 class OutageSubject(NamedTuple):
@@ -234,24 +232,12 @@ class RunSubjects:
         An outage that begins before the failure only here counts too.
         """
         before, after = ([replace(impact, is_preexisting=False) for impact in run.impacts] for run in (other, self))
-        worse = {regression.after.vertex for regression in find_regressions(before, after)}
+        worse = {regression.after.vertex for regression in compare_sweeps(SweepImpacts(before), SweepImpacts(after))}
         return [
             subject.name
             for subject in self.downtime_s
             if self.vertex(subject) in worse or (other.was_up_before(subject) and not self.was_up_before(subject))
         ]
-
-    def fewer_pods_than(self, other: RunSubjects) -> list[str]:
-        """List what has fewer ready pods than in *other*, at its minimum or for longer than ``REPLICA_NOISE_S``."""
-        names = []
-        for subject in (subject for subject in self.series if subject in other.series):
-            new, old = (series_since(outages.series[subject], self.from_s) for outages in (self, other))
-            times_s = np.union1d(new.times_s, old.times_s)
-            has_fewer = at(new.times_s, new.answering, times_s) < at(old.times_s, old.answering, times_s)
-            fewer_s = durations(times_s, self.timeline.horizon_s)[has_fewer].sum()
-            if new.answering.min() < old.answering.min() or fewer_s > REPLICA_NOISE_S:
-                names.append(subject.name)
-        return names
 
     def unready_pods(self, workload: ObjectTarget) -> list[int]:
         """Return the rows of the pods of *workload* that are not serving just before ``from_s``."""

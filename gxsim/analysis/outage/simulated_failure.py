@@ -193,6 +193,7 @@ class SimulatedFailure(ObservedRun):
             lambda start: next(simulate_failures(start, (), [self.run.spec])).timeline,
             from_s=self.lost_s,
             repair_s=None if self.duration_s is None else self.ends_s,
+            unavailable=[tuple(self.nodes)] if self.nodes else [],
             only_with_preemption=self._do_pools_cover_all_pods(),
             budget=budget,
             decides_verdict=decides_verdict,

@@ -1,8 +1,8 @@
 """Propose fixes for outages, reject unsafe ones, and word them. The package ``advice`` tries them.
 
-Start with ``fixes``, which defines a fix and its options. ``candidates`` and ``chooser`` propose them, next to the
-entries of ``known_remedies``, and ``safety`` objects to some. A ``plan`` holds those that were tried, and its
-``outcomes``.
+Start with ``fixes``, which defines a fix and its options. ``chooser`` proposes them, next to the
+entries of ``known_remedies``, and ``safety`` objects to some. A ``plan`` holds the patches of those that were
+tried, and its ``outcomes``.
 
 A fix is worded by ``changes``, and everything else by ``decisions`` and ``actions``. ``drain_remedies`` handles PDBs
 that block a drain, and ``recovery_actions`` ends an ongoing outage. Commands without root causes pass one of the

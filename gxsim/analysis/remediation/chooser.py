@@ -13,6 +13,7 @@ from functools import cached_property, reduce
 from itertools import chain
 from typing import NamedTuple
 
+from gxsim.analysis.gaps.assumed_cluster import has_assumed_nodes
 from gxsim.analysis.outage.effects import Effect, ErrorCause, FailedConnections, Overloaded, Pauses
 from gxsim.analysis.outage.impact import Impact, is_election, is_route
 from gxsim.analysis.outage.quorum_loss import find_stores_without_quorum
@@ -34,6 +35,7 @@ from gxsim.analysis.remediation.propose import (
     propose_fix,
     propose_for_overload,
     propose_for_target,
+    propose_maximums,
     propose_pdb,
     propose_shorter_ttl,
     with_owner_scaled,
@@ -62,6 +64,7 @@ from gxsim.model.k8s.fit_error import CAPACITY_CONSTRAINTS
 from gxsim.model.k8s.hpa import KEDA_BOUNDS
 from gxsim.model.k8s.node import zone_of
 from gxsim.model.k8s.node_pool import is_spot
+from gxsim.model.k8s.pod import DEFAULT_TOLERATION_S
 from gxsim.model.spec.model import Model
 from gxsim.model.spec.suite import Disruption
 from gxsim.simulation.dependencies.entry_nodes import entry_nodes
@@ -217,11 +220,12 @@ REJECTS_PODS = frozenset(
 class RemedyChooser:
     """Chooses the remedies for the root causes in the cluster of *judge*.
 
-    Pass the *event* if all causes stem from one failure, whose name need not be that of a node or zone.
+    Pass the *event* if all causes stem from one failure, whose name need not be that of a node or zone. A choice
+    *for_plan* goes beyond the reported harm, so that a second plan finds nothing more to do for the same workload.
     """
 
-    def __init__(self, judge: Judge, event: Unavailability | None = None):
-        self._event = event
+    def __init__(self, judge: Judge, event: Unavailability | None = None, *, for_plan: bool = False):
+        self._event, self._for_plan = event, for_plan
         self._case, self._state = judge.classifier.case, judge.classifier.state
         self._applications = judge.applications
         self._unblockers: dict[NodeDisruption, WorkloadUnblocker] = {}
@@ -239,10 +243,14 @@ class RemedyChooser:
         if remedy:
             return self._with_failover_timeout(_choose_plainly(remedy, cause), cause)
         if isinstance(impact.payload, Overloaded):
-            proposal = propose_for_overload(impact.payload.overload.cause)
-            if proposal.remedy in (Remedy.QUOTA, Remedy.MAX_REPLICAS, Remedy.THROUGH_OWNER, *KINDS):
+            overload = impact.payload.overload
+            proposal = propose_for_overload(overload.cause)
+            if proposal.remedy is Remedy.MAX_REPLICAS:
+                maximums = propose_maximums(overload.cause, overload.peak_saturation, self._state.cluster)
+                return Choice(Remedy.MAX_REPLICAS, maximums.or_else(proposal) if maximums else proposal)
+            if proposal.remedy in (Remedy.QUOTA, Remedy.THROUGH_OWNER, *KINDS):
                 return classify_proposal(proposal)
-            return Choice(Remedy.CPU if impact.payload.overload.cause.resource.is_cpu else Remedy.CAPACITY, proposal)
+            return Choice(Remedy.CPU if overload.cause.resource.is_cpu else Remedy.CAPACITY, proposal)
         if isinstance(impact.payload, FailedConnections):
             return classify_proposal(propose_for_errors(impact))
         if affects_only_reads(impact) and (standby := self._propose_second_standby(cause)):
@@ -381,7 +389,7 @@ class RemedyChooser:
         if too_few and self._is_own_pod(too_few.failed[0], cause):
             drains_several = cause.failure is Disruption.DRAIN and (self._event is None or len(self._event.nodes) > 1)
             too_few = too_few._replace(is_drained_in_turn=drains_several or has_notice)
-            for_pods = propose_for_target(too_few, self._state, self._case.model, _find_excess_s(cause))
+            for_pods = self._propose_for_pods(cause, too_few)
             if self._event and self._event.is_reclaim and (on_demand := self._propose_on_demand(cause, too_few)):
                 return classify_proposal(on_demand.or_else(for_pods))
             if has_notice and not too_few.is_quorum and (pdb := self._propose_pdb(cause)):
@@ -413,6 +421,8 @@ class RemedyChooser:
                     return Choice(Remedy.HONOR_TAINTS, proposal)
                 if proposal.remedy is Remedy.FAILED_SELECTION:
                     return Choice(Remedy.ANY_NODE, proposal)
+                if is_full and choice and self._needs_more_than_node(cause, choice.proposal):
+                    return choice._replace(proposal=choice.proposal.or_else(proposal))  # its trial adds the nodes
                 return Choice(Remedy.NODE if is_full else Remedy.MATCHING_NODE, proposal)
             if choice and choice.kind is Remedy.SINGLE_INSTANCE:
                 proposal = self.propose_node(cause)
@@ -424,6 +434,25 @@ class RemedyChooser:
                     return Choice(remedy, limits)
                 return self._with_failover_timeout(_choose_plainly(remedy, cause), cause)
         return None if choice and choice.kind in REPLACES_PODS and codes & REJECTS_PODS else choice
+
+    def _propose_for_pods(self, cause: RootCause, too_few: TooFewPods) -> Proposal:
+        state, model = self._state, self._case.model
+        if cause.worst.target:
+            return propose_for_target(too_few, state, model, _find_excess_s(cause))
+        proposal = propose_fix(too_few, state, model)
+        is_spread = any(fix.kind is Remedy.SPREAD for fix in proposal.fixes)
+        covers_zones = self._for_plan and self._event is None and not has_assumed_nodes(state.cluster)
+        if covers_zones and is_spread and cause.failure is Disruption.NODE:
+            by_zone = propose_fix(too_few._replace(is_zonal=True), state, model)  # that also parts the pods by node
+            if any(fix.kind is Remedy.ZONE_SPREAD for fix in by_zone.fixes):
+                return by_zone.or_else(proposal)
+        return proposal
+
+    def _needs_more_than_node(self, cause: RootCause, for_pods: Proposal) -> bool:
+        """Return True if a plan should make the change *for_pods*, because a new node leaves a wait for eviction."""
+        target = cause.worst.target
+        allows_wait = target is not None and target.limit_s > DEFAULT_TOLERATION_S
+        return self._for_plan and bool(for_pods.fixes) and not allows_wait
 
     def _propose_on_demand(self, cause: RootCause, too_few: TooFewPods) -> Proposal | None:
         """Return on-demand nodes for a store that loses several pods to one Spot reclaim."""

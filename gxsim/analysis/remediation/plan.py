@@ -1,137 +1,39 @@
-"""The result of the planner: fixes that were simulated together, and what is left for a person to decide."""
+"""The patches of a plan, which were simulated together, and what they leave for a person to decide."""
 
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field, fields
-from enum import IntEnum, auto
 from typing import TYPE_CHECKING, Any, NamedTuple
 
 from gxsim.analysis.base.fix_locations import FixLocation
 from gxsim.analysis.base.fix_table import Fix, list_measured_objects
 from gxsim.analysis.inputs.edit import Patch
-from gxsim.analysis.outage.impact import ImpactClass
-from gxsim.analysis.outage.outages import OutageSubject
 from gxsim.analysis.remediation.changes import ValueChange, count_added_pods
-from gxsim.analysis.remediation.decisions import Grounds
-from gxsim.analysis.remediation.fixes import Objection, ObjectionCode, Shorthands, replicated_workloads
+from gxsim.analysis.remediation.fixes import Objection, Shorthands, replicated_workloads
 from gxsim.analysis.remediation.outcomes import Outcomes
-from gxsim.analysis.remediation.remedy import Remedy
-from gxsim.analysis.runs.failures import FailureKey
 from gxsim.analysis.targets.importance import Importance
-from gxsim.analysis.targets.suite import Target
 from gxsim.errors import ScenarioError
 from gxsim.kube.controllers.admission.sidecar_injection import inject_sidecars
 from gxsim.loader.case import Case
 from gxsim.loader.scenario.targets import ObjectTarget
 from gxsim.model.base.applied_change import ClusterFigures
-from gxsim.model.base.table import TypedCell
-from gxsim.model.k8s.names import name_in
+from gxsim.model.base.object_ref import ObjectRef
 from gxsim.model.k8s.node import Node
 
 if TYPE_CHECKING:
     from gxsim.analysis.remediation.known_remedies import KnownRemedy
 
 
-class RemainingErrors(IntEnum):
-    """The errors that clients can still see after a fix has ended the outage. Larger is more certain."""
-
-    NONE = auto()
-    UNPROBED_START = auto()  # replacement pods get requests before they listen
-    DEAD_ENDPOINTS = auto()  # the pods of a failed node get connections until it is NotReady
-
-
-@dataclass(frozen=True, slots=True)
-class FixCell(TypedCell):
-    """The cell ``change``: the advised *fixes*, each with its label. A replica that is a standby counts as one.
-
-    *changes* are the fields that they set. With *grounds*, they are left to a person, or there are none.
-    """
-
-    fixes: Shorthands = ()
-    labels: tuple[str, ...] = ()
-    shared_names: frozenset[str] = field(default=frozenset(), compare=False)  # those that several namespaces use
-    changes: tuple[ValueChange, ...] = ()
-    grounds: Grounds | None = None
-    remaining_errors: RemainingErrors = RemainingErrors.NONE
-
-    def short_name(self, key: str) -> str:
-        """Return the *key* of a workload or Service without its namespace, unless that is needed to identify it."""
-        return key if name_in(key) in self.shared_names else name_in(key)
-
-    def __bool__(self) -> bool:
-        return bool(self.fixes)
-
-    def __str__(self) -> str:
-        return " and ".join(self.labels)
-
-
-@dataclass(slots=True, kw_only=True, eq=False)
-class Advice:
-    """One outage, and what the planner found for it.
-
-    Attributes
-    ----------
-    failure, downtime_s, after_s
-        The failure that keeps *subject* down longest, and its downtime without and with the plan. A downtime is inf if
-        it is permanent, and None if the failure was only screened.
-    target
-        The workload to change. None for the control plane, or if there is none.
-    goal
-        The recovery target to meet. Without one, a fix aims at no downtime.
-    is_luck
-        The outage was not simulated, but the rules allow it. *downtime_s* is that without the luck.
-    has_longer_indirect_outage
-        Another failure keeps *subject* down for longer through a dependency. Neither downtime includes that.
-    awaits_confirmation
-        A second replica would be safe if the workload can run twice, but nothing shows that.
-    is_tried
-        Whether candidates were simulated.
-    fixes, rejected, obstacle
-        What helps, the other candidates with the reason against each, and why none could be tried.
-    change, options
-        *fixes* in words, and as options of a command. The options include all new nodes, which the fixes share.
-    caveats
-        The preconditions and side effects of *fixes*, or why there are none.
-    """
-
-    subject: OutageSubject
-    failure: FailureKey
-    downtime_s: float | None
-    impact_class: ImpactClass
-    after_s: float | None = None
-    target: ObjectTarget | None = None
-    goal: Target | None = None
-    is_luck: bool = False
-    has_longer_indirect_outage: bool = False
-    awaits_confirmation: bool = False
-    is_tried: bool = False
-    fixes: Shorthands = ()
-    rejected: dict[Shorthands, Objection] = field(default_factory=dict)
-    obstacle: Objection | None = None
-    change: FixCell = field(default_factory=FixCell)
-    options: str = ""
-    tried: str = ""  # ``rejected`` in words
-    caveats: tuple[str, ...] = ()
-
-    @property
-    def is_left_alone(self) -> bool:
-        """True if the outage is met, accepted or a pause of background software."""
-        return self.obstacle is not None and self.obstacle.code in (ObjectionCode.SETTLED, ObjectionCode.BACKGROUND)
-
-    def is_met_by(self, downtime_s: float | None) -> bool:
-        """Return True if *downtime_s* leaves nothing to fix."""
-        return downtime_s == 0 or bool(self.goal and downtime_s and self.goal.allows(downtime_s))
+TOLERATION_CAVEAT = "a shorter toleration does not help in a drain, and evicts pods sooner in a network partition"
 
 
 class PlannedSetting(NamedTuple):
     """A *known* remedy that is a setting, the tried *fix* that has it, and the *location* at which it is made.
 
-    *shorthands* are the remedy and the nodes that it needs. *manifest* is a JSON merge patch for its target, and
-    *values* are those of its chart. It has at least one of them.
+    *manifest* is a JSON merge patch for its target, and *values* are those of its chart. It has at least one of them.
     """
 
     known: KnownRemedy
     fix: Fix
-    shorthands: Shorthands
     manifest: Mapping[str, Any] | None
     values: Mapping[str, Any] | None
     location: FixLocation | None
@@ -141,57 +43,46 @@ class PlannedSetting(NamedTuple):
         """The keys of the objects that it helps."""
         return list_measured_objects(self.fix)
 
-    @property
-    def fixes(self) -> Shorthands:
-        """The ``shorthands`` that count for the patches. Values alone give none."""
-        return self.shorthands if self.manifest else ()
-
 
 class WorkloadFixes(NamedTuple):
-    """The *fixes* to the workload *target*, the *patches* that make them, and the *outages* that they help."""
+    """The *fixes* to the workload *target*, the *patches* that make them, and the *changes* of its fields.
+
+    They hold under the *caveats*, and help the objects with the keys *helps*. Their first row has this *position* in
+    the table ``fixes``. If the workload *is_unconfirmed*, the user's word would give it a second replica instead.
+    """
 
     target: ObjectTarget
     fixes: Shorthands
     patches: tuple[Patch, ...]
-    outages: tuple[Advice, ...]
-    changes: tuple[ValueChange, ...] = ()
+    changes: tuple[ValueChange, ...]
+    caveats: tuple[str, ...] = ()
+    helps: tuple[str, ...] = ()
+    position: int = 0
+    misses_target: bool = False
+    is_unconfirmed: bool = False
 
     @property
-    def rejected_replica(self) -> Objection | None:
-        """Why the step falls back to faster eviction, if a second replica failed its trial."""
-        if any(fix.kind is Remedy.FASTER_EVICTION for fix in self.fixes):
-            for advice in self.outages:
-                for fixes, objection in advice.rejected.items():
-                    if any(fix.kind is Remedy.REPLICA for fix in fixes):
-                        return objection
-        return None
+    def object(self) -> ObjectRef:
+        return ObjectRef(self.target.kind, self.target.namespace, self.target.name)
 
 
 class Decision(NamedTuple):
-    """Outages that no patch ends safely. *name* is the workload or subject.
+    """The risks to *object* that no patch ends, their *fixes*, and the *cause* of that if it is known.
 
-    A decision on backups or on the entry point of users has no *outages*, but the *key* of its root cause.
+    It *is_zonal* if they matter only when a whole zone fails. The other fields are as in ``WorkloadFixes``.
     """
 
-    name: str
-    grounds: Grounds
-    outages: tuple[Advice, ...]
-    key: str = ""
+    object: ObjectRef
+    fixes: tuple[Fix, ...]
+    cause: str
+    position: int = 0
+    is_zonal: bool = False
+    misses_target: bool = False
+    is_unconfirmed: bool = False
 
     @property
-    def subjects(self) -> tuple[str, ...]:
-        """The names by which the table ``fixes`` has its advice."""
-        return self.key or self.name, *(advice.subject.name for advice in self.outages)
-
-    @property
-    def reason(self) -> Objection | None:
-        """The first objection to a patch."""
-        return next(iter(self.grounds.objections), None)
-
-    @property
-    def action(self) -> str:
-        """The product's own remedy; empty if none is known."""
-        return self.grounds.remedy
+    def name(self) -> str:
+        return str(self.object)
 
 
 class Standing(NamedTuple):
@@ -242,12 +133,15 @@ class MeasuredTrial(NamedTuple):
 
 
 class Verification(NamedTuple):
-    """The result for a changed cluster: its *standing*, the outages of steps that it still has, and any *harm*."""
+    """The result for a changed cluster: its *standing*, or else the *harm* in it.
+
+    *unfixed* has the keys of the workloads that a node failure takes down there, but not with the patches.
+    """
 
     standing: Standing | None
-    unfixed: tuple[Advice, ...]
     harm: Objection | None
     measured: MeasuredTrial | None = None
+    unfixed: tuple[str, ...] = ()
 
 
 def _reject_verification(_: Case) -> Verification:
@@ -260,8 +154,6 @@ class PatchPlan:
 
     Attributes
     ----------
-    advice
-        Every outage that was considered.
     steps, new_nodes
         What the plan consists of. Nodes have no patch, and are shared by all steps.
     settings
@@ -274,15 +166,14 @@ class PatchPlan:
         None unless the plan was checked against all node and zone failures.
     measured
         The runs behind ``after``.
-    get_importance
-        Returns how much each workload matters, which orders the plan for its readers. None if no outage is at stake.
+    importance
+        How much each workload matters, if the plan was checked against all failures.
     verify
         Runs the plan's checks on a Case that already has its edits, such as what an edited chart renders. It adds
         ``new_nodes`` and ``settings`` itself.
     """
 
     case: Case = field(repr=False)
-    advice: tuple[Advice, ...] = ()
     steps: tuple[WorkloadFixes, ...] = ()
     new_nodes: tuple[Node, ...] = ()
     settings: tuple[PlannedSetting, ...] = ()
@@ -291,19 +182,19 @@ class PatchPlan:
     before: Standing | None = None
     after: Standing | None = None
     measured: MeasuredTrial | None = field(default=None, repr=False, compare=False)
-    get_importance: Callable[[], Importance] | None = field(default=None, repr=False, compare=False)
+    importance: Importance | None = field(default=None, repr=False, compare=False)
     verify: Callable[[Case], Verification] = field(repr=False, compare=False)
 
     def __getstate__(self) -> list[Any]:
-        # Both functions belong to the search, which holds running simulations and cannot be pickled.
-        detached = {"get_importance": None, "verify": _reject_verification}
+        # These belong to the search, which holds running simulations and cannot be pickled.
+        detached = {"verify": _reject_verification}
         return [detached.get(part.name, getattr(self, part.name)) for part in fields(self)]
 
     @property
-    def optional_replicas(self) -> tuple[ObjectTarget, ...]:
-        """The workloads that get faster eviction, and would get a second replica if the user confirmed it."""
-        waiting = (advice for advice in self.advice if advice.awaits_confirmation and advice.fixes)
-        return tuple(dict.fromkeys(advice.target for advice in waiting if advice.target))
+    def optional_replicas(self) -> tuple[str, ...]:
+        """The keys of the workloads that would get a patch for a second replica if the user confirmed it."""
+        items: list[WorkloadFixes | Decision] = [*self.steps, *self.decisions]
+        return tuple(dict.fromkeys(str(item.object) for item in items if item.is_unconfirmed))
 
     @property
     def added_requests(self) -> AddedRequests:

@@ -68,7 +68,8 @@ class Proposal(TypedCell):
     settle has the keys of those *taints*. A setting for several workloads has the keys of the *edited* ones.
     *subject* is the object to edit, where neither *changes* nor the harm shows it. *known* is the entry of a profile or
     of the catalogue that it comes from. *moves* of running pods would make its new nodes unnecessary.
-    A decision that *accepts_harm* leaves nothing to do.
+    A decision that *accepts_harm* leaves nothing to do. A change that *keeps_nodes* gives way to its fallback rather
+    than get a new node. *unconfirmed* is the key of a workload whose second replica needs the user's word for a patch.
     """
 
     remedy: Remedy
@@ -97,6 +98,8 @@ class Proposal(TypedCell):
     moves: ClearingMoves | None = None
     hint: str = ""
     accepts_harm: bool = False
+    keeps_nodes: bool = False
+    unconfirmed: str = ""
     edits: tuple[Change, ...] = field(default=(), compare=False)
     commands: tuple[Command, ...] = field(default=(), compare=False)  # those that carry out this step
     is_destructive: bool = field(default=False, compare=False)  # whether those commands erase data

@@ -100,7 +100,7 @@ from gxsim.kube.state.usage import PodUsage
 from gxsim.model.base.object_ref import ObjectRef
 from gxsim.model.catalogue.lookup import find_software, guess_datastore
 from gxsim.model.catalogue.software import Category
-from gxsim.model.k8s.cluster import PodDisruptionBudget, Workload
+from gxsim.model.k8s.cluster import Cluster, PodDisruptionBudget, Workload
 from gxsim.model.k8s.fit_error import FitError
 from gxsim.model.k8s.node import zone_of
 from gxsim.model.k8s.remedy_entry import SEVERAL_NODES, SHARED_NODE, SHARED_ZONE
@@ -164,23 +164,29 @@ def propose_fix(cause: Cause, state: ClusterState, model: Model) -> Proposal:
 def propose_for_target(cause: Cause, state: ClusterState, model: Model, excess_s: float) -> Proposal:
     """Like ``propose_fix``, for an outage that lasts *excess_s* longer than its target allows.
 
-    As in a plan, a shorter toleration takes the place of a second replica that is unsafe or lacks evidence, if it is
-    safe and saves enough time.
+    Redundancy on the present nodes comes first, then a shorter toleration that saves enough time, and then a new node.
+    The toleration leads if a second replica is unsafe, or lacks evidence.
     """
     proposal = propose_fix(cause, state, model)
-    if not (isinstance(cause, TooFewPods) and proposal.needs_judgement and isfinite(excess_s)):
+    if not isinstance(cause, TooFewPods):
         return proposal
     pod = cause.failed[0]
     row = pod_top_owner(state, pod)
     workload = None if row == NO_OWNER else state.owners[row].workload
-    if workload is None or workload.kind == "StatefulSet" or check_replaceable(state, pod, workload):
+    if workload is None:
         return proposal
-    if check_quota(state, workload) or not (proposal.is_decision or needs_confirmation(state.cluster, workload)):
+    if adds_replica(proposal.fixes) and needs_confirmation(state.cluster, workload):
+        proposal = replace(proposal, unconfirmed=workload.key)
+    if workload.kind == "StatefulSet" or check_replaceable(state, pod, workload) or check_quota(state, workload):
         return proposal
     fixes = (Shorthand(Remedy.FASTER_EVICTION, target_of(workload)),)
-    if find_toleration_s(workload.template) - TOLERATION_S < excess_s or check_fixes(state, model, fixes, pod):
+    saved_s = find_toleration_s(workload.template) - TOLERATION_S
+    if not isfinite(excess_s) or saved_s < excess_s or check_fixes(state, model, fixes, pod):
         return proposal
-    return _change(state, workload, fixes)
+    toleration = replace(_change(state, workload, fixes), unconfirmed=proposal.unconfirmed)
+    if proposal.is_decision or proposal.unconfirmed:
+        return toleration.or_else(proposal)
+    return replace(proposal, keeps_nodes=True).or_else(toleration, proposal) if proposal.changes else proposal
 
 
 def propose_pdb(state: ClusterState, model: Model, pod: int) -> Proposal | None:
@@ -260,6 +266,18 @@ def propose_for_overload(cause: Shortage, saturation: float | None = None) -> Pr
         change = ValueChange(hpa, "maxReplicas", str(max_replicas), str(maximum))
         return Proposal(Remedy.CHANGE, proposal.name, changes=(change,), edits=list_edits([change]))
     return proposal
+
+
+def propose_maximums(cause: Shortage, saturation: float, cluster: Cluster) -> Proposal | None:
+    """Return the values of ``maxReplicas`` to try for an overload at this *saturation*, the lowest first."""
+    if not (cause.workload and cause.hpa and isfinite(saturation)) or cause.hpa.keda_owner:
+        return None
+    proposals = []
+    for maximum in list_maximums(cause.hpa.max_replicas, saturation):
+        fixes = (Shorthand(Remedy.MAX_REPLICAS, target_of(cause.workload), size=maximum),)
+        changes = list_changes(cluster, cause.workload, fixes)
+        proposals.append(Proposal(Remedy.CHANGE, cause.workload.key, fixes=fixes, changes=changes))
+    return proposals[0].or_else(*proposals[1:])
 
 
 def propose_for_unrelieved_overload(cause: Shortage) -> Proposal:

@@ -1,6 +1,6 @@
 """Choose between a second replica and a spread constraint when a failure leaves too few pods.
 
-``propose`` advises the first safe choice without simulating it, and the planner tries them in turn.
+``propose`` takes the first safe choice.
 """
 
 from gxsim.analysis.remediation.causes import TooFewPods

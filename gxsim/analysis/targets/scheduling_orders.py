@@ -10,7 +10,15 @@ from gxsim.analysis.outage.failure_sweep import FailureSweep
 from gxsim.analysis.outage.find_impacts import with_order_shares
 from gxsim.analysis.outage.impact_classes import ImpactClass, ImpactClassifier, get_classifier
 from gxsim.analysis.runs.failures import Failure
-from gxsim.analysis.runs.races import DRAIN_OUTCOMES, POD_OUTCOMES, OrderRuns, Outcome, Outcomes, races_in_namespace
+from gxsim.analysis.runs.races import (
+    DRAIN_OUTCOMES,
+    POD_OUTCOMES,
+    OrderRuns,
+    Outcome,
+    Outcomes,
+    needs_simulated_orders,
+    races_in_namespace,
+)
 from gxsim.analysis.runs.runner import SimulationStart
 from gxsim.analysis.runs.work_budget import DEFAULT_WORK, WorkBudget
 from gxsim.analysis.targets.applications import Applications
@@ -100,6 +108,9 @@ def compare_orders(
             progress.advance(done, len(damages))
             failure = damage.failure
             if not damage.is_contested and (is_decided or sweep.screen.has_ample_room(failure.nodes)):
+                continue
+            stranded = {impact.name for impact in damage.impacts if impact.missing_pods or impact.is_permanent}
+            if not needs_simulated_orders(sweep.start, [failure.nodes], stranded):
                 continue
             decides_verdict = not is_decided and _may_prolong_or_cause_outage(sweep, damage)
             paying = budget if decides_verdict else spare_budget

@@ -58,7 +58,6 @@ def advise(
 
     Never exits with 1.
     """
-    from gxsim.analysis.base.fix_table import list_fixes
     from gxsim.analysis.inputs.case import resolve_case
     from gxsim.cli.common.answers import show_answer
     from gxsim.commands.changes.advise.advise import advise as rank_changes
@@ -79,8 +78,7 @@ def advise(
         from gxsim.commands.report.folder_contents import build_patch_contents
         from gxsim.report.page.files import list_inputs
 
-        fixes = list_fixes(result.fixes)
-        texts, instructions = build_patch_contents(result.patches, out.path, case, result.plan, fixes=fixes)
+        texts, instructions = build_patch_contents(result.plan_all_fixes(), out.path, result.request_patches)
         out.write(texts, list_inputs(case))
     show_answer(answer, view, reserved_lines=len(instructions))
     for line in instructions:

@@ -20,6 +20,8 @@ from gxsim.report.page.answer_page import answer_texts
 from gxsim.report.page.files import summary
 from gxsim.report.text.name_lists import use_name_lists
 from gxsim.util.output_record import PAGE
+lazy from gxsim.analysis.advice.patch_plan import FixPlan
+lazy from gxsim.analysis.advice.whole_plan import WholePlan
 
 CapacityResult = Headroom | Sizing | StorageForecast | Replay | DemandSummary | DemandForecast
 TOTALS_TITLE, IDLE_TITLE = "Where capacity goes", "Why capacity is idle"
@@ -32,7 +34,7 @@ def build_capacity_contents(
     texts = {**capacity_files(result, answer, case), **after}
     instructions = [f"Written: {summary(texts, folder)}"]
     if isinstance(result, Sizing) and result.plan:
-        texts, instructions = build_patch_contents(result.plan.patches, folder, case, result.plan, beside=texts)
+        texts, instructions = build_patch_contents(FixPlan(WholePlan(), result.plan), folder, beside=texts)
     holds_together = isinstance(result, Sizing | StorageForecast)  # They have simulated their whole plan.
     plan = build_plan_contents(result, case, folder, holds_together=holds_together)
     return FolderContents(texts | plan.texts, [*instructions, *plan.instructions])

@@ -4,14 +4,12 @@ from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import NamedTuple
 
-from gxsim.analysis.advice.advice_tables import advised_plan
-from gxsim.analysis.advice.cluster_plan import prepare_outcomes
-from gxsim.analysis.advice.whole_plan import build_whole_plan, list_steps
+from gxsim.analysis.advice.patch_plan import FixPlan, plan_fixes
+from gxsim.analysis.advice.whole_plan import join_steps, list_steps, prepare_checker
 from gxsim.analysis.advice.written_fixes import collect_fixes
-from gxsim.analysis.base.fix_table import FIXES, Fix, list_fixes
+from gxsim.analysis.base.fix_table import FIXES, list_fixes
 from gxsim.analysis.base.result import CommandResult
 from gxsim.analysis.inputs.edit import Patch
-from gxsim.analysis.remediation.plan import PatchPlan
 from gxsim.loader.case import Case
 from gxsim.report.common.plan_file import describe_written_plan, plan_file
 from gxsim.report.common.risk import Risk
@@ -40,21 +38,18 @@ def after_file(final: FinalState) -> dict[str, str]:
 
 
 def build_patch_contents(
-    patches: Sequence[Patch],
+    planned: FixPlan,
     folder: Path,
-    case: Case,
-    plan: PatchPlan | None,
+    other_patches: Sequence[Patch] = (),
     *,
     beside: Mapping[str, str] | None = None,
     risks: Sequence[Risk] = (),
-    fixes: Sequence[Fix] = (),
 ) -> FolderContents:
-    """Return the files of *patches* and of their edits of the source, and the files *beside* them.
+    """Return the files of the fixes that were *planned* and of the *other_patches*, and the files *beside* them.
 
-    With the *plan* that they come from, the edited source is simulated. The summary for a pull request quotes the
-    *risks*. If there are tried *fixes*, they and the patches become ``plan.yaml``.
+    The summary for a pull request quotes the *risks*.
     """
-    collected = collect_fixes(case, patches, plan, fixes)
+    collected = collect_fixes(planned, other_patches)
     texts = fix_files(collected, risks)
     patch_files = [name for name in texts if name.startswith(f"{PATCHES}/")]
     instructions = list(source_instructions(collected.change, folder))
@@ -76,7 +71,8 @@ def build_plan_contents(
     """
     fixes = result.tables.get(FIXES.name)
     steps = [] if fixes is None else list_steps(list_fixes(fixes))
-    plan = build_whole_plan(steps, prepare_outcomes(case) if steps and not holds_together else None)
+    checker = prepare_checker(case) if steps and not holds_together else None
+    plan = checker.build(steps) if checker else join_steps(steps)
     return FolderContents(plan_file(plan), describe_written_plan(plan, folder))
 
 
@@ -85,6 +81,6 @@ def build_drain_contents(
 ) -> FolderContents:
     """Return the report on the drain *plan* of *case*, the fixes for its *risks*, and the snapshot *after*."""
     report = {**drain_files(plan), **after}
-    planned, fixes = advised_plan(plan.advice), list_fixes(plan.fixes)
-    patches = [*plan.remedy_patches, *(planned.patches if planned else ())]
-    return build_patch_contents(patches, folder, case, planned, beside=report, risks=risks, fixes=fixes)
+    fixes = list_fixes(plan.fixes)
+    planned = plan_fixes(case, fixes, prepare_checker(case) if list_steps(fixes) else None)
+    return build_patch_contents(planned, folder, plan.remedy_patches, beside=report, risks=risks)

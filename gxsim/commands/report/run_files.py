@@ -3,7 +3,9 @@
 from collections import ChainMap
 from dataclasses import replace
 
-from gxsim.analysis.advice.advice_tables import AdviceTables, advised_plan
+from gxsim.analysis.advice.advice_tables import AdviceTables
+from gxsim.analysis.advice.patch_plan import plan_fixes
+from gxsim.analysis.advice.whole_plan import list_steps, prepare_checker
 from gxsim.analysis.advice.written_fixes import collect_fixes
 from gxsim.analysis.base.fix_table import list_fixes
 from gxsim.analysis.outage.impact import IMPACTS
@@ -44,9 +46,6 @@ def run_files(result: Result, *, page: bool = True, loss: LossAnswer | None = No
     if page:
         texts[PAGE] = render_page(result, loss)
     advice, fixes = result.advice, list_fixes(result.fixes)
-    is_thorough = isinstance(advice, AdviceTables) and advice.advise is True
-    if loss is not None and isinstance(advice, AdviceTables) and advice.advise is None:
-        advice = replace(advice, advise=True)  # a patch must make no other failure worse
-    plan = advised_plan(advice)
-    written = collect_fixes(result.case, plan.patches if plan else (), plan, fixes, checks_all_failures=is_thorough)
-    return texts | fix_files(written, answer.risks)
+    is_checked = loss is not None or (isinstance(advice, AdviceTables) and advice.advise is True)
+    checker = prepare_checker(result.case) if is_checked and list_steps(fixes) else None
+    return texts | fix_files(collect_fixes(plan_fixes(result.case, fixes, checker)), answer.risks)

@@ -159,7 +159,7 @@ class BenchSuite:
     fail_on: str = spec(
         "regressions",
         choices=("regressions", "outcomes"),
-        doc="What fails gxsim bench: every metric that regresses, or only Pending pods, N-1, quorum and expectations",
+        doc="What fails gxsim bench: every metric that regresses, or only Pending pods, node failures and expectations",
     )
     speed_percent: float = spec(
         100.0, doc="Allowed rise in a case's CPU time, relative to the calibration loop; 0.1 s is always allowed", ge=0

@@ -4,8 +4,9 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
 
-from gxsim.analysis.advice.whole_plan import Standings, Step, WholePlan
-from gxsim.analysis.base.fix_table import Effort
+from gxsim.analysis.advice.plan_harm import describe_change
+from gxsim.analysis.advice.whole_plan import Standings, WholePlan
+from gxsim.analysis.base.fix_table import Effort, Fix, list_measured_objects
 from gxsim.loader.nodes.prices import format_money
 from gxsim.loader.write_back.yaml_text import dump_yaml
 from gxsim.model.spec.plan import KIND
@@ -28,12 +29,16 @@ def plan_file(plan: WholePlan) -> dict[str, str]:
         return {}
     spec = {"steps": [_step_fields(step) for step in plan.steps]}
     document = {"apiVersion": API_VERSION, "kind": KIND, "metadata": {"name": "plan"}, "spec": spec}
-    return {PLAN: format_suggestion([*USAGE, *describe_left_out(plan)], dump_yaml(document, is_prose=True))}
+    return {
+        PLAN: format_suggestion(
+            [*USAGE, *describe_left_out(plan), *describe_trade_offs(plan)], dump_yaml(document, is_prose=True)
+        )
+    }
 
 
 def describe_written_plan(plan: WholePlan, folder: Path) -> list[str]:
     """Return lines that name the file of *plan* in the output *folder*, say how to use it, and what it lacks."""
-    lines = list(describe_left_out(plan))
+    lines = [*describe_left_out(plan), *describe_trade_offs(plan)]
     if plan.steps:
         option = Option("--apply", str(folder))
         lines.insert(0, f"Written: {folder / PLAN} ({counted(len(plan.steps), 'step')}). To simulate it, add {option}")
@@ -54,23 +59,44 @@ def tabulate_standings(standings: Standings) -> Grid:
     return Grid(name="plan", title="Before and after", columns=columns, rows=tuple(rows))
 
 
-def describe_plan_step(step: Step) -> str:
+def describe_plan_step(step: Fix) -> str:
     """Say what to do in *step*, and whose data a migration moves. On a screen, the title of its block says that."""
-    needs_name = step.helps and step.effort is Effort.MIGRATION
-    return f"{listed(step.helps, 2)}: {step.text}" if needs_name else step.text
+    helped, text = list_measured_objects(step), str(step.text_with_note)
+    return f"{listed(helped, 2)}: {text}" if helped and step.effort is Effort.MIGRATION else text
+
+
+def describe_check(plan: WholePlan) -> str:
+    """Say which failures were compared with and without *plan*, or return "" if none were."""
+    if plan.outcomes is None:
+        return ""
+    simulated, nodes, zones = len(plan.outcomes.simulated_nodes), len(plan.outcomes.nodes), len(plan.outcomes.zones)
+    failures = f"{simulated} of {nodes} nodes" if simulated < nodes else counted(nodes, "node")
+    if zones:
+        failures += f" and {counted(zones, 'zone')}"
+    subject = "No other application" if plan.trade_offs else "No application"
+    return f"{subject} is then worse off in the failures of {failures}."
+
+
+def describe_trade_offs(plan: WholePlan) -> Iterator[str]:
+    """Yield a sentence on the outages that *plan* prolongs, if there are any."""
+    changes = [
+        f"{regression.after.name} (zone {zone}, {describe_change(regression)})" for zone, regression in plan.trade_offs
+    ]
+    if changes:
+        yield f"No capacity is kept for a whole zone, so the plan makes its failure worse for {listed(changes, 2)}."
 
 
 def describe_left_out(plan: WholePlan) -> Iterator[str]:
     """Yield sentences on each tried fix that *plan* lacks, and on the reason."""
     for step, objection in plan.left_out:
         why = f"which failed together with the earlier ones ({objection})"
-        if step.helps:
-            yield f"The plan leaves out the fix for {listed(step.helps, 2)}, {why}."
+        if helped := list_measured_objects(step):
+            yield f"The plan leaves out the fix for {listed(helped, 2)}, {why}."
         else:
-            yield f"The plan leaves out this fix, {why}: {step.text}"
+            yield f"The plan leaves out this fix, {why}: {step.text_with_note}"
 
 
-def _step_fields(step: Step) -> dict[str, Any]:
+def _step_fields(step: Fix) -> dict[str, Any]:
     fields: dict[str, Any] = {"text": describe_plan_step(step), "effort": str(step.effort)}
     if step.assumes:
         fields["assumes"] = list(step.assumes)

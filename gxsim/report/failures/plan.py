@@ -1,17 +1,14 @@
 """The summary of a fix plan: what its patches change, before and after, and what is left to decide."""
 
-from collections.abc import Collection, Iterable, Iterator, Sequence
+from collections.abc import Collection, Iterable, Iterator
 
-from gxsim.analysis.advice.describe import TOLERATION_CAVEAT
-from gxsim.analysis.base.fix_table import Fix, select_fixes
 from gxsim.analysis.placement.cost import summarise_cost
 from gxsim.analysis.remediation.changes import format_changes
-from gxsim.analysis.remediation.fixes import IMAGE_CONDITION, ZONE_CONDITION, ObjectionCode
+from gxsim.analysis.remediation.fixes import IMAGE_CONDITION, ZONE_CONDITION
 from gxsim.analysis.remediation.owner_plans import OwnerPlan, split_minor_steps
-from gxsim.analysis.remediation.plan import Decision, PatchPlan, WorkloadFixes
+from gxsim.analysis.remediation.plan import TOLERATION_CAVEAT, PatchPlan, WorkloadFixes
 from gxsim.analysis.remediation.remedy import Remedy
-from gxsim.analysis.remediation.second_replica import CONFIRM_FLAG, CONFIRM_HINT, STATELESS_CONDITION
-from gxsim.analysis.runs.failures import FailureKind
+from gxsim.analysis.remediation.second_replica import CONFIRM_FLAG, STATELESS_CONDITION
 from gxsim.loader.nodes.prices import format_money
 from gxsim.model.k8s.names import name_in
 from gxsim.model.k8s.node_names import shorten_node_names
@@ -96,9 +93,8 @@ def describe_owner(owner: OwnerPlan) -> str:
             f"In {plural(len(owner.namespaces), 'namespace', 'namespaces')} {listed(owner.namespaces, 3)}."
         )
     if rating.is_key and len(owner.plan.steps) + len(owner.plan.decisions) > 1:
-        name = first.name if isinstance(first, Decision) else first.target.name
-        sentences.append(f"Start with {name_in(name)}: {rating.reason}.")
-    elif owner.plan.get_importance:
+        sentences.append(f"Start with {first.object.name}: {rating.reason}.")
+    elif owner.plan.importance:
         sentences.append(as_sentence(rating.reason))
     return " ".join(sentences)
 
@@ -159,9 +155,8 @@ def plan_caveats(plan: PatchPlan) -> Iterator[str]:
     """Yield the conditions of the patches, each once."""
     by_caveat: dict[str, list[str]] = {}
     for step in plan.steps:
-        for caveat in dict.fromkeys(text for advice in step.outages for text in advice.caveats):
+        for caveat in step.caveats:
             by_caveat.setdefault(caveat, []).append(_short_name(plan, step.target.key))
-    by_caveat.pop(CONFIRM_HINT, None)  # it is a decision
     for condition in (IMAGE_CONDITION, ZONE_CONDITION):
         if names := by_caveat.pop(condition, None):
             yield Essential(f"For {listed(names, 2)}, {condition}.")
@@ -169,28 +164,16 @@ def plan_caveats(plan: PatchPlan) -> Iterator[str]:
         yield as_sentence(TOLERATION_CAVEAT)
     for caveat in sorted(by_caveat, key=lambda caveat: caveat != STATELESS_CONDITION):
         yield f"For {listed(by_caveat[caveat], 2)}, {caveat}."
-    for step in plan.steps:
-        if step.rejected_replica:
-            yield f"{_short_name(plan, step.target.key)} gets no second replica: {step.rejected_replica}."
 
 
-def describe_coverage(plan: PatchPlan) -> Iterator[str]:
-    """Yield a sentence on the node failures for which *plan* was not simulated, if there are any."""
-    if plan.after and plan.after.simulated_nodes < plan.after.nodes:
-        simulated = f"{plan.after.simulated_nodes} of {plan.after.nodes} node failures"
-        yield f"The plan was simulated for {simulated}, and checked on the dependency graph for the rest."
-
-
-def describe_decisions(plan: PatchPlan, fixes: Sequence[Fix]) -> list[str]:
-    """Give those *fixes* that are for the decisions of *plan*, each once. A decision without any gets its cause."""
+def describe_decisions(plan: PatchPlan) -> list[str]:
+    """Give the fixes for the decisions of *plan*, each once. A decision without any gets its cause."""
     names: dict[str, list[str]] = {}
-    for decision in sorted(plan.decisions, key=is_zonal):
-        texts = [f"{fix.label}: {fix.text_with_note}" for fix in select_fixes(fixes, decision.subjects)]
-        texts = texts or [as_sentence(decision.grounds.cause)]
-        if any(objection.code is ObjectionCode.UNCONFIRMED for objection in decision.grounds.objections):
-            texts[-1] += f" To get a patch, {decision.grounds.remedy}."
+    for decision in sorted(plan.decisions, key=lambda decision: decision.is_zonal):
+        texts = [f"{fix.label}: {fix.text_with_note}" for fix in decision.fixes]
+        texts = texts or [as_sentence(decision.cause)]
         for text in texts:
-            remark = " This matters only if a zone fails." if is_zonal(decision) else ""
+            remark = " This matters only if a zone fails." if decision.is_zonal else ""
             names.setdefault(text + remark, []).append(_short_name(plan, decision.name))
     lines = [f"No patch for {listed(list(dict.fromkeys(group)), 3)}. {text}" for text, group in names.items()]
     return [*lines, *describe_optional_replicas(plan)]
@@ -198,7 +181,7 @@ def describe_decisions(plan: PatchPlan, fixes: Sequence[Fix]) -> list[str]:
 
 def describe_optional_replicas(plan: PatchPlan) -> Iterator[str]:
     """Yield sentences on the second replicas that get a patch only on the user's word."""
-    if keys := [target.key for target in plan.optional_replicas]:
+    if keys := plan.optional_replicas:
         names, subject = listed([_short_name(plan, key) for key in keys], 3), "they" if keys[1:] else "it"
         yield Sentence(
             f"No patch gives {names} a second replica, because nothing shows that {subject} can run as two pods. ",
@@ -206,11 +189,6 @@ def describe_optional_replicas(plan: PatchPlan) -> Iterator[str]:
             Option(CONFIRM_FLAG, keys[0]),
             ".",
         )
-
-
-def is_zonal(decision: Decision) -> bool:
-    """Return True if *decision* matters only when a whole zone fails."""
-    return {advice.failure.kind for advice in decision.outages} == {FailureKind.ZONE}
 
 
 def describe_nodes(plan: PatchPlan) -> str:
@@ -228,4 +206,6 @@ def describe_nodes(plan: PatchPlan) -> str:
 
 
 def _short_name(plan: PatchPlan, key: str) -> str:
-    return plan.advice[0].change.short_name(key) if plan.advice else key
+    """Return the *key* of a workload without its namespace, unless another namespace has the same name."""
+    name = name_in(key)
+    return key if any(other.name == name and other.key != key for other in plan.case.cluster.workloads) else name

@@ -5,16 +5,21 @@ from dataclasses import replace
 
 from gxsim.analysis.advice.whole_plan import WholePlan
 from gxsim.analysis.advice.written_fixes import WrittenFixes
-from gxsim.analysis.base.fix_table import Fix
 from gxsim.analysis.edits.at_source import SourceChange, WorkloadEdit
 from gxsim.analysis.remediation.owner_plans import OwnerPlan, split_by_owner
 from gxsim.analysis.remediation.plan import PatchPlan, WorkloadFixes
 from gxsim.report.common.patch_files import patch_files, source_files
-from gxsim.report.common.plan_file import describe_left_out, describe_plan_step, plan_file, tabulate_standings
+from gxsim.report.common.plan_file import (
+    describe_check,
+    describe_left_out,
+    describe_plan_step,
+    describe_trade_offs,
+    plan_file,
+    tabulate_standings,
+)
 from gxsim.report.common.risk import Risk
 from gxsim.report.failures.plan import (
     compare_standings,
-    describe_coverage,
     describe_decisions,
     describe_nodes,
     describe_owner,
@@ -43,7 +48,7 @@ def fix_files(
     The summary quotes those of the *risks* that its edits are for. *previews* are further steps, which the standings of
     the written plan do not count.
     """
-    change, settings = written.change, written.settings
+    change, settings = written.change, written.plan.settings
     files = patch_files(written.patches) | source_files(change) | setting_files(settings) | plan_file(written.whole)
     has_source = any(edit.places or (edit.lacks_source and edit.release) for edit in change.edits)
     if settings or has_source or written.whole.standings:
@@ -52,29 +57,28 @@ def fix_files(
 
 
 def _write_summary(written: WrittenFixes, risks: Sequence[Risk], previews: Sequence[WorkloadFixes]) -> str:
-    change, plan, settings, whole_plan = written.change, written.plan, written.settings, written.whole
+    change, plan, settings, whole_plan = written.change, written.plan, written.plan.settings, written.whole
     shown = (edit for edit in change.edits if edit.places or edit.lacks_source)
     edits = {(edit.workload.kind, str(edit.workload)): edit for edit in shown}
     helped = {key for _, key in edits} | {victim for setting in settings for victim in setting.victims}
     title = f"Fixes for {counted(len(helped), 'workload')}" if helped else "A plan without patches"
     blocks = [f"## {title}"]
-    whole = plan and replace(plan, steps=(*plan.steps, *previews))
+    whole = replace(plan, steps=(*plan.steps, *previews))
     blocks += map(escape_markdown, _introduce(change, plan, whole))
     if whole_plan.standings:
         blocks.append(table_markdown(tabulate_standings(whole_plan.standings)))
     checks = [*source_caveats(change)]
-    if plan and plan.new_nodes:
+    if plan.new_nodes:
         checks.insert(0, f"Add {counted(len(plan.new_nodes), 'node')} first. {describe_nodes(plan)}")
-    checks += describe_coverage(plan) if plan else ()
     if checks:
         blocks += ["Before merging:", _list_items(checks)]
     if settings:
         blocks += ["### Settings of operators and charts", _list_items(map(summarise_setting, settings))]
         blocks += _quote_risks({victim for setting in settings for victim in setting.victims}, risks)
-    for owner in split_by_owner(whole) if whole else ():
+    for owner in split_by_owner(whole):
         paired = [(edits.pop(_identify(step)), step) for step in owner.plan.steps if _identify(step) in edits]
         if paired or owner.plan.decisions:
-            blocks += _write_section(owner, paired, risks, written.fixes)
+            blocks += _write_section(owner, paired, risks)
     for title, group in _group_unplanned(edits.values()).items():
         blocks += [f"### {escape_markdown(title)}", _tabulate([(edit, None) for edit in group])]
     return "\n\n".join([*blocks, *_write_whole_plan(whole_plan)]) + "\n"
@@ -86,16 +90,16 @@ def _write_whole_plan(plan: WholePlan) -> Iterator[str]:
         yield f"`{PLAN}` has all steps. Those that the changes above lack, such as migrations, need a person."
         texts = map(escape_markdown, map(describe_plan_step, plan.steps))
         yield "\n".join(f"{number}. {text}" for number, text in enumerate(texts, 1))
+        yield from map(escape_markdown, filter(None, [*describe_trade_offs(plan), describe_check(plan)]))
     yield from map(escape_markdown, describe_left_out(plan))
 
 
-def _introduce(change: SourceChange, plan: PatchPlan | None, whole: PatchPlan | None) -> Iterator[str]:
+def _introduce(change: SourceChange, plan: PatchPlan, whole: PatchPlan) -> Iterator[str]:
     """Yield the first paragraphs. *whole* is *plan* with the steps that its standings do not count."""
-    if plan and plan.before and plan.after and (plan.fixes or plan.settings):
+    if plan.before and plan.after and (plan.fixes or plan.settings):
         method = "gxsim rendered this change and simulated it." if change.written else "gxsim simulated these changes."
         yield " ".join([method, *compare_standings(plan), describe_requests(plan)])
-    if whole:
-        yield from describe_priorities(whole)
+    yield from describe_priorities(whole)
     if any(edit.lacks_source and edit.release for edit in change.edits):
         yield PREVIEW
     if change.written and any(edit.lacks_source for edit in change.edits):
@@ -103,7 +107,7 @@ def _introduce(change: SourceChange, plan: PatchPlan | None, whole: PatchPlan | 
 
 
 def _write_section(
-    owner: OwnerPlan, edits: Sequence[tuple[WorkloadEdit, WorkloadFixes]], risks: Sequence[Risk], fixes: Sequence[Fix]
+    owner: OwnerPlan, edits: Sequence[tuple[WorkloadEdit, WorkloadFixes]], risks: Sequence[Risk]
 ) -> Iterator[str]:
     yield f"### {escape_markdown(name_owner(owner))}"
     if description := describe_owner(owner):
@@ -112,7 +116,7 @@ def _write_section(
         yield _tabulate(edits)
         yield from _quote_risks({step.target.key for _, step in edits}, risks)
     plan = replace(owner.plan, steps=tuple(step for _, step in edits))
-    if items := [*describe_decisions(plan, fixes), *plan_caveats(plan)]:
+    if items := [*describe_decisions(plan), *plan_caveats(plan)]:
         yield _list_items(items)
 
 

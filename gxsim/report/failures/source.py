@@ -72,8 +72,7 @@ def source_caveats(change: SourceChange) -> Iterator[str]:
     elif files := [describe_place(Place(file)) for file in change.referenced_files]:
         yield f"Check whether other overlays or clusters use {list_whole_names(files, MAX_FILES_WIDTH)}."
     if change.verification and (unfixed := change.verification.unfixed):
-        names = [*dict.fromkeys(advice.subject.name for advice in unfixed)]
-        yield f"With the edited source alone, {listed(names, 3)} can still go down."
+        yield f"With the edited source alone, {listed(unfixed, 3)} can still go down."
 
 
 def describe_previews(change: SourceChange) -> Iterator[str]:

@@ -121,8 +121,8 @@ def test_the_fix_and_the_plan_both_state_that_an_image_was_withdrawn():
     [fix] = find_fixes(case, "shop/web")
     assert "bitnamilegacy" in fix.text
     assert any(IMAGE_CONDITION in text for text in fix.assumes)
-    [advice] = gxsim.survive(case, sizes=1, score=False, advise=True).plan.advice
-    assert IMAGE_CONDITION in advice.caveats
+    [step] = gxsim.survive(case, sizes=1, score=False, advise=True).plan.steps
+    assert IMAGE_CONDITION in step.caveats
 
 
 @pytest.mark.parametrize(("node", "has_stopgap"), [("a", False), ("b", True)])

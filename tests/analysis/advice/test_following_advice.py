@@ -10,7 +10,7 @@ from gxsim.analysis.base.verdict import Verdict
 from gxsim.analysis.edits.at_source import write_at_source
 from gxsim.analysis.inputs.edit import Patch
 from gxsim.analysis.outage.comparison import DOWNTIME_NOISE_S
-from gxsim.analysis.remediation.fixes import ZONE_CONDITION, ObjectionCode
+from gxsim.analysis.remediation.fixes import ZONE_CONDITION
 from gxsim.analysis.remediation.remedy import Remedy
 from gxsim.commands.failures.survive.report.written_plan import plan_files
 from gxsim.commands.failures.survive.written_plan import write_plan
@@ -120,23 +120,22 @@ def test_a_replica_comes_with_the_quota_that_it_needs():
     result = survive(nodes, shop, limit, max_downtime="2m")
     [group], [decision] = result.cause_groups, result.plan.decisions
     assert group.mitigation is Remedy.QUOTA_AND_REPLICA
-    assert decision.reason == group.choices[0].proposal.objections[0]
-    assert decision.reason == (ObjectionCode.QUOTA_FULL, "pods by 2 in ResourceQuota shop/team")
+    assert "ResourceQuota" in decision.cause
+    assert any("shop/team" in fix.text for fix in decision.fixes)
 
     k8s.write_yaml("quota.yaml", [quota(1 + 2)])
     apply_plan(survive(nodes, shop, limit, max_downtime="2m"))
     assert survive(nodes, shop, limit, max_downtime="2m", advise=False).verdict is Verdict.OK
 
 
-def test_a_plan_says_why_it_falls_back_to_a_toleration():
+def test_a_plan_falls_back_to_a_toleration_if_no_node_has_room_for_a_replica():
     objects = [k8s.node(name, cpu="1") for name in "abc"]
     for name, image in (("proxy", "traefik:v3"), ("mail", "a:1")):
         container = k8s.container(image=image, cpu="600m")
         objects += [k8s.deployment(f"shop/{name}", containers=[container]), k8s.service(f"shop/{name}")]
     steps = {step.target.name: step for step in survive(*objects, max_downtime="2m").plan.steps}
     assert [fix.kind for fix in steps["proxy"].fixes] == [Remedy.FASTER_EVICTION]
-    assert steps["proxy"].rejected_replica.code is ObjectionCode.NOT_READY  # no node has capacity for the surge
-    assert steps["mail"].rejected_replica is None
+    assert (steps["proxy"].is_unconfirmed, steps["mail"].is_unconfirmed) == (False, True)
 
 
 def test_a_pod_with_node_name_starts_with_the_advised_selector():
@@ -156,7 +155,7 @@ def test_a_pod_with_node_name_starts_with_the_advised_selector():
 
 
 def test_advise_leads_with_the_worst_cause_and_recommends_only_benefits():
-    pinned = {"nodeSelector": {k8s.HOSTNAME: "a"}, "image": "postgres:17", "build": k8s.stateful_set}
+    pinned = {"nodeSelector": {k8s.HOSTNAME: "a"}, "image": "store:1", "build": k8s.stateful_set}
     needs = k8s.document("Model", needs=[{"from": "shop/Deployment/web", "to": "shop/db", "source": "test"}])
     on_a = {"matchExpressions": [{"key": k8s.HOSTNAME, "operator": "In", "values": ["a"]}]}
     affinity = {"preferredDuringSchedulingIgnoredDuringExecution": [{"weight": 100, "preference": on_a}]}

@@ -101,7 +101,7 @@ def test_a_replica_that_would_preempt_another_workload_comes_with_a_node(write):
 def test_a_plan_can_be_verified_on_other_input(write):
     path = write(*NODES, *single("web", "a1"), *single("api", "b1"))
     plan = gxsim.survive(path, sizes=1, score=False).plan
-    assert {advice.subject.name for advice in plan.verify(gxsim.load(path)).unfixed} == {"default/api", "default/web"}
+    assert plan.verify(gxsim.load(path)).unfixed == ("default/api", "default/web")
 
 
 def test_an_hpa_that_cannot_follow_a_failure_gets_a_higher_maximum(tmp_path):

@@ -4,10 +4,10 @@ import pytest
 
 import gxsim
 from benchmarks.production import write_cluster
-from gxsim.analysis.advice.advice_tables import advised_plan
-from gxsim.analysis.advice.scopes import OneRun
+from gxsim.analysis.advice.patch_plan import plan_fixes
+from gxsim.analysis.advice.question import Question
+from gxsim.analysis.base.fix_table import list_fixes
 from gxsim.analysis.remediation.fixes import NOT_SIMULATED
-from gxsim.analysis.runs.work_budget import WorkBudget
 from gxsim.commands.report.render import render
 from tests.support.answers import fix_of
 from tests.support.builders import deployment, node, pdb, running, service, snapshot, write_list
@@ -19,7 +19,6 @@ WEB = [*running(deployment("shop/web", cpu="100m"), "a"), service("shop/web")]
 
 @pytest.fixture
 def without_budget(monkeypatch):
-    monkeypatch.setattr(WorkBudget, "can_overdraw", lambda *_: False)
     monkeypatch.setattr("gxsim.analysis.runs.work_budget.LARGE_CLUSTER_PODS", 0)
 
 
@@ -36,12 +35,12 @@ def without_budget(monkeypatch):
 @pytest.mark.usefixtures("without_budget")
 def test_a_proposed_fix_is_marked_has_no_patch_and_ends_the_outage(simulate, kinds, tmp_path, monkeypatch):
     path = write_list(tmp_path / "cluster.json", snapshot(*NODES, *WEB))
-    monkeypatch.setattr(OneRun, "check_input", lambda *_: pytest.fail("a fix was rolled out"))
+    monkeypatch.setattr(Question, "apply_changes", lambda *_: pytest.fail("a fix was rolled out"))
     result = simulate(path)
     [row] = result.advice["advice"].typed_rows()
     assert row["options"].startswith(f"--with replica=shop/web --with {kinds}=shop/web")
     assert (row["is_tried"], row["none_with_change_s"]) == (False, None)
-    assert advised_plan(result.advice).patches == ()
+    assert plan_fixes(gxsim.load(path), list_fixes(result.fixes), None).patches.patches == ()
     [risk] = render(result).risks
     assert NOT_SIMULATED in fix_of(risk)
     assert result.verdict.is_error

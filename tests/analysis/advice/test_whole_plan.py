@@ -8,14 +8,15 @@ import yaml
 from typer.testing import CliRunner
 
 import gxsim
-from gxsim.analysis.advice.cluster_plan import prepare_outcomes
-from gxsim.analysis.advice.whole_plan import Step, build_whole_plan, list_steps
+from gxsim.analysis.advice.whole_plan import PlanChecker, join_steps, prepare_checker
 from gxsim.analysis.base.change import WITH, Change
-from gxsim.analysis.base.fix_table import Label, list_fixes
+from gxsim.analysis.base.fix_table import Fix, Label, list_fixes
 from gxsim.analysis.edits.revisions import apply_changes
+from gxsim.analysis.outage.failure_sweep import FailureSweep
 from gxsim.analysis.remediation.fixes import ObjectionCode
 from gxsim.analysis.remediation.outcomes import NODE
 from gxsim.cli import app
+from gxsim.report.common.plan_file import describe_plan_step
 from tests.support import builders as k8s
 from tests.support.cases.remedy_clusters import DISKS, NODES, load, store, worst_downtime_s
 
@@ -29,8 +30,12 @@ def served(key, on):
     return [*k8s.running(k8s.deployment(key, len(on), cpu="1"), on), k8s.service(key)]
 
 
+def step(text, changes):
+    return Fix(Label.TO_DO, text, changes=changes)
+
+
 def second_replica(key):
-    return Step(f"Scale {key}.", (Change(WITH, f"replica={key}"), Change(WITH, f"spread={key}")))
+    return step(f"Scale {key}.", (Change(WITH, f"replica={key}"), Change(WITH, f"spread={key}")))
 
 
 def write_out(folder, objects, *command):
@@ -68,18 +73,18 @@ def test_a_cluster_without_risks_gets_no_plan_and_loses_an_earlier_one(tmp_path)
 
 def test_a_step_that_makes_a_failure_worse_is_left_out():
     case = load(*served("shop/web", "a"), *served("shop/cart", "bc"), *served("shop/mail", "d"))
-    harmful = Step("Run one cart.", (Change("scale", "shop/cart=1"),))
+    harmful = step("Run one cart.", (Change("scale", "shop/cart=1"),))
     steps = [second_replica("shop/web"), harmful, second_replica("shop/mail")]
-    plan = build_whole_plan(steps, prepare_outcomes(case))
+    plan = prepare_checker(case).build(steps)
     assert plan.steps == (steps[0], steps[2])
     assert [(step, objection.code) for step, objection in plan.left_out] == [(harmful, ObjectionCode.HARMFUL)]
 
 
 def test_steps_that_exceed_a_quota_only_together_get_a_first_step_that_raises_it():
     quota = k8s.resource("ResourceQuota", "shop/cap", spec={"hard": {"pods": "3"}})
-    before = prepare_outcomes(load(*served("shop/web", "a"), *served("shop/cart", "b"), quota))
-    steps = [Step(f"Scale {key}.", (Change("scale", f"{key}=2"),)) for key in ("shop/web", "shop/cart")]
-    first, *others = build_whole_plan(steps, before).steps
+    before = prepare_checker(load(*served("shop/web", "a"), *served("shop/cart", "b"), quota))
+    steps = [step(f"Scale {key}.", (Change("scale", f"{key}=2"),)) for key in ("shop/web", "shop/cart")]
+    first, *others = before.build(steps).steps
     assert others == steps
     assert first.changes == (Change("set", "shop/quota/cap:spec.hard[pods]=4"),)
 
@@ -88,33 +93,33 @@ def test_a_failover_may_briefly_stop_another_service_of_its_application():
     objects, role = store("db/main", "postgres:17", "abc", is_local=True), {"role": "primary"}
     first_pod = next(obj for obj in objects if obj["kind"] == "Pod")
     first_pod["metadata"]["labels"] = first_pod["metadata"]["labels"] | role
-    steps = (Step("Migrate.", (Change(WITH, MIGRATION["with"]),)),)
-    with_primary = prepare_outcomes(load(*objects, k8s.service("db/primary", selector=role)))
-    assert build_whole_plan(steps, with_primary).steps == steps
-    assert build_whole_plan(steps, prepare_outcomes(load(*objects))).steps == ()  # nothing went down before
+    steps = (step("Migrate.", (Change(WITH, MIGRATION["with"]),)),)
+    with_primary = prepare_checker(load(*objects, k8s.service("db/primary", selector=role)))
+    assert with_primary.build(steps).steps == steps
+    assert prepare_checker(load(*objects)).build(steps).steps == ()  # nothing went down before
 
 
 def test_users_who_were_locked_out_may_cause_a_shorter_overload():
     def list_overloaded(outcomes):
         return {impact.name for damage in outcomes.damages(NODE) for impact in damage.overloads}
 
-    before, steps = prepare_outcomes(gxsim.load("gx")), (Step("Check health.", (Change(WITH, "dns-checks=30s"),)),)
-    plan = build_whole_plan(steps, before)
+    before, steps = prepare_checker(gxsim.load("gx")), (step("Check health.", (Change(WITH, "dns-checks=30s"),)),)
+    plan = before.build(steps)
     assert plan.steps == steps
-    assert list_overloaded(plan.outcomes) > list_overloaded(before)
+    assert list_overloaded(plan.outcomes) > list_overloaded(before.before)
 
 
 def test_a_workload_that_a_step_starts_may_then_go_down_with_its_node():
-    steps = (Step("Shrink it.", (Change("set", "shop/deploy/web:spec.template.spec.containers[0].resources={}"),)),)
-    before = prepare_outcomes(gxsim.load([*NODES, k8s.deployment("shop/web", 1, cpu="999")]))
-    assert build_whole_plan(steps, before).steps == steps
+    steps = (step("Shrink it.", (Change("set", "shop/deploy/web:spec.template.spec.containers[0].resources={}"),)),)
+    before = prepare_checker(gxsim.load([*NODES, k8s.deployment("shop/web", 1, cpu="999")]))
+    assert before.build(steps).steps == steps
 
 
 def test_a_workload_that_one_step_spreads_over_zones_gets_no_second_spread():
-    by_zone = Step("Patch web.", (Change(WITH, "replica=shop/web"), Change(WITH, "zone-spread=shop/web")))
-    web, cart = build_whole_plan([second_replica("shop/web"), second_replica("shop/cart"), by_zone], None).steps
+    by_zone = step("Patch web.", (Change(WITH, "replica=shop/web"), Change(WITH, "zone-spread=shop/web")))
+    web, cart = join_steps([second_replica("shop/web"), second_replica("shop/cart"), by_zone]).steps
     assert web.changes == by_zone.changes
-    assert "over zones" in web.text
+    assert "over zones" in web.note
     assert cart == second_replica("shop/cart")
 
 
@@ -123,4 +128,34 @@ def test_the_version_that_was_checked_is_a_note_of_the_fix_and_part_of_the_plan(
     assert "Checked with" in fix.note
     assert "Checked with" not in fix.text
     assert "writes must stop" in fix.text
-    assert list_steps([fix])[0].text == f"{fix.text} {fix.note}"
+    assert describe_plan_step(fix) == f"db/main: {fix.text} {fix.note}"
+
+
+def test_the_nodes_that_replicas_lack_together_are_added_before_the_only_rollout(monkeypatch):
+    rollouts, roll_out = [], PlanChecker._roll_out
+    monkeypatch.setattr(PlanChecker, "_roll_out", lambda self, changes: rollouts.append(1) or roll_out(self, changes))
+    apps = [obj for name in "xyz" for obj in k8s.running(k8s.deployment(f"shop/{name}", cpu="1"), "a")]
+    checker = prepare_checker(gxsim.load(k8s.snapshot(k8s.node("a", cpu="8"), k8s.node("b", cpu="1"), *apps)))
+    first, *others = checker.build([second_replica(f"shop/{name}") for name in "xyz"]).steps
+    assert (first.changes, len(others), len(rollouts)) == ((Change(WITH, "node=a"),), 3, 1)
+
+
+def test_only_the_failure_that_showed_the_harm_is_repeated_to_find_its_step(monkeypatch):
+    apps = [obj for number in range(6) for obj in k8s.running(k8s.deployment(f"shop/app{number}", 2), "ad")]
+    checker = prepare_checker(load(*apps, *served("shop/cart", "bc")))
+    checker.before.assess()
+    runs, inspect = [], FailureSweep.inspect
+    monkeypatch.setattr(FailureSweep, "inspect", lambda sweep, failure: runs.append(1) or inspect(sweep, failure))
+    steps = [step("Scale up.", (Change("scale", f"shop/app{number}=3"),)) for number in range(6)]
+    plan = checker.build([*steps[:3], step("Run one cart.", (Change("scale", "shop/cart=1"),)), *steps[3:]])
+    assert plan.steps == tuple(steps)
+    # One sweep finds the harm and one accepts the rest. Between them, three bisections take one run each.
+    assert len(runs) <= 2 * (len(checker.before.nodes) + len(checker.before.zones)) + 3
+
+
+def test_a_plan_that_may_raise_no_quota_leaves_out_the_step_that_needs_it():
+    quota = k8s.resource("ResourceQuota", "shop/cap", spec={"hard": {"pods": "4"}})  # a replacement needs one too
+    checker = prepare_checker(load(*served("shop/web", "a"), *served("shop/cart", "b"), quota))
+    steps = [step(f"Scale {key}.", (Change("scale", f"{key}=2"),)) for key in ("shop/web", "shop/cart")]
+    plan = checker.build(steps, raises_quotas=False)
+    assert (plan.steps, [item.step for item in plan.left_out]) == ((steps[0],), [steps[1]])

@@ -7,7 +7,7 @@ import pytest
 import gxsim
 from gxsim.analysis.base.verdict import Verdict
 from gxsim.analysis.inputs.case import resolve_case
-from gxsim.analysis.outage.comparison import find_regressions
+from gxsim.analysis.outage.comparison import SweepImpacts, compare_sweeps
 from gxsim.analysis.outage.damage import ONE_NODE
 from gxsim.analysis.outage.effects import Effect, MissingPods
 from gxsim.analysis.outage.failure_sweep import FailureSweep
@@ -107,7 +107,8 @@ def missing(pods, severity=None):
     ],
 )
 def test_regressions(before, after, is_worse):
-    assert [regression.after for regression in find_regressions(before, [after])] == ([after] if is_worse else [])
+    regressions = compare_sweeps(SweepImpacts(before), SweepImpacts([after]))
+    assert [regression.after for regression in regressions] == ([after] if is_worse else [])
 
 
 def without_registry():

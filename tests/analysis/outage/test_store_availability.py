@@ -6,10 +6,8 @@ import re
 import pytest
 
 import gxsim
-from gxsim.analysis.advice.advice_tables import advised_plan
 from gxsim.analysis.outage.effects import Effect, FailoverDoubt, Pauses
 from gxsim.analysis.outage.failure_sweep import FailureSweep
-from gxsim.analysis.remediation.fixes import ObjectionCode
 from gxsim.analysis.runs.failures import fail_nodes
 from gxsim.analysis.runs.runner import SimulationStart
 from gxsim.analysis.targets.judge import Status
@@ -225,13 +223,12 @@ def test_a_slow_failover_names_its_timeout(tmp_path, objects):
     assert not fixes(gxsim.lose(case, "a", advise=False, max_downtime=300))
 
 
-@pytest.mark.parametrize(
-    ("quorum", "nodes", "code"), [(3, "a", ObjectionCode.NEEDS_OVER_MAJORITY), (2, "ab", ObjectionCode.FAIL_TOGETHER)]
-)
-def test_the_decision_on_a_store_that_is_already_spread_names_what_is_left(tmp_path, quorum, nodes, code):
+@pytest.mark.parametrize(("quorum", "nodes"), [(3, "a"), (2, "ab")])
+def test_a_store_that_is_already_spread_is_not_told_to_spread(tmp_path, quorum, nodes):
     objects = d.sentinel(quorum=quorum)
     for obj in objects:
         if obj["kind"] in ("StatefulSet", "Pod"):
             obj["spec"].get("template", obj)["spec"] |= apart("db")
-    (decision,) = advised_plan(gxsim.lose(d.load(tmp_path, objects), list(nodes)).advice).decisions
-    assert decision.grounds.objections[0].code is code
+    texts = gxsim.lose(d.load(tmp_path, objects), list(nodes)).tables["fixes"].columns["text"]
+    assert texts
+    assert not any("topologySpreadConstraints" in text for text in texts)

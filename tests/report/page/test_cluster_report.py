@@ -7,8 +7,8 @@ import pytest
 from typer.testing import CliRunner
 
 import gxsim
-from gxsim.analysis.advice.describe import TOLERATION_CAVEAT
 from gxsim.analysis.base.fix_table import Fix, Label
+from gxsim.analysis.remediation.plan import TOLERATION_CAVEAT
 from gxsim.analysis.targets.applications import Application, ApplicationKind
 from gxsim.analysis.targets.assessment import JudgedFailure
 from gxsim.cli import app as cli

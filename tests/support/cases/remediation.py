@@ -6,6 +6,8 @@ from pathlib import Path
 from typer.testing import CliRunner
 
 import gxsim
+from gxsim.analysis.advice.plan_harm import PlanBaseline, PlanComparison
+from gxsim.analysis.advice.trial import Trial
 from gxsim.analysis.remediation.outcomes import Outcomes
 from gxsim.analysis.runs.runner import SimulationStart
 from gxsim.cli import app
@@ -81,7 +83,12 @@ def prose(text):
 
 
 def outcomes(items, shapes, most=9):
-    return Outcomes(SimulationStart(gxsim.load(write("case.json", items), shapes)), most=most)
+    return Outcomes.of_cluster(SimulationStart(gxsim.load(write("case.json", items), shapes)), most=most)
+
+
+def compare_outcomes(before, start):
+    """Compare the outcomes *before* with those of the cluster at *start*, as a plan does."""
+    return PlanComparison(PlanBaseline(before), Trial(start.case, (), start))
 
 
 def node(name: str, **labels: str) -> Object:

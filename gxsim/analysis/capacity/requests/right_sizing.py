@@ -246,7 +246,7 @@ def _build_step(resize: Resize) -> WorkloadFixes:
         changes.append(ValueChange(ref, "strategy", workload.update_strategy, "Recreate"))
     target = ObjectTarget(kind=workload.kind, name=workload.name, namespace=workload.namespace)
     return WorkloadFixes(
-        target, (), (requests_patch(workload, requests, ("Fix: right-size requests",)),), (), tuple(changes)
+        target, (), (requests_patch(workload, requests, ("Fix: right-size requests",)),), tuple(changes)
     )
 
 

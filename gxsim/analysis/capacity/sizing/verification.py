@@ -17,7 +17,7 @@ from gxsim.analysis.edits.stand_ins import is_stand_in
 from gxsim.analysis.inputs.case import with_settled_hpas, without_autoscaling
 from gxsim.analysis.inputs.input_summary import summarise_input
 from gxsim.analysis.inputs.replay_case import ReplayPeriod, choose_replay_period, prepare_replay
-from gxsim.analysis.outage.comparison import find_regressions
+from gxsim.analysis.outage.comparison import Exemption, SweepImpacts, Tolerance, compare_sweeps
 from gxsim.analysis.outage.damage import Damage
 from gxsim.analysis.outage.effects import Effect, Overloaded
 from gxsim.analysis.outage.failure_sweep import MAX_EXHAUSTIVE, FailureSweep
@@ -42,7 +42,8 @@ from gxsim.simulation.results.overloads import Bottleneck, Shortage
 from gxsim.util.units import counted, human_duration, listed
 lazy from gxsim.analysis.targets.assessment import judge_disks, needs_run
 
-NOISE_S = 120.0  # assumed: on other nodes, a violation that exists today may last this much longer through timing alone
+# Assumed: on other nodes, a violation that exists today may last this much longer through timing alone.
+OTHER_NODES_NOISE = Tolerance(120.0)
 
 
 class Situation(StrEnum):
@@ -384,12 +385,14 @@ class SavingsVerifier:
         before = [
             violation.impact for violation in self.today.check(check.situation, survive, timed=permanent).violations
         ]
-        regressions = find_regressions(before, (violation.impact for violation in check.violations), NOISE_S)
+        # A pod that crashes today is simulated as healthy once it is replaced, and only so can fail.
+        is_failure = check.situation in (Situation.NODE, Situation.NODES, Situation.ZONE)
+        down_now = {impact.name for impact in self.today.ongoing_outages} if is_failure else ()
+        after = SweepImpacts([violation.impact for violation in check.violations])
+        regressions = compare_sweeps(
+            SweepImpacts(before, down_now=down_now), after, OTHER_NODES_NOISE, [Exemption.DOWN_ALREADY]
+        )
         worse = sorted((regression.after for regression in regressions), key=lambda impact: -impact.verdict)
-        if worse and check.situation in (Situation.NODE, Situation.NODES, Situation.ZONE):
-            # A pod that crashes today is simulated as healthy once it is replaced, and only so can fail.
-            down_today = {impact.object for impact in self.today.ongoing_outages}
-            worse = [impact for impact in worse if impact.object not in down_today]
         return [violation for impact in worse for violation in check.violations if violation.impact is impact]
 
 

@@ -6,10 +6,10 @@ The fixes for outages are planned together. Each other change is simulated alone
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 
-from gxsim.analysis.advice.cluster_plan import plan_failures
-from gxsim.analysis.advice.scopes import AllFailures
+from gxsim.analysis.advice.patch_plan import FixPlan, plan_fixes
+from gxsim.analysis.advice.whole_plan import PlanChecker
 from gxsim.analysis.base.arguments import check_namespace
-from gxsim.analysis.base.fix_table import tabulate_fixes
+from gxsim.analysis.base.fix_table import Fix, list_fixes, tabulate_fixes
 from gxsim.analysis.base.result import CommandResult
 from gxsim.analysis.base.verdict import Verdict, derive_verdict
 from gxsim.analysis.buying.offers import build_offers
@@ -23,24 +23,17 @@ from gxsim.analysis.inputs.gap_needs import list_gap_needs
 from gxsim.analysis.inputs.input_summary import InputSummary
 from gxsim.analysis.inputs.missing_kinds import add_missing_kind_notes
 from gxsim.analysis.placement.reserves import ReserveCheck
-from gxsim.analysis.remediation.chooser import Choice
 from gxsim.analysis.remediation.gains import GAINS
-from gxsim.analysis.remediation.outcomes import Outcomes
+from gxsim.analysis.remediation.outcomes import NODE, ZONE, Outcomes
 from gxsim.analysis.remediation.plan import PatchPlan
 from gxsim.analysis.runs.reschedule import reschedule_stranded_pods
-from gxsim.analysis.runs.work_budget import SWEEP_WORK, WorkBudget, is_large_cluster
+from gxsim.analysis.runs.work_budget import SWEEP_WORK, WorkBudget
 from gxsim.analysis.targets.assessment import Assessment
-from gxsim.analysis.targets.root_causes import RootCause
+from gxsim.analysis.targets.risk_records import RiskRecord
 from gxsim.analysis.targets.suite import resolve_suite
 from gxsim.commands.changes.advise.cost_changes import find_similar_machine_types, try_cost_changes, worker_nodes
 from gxsim.commands.changes.advise.fixes import advise_on_too_few_nodes, advise_on_unready_nodes, list_gain_fixes
-from gxsim.commands.changes.advise.outage_fixes import (
-    fix_unpatched_causes,
-    list_background_pauses,
-    list_gaining_patches,
-    list_outage_trials,
-    list_settled_outages,
-)
+from gxsim.commands.changes.advise.outage_fixes import OutageAdvice
 from gxsim.commands.changes.advise.request_changes import try_lower_requests
 from gxsim.commands.changes.advise.trials import HEADROOM, NO_ADVICE, OUTAGE, PRICE, NoAdvice, Recommendation, Trial
 from gxsim.errors import Argument, ScenarioError
@@ -54,8 +47,6 @@ from gxsim.model.k8s.names import is_in_namespace
 from gxsim.util.progress import SIMULATE, step
 
 MAX_TRIES = 12
-MAX_WORKLOADS_IF_LARGE = 50  # in the plan for a large cluster, the most critical first
-SWEEPS_FOR_DECISIONS = 3  # about what it takes to measure the changes that have no patch, such as a standby
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -67,7 +58,7 @@ class Improvements(CommandResult):
     gains, no_advice
         The changes that help, and those that were rejected or not tried.
     fixes
-        What to do. Where ``gains`` has a standby, this says how the workload really gets one.
+        What to do.
     nodes, played_nodes, zones, played_zones
         How many nodes and zones exist, and how many of them were failed in a simulation.
     tries
@@ -89,11 +80,11 @@ class Improvements(CommandResult):
     patches
         The patches for the changes that edit a manifest.
     plan
-        The fixes for outages, as they were simulated together.
+        The patches for outages, as they were simulated together.
     worst_remedy
-        What ends the worst root cause, if no patch in ``gains`` does.
-    assessment, unpatched_causes
-        What the failures do, and the root causes whose rows in ``fixes`` are no patches, worst first.
+        The first advice for the worst root cause.
+    assessment, risks
+        What the failures do, and the open ones among their root causes, worst first.
     needs_nodes
         Whether the nodes are too few for a node failure, or for a reserve of the Suite.
     reserves
@@ -103,7 +94,7 @@ class Improvements(CommandResult):
     gains: Table
     no_advice: Table
     fixes: Table
-    assessment: Assessment = field(repr=False, compare=False)
+    outage_advice: OutageAdvice = field(repr=False, compare=False)
     beginning: InputSummary
     nodes: int
     played_nodes: int
@@ -119,12 +110,34 @@ class Improvements(CommandResult):
     unready: tuple[str, ...]
     background: frozenset[str] = frozenset()
     settled: frozenset[str] = frozenset()
-    patches: tuple[Patch, ...] = ()
-    plan: PatchPlan | None = field(default=None, repr=False, compare=False)
-    worst_remedy: Choice | None = field(default=None, repr=False)
-    unpatched_causes: tuple[RootCause, ...] = field(default=(), repr=False, compare=False)
+    request_patches: tuple[Patch, ...] = ()
     needs_nodes: bool = False
     reserves: ReserveCheck = field(default=ReserveCheck(), repr=False, compare=False)
+
+    @property
+    def assessment(self) -> Assessment:
+        return self.outage_advice.assessment
+
+    @property
+    def risks(self) -> Sequence[RiskRecord]:
+        return self.outage_advice.risks
+
+    @property
+    def worst_remedy(self) -> Fix | None:
+        return next(iter(self.outage_advice.fixes), None)
+
+    @property
+    def plan(self) -> PatchPlan:
+        return self.outage_advice.planned.patches
+
+    @property
+    def patches(self) -> tuple[Patch, ...]:
+        return *self.outage_advice.patches, *self.request_patches
+
+    def plan_all_fixes(self) -> FixPlan:
+        """Return the plan of all tried ``fixes``, including those for headroom and cost."""
+        advice = self.outage_advice
+        return plan_fixes(self.plan.case, list_fixes(self.fixes), advice.checker, advice.namespace)
 
     @property
     def outages(self) -> list[str]:
@@ -173,7 +186,7 @@ def advise(
     most : int, optional
         How many node failures, and how many zone failures, to simulate. 0 chooses by cluster size.
     tries : int, optional
-        How many changes to try per goal. 0 chooses by cluster size, and measures a standby only in a small cluster.
+        How many changes to try per goal. 0 tries a fix for every outage, and chooses the others by cluster size.
     node_shapes, scheduler, variables, strict
         As for ``load``.
     autoscaling : bool, default True
@@ -210,19 +223,17 @@ def advise(
     state = original.start.state
     suite = resolve_suite(case)
     verifier = SavingsVerifier(case, suite)
-    before = Outcomes(original.start, suite, most=most)
+    before = Outcomes.of_cluster(original.start, suite, most)
     offered = as_list(shapes) or find_similar_machine_types(state, worker_nodes(original))
     offers, notes = build_offers(offered, case) if offered else ([], [])
+    on_outages = OutageAdvice(PlanChecker(before), namespace, tries)
     with step(SIMULATE, "node and zone failures"):
-        before.assess()
-    scope = AllFailures(before, namespace)
-    simulates_decisions = tries > 0 or WorkBudget().can_afford(SWEEPS_FOR_DECISIONS * scope.work)
-    max_workloads = tries or (MAX_WORKLOADS_IF_LARGE if is_large_cluster(state) else None)
-    plan = plan_failures(scope, simulates_decisions=simulates_decisions, most=max_workloads)
-    tries = tries or max(1, WorkBudget(SWEEP_WORK).count_runs(max(1, scope.work), MAX_TRIES))
+        damages = [*before.damages(NODE), *before.damages(ZONE)]
+    sweep_work = sum(before.sweep.estimate_work(damage.failure) for damage in damages if damage.is_simulated)
+    tries = tries or max(1, WorkBudget(SWEEP_WORK).count_runs(max(1, sweep_work), MAX_TRIES))
     requests = request_advice(state, case.model.usage).where(lambda row: is_in_namespace(row["workload"], namespace))
     trials = [
-        *list_outage_trials(plan, scope),
+        *on_outages.list_trials(),
         *(try_lower_requests(verifier, original, requests, tries=tries) if usage else ()),
     ]
     on_cost = try_cost_changes(verifier, original, offered, tries=tries)
@@ -230,14 +241,13 @@ def advise(
     asked = on_cost.shape_trials if shapes else {}
     summary = original.placed.beginning.with_notes(
         [*notes, *suite.notes_on_ignored(plans_reserves=True)]
-    ).with_dependencies(before.baseline.health.graph)
+    ).with_dependencies(before.sweep.baseline.graph)
     summary = summary.with_external_controllers(state, workloads_on_nodes(state, range(len(state.nodes))))
     summary = summary.measuring_capacity()
     prices = map(checked_price, (*state.nodes, *(offer.node for offer in offers)))
-    assessment = before.assess(namespace) if namespace else scope.assessment
-    unpatched, gains = fix_unpatched_causes(plan, assessment, before), list(_rank_gains(trials))
+    gains = list(_rank_gains(trials))
     reserves = verifier.reserves.check(reschedule_stranded_pods(state, case.profile))
-    fixes = [*unpatched.fixes, *list_gain_fixes(gains)]
+    fixes = [*on_outages.fixes, *list_gain_fixes(gains)]
     if reserves.missed or (on_cost.needs_nodes and not fixes):
         fixes.append(advise_on_too_few_nodes(misses_reserve=bool(reserves.missed)))
     if unready := tuple(node.name for node in state.nodes if not node.ready):
@@ -246,7 +256,7 @@ def advise(
     return Improvements(
         gains=GAINS.table(gain.row for gain in gains),
         fixes=tabulate_fixes([*fixes, *list_gap_needs(summary)]),
-        assessment=assessment,
+        outage_advice=on_outages,
         no_advice=NO_ADVICE.table(trial._asdict() for trial in trials if isinstance(trial, NoAdvice)),
         beginning=summary,
         nodes=len(before.nodes),
@@ -260,16 +270,10 @@ def advise(
         shapes=tuple(offered),
         rejected_shapes={shape: trial.why for shape, trial in asked.items() if isinstance(trial, NoAdvice)},
         price_dates=tuple(sorted({price.listed for price in prices if price} - {""})),
-        background=list_background_pauses(plan),
-        settled=list_settled_outages(plan) if suite else frozenset(),
+        background=on_outages.background,
+        settled=on_outages.settled,
         unready=unready,
-        patches=(
-            *list_gaining_patches(plan),
-            *(patch for gain in trials if isinstance(gain, Recommendation) for patch in gain.patches),
-        ),
-        plan=plan,
-        worst_remedy=unpatched.worst_remedy,
-        unpatched_causes=unpatched.causes,
+        request_patches=tuple(patch for gain in gains for patch in gain.patches),
         needs_nodes=on_cost.needs_nodes,
         reserves=reserves,
     )

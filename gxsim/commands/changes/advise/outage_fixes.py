@@ -1,28 +1,27 @@
-"""Turn the plan against all node and zone failures into the rows of ``advise``."""
+"""Try the fixes of ``survive`` for all node and zone failures, and turn their plan into the rows of ``advise``."""
 
 import shlex
-from collections.abc import Hashable, Iterator, Sequence
-from typing import Any, NamedTuple
+from collections.abc import Iterator, Sequence
+from dataclasses import dataclass
+from functools import cached_property
+from typing import Any
 
-from gxsim.analysis.advice.advice_tables import advice_row
-from gxsim.analysis.advice.adviser import Adviser
 from gxsim.analysis.advice.cause_fixes import fix_root_causes
-from gxsim.analysis.advice.problems import OVERLOAD
-from gxsim.analysis.advice.scopes import AllFailures
+from gxsim.analysis.advice.patch_plan import FixPlan, plan_fixes
 from gxsim.analysis.advice.try_fix import TrialBudget
-from gxsim.analysis.base.fix_table import Fix
+from gxsim.analysis.advice.whole_plan import PlanChecker
+from gxsim.analysis.base.change import format_options
+from gxsim.analysis.base.fix_table import Fix, Label, MeasuredFinding, select_fixes
+from gxsim.analysis.gaps.assumed_cluster import has_assumed_nodes
 from gxsim.analysis.inputs.edit import Patch
 from gxsim.analysis.outage.comparison import DOWNTIME_NOISE_S
-from gxsim.analysis.outage.impact import ImpactClass
-from gxsim.analysis.outage.outages import API, QUORUM, OutageSubject
+from gxsim.analysis.outage.impact import Impact, is_route
 from gxsim.analysis.outage.simulated_failure import PERMANENT_FAILURE_HORIZON_S
-from gxsim.analysis.remediation.chooser import Choice, choose_for_entry, classify_proposal
-from gxsim.analysis.remediation.fixes import ObjectionCode, Shorthands, list_fix_changes
-from gxsim.analysis.remediation.outcomes import Outcomes
-from gxsim.analysis.remediation.plan import Advice, PatchPlan
-from gxsim.analysis.remediation.proposal import Proposal
-from gxsim.analysis.remediation.remedy import Remedy
+from gxsim.analysis.remediation.fixes import ObjectionCode, find_copied_node
+from gxsim.analysis.remediation.outcomes import NODE
+from gxsim.analysis.runs.failures import FailureKey
 from gxsim.analysis.targets.assessment import Assessment
+from gxsim.analysis.targets.risk_records import RiskRecord, list_cause_risks, rank_records
 from gxsim.analysis.targets.root_causes import Harm, RootCause
 from gxsim.commands.changes.advise.trials import (
     HARMS,
@@ -38,143 +37,180 @@ from gxsim.commands.changes.advise.trials import (
     saving_cells,
 )
 from gxsim.loader.nodes.cloned_nodes import with_cloned_nodes
-from gxsim.simulation.dependencies.graph import ENTRY
+from gxsim.model.base.table import Joined
+from gxsim.model.k8s.names import is_in_namespace
+from gxsim.simulation.dependencies.graph import ENTRY, GROUP, SERVICE
+
+WAITS_FOR_DEPENDENCY = "it helps only once its dependencies stay up"
 
 
-def list_background_pauses(plan: PatchPlan) -> frozenset[str]:
-    """Return the names of the background software that failures only pause, and that misses no target."""
-    felt = {
-        advice.subject for advice in plan.advice if advice.goal or advice.impact_class is not ImpactClass.BACKGROUND
-    }
-    return frozenset(_display_name(advice.subject) for advice in plan.advice if advice.subject not in felt)
+@dataclass(frozen=True)
+class OutageAdvice:
+    """The fixes for the outages in *namespace* that the *checker* knows of. Unless 0, *tries* limits the risks."""
+
+    checker: PlanChecker
+    namespace: str
+    tries: int
+
+    @cached_property
+    def assessment(self) -> Assessment:
+        return self.checker.before.assess(self.namespace)
+
+    @cached_property
+    def risks(self) -> list[RiskRecord]:
+        """The open outages and overloads, most important first. Assumed zones count only where a target names them."""
+        before = self.checker.before
+        ignores_zones = before.suite.relaxes or has_assumed_nodes(before.start.state.cluster)
+        risks = list_cause_risks(self.assessment, () if ignores_zones else before.zones)
+        return rank_records(risk for risk in risks if _get_cause(risk).harm is not Harm.DATA_LOSS)
+
+    @cached_property
+    def _tried(self) -> list[RiskRecord]:
+        return self.risks[: self.tries or None]
+
+    @cached_property
+    def fixes(self) -> list[Fix]:
+        before, causes = self.checker.before, map(_get_cause, self._tried)
+        return fix_root_causes(
+            self.assessment, before.start, TrialBudget.unlimited(), causes=causes, sweep=before.sweep
+        )
+
+    @cached_property
+    def planned(self) -> FixPlan:
+        return plan_fixes(self.checker.before.start.case, self.fixes, self.checker, self.namespace)
+
+    @cached_property
+    def background(self) -> frozenset[str]:
+        """The names of the background software that failures only pause, and that misses no target."""
+        paused = (judgement.impact for judgement in self.assessment.judgements if judgement.impact.is_background)
+        return frozenset(_display_name(impact) for impact in paused if _is_outage(impact)) - self._open
+
+    @cached_property
+    def settled(self) -> frozenset[str]:
+        """The names, other than of background software, whose outages all meet their targets or are accepted."""
+        settled = (judgement.impact for judgement in self.assessment.judgements if judgement.is_settled)
+        names = frozenset(_display_name(impact) for impact in settled if _is_outage(impact))
+        return names - self._open - self.background
+
+    @cached_property
+    def _open(self) -> frozenset[str]:
+        return frozenset(name for risk in self.risks for name in _list_victims(risk))
+
+    def list_trials(self) -> Iterator[Trial]:
+        """Yield a recommendation for each risk that the plan shortens, and the reason for each other outage."""
+        for name in sorted(self.checker.before.sweep.down_now - self._open):
+            if is_in_namespace(name, self.namespace):
+                yield NoAdvice(OUTAGE, NONE_APPLIES, "it is already down; repair it first", name)
+        for rank, risk in enumerate(self.risks):
+            yield self._judge(risk, rank)
+        for names, code in ((self.background, ObjectionCode.BACKGROUND), (self.settled, ObjectionCode.SETTLED)):
+            yield from (NoAdvice(OUTAGE, NONE_APPLIES, code.value, name) for name in sorted(names))
+
+    def _judge(self, risk: RiskRecord, rank: int) -> Trial:
+        name, failure = _list_victims(risk)[0], _find_failure(risk)
+        lost, fixes = failure.label if failure else "", select_fixes(self.fixes, [risk.key])
+        if risk not in self._tried:
+            return NoAdvice(OUTAGE, NOT_TRIED, TRY_LIMIT_HINT, name, lost=lost)
+        left_out = dict(self.planned.whole.left_out)
+        for fix in fixes:
+            if fix in left_out:
+                return NoAdvice(OUTAGE, HARMS, str(left_out[fix]), name, str(fix.action), lost)
+            if fix.label is Label.NO_FIX and fix.changes:
+                return NoAdvice(OUTAGE, HARMS if fix.does_harm else NO_GAIN, str(fix), name, lost=lost)
+            if failure and (downtime := _find_downtime(fix, risk)):
+                if self._waits_for_dependency(risk):
+                    return NoAdvice(OUTAGE, NO_GAIN, WAITS_FOR_DEPENDENCY, name, str(fix.action), lost)
+                return self._recommend(risk, fix, downtime, failure, rank)
+        return NoAdvice(OUTAGE, NONE_APPLIES, " ".join(map(str, fixes)), name, lost=lost)
+
+    def _list_inherited_outages(self, risk: RiskRecord) -> Iterator[tuple[FailureKey, Impact]]:
+        """Yield the outages that the object of *risk* still has with the whole plan, through a dependency."""
+        after = self.planned.whole.outcomes
+        for damage in after.damages(NODE) if after else ():
+            for impact in damage.outages:
+                if impact.dependency and impact.object == risk.impacts[0].object:
+                    yield damage.failure.key, impact
+
+    def _waits_for_dependency(self, risk: RiskRecord) -> bool:
+        """Return True if the failure behind *risk* takes as long with the plan, because a dependency is down too."""
+        own_s = _get_cause(risk).lead.downtime_s or 0.0
+        return any(
+            failure == _find_failure(risk) and (impact.downtime_s or 0.0) >= own_s - DOWNTIME_NOISE_S
+            for failure, impact in self._list_inherited_outages(risk)
+        )
+
+    @cached_property
+    def patches(self) -> tuple[Patch, ...]:
+        """The patches of the plan, without those that gain nothing as long as a dependency goes down."""
+        futile = {str(risk.subject) for risk in self._tried if self._waits_for_dependency(risk)}
+        steps = (step for step in self.planned.patches.steps if step.target.key not in futile)
+        return tuple(patch for step in steps for patch in step.patches)
+
+    def _recommend(
+        self, risk: RiskRecord, fix: Fix, downtime: MeasuredFinding, failure: FailureKey, rank: int
+    ) -> Recommendation:
+        name, *others = _list_victims(risk)
+        before_s, after_s = (min(time_s or 0.0, PERMANENT_FAILURE_HORIZON_S) for time_s in downtime[1:])
+        callers = {item.impact.object for item in risk.dependants if item.impact.object.kind == SERVICE}
+        caveats = list(map(str, fix.conditions))
+        if any(self._list_inherited_outages(risk)):
+            caveats.append("it still goes down with a dependency")
+        return build_recommendation(
+            OUTAGE,
+            (-rank,),
+            changes=fix.changes,
+            **self._build_cost_cells(fix),
+            object=name,
+            workload=str(risk.subject) if risk.subject.namespace else "",
+            change=str(fix.action),
+            caveat=Joined(tuple(caveats), "; "),
+            options=format_options(fix.changes),
+            lost=failure.label,
+            none_s=downtime.before,
+            none_with_change_s=downtime.after,
+            gain_s=before_s - after_s,
+            also_helps=tuple(others),
+            callers=len(callers),
+            command=shlex.join(["lose", failure.target]),
+        )
+
+    def _build_cost_cells(self, fix: Fix) -> dict[str, Any]:
+        """Compute the cost of the nodes that *fix* adds."""
+        cluster = self.checker.before.start.state.cluster
+        nodes = {node.name: node for node in cluster.nodes}
+        for like in filter(None, map(find_copied_node, fix.changes)):
+            cluster = with_cloned_nodes(cluster, [nodes[like]])
+        return saving_cells(list(nodes.values()), cluster.nodes)
 
 
-def list_settled_outages(plan: PatchPlan) -> frozenset[str]:
-    """Return the names, other than of background software, whose outages all meet their targets or are accepted."""
-    names = frozenset(_display_name(advice.subject) for advice in plan.advice)
-    unsettled = {_display_name(advice.subject) for advice in plan.advice if not advice.is_left_alone}
-    return names - unsettled - list_background_pauses(plan)
+def _get_cause(risk: RiskRecord) -> RootCause:
+    assert risk.origin is not None
+    return risk.origin
 
 
-def list_outage_trials(plan: PatchPlan, scope: AllFailures) -> Iterator[Trial]:
-    """Yield a recommendation for each set of fixes in *plan*, and the reason for each outage that remains."""
-    baseline = scope.before.baseline
-    down = [*filter(baseline.is_desired, baseline.downtime_s), *([API] if baseline.api_downtime_s else [])]
-    for subject in filter(scope.is_in_scope, down):
-        yield NoAdvice(OUTAGE, NONE_APPLIES, "it is already down; repair it first", _display_name(subject))
-    risks = (judgement.impact.object for judgement in scope.before.assess().judgements if judgement.is_risk)
-    for users in sorted({ref.name for ref in risks if ref.kind == ENTRY and not scope.namespace}):
-        proposal = Proposal(choose_for_entry(users, scope.before.start.case), users)
-        yield NoAdvice(OUTAGE, NONE_APPLIES, str(proposal), f"users in {users}")
-    outages = [advice for advice in plan.advice if advice.subject.kind != OVERLOAD or advice.fixes]
-    by_fixes: dict[Shorthands, list[Advice]] = {}
-    for advice in (advice for advice in outages if advice.fixes):
-        by_fixes.setdefault(advice.fixes, []).append(advice)
-    unfixed = [advice for advice in outages if not advice.fixes]
-    helped = [advice for advice in unfixed if advice.after_s == 0 or _gain_s(advice) > DOWNTIME_NOISE_S]
-    for rank, group in enumerate(by_fixes.values()):
-        names = {advice.subject.name for advice in group}
-        dependents = [advice for advice in helped if advice.obstacle and advice.obstacle.object in names]
-        if gaining := [advice for advice in group if _has_gain(advice)]:
-            yield _recommend(scope, gaining, dependents, rank)
-        else:
-            yield from map(_explain_without_gain, group)
-    yield from (_explain(advice) for advice in unfixed if advice not in helped)
+def _find_failure(risk: RiskRecord) -> FailureKey | None:
+    cause = _get_cause(risk)
+    return FailureKey(str(cause.failure), cause.failed[0]) if cause.failed else None
 
 
-def list_gaining_patches(plan: PatchPlan) -> Iterator[Patch]:
-    """Yield the patches of *plan* for the changes that ``list_outage_trials`` recommends."""
-    for step in plan.steps:
-        if any(map(_has_gain, step.outages)):
-            yield from step.patches
+def _find_downtime(fix: Fix, risk: RiskRecord) -> MeasuredFinding | None:
+    """Return the downtime of *risk* without and with *fix*, if its trial has measured that."""
+    names = {str(_get_cause(risk).object), *risk.keys}
+    timed = (finding for finding in fix.findings if finding.measure.column)
+    return next((finding for finding in timed if dict(finding.measure.where).get("object") in names), None)
 
 
-def _has_gain(advice: Advice) -> bool:
-    """Return False if the longest outage of *advice* stays as long, because a dependency is down in it too."""
-    if advice.downtime_s is None or advice.after_s is None:
-        return True
-    return advice.after_s == 0 or advice.after_s < advice.downtime_s - DOWNTIME_NOISE_S
+def _list_victims(risk: RiskRecord) -> Sequence[str]:
+    """Name the object of *risk*, and then what else goes down with it."""
+    others: list[Impact] = [*risk.impacts[1:], *(judgement.impact for judgement in risk.dependants)]
+    return list(dict.fromkeys(map(_display_name, [risk.impacts[0], *filter(_is_outage, others)])))
 
 
-def _explain_without_gain(advice: Advice) -> NoAdvice:
-    why = "it helps only once its dependencies stay up"
-    return NoAdvice(OUTAGE, NO_GAIN, why, _display_name(advice.subject), str(advice.change), advice.failure.label)
+def _is_outage(impact: Impact) -> bool:
+    return impact.is_down and not is_route(impact)
 
 
-class UnpatchedFixes(NamedTuple):
-    """The root *causes* that no patch ends, worst first, and their *fixes*. *worst_remedy* ends the worst of all."""
-
-    causes: tuple[RootCause, ...]
-    fixes: list[Fix]
-    worst_remedy: Choice | None
-
-
-def fix_unpatched_causes(plan: PatchPlan, assessment: Assessment, before: Outcomes) -> UnpatchedFixes:
-    """Try the fixes of ``survive`` for the worst root cause and for the workloads that *plan* leaves to a decision."""
-    patched = (advice for advice in plan.advice if advice.fixes and not advice.change.grounds and _has_gain(advice))
-    helped = {advice.target.key for advice in patched if advice.target}
-    undecided = {advice.target.key for advice in plan.advice if advice.target and advice.change.grounds}
-    adviser = Adviser(assessment.judge)
-    causes, worst_remedy = dict[Hashable, RootCause](), None
-    for cause in assessment.open_causes[:1]:
-        proposal = adviser.propose(cause)[0]
-        is_helped = str(cause.object) in helped and cause.harm is not Harm.DATA_LOSS
-        if not (is_helped or proposal.changes or proposal.remedy in (Remedy.ACCEPT, Remedy.REDESIGN, Remedy.UNKNOWN)):
-            causes[cause.key], worst_remedy = cause, classify_proposal(proposal)
-    for cause in assessment.open_causes:
-        if cause.harm is Harm.OUTAGE and str(cause.object) in undecided:
-            causes.setdefault(cause.key, cause)
-    budget = TrialBudget.unlimited()
-    fixes = fix_root_causes(assessment, before.start, budget, causes=causes.values(), sweep=before.sweep)
-    return UnpatchedFixes(tuple(causes.values()), fixes, worst_remedy)
-
-
-def _recommend(scope: AllFailures, group: Sequence[Advice], dependents: Sequence[Advice], rank: int) -> Recommendation:
-    """Build the row for the fixes that the outages in *group* share. *rank* is their position in the plan."""
-    advice, row = group[0], advice_row(group[0])
-    others = (other.subject for other in (*group, *dependents) if other.subject.name != advice.subject.name)
-    return build_recommendation(
-        OUTAGE,
-        (-rank,),
-        changes=list_fix_changes(advice.fixes, scope.before.start.case.cluster),
-        **{name: row[name] for name in ("workload", "change", "caveat", "options", "none_s", "none_with_change_s")},
-        **_cost_cells(scope.before, advice.fixes),
-        object=_display_name(advice.subject),
-        lost=advice.failure.label,
-        gain_s=None if advice.downtime_s is None else _gain_s(advice),
-        also_helps=tuple(dict.fromkeys(map(_display_name, others))),
-        callers=scope.count_callers({other.subject for other in group}),
-        command=shlex.join(["lose", advice.failure.target]),
-    )
-
-
-def _cost_cells(before: Outcomes, fixes: Shorthands) -> dict[str, Any]:
-    """Compute the cost of the nodes that *fixes* add."""
-    cluster = before.start.state.cluster
-    nodes = {node.name: node for node in cluster.nodes}
-    for fix in (fix for fix in fixes if fix.kind == Remedy.ADD_NODE):
-        cluster = with_cloned_nodes(cluster, [nodes[fix.target.name]])
-    return saving_cells(list(nodes.values()), cluster.nodes)
-
-
-def _gain_s(advice: Advice) -> float:
-    """Return the downtime that the plan saves. A permanent outage counts as long as a run."""
-    if advice.downtime_s is None or advice.after_s is None:
-        return 0.0
-    return min(advice.downtime_s, PERMANENT_FAILURE_HORIZON_S) - min(advice.after_s, PERMANENT_FAILURE_HORIZON_S)
-
-
-def _explain(advice: Advice) -> NoAdvice:
-    """Say why the outage of *advice* has no fix."""
-    row, name, lost = advice_row(advice), _display_name(advice.subject), advice.failure.label
-    if not (advice.is_tried or advice.obstacle):
-        return NoAdvice(OUTAGE, NOT_TRIED, TRY_LIMIT_HINT, name, lost=lost)
-    if any(objection.code is ObjectionCode.HARMFUL for objection in advice.rejected.values()):
-        return NoAdvice(OUTAGE, HARMS, advice.tried, name, lost=lost)
-    why = "; ".join(filter(None, [str(row["caveat"]), advice.tried])) or "no known fix applies"
-    return NoAdvice(OUTAGE, NO_GAIN if advice.rejected else NONE_APPLIES, why, name, lost=lost)
-
-
-def _display_name(subject: OutageSubject) -> str:
-    """Return the ``object`` cell of *subject*. Programs select rows by it."""
-    return f"the majority of {subject.name}" if subject.kind == QUORUM else subject.name
+def _display_name(impact: Impact) -> str:
+    """Return the ``object`` cell for *impact*. Programs select rows by it."""
+    prefixes = {GROUP: "the majority of ", ENTRY: "users in "}
+    return prefixes.get(impact.object.kind, "") + impact.name

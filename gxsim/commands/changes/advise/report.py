@@ -3,19 +3,15 @@
 from collections import Counter
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import replace
-from itertools import islice
 from typing import Any
 
 from gxsim.analysis.base.fix_table import Fix, Label, list_fixes, select_fixes
 from gxsim.analysis.remediation.gains import GAINS
-from gxsim.analysis.targets.risk_records import record_cause
 from gxsim.commands.changes.advise.advise import Improvements
 from gxsim.commands.changes.advise.fixes import (
     NOT_READY,
     TOO_FEW_NODES,
     describe_benefit,
-    describe_change,
-    is_standby,
     list_conditions,
 )
 from gxsim.commands.changes.advise.trials import HEADROOM, NO_ADVICE, NOT_TRIED, OUTAGE, PRICE, UNKNOWN
@@ -58,7 +54,7 @@ def advise_answer(result: Improvements, *, out_options: Sequence[Option] | None 
         verdict=result.verdict,
         headline=headline,
         blocks=blocks,
-        table=_change_grid([gain for gain in gains if not (is_standby(gain) or _is_in_block(gain, in_blocks))]),
+        table=_change_grid([gain for gain in gains if not _is_in_block(gain, in_blocks)]),
         foot=Foot(
             checked=list(_list_checks(result, fixes)),
             assumed=list(_list_assumptions(result)),
@@ -111,14 +107,15 @@ def _outages_without_fix(result: Improvements, fixes: Sequence[Fix]) -> list[str
 def _list_blocks(result: Improvements, gains: Sequence[Row], fixes: Sequence[Fix]) -> Iterator[Block]:
     """Yield the first outage, the best change for each other goal, and then the other outages.
 
-    The outages with a tried fix come first, because this command ranks changes.
+    Of the outages with a tried fix, only the first gets a block, and the table has the others.
     """
-    words, outages = CauseRisks(result.assessment, result.beginning), list[Block]()
-    patched = (cause for cause in result.assessment.open_causes if select_fixes(fixes, [str(cause.object)]))
-    for cause in result.unpatched_causes or islice(patched, 1):
-        key = record_cause(result.assessment, cause).key if result.unpatched_causes else str(cause.object)
-        outages.append(replace(words.describe(cause), fixes=select_fixes(fixes, [key])).block)
-    outages.sort(key=lambda block: all(fix.label is not Label.FIX for fix in block.fixes))
+    words, tried, untried = CauseRisks(result.assessment, result.beginning), list[Block](), list[Block]()
+    for risk in result.risks:
+        own = select_fixes(fixes, [risk.key])
+        is_tried = any(fix.label is Label.FIX for fix in own)
+        if risk.origin and own and not (is_tried and tried):
+            (tried if is_tried else untried).append(replace(words.describe(risk.origin), fixes=own).block)
+    outages = [*tried, *untried]
     yield from outages[:1]
     if for_nodes := select_fixes(fixes, [TOO_FEW_NODES]):
         why = " ".join(describe_reserve_problems(result.reserves)) if result.reserves.missed else ""
@@ -151,8 +148,9 @@ def _change_grid(gains: Sequence[Row]) -> Grid:
     """Tabulate *gains* with their conditions. The workloads with the same change and benefit share a row."""
     targets: dict[tuple[str, str, str], list[str]] = {}
     for gain in gains:
-        change = describe_change(gain, with_name=False)
-        change = f"instead, {change}" if gain["goal"] == PRICE else change  # the best saving has a block
+        change = (
+            f"instead, {gain['change']}" if gain["goal"] == PRICE else gain["change"]
+        )  # the best saving has a block
         targets.setdefault((change, describe_benefit(gain), " ".join(list_conditions(gain))), []).append(_target(gain))
     rows, notes = [], {}
     for (change, benefit, conditions), names in targets.items():
@@ -164,8 +162,7 @@ def _change_grid(gains: Sequence[Row]) -> Grid:
 
 
 def _target(gain: Row) -> str:
-    key = gain["workload"] or gain["object"]
-    return str(gain["change"].short_name(key)) if gain["goal"] == OUTAGE else name_in(key) or "nodes"
+    return name_in(gain["workload"] or gain["object"]) or "nodes"
 
 
 def _list_checks(result: Improvements, fixes: Sequence[Fix]) -> Iterator[str]:

@@ -99,7 +99,7 @@ def find_loss_fixes(
     for risk in risks:  # one set of nodes takes the pods of all these workloads
         if for_pending and risk.impacts[0].missing_pods and str(risk.subject) in for_pending.workloads:
             proposals[risk.key] = for_pending
-    adviser = Adviser(result.judged.judge, event=failure, for_pending=for_pending)
+    adviser = Adviser(result.judged.judge, event=failure, for_pending=for_pending, budget=budget)
     fixes = RiskFixes(risks, result.judged, adviser, trials, budget, proposals, result.advice)
     others = list(_list_other_findings(result, fixes))
     if for_pending and not (proposals or fixes.has_block_for(for_pending)):

@@ -134,5 +134,4 @@ def scenario_advice(case: Case, health: Health, *, advise: bool | None, namespac
         from_s=min((event.time_s for event in health.timeline.fault_events), default=0.0),
         advise=advise,
         namespace=namespace,
-        is_zonal=any(fault.kind == "ZoneChaos" for fault in scenario.faults),
     )

@@ -60,7 +60,7 @@ from gxsim.commands.failures.survive.damage_search import DamageSearch
 from gxsim.commands.failures.survive.drift import SourceDrift, find_source_drift
 from gxsim.commands.failures.survive.fixes import find_survival_fixes
 from gxsim.commands.failures.survive.measures import measure_failure
-from gxsim.commands.failures.survive.planning import LazyPlan
+from gxsim.commands.failures.survive.planning import HORIZON_S, LazyPlan
 from gxsim.commands.failures.survive.result import (
     EMPTY_ROW,
     FAILING_BEFORE,
@@ -95,7 +95,6 @@ from gxsim.util.kernels.intervals import at
 from gxsim.util.units import counted
 
 SELF_EXPLAINING = (ReasonCode.BACKEND_SCALED_TO_ZERO, ReasonCode.TERMINATING_AT_START)  # of a Service that is down
-HORIZON_S = 3600.0
 WARM_UP_S = MAX_WARM_UP_S  # time for starting pods to become ready before a Service counts as down
 MIN_LISTED_SETS = 64  # of the sets that remove the most capacity, if there are too many to screen each
 NodeSelection = Callable[[DamageSearch, Judge, Sequence[Failure]], list[Failure]]
@@ -159,9 +158,8 @@ def assess(case: Case, suite: Suite, options: AssessOptions, sweep: FailureSweep
     else:
         survival = _simulate_failures(search, judge, options)
     fixes = LazyFixes(partial(find_survival_fixes, survival, sweep), options.needs_plan or options.advise)
-    if survival.planning:
-        survival.planning.fixes = fixes  # it was made before the result, so that the sweep could share its runs
-    return AssessedCluster(replace(survival, lazy_fixes=fixes), search)
+    planning = LazyPlan(sweep, suite, fixes) if options.has_plan and not survival.lacks_nodes else None
+    return AssessedCluster(replace(survival, lazy_fixes=fixes, planning=planning), search)
 
 
 def create_sweep(case: Case, suite: Suite, options: AssessOptions, given: object = None) -> FailureSweep:
@@ -224,22 +222,11 @@ def _simulate_failures(search: DamageSearch, judge: Judge, options: AssessOption
         duration_s=sweep.duration_s,
         horizon_s=options.horizon_s,
         has_advice=options.has_advice,
-        planning=_prepare_plan(sweep, suite, options),
         drains=_judge_drains(start, judge, namespace),
         drift=find_source_drift(start, namespace) if options.has_drift else SourceDrift(),
     )
     with _use_dask(sweep, options.dask):
         return _Stages(survival, search, domains, options).run()
-
-
-def _prepare_plan(sweep: FailureSweep, suite: Suite, options: AssessOptions) -> LazyPlan | None:
-    """Return the plan, which is not computed yet. If it will be, *sweep* shares its runs."""
-    if not options.has_plan:
-        return None
-    planning = LazyPlan(sweep.start, options.namespace, suite, HORIZON_S, lends_runs=options.needs_plan)
-    if options.needs_plan:
-        planning.outcomes.lend_runs(sweep)
-    return planning
 
 
 def _find_unaccepted_quorum_warnings(sweep: FailureSweep, judge: Judge, region_label: str) -> tuple[Impact, ...]:

@@ -2,19 +2,14 @@
 
 import math
 from collections.abc import Hashable, Iterable
-from dataclasses import replace
 from typing import Any, NamedTuple
 
 from gxsim.analysis.remediation.chooser import Choice, RemedyChooser, list_reason_codes
-from gxsim.analysis.remediation.decisions import Grounds
-from gxsim.analysis.remediation.fixes import Objection, ObjectionCode
-from gxsim.analysis.remediation.plan import Decision, PatchPlan
 from gxsim.analysis.remediation.remedy import Remedy
 from gxsim.analysis.targets.assessment import Assessment
 from gxsim.analysis.targets.judge import Status
 from gxsim.analysis.targets.root_causes import ROOT_CAUSES, RootCause
 from gxsim.model.base.table import Column, Table, TableSchema
-from gxsim.simulation.dependencies.graph import ENTRY
 
 CAUSE_GROUPS = TableSchema(
     "cause_groups",
@@ -41,17 +36,11 @@ FAMILIES = {
     Remedy.MAX_REPLICAS: Remedy.CAPACITY,
     Remedy.QUOTA: Remedy.CAPACITY,
 }
-# What lies outside the manifests, so that the planner has no candidate for it.
-DESIGN_GROUNDS = {
-    Remedy.OFF_DISK_BACKUP: Grounds((Objection(ObjectionCode.BACKUP_ON_DISK),), "store the backup off that disk"),
-    Remedy.BACKUP: Grounds((Objection(ObjectionCode.NO_BACKUP, "its data"),), "keep a copy off its node"),
-    Remedy.DNS_HEALTH_CHECKS: Grounds(
-        (Objection(ObjectionCode.ONE_ENTRY),), "add DNS health checks (dns.checkInterval in the Model)"
-    ),
-    Remedy.LOAD_BALANCER: Grounds((Objection(ObjectionCode.ONE_ENTRY),), "balance the traffic over several nodes"),
-}
 DESIGN_REMEDIES = (
-    *DESIGN_GROUNDS,
+    Remedy.OFF_DISK_BACKUP,
+    Remedy.BACKUP,
+    Remedy.DNS_HEALTH_CHECKS,
+    Remedy.LOAD_BALANCER,
     Remedy.FRESHER_COPY,
     Remedy.PERSISTENT_VOLUME,
     Remedy.REPLACE_HOST_PATH,
@@ -110,16 +99,6 @@ def group_causes(assessment: Assessment) -> list[CauseGroup]:
         likeness = (cause.status, cause.harm, cause.failure, cause.lead.downtime_s == math.inf, reason)
         groups.setdefault((FAMILIES.get(choice.kind, choice.kind), likeness), []).append((cause, choice))
     return [CauseGroup(*zip(*members, strict=True)) for members in groups.values()]
-
-
-def with_design_decisions(plan: PatchPlan, groups: Iterable[CauseGroup]) -> PatchPlan:
-    """Return *plan* with the decisions on backups and entry points among *groups* before its own."""
-    decisions = []
-    for group in groups:
-        for cause in group.causes if group.mitigation in DESIGN_GROUNDS else ():
-            name = cause.application.selector if cause.object.kind == ENTRY else str(cause.object)
-            decisions.append(Decision(name, DESIGN_GROUNDS[group.mitigation], (), str(cause.object)))
-    return replace(plan, decisions=(*decisions, *plan.decisions)) if decisions else plan
 
 
 def cause_groups_table(groups: Iterable[CauseGroup]) -> Table:

@@ -2,8 +2,9 @@
 
 from dataclasses import dataclass, replace
 
-from gxsim.analysis.advice.cluster_plan import find_standing
+from gxsim.analysis.advice.standing import summarise_outcomes
 from gxsim.analysis.inputs.case import with_settled_hpas, without_autoscaling
+from gxsim.analysis.remediation.outcomes import Outcomes
 from gxsim.analysis.remediation.plan import Standing
 from gxsim.analysis.runs.runner import SimulationStart
 from gxsim.errors import ScenarioError
@@ -31,7 +32,9 @@ def find_source_drift(start: SimulationStart, namespace: str) -> SourceDrift:
     is_edited = start.case.objects != start.case.loaded_objects  # the answer is then not about the running cluster
     if not differences or is_edited or not (snapshot := _without_source(start.case)):
         return SourceDrift(differences)
-    running, deployed = find_standing(SimulationStart(snapshot), namespace), find_standing(start, namespace)
+    running, deployed = (
+        summarise_outcomes(Outcomes.of_cluster(side), namespace) for side in (SimulationStart(snapshot), start)
+    )
     is_alike = running.down_services == deployed.down_services and bool(running.unsafe_nodes) == bool(
         deployed.unsafe_nodes
     )

@@ -12,6 +12,7 @@ from gxsim.analysis.base.fix_table import Fix, Measure
 from gxsim.analysis.base.verdict import Verdict
 from gxsim.analysis.outage.damage import ONE_NODE, ZONES
 from gxsim.analysis.outage.failure_sweep import FailureSweep
+from gxsim.analysis.outage.impact import Impact
 from gxsim.analysis.remediation.causes import lacks_node
 from gxsim.analysis.remediation.chooser import propose_for_luck
 from gxsim.analysis.runs.failures import fail_nodes
@@ -24,6 +25,7 @@ from gxsim.analysis.targets.tiers import MAX_BLOCKS
 from gxsim.commands.failures.survive.result import SURVIVAL, Survival
 from gxsim.commands.failures.survive.spot import list_spot_findings
 from gxsim.util.units import approximate_duration
+lazy from gxsim.analysis.drain.targets import judge_upgrade
 
 # The subjects of the fixes that belong to no root cause.
 ONLY_NODE, LUCK = "the only node", "luck"
@@ -40,25 +42,32 @@ def list_survival_risks(result: Survival) -> list[RiskRecord]:
 
 def find_survival_fixes(result: Survival, sweep: FailureSweep, budget: TrialBudget | None) -> list[Fix]:
     """Return the fixes of *result*, whose failures *sweep* has evaluated."""
-    trials = FailureTrials(result.assessment, sweep.start, sweep)
-    adviser = Adviser(result.judge)
+    is_thorough = budget is not None and budget.is_unlimited  # each trial then takes a whole upgrade
+    drain_all = partial(_drain_all, result) if is_thorough else None
+    trials = FailureTrials(result.assessment, sweep.start, sweep, drain_all=drain_all)
+    adviser = Adviser(result.judge, budget=budget)
     fixes = RiskFixes(list_survival_risks(result), result.assessment, adviser, trials, budget)
     return fixes.find(list(_list_other_findings(result, fixes, trials)))
 
 
+def _drain_all(result: Survival, sweep: FailureSweep) -> list[Impact]:
+    upgrade = judge_upgrade(sweep.start.case, Judge(result.judge.suite, sweep.classifier), result.namespace)
+    return [judgement.impact for judgement in upgrade.judgements]
+
+
 def _list_other_findings(result: Survival, fixes: RiskFixes, trials: FailureTrials) -> Iterator[TrialFinding]:
-    adviser = fixes.adviser
+    adviser, is_thorough = fixes.adviser, bool(fixes.budget and fixes.budget.is_unlimited)
     if result.has_one_node and not result.runs_nothing:
         yield build_manual_finding(ONLY_NODE, ADD_SECOND_NODE)
     # Counting the nodes takes further runs, and a full screen has no space for them.
-    if len(fixes.groups) <= MAX_BLOCKS or (fixes.budget and fixes.budget.is_unlimited):
+    if len(fixes.groups) <= MAX_BLOCKS or is_thorough:
         proposal = result.propose_for_pending()
         if proposal and not fixes.has_block_for(proposal):
             measures = _track_missing_pods(result, trials)
             yield TrialFinding((PENDING_PODS,), measures, adviser.list_candidates([proposal]), _describe_missing_pods)
     if result.verdict is not Verdict.OK:
         yield from list_spot_findings(result, adviser, trials)
-    if not result.verdict.is_error and result.assessment.lucky:
+    if result.assessment.lucky and (is_thorough or not result.verdict.is_error):
         proposal = propose_for_luck(result.assessment.lucky, trials.start.state, trials.start.case.model)
         yield TrialFinding((LUCK,), _track_luck(result, trials), adviser.list_candidates([proposal]), _describe_luck)
 

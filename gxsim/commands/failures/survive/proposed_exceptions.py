@@ -21,6 +21,7 @@ from gxsim.analysis.targets.unseen import NO_ENDPOINT
 from gxsim.commands.failures.survive.result import Survival
 from gxsim.commands.failures.survive.targets import with_assessment
 from gxsim.model.spec.suite import Accepted, Disruption
+from gxsim.simulation.dependencies.graph import Vertex
 
 Rerun = Callable[[Suite], Survival]  # asks ``survive`` about one placement under a suite
 MAX_ROUNDS = 3  # each can only add the failures that the last one left unsimulated
@@ -65,8 +66,12 @@ def _propose(results: Sequence[Survival], plan: PatchPlan) -> tuple[Accepted, ..
         failures.append(JudgedFailure("", luck.failure, luck.missed))
         reasons[luck.subject.key] = "its HPA may leave one pod" if luck.hpa else "no hard rule keeps its pods apart"
     for decision in plan.decisions:
-        for advice in decision.outages if decision.grounds.cause else ():
-            reasons[advice.subject.name] = decision.grounds.cause
+        if decision.cause:
+            subject = decision.object
+            services = results[0].judge.classifier.graph.services_selecting(
+                Vertex(subject.kind, subject.namespace, subject.name)
+            )
+            reasons |= dict.fromkeys([decision.name, *(service.key for service in services)], decision.cause)
     exceptions = propose_exceptions(
         results[0].judge,
         failures,

@@ -3,30 +3,24 @@
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, replace
 
-from gxsim.analysis.advice.cluster_plan import join_plan
-from gxsim.analysis.advice.goals import summarise_standing
-from gxsim.analysis.advice.planner import REDUNDANCY_FIXES
+from gxsim.analysis.advice.standing import summarise_standing
 from gxsim.analysis.advice.whole_plan import Standings, WholePlan
 from gxsim.analysis.base.arguments import parse_seconds
-from gxsim.analysis.base.fix_table import list_fixes
 from gxsim.analysis.base.verdict import Verdict
 from gxsim.analysis.edits.at_source import SourceChange, WorkloadEdit, is_deployed, write_at_source
 from gxsim.analysis.edits.revisions import apply_changes
 from gxsim.analysis.remediation.changes import format_changes
-from gxsim.analysis.remediation.decisions import Grounds
-from gxsim.analysis.remediation.fixes import Objection, ObjectionCode, Shorthand, list_fix_changes
+from gxsim.analysis.remediation.fixes import Shorthand, list_fix_changes
 from gxsim.analysis.remediation.outcomes import count_affordable_nodes
 from gxsim.analysis.remediation.plan import Decision, MeasuredTrial, PatchPlan, WorkloadFixes
 from gxsim.analysis.remediation.remedy import Remedy
 from gxsim.analysis.targets.assessment import Assessment
 from gxsim.analysis.targets.suite import Suite
 from gxsim.commands.failures.survive.assess import HORIZON_S, AssessOptions, assess, create_sweep
-from gxsim.commands.failures.survive.cause_groups import with_design_decisions
 from gxsim.commands.failures.survive.proposed_exceptions import Rerun, propose_for_plan
 from gxsim.commands.failures.survive.result import Survival
 from gxsim.loader.case import Case
 from gxsim.loader.scenario.targets import ObjectTarget
-from gxsim.model.base.object_ref import ObjectRef
 from gxsim.model.spec.suite import Accepted
 
 OTHER_SEEDS = 2  # placements of the same manifests for which the exceptions must hold too
@@ -46,8 +40,6 @@ class WrittenPlan:
         The plan behind ``plan.yaml``, which also has what is not safe to apply, and the outcomes with it.
     by_hand
         The workloads and resources with a safe fix that only ``patches/`` has. No exception accepts what it ends.
-    withdrawn
-        The edits for redundancy that failed at the source, so that the plan was searched again without them.
     exceptions, verdict
         What accepts the rest, and the verdict of ``survive`` once all of this is adopted.
     """
@@ -58,7 +50,6 @@ class WrittenPlan:
     whole: WholePlan
     assessment: Assessment
     by_hand: tuple[ObjectTarget, ...]
-    withdrawn: tuple[WorkloadEdit, ...]
     exceptions: tuple[Accepted, ...]
     verdict: Verdict
 
@@ -73,13 +64,8 @@ class WrittenPlan:
 def write_plan(result: Survival, *, horizon_s: float | str = HORIZON_S, most: int = 0, jobs: int = 0) -> WrittenPlan:
     """Write the plan of *result*, in memory. The options are those with which ``survive`` gave it."""
     assert result.planning is not None
-    full = result.planning.plan
+    full = result.planning.planned.patches
     change = write_at_source(full.case, full.patches, full)
-    unscalable = _find_unscalable(full, change)
-    withdrawn = tuple(edit for step, edit in _pair(full, change) if step.target in unscalable)
-    if unscalable:
-        full = result.planning.search(unscalable)
-        change = write_at_source(full.case, full.patches, full)
     options, suite = _repeat_options(result, horizon_s, most, jobs), result.judge.suite
     measured = _find_measured_trial(full, change)
     nodes = [fix for fix in full.fixes if fix.target.kind == "Node"]
@@ -103,7 +89,7 @@ def write_plan(result: Survival, *, horizon_s: float | str = HORIZON_S, most: in
     if has_source and previews:  # what a patch fixes is not to be accepted
         rerun = _prepare_rerun(merged, nodes + previews, suite, options, measured)
         after = rerun(suite)
-    whole, assessment = _compare_whole_plan(result, full, after, options)
+    whole, assessment = _compare_whole_plan(result, after, options)
     other_seeds = (_prepare_rerun(case, nodes + previews, suite, options) for case in _list_other_seeds(after, merged))
     exceptions, verdict = propose_for_plan([rerun, *other_seeds], suite, plan)
     edited = (setting.known.target for setting in full.settings if setting.manifest)
@@ -112,11 +98,10 @@ def write_plan(result: Survival, *, horizon_s: float | str = HORIZON_S, most: in
     return WrittenPlan(
         full=full,
         change=change,
-        plan=with_design_decisions(plan, result.cause_groups),
+        plan=plan,
         whole=whole,
         assessment=assessment,
         by_hand=by_hand,
-        withdrawn=withdrawn,
         exceptions=exceptions,
         verdict=verdict,
     )
@@ -125,11 +110,15 @@ def write_plan(result: Survival, *, horizon_s: float | str = HORIZON_S, most: in
 def compare_plan(result: Survival, *, horizon_s: float | str = HORIZON_S, most: int = 0, jobs: int = 0) -> WholePlan:
     """Return the whole plan of *result* without writing anything. The options are as for ``write_plan``."""
     assert result.planning is not None
-    patches, options, suite = result.planning.plan, _repeat_options(result, horizon_s, most, jobs), result.judge.suite
+    patches, options, suite = (
+        result.planning.planned.patches,
+        _repeat_options(result, horizon_s, most, jobs),
+        result.judge.suite,
+    )
     patched = result
     if patches.fixes:
         patched = _prepare_rerun(patches.case, patches.fixes, suite, options, patches.measured)(suite)
-    return _compare_whole_plan(result, patches, patched, options)[0]
+    return _compare_whole_plan(result, patched, options)[0]
 
 
 def _repeat_options(result: Survival, horizon_s: float | str, most: int, jobs: int) -> AssessOptions:
@@ -146,17 +135,15 @@ def _repeat_options(result: Survival, horizon_s: float | str, most: int, jobs: i
     )
 
 
-def _compare_whole_plan(
-    result: Survival, patches: PatchPlan, patched: Survival, options: AssessOptions
-) -> tuple[WholePlan, Assessment]:
-    """Return the whole plan, and what ``survive`` says with it. *patched* is what it says with the *patches* alone."""
+def _compare_whole_plan(result: Survival, patched: Survival, options: AssessOptions) -> tuple[WholePlan, Assessment]:
+    """Return the whole plan, and what ``survive`` says with it. *patched* is what it says with the patches alone."""
     assert result.planning is not None
-    whole = join_plan(list_fixes(result.fixes), result.planning.outcomes, patches)
+    whole = result.planning.planned.whole
     if whole.outcomes is None:
         return whole, result.assessment
     suite, measured = result.judge.suite, MeasuredTrial((), whole.outcomes)
     options = replace(options, drops_unmatched_targets=True)  # a migration may replace what a target names
-    planned = _prepare_rerun(patches.case, (), suite, options, measured)(suite)
+    planned = _prepare_rerun(whole.outcomes.start.case, (), suite, options, measured)(suite)
     standings = (summarise_standing(item.assessment, item.damages) for item in (result, patched, planned))
     return replace(whole, standings=Standings(*standings)), planned.assessment
 
@@ -178,7 +165,7 @@ def _prepare_rerun(
     """
     outcomes = measured.outcomes if measured and set(measured.fixes) == set(fixes) else None
     fixed = outcomes.start.case if outcomes else apply_changes(case, list_fix_changes(fixes, case.cluster))
-    sweep = create_sweep(fixed, suite, options, outcomes.start if outcomes else None)
+    sweep = create_sweep(fixed if outcomes else fixed.as_trial(), suite, options, outcomes.start if outcomes else None)
     if outcomes:
         outcomes.lend_runs(sweep)
     return lambda extended: assess(fixed, extended, options, sweep).survival
@@ -187,20 +174,8 @@ def _prepare_rerun(
 def _pair(plan: PatchPlan, change: SourceChange) -> Iterator[tuple[WorkloadFixes, WorkloadEdit]]:
     edits = {edit.workload: edit for edit in change.edits}
     for step in plan.steps:
-        if edit := edits.get(ObjectRef(step.target.kind, step.target.namespace, step.target.name)):
+        if edit := edits.get(step.object):
             yield step, edit
-
-
-def _find_unscalable(plan: PatchPlan, change: SourceChange) -> set[ObjectTarget]:
-    """Return the workloads with a target whose source does not take enough of their redundancy."""
-    unfixed = {advice.target for advice in change.verification.unfixed} if change.verification else set()
-    unscalable = set()
-    for step, edit in _pair(plan, change):
-        has_failed = step.target in unfixed or not (edit.places or edit.lacks_source)
-        is_redundancy = any(fix.kind in REDUNDANCY_FIXES for fix in step.fixes)
-        if has_failed and is_redundancy and any(advice.goal for advice in step.outages):
-            unscalable.add(step.target)
-    return unscalable
 
 
 def _as_written(plan: PatchPlan, change: SourceChange) -> PatchPlan:
@@ -212,10 +187,8 @@ def _as_written(plan: PatchPlan, change: SourceChange) -> PatchPlan:
             written = (item for item in step.changes if omitted.isdisjoint((item.field, item.object.kind)))
             steps.append(step._replace(changes=tuple(written)))
         elif not edit.lacks_source:
-            why = f"{format_changes(step.changes)} would help, but {edit.omissions[0]}"
-            decisions.append(
-                Decision(step.target.key, Grounds((Objection(ObjectionCode.NOT_WRITTEN, why),)), step.outages)
-            )
+            cause = f"changing {format_changes(step.changes)} would help, but {edit.omissions[0]}"
+            decisions.append(Decision(step.object, (), cause, step.position, misses_target=step.misses_target))
     kept = {step.target for step in steps}
     fixes = tuple(fix for fix in plan.fixes if fix.target in kept or fix.target.kind == "Node")
     return replace(plan, steps=tuple(steps), fixes=fixes, decisions=tuple(decisions))

@@ -23,6 +23,8 @@ from gxsim.commands.changes.review.suite.expectations import rank_observations
 from gxsim.commands.changes.review.suite.suite import locate_case_errors
 from gxsim.commands.studies.bench.bench_baseline import format_node_counts, read_baseline, reference_pods
 from gxsim.commands.studies.bench.bench_measurement import (
+    OUTAGE,
+    PENDING_PLACE,
     QUORUM,
     RESERVE_FIGURES,
     CaseMeasurement,
@@ -30,6 +32,7 @@ from gxsim.commands.studies.bench.bench_measurement import (
     PodsPerNode,
     measure,
 )
+from gxsim.commands.studies.bench.bench_outages import list_worse_outages
 from gxsim.errors import ScenarioError
 from gxsim.loader.files.fields import as_list
 from gxsim.loader.files.in_memory import Document, File, accepts_in_memory
@@ -42,7 +45,7 @@ from gxsim.model.spec.suite import ALL_FIGURES, SCORE, Accepted, BenchSuite, Dis
 from gxsim.util.sentences import Option, Sentence
 from gxsim.util.units import listed
 
-# With ``failOn: outcomes``, only these metrics and the quorums can fail. The last ones are measured on request.
+# With ``failOn: outcomes``, only these metrics, the quorums and the outages can fail. The last are measured on request.
 OUTCOME_METRICS = ("pending", "refused", "pending_n1", "lost_n1", *SIMULATED_METRICS, SCORE)
 # Among the regressions, these metrics come first and in this order.
 WORST_METRICS_FIRST = (
@@ -50,6 +53,7 @@ WORST_METRICS_FIRST = (
     "clock_quorum_lost",
     "refused",
     "pending",
+    OUTAGE,
     "clock_services_lost",
     "on_one_node",
     "lost_n1",
@@ -116,6 +120,7 @@ def direction_and_title(metric: str) -> tuple[str, str]:
     name, _, group = metric.partition(" ")
     others = {
         QUORUM: (HIGHER, f"node failures that {group} tolerates"),
+        OUTAGE: (LOWER, f"downtime of {group} if a node fails (s)"),
         "speed": (LOWER, "gxsim's own run time (relative)"),
     }
     others |= {f"{measure}_ms": (LOWER, f"{measure} latency of {group} (ms)") for measure in ("p50", "p99")}
@@ -153,7 +158,8 @@ class BenchResult(CommandResult):
     """The result of ``bench``: the measurements of each case, and their comparison with the baseline.
 
     ``findings`` also has the verdicts on the suite's expectations. It is None if there is neither a baseline nor an
-    expectation. ``left_out`` maps each skipped optional case to its first missing file.
+    expectation. ``left_out`` maps each skipped optional case to its first missing file. ``uncompared`` names the cases
+    whose outages the baseline lacks.
     """
 
     suite: BenchSuite
@@ -161,6 +167,7 @@ class BenchResult(CommandResult):
     findings: Sequence[MetricComparison] | None
     left_out: Mapping[str, str]
     exceptions: Table = field(default_factory=lambda: EXCEPTIONS.table(()))
+    uncompared: Sequence[str] = ()
 
     @property
     def passed(self) -> bool:
@@ -263,6 +270,9 @@ def bench(
     With ``failOn: outcomes``, only Pending or rejected pods, the results of node failures and the score can fail the
     comparison with a baseline. A renamed case fails until you update the baseline.
 
+    A workload of the baseline fails the comparison if a node failure newly takes it down, or keeps it down for longer
+    by more than 90 seconds and 10%. An outage that a target or an exception allows does not count.
+
     A document of ``kind: BenchSuite`` has the fields of a Suite, but applies only with ``--suite``. With it, an outage
     that meets its targets is still reported. Prefer ``kind: Suite``.
 
@@ -285,7 +295,15 @@ def bench(
     """
     before = read_baseline(cast(File, baseline)) if baseline is not None else None
     pods = reference_pods(before or {})
-    return judge_suite(cast(File, suite), before, pods, only=as_list(only), speed=speed, changes=list_changes(changes))
+    return judge_suite(
+        cast(File, suite),
+        before,
+        pods,
+        only=as_list(only),
+        speed=speed,
+        changes=list_changes(changes),
+        with_outages=any(case.outages is not None for case in (before or {}).values()),
+    )
 
 
 def judge_suite(
@@ -296,9 +314,12 @@ def judge_suite(
     only: Sequence[str],
     speed: bool,
     changes: Sequence[Change] = (),
+    with_outages: bool = True,
 ) -> BenchResult:
     """Measure *suite* with the reference *pods* of its cases, and compare it with the baseline *before*, if any."""
-    parsed_suite, measured = run_suite(suite, only=only, speed=speed, pods=pods, changes=changes)
+    parsed_suite, measured = run_suite(
+        suite, only=only, speed=speed, pods=pods, changes=changes, with_outages=with_outages
+    )
     findings = compare(parsed_suite, before, measured) if before is not None else None
     policy = resolve_suite(None, suite)
     exceptions = ExceptionTracker(policy, "" if policy.relaxes else EXPECTATION)
@@ -313,6 +334,9 @@ def judge_suite(
         findings=findings,
         left_out=find_skipped_cases(parsed_suite, suite),
         exceptions=exceptions.table(),
+        uncompared=[
+            case.name for case in measured if before and case.name in before and before[case.name].outages is None
+        ],
     )
 
 
@@ -323,6 +347,7 @@ def run_suite(
     speed: bool = True,
     pods: Mapping[str, PodSize] | None = None,
     changes: Sequence[Change] = (),
+    with_outages: bool = True,
 ) -> tuple[BenchSuite, list[CaseMeasurement]]:
     """Place and measure all cases of the suite at *path*, or *only* the named ones.
 
@@ -354,6 +379,7 @@ def run_suite(
                     suite=policy,
                     reference_pod=pod,
                     changes=changes,
+                    with_outages=with_outages,
                 )
             )
     if not suite.cases:
@@ -498,6 +524,7 @@ def _compare_case(
         findings.append(
             _compare_metric(now.name, f"{QUORUM} {group}", *pair, better=HIGHER, allowed=tolerance.get("quorum", 0.0))
         )
+    findings += _compare_outages(before, now)
     for name, value in now.objectives.items():  # Their bounds decide, so a difference fails nothing.
         if name in before.objectives:
             findings.append(_compare_metric(now.name, name, before.objectives[name], value, better=NEITHER, allowed=0))
@@ -527,6 +554,21 @@ def _compare_case(
             )
         )
     return findings
+
+
+def _compare_outages(before: CaseMeasurement, now: CaseMeasurement) -> Iterator[MetricComparison]:
+    """Yield a regression for each workload that a node failure newly takes down, or keeps down for longer."""
+    if before.outages is None or now.outages is None:
+        return
+    never_placed = [key for key, nodes in before.places.items() if set(nodes) == {PENDING_PLACE}]
+    for name in list_worse_outages(before.outages, now.outages, before.workloads, never_placed):
+        yield MetricComparison(
+            case=now.name,
+            figure=f"{OUTAGE} {name}",
+            before=before.outages.get(name, 0.0),
+            now=now.outages[name],
+            verdict="worse",
+        )
 
 
 def _account_for_lost_pods(

@@ -2,12 +2,13 @@
 
 import base64
 import json
+import math
 import os
 import zlib
 from collections import Counter
 from collections.abc import Mapping, Sequence
 from pathlib import Path
-from typing import Annotated
+from typing import Annotated, Final, Literal
 
 from msgspec import UNSET, DecodeError, Meta, Struct, UnsetType, to_builtins
 from msgspec.json import decode
@@ -24,6 +25,7 @@ from gxsim.util.atomic_write import write_file
 from gxsim.version import VERSION
 
 API_VERSION, KIND = "gxsim/v1alpha1", "BenchBaseline"
+UNTIL_REPAIR: Final = "until repair"  # JSON has no infinity
 MAX_UNCOMPRESSED_ENTRIES = 300  # a baseline compresses placements with more entries
 MAX_PLACEMENT_BYTES = 64 << 20  # decompressed size; enough for a million pods
 Amount = Annotated[int, Meta(ge=0, description="a number of at least 0")] | Annotated[float, Meta(ge=0)]
@@ -42,6 +44,7 @@ class _Case(Struct, kw_only=True, rename="camel"):
     figures: dict[str, Amount]
     quorum: dict[str, int] | None = None
     objectives: dict[str, Amount] | UnsetType = UNSET
+    outages: dict[str, Amount | Literal["until repair"] | None] | UnsetType = UNSET  # downtimes in seconds
     speed: Amount | None = None
     reference_pod: _ReferencePod | None = None
     places: dict[str, NodeCountsText] | str | None = None
@@ -69,6 +72,9 @@ def write_baseline(path: str | Path, suite: BenchSuite, measured: Sequence[CaseM
             figures=dict(case.figures),
             quorum=dict(case.quorum),
             objectives=dict(case.objectives) or UNSET,
+            outages=UNSET
+            if case.outages is None
+            else {name: UNTIL_REPAIR if down_s == math.inf else down_s for name, down_s in case.outages.items()},
             speed=case.speed,
             reference_pod=_ReferencePod(*case.reference_pod) if case.reference_pod else None,
             places=_format_placement(case.places)
@@ -126,6 +132,9 @@ def _decode_case(name: str, case: _Case, document: Document) -> CaseMeasurement:
             raise document.error(("cases", name, "places"), problem) from None
     places = {key: _parse_node_counts(nodes) for key, nodes in texts.items()}
     pod = PodSize(case.reference_pod.cpu_milli, case.reference_pod.memory_bytes) if case.reference_pod else None
+    outages = None
+    if case.outages is not UNSET:
+        outages = {key: math.inf if isinstance(down_s, str) else down_s for key, down_s in case.outages.items()}
     return CaseMeasurement(
         name=name,
         figures=metrics,
@@ -134,6 +143,7 @@ def _decode_case(name: str, case: _Case, document: Document) -> CaseMeasurement:
         places=places,
         speed=case.speed,
         reference_pod=pod,
+        outages=outages,
     )
 
 

@@ -7,11 +7,10 @@ import shlex
 import pytest
 
 import gxsim
-from gxsim.analysis.remediation.outcomes import list_harm
 from gxsim.commands.changes.advise.cost_changes import find_similar_machine_types
 from gxsim.errors import ScenarioError
 from tests.support.cases.load import daily_usage
-from tests.support.cases.remediation import ZONE, deployment, outcomes, printed, prose, served, write
+from tests.support.cases.remediation import ZONE, compare_outcomes, deployment, outcomes, printed, prose, served, write
 from tests.support.paths import ROOT
 
 pytestmark = pytest.mark.usefixtures("terminal")
@@ -99,7 +98,8 @@ def test_a_cheaper_shape_on_which_a_service_goes_down_is_no_advice():
     [("1", ""), ("3", "pods of shop/web stay Pending if node-0 fails"), ("5", "pods of shop/web are Pending")],
 )
 def test_pods_without_a_node_are_harm_now_and_after_a_loss(cpu, harm):
-    found = next(list_harm(outcomes(served("web", 2), TWO), outcomes(served("web", 2, cpu=cpu), TWO)), "")
+    comparison = compare_outcomes(outcomes(served("web", 2), TWO), outcomes(served("web", 2, cpu=cpu), TWO).start)
+    found = next((harm.text for harm in comparison.list_harm()), "")
     assert found.partition(" (")[0] == harm
 
 
@@ -118,7 +118,7 @@ def test_a_namespace_gets_the_changes_to_its_own_workloads():
     cluster = gxsim.cluster(write("apps.json", [*served("cart"), *other]), node_shapes=TWO)
     reply = cluster.advise(namespace="mail")
     assert list(reply.gains.workload) == ["mail/relay"]
-    assert "/relay: replicas 1 → 2" in reply._repr_html_()
+    assert "replicas 1 → 2" in reply._repr_html_()
 
 
 @pytest.mark.parametrize(

@@ -7,10 +7,8 @@ import pytest
 
 import gxsim
 from gxsim.analysis.base.fix_table import Label, list_fixes, select_fixes
-from gxsim.analysis.remediation.outcomes import list_harm
 from gxsim.commands.changes.advise import cost_changes
 from gxsim.commands.changes.advise.cost_changes import FEWER_NODES
-from gxsim.commands.changes.advise.fixes import describe_benefit
 from gxsim.commands.changes.advise.report import advise_answer
 from gxsim.commands.changes.advise.worker_traits import collect_worker_traits
 from tests.support import builders
@@ -18,6 +16,7 @@ from tests.support.cases import remedy_clusters
 from tests.support.cases.remediation import (
     SCALER,
     ZONE,
+    compare_outcomes,
     deployment,
     manifest,
     outcomes,
@@ -311,8 +310,8 @@ def in_zones(zones):
 @pytest.mark.slow
 def test_the_only_zone_that_a_change_leaves_is_lost_too():
     before = outcomes([*in_zones("ac"), *served("web", 2)], ())
-    after = before.after_change(outcomes([*in_zones("cc"), *served("web", 2)], ()).start)
-    assert next(list_harm(before, after)) == "worse for shop/web if zone c fails: 0 → until repair"
+    comparison = compare_outcomes(before, outcomes([*in_zones("cc"), *served("web", 2)], ()).start)
+    assert next(comparison.list_harm()).text == "worse for shop/web if zone c fails: 0 → until repair"
 
 
 @pytest.mark.slow
@@ -322,10 +321,10 @@ def test_a_pod_that_waits_for_the_disk_of_its_zone_leaves_the_others_their_room(
 
 
 @pytest.mark.slow
-def test_a_pod_with_a_disk_for_one_node_gets_a_standby_and_no_second_replica():
-    gains = list(gxsim.advise(write("case.json", [*in_zones("cc"), *db_with_a_disk("c", "n1")])).gains.typed_rows())
-    assert [row["options"] for row in gains] == ["--with standby=shop/db"]
-    assert describe_benefit(gains[0]) == "cuts the downtime to the failover time"
+def test_a_pod_with_a_disk_for_one_node_gets_no_second_replica():
+    result = gxsim.advise(write("case.json", [*in_zones("cc"), *db_with_a_disk("c", "n1")]))
+    assert not any("replica=" in options for options in result.gains.columns["options"])
+    assert [decision.name for decision in result.plan.decisions] == ["shop/db"]
 
 
 @pytest.mark.slow

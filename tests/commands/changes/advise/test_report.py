@@ -37,6 +37,7 @@ def test_failures_that_were_not_simulated_leave_the_verdict_unknown(tmp_path):
 def test_background_software_is_fixed_only_if_it_misses_a_target(tmp_path, targets, fixed):
     background = {"annotations": {"gxsim/impact-class": "background"}}
     apps = [k8s.deployment("web", 1), k8s.deployment("sync", 1, metadata=background)]
+    apps += map(k8s.service, ["web", "sync"])
     path = k8s.write_yaml(tmp_path / "apps.yaml", [*apps, *map(suite, targets)])
     result = gxsim.advise(path, node_shapes="count=2,cpu=4,memory=8Gi")
     assert sorted(name.removeprefix("default/") for name in result.gains.columns["workload"]) == fixed

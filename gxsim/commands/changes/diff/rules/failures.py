@@ -6,7 +6,7 @@ from functools import cached_property
 from math import inf
 from typing import NamedTuple
 
-from gxsim.analysis.outage.comparison import DOWNTIME_NOISE_S, find_regressions, is_worse
+from gxsim.analysis.outage.comparison import TIMING_NOISE, SweepImpacts, Tolerance, compare_sweeps
 from gxsim.analysis.outage.effects import Effect
 from gxsim.analysis.outage.failure_sweep import MAX_EXHAUSTIVE
 from gxsim.analysis.outage.impact import Impact, is_election, sort_impacts
@@ -42,6 +42,7 @@ WAITS_FOR_API = frozenset(
     {ReasonCode.NO_CONTROL_PLANE, ReasonCode.FAILOVER_WAITS_FOR_API, ReasonCode.FAILOVER_WAITS_FOR_OPERATOR}
 )
 PLACEMENT_REMARK = "No rule keeps the scheduler from placing its pods there"
+OTHER_NODE_NOISE = Tolerance(NODE_TIMING_TOLERANCE_S)
 CUT_OFF = "replacement pods cannot reach their dependencies"
 OUTAGE_CAUSES = {SERVICE: "no endpoint", GROUP: "no quorum"}
 
@@ -175,8 +176,8 @@ class FailureComparison:
                 if (impact.name, impact.effect) in reported:
                     continue
                 keys = self._domains_before(old, domain, [impact.vertex])
-                before = (old.sweep.evaluate(old.failures[key]).impacts for key in keys)
-                if all(find_regressions(impacts, [impact], NODE_TIMING_TOLERANCE_S) for impacts in before):
+                before = (SweepImpacts(old.sweep.evaluate(old.failures[key]).impacts) for key in keys)
+                if all(compare_sweeps(impacts, SweepImpacts([impact]), OTHER_NODE_NOISE) for impacts in before):
                     reported.add((impact.name, impact.effect))
                     yield side_effect_finding(new, damage, impact)
 
@@ -230,7 +231,8 @@ class FailureComparison:
         if before is None:
             return True
         is_same = before.domain == outage.domain and self.scope.keeps_leader
-        return is_worse(outage.impact, before.impact, DOWNTIME_NOISE_S if is_same else NODE_TIMING_TOLERANCE_S)
+        old = SweepImpacts([replace(before.impact, object=outage.impact.object)])  # its kind may have changed
+        return bool(compare_sweeps(old, SweepImpacts([outage.impact]), TIMING_NOISE if is_same else OTHER_NODE_NOISE))
 
     def _worst_before(self, outage: FailureOutage) -> FailureOutage | None:
         """Return the longest outage of the same object without the change, or None if there is none.

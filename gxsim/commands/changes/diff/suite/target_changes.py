@@ -14,9 +14,11 @@ from typing import NamedTuple
 from gxsim.analysis.base.verdict import Verdict
 from gxsim.analysis.gaps.gap_notes import NOTE_REASONS
 from gxsim.analysis.inputs.rollout import roll_out
+from gxsim.analysis.outage.comparison import Exemption, SweepImpacts, Tolerance, compare_sweeps
+from gxsim.analysis.outage.effects import Effect
 from gxsim.analysis.outage.failure_sweep import FailureSweep
 from gxsim.analysis.outage.find_impacts import is_race
-from gxsim.analysis.outage.impact import is_route
+from gxsim.analysis.outage.impact import Impact, is_route
 from gxsim.analysis.placement.place import Placed
 from gxsim.analysis.runs.failures import FailureKey
 from gxsim.analysis.targets.judge import Judgement, Status
@@ -197,11 +199,15 @@ class TargetComparison:
         judgement, old = _judgement(now), self._old.survival
         if is_race(judgement.impact) and old and old.verdict.is_error:
             return True  # Scheduling orders are compared only once all else passes, so a repair may reveal this.
-        tolerance_s = 0.0 if subject.is_data else NODE_TIMING_TOLERANCE_S
-        for before in self._old.observations.get(subject, ()):
-            if _judgement(before).status >= judgement.status and before.value + tolerance_s >= now.value:
-                return True
-        return not subject.is_data and self._was_down(subject.object)
+        as_certain = [
+            _as_outage(subject, before)
+            for before in self._old.observations.get(subject, ())
+            if _judgement(before).status >= judgement.status
+        ]
+        down_now = [str(subject.object)] if not subject.is_data and self._was_down(subject.object) else []
+        before, after = SweepImpacts(as_certain, down_now=down_now), SweepImpacts([_as_outage(subject, now)])
+        tolerance = Tolerance(0.0 if subject.is_data else NODE_TIMING_TOLERANCE_S)
+        return not compare_sweeps(before, after, tolerance, [Exemption.DOWN_ALREADY])
 
     def _was_down(self, ref: ObjectRef) -> bool:
         """Return True if *ref* was down for good before the change even without a failure, and that was no choice."""
@@ -354,6 +360,11 @@ def _luck_finding(luck: Luck) -> Finding:
     key = luck.workload.kind, luck.workload.namespace, luck.workload.name
     message = f"meets its {luck.failure} target only by luck: {risk}"
     return Finding.on(key, rule, WARNING, message, after="luck", summary=f"{name} {message}", fix=fix, workloads=(key,))
+
+
+def _as_outage(subject: TargetSubject, observation: Observation) -> Impact:
+    """Return the time that a target counts in *observation*, whichever effects add up to it."""
+    return Impact(subject.object, Effect.DOWN, downtime_s=observation.value)
 
 
 def _judgement(observation: Observation) -> Judgement:

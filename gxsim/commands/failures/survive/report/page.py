@@ -6,14 +6,12 @@ from dataclasses import replace
 from pathlib import Path
 from typing import NamedTuple
 
-from gxsim.analysis.advice.describe import TOLERATION_CAVEAT
 from gxsim.analysis.advice.whole_plan import Standings
 from gxsim.analysis.base.fix_table import Fix, list_fixes, select_fixes
 from gxsim.analysis.outage.effects import Effect
 from gxsim.analysis.outage.outages import API
-from gxsim.analysis.remediation.owner_plans import OwnerPlan, sort_plan, split_by_owner
-from gxsim.analysis.remediation.plan import PatchPlan, WorkloadFixes
-from gxsim.analysis.remediation.second_replica import CONFIRM_HINT
+from gxsim.analysis.remediation.owner_plans import OwnerPlan, split_by_owner
+from gxsim.analysis.remediation.plan import TOLERATION_CAVEAT, PatchPlan, WorkloadFixes
 from gxsim.analysis.targets.applications import Application
 from gxsim.analysis.targets.assessment import Assessment
 from gxsim.analysis.targets.judge import Judgement
@@ -29,7 +27,7 @@ from gxsim.loader.files.file_names import portable_text
 from gxsim.model.spec.suite import Disruption
 from gxsim.report.common.gaps import explain_gaps
 from gxsim.report.common.patch_files import patch_files, source_files
-from gxsim.report.common.plan_file import describe_left_out, describe_plan_step, tabulate_standings
+from gxsim.report.common.plan_file import describe_left_out, describe_plan_step, describe_trade_offs, tabulate_standings
 from gxsim.report.common.risk import Risk
 from gxsim.report.failures.applications import (
     TITLES,
@@ -45,13 +43,11 @@ from gxsim.report.failures.applications import (
 )
 from gxsim.report.failures.luck import describe_downtime
 from gxsim.report.failures.plan import (
-    describe_coverage,
     describe_nodes,
     describe_optional_replicas,
     describe_owner,
     describe_priorities,
     describe_requests,
-    is_zonal,
     name_models,
     name_owner,
     plan_caveats,
@@ -79,8 +75,7 @@ class PlanRow(NamedTuple):
     @property
     def conditions(self) -> list[str]:
         """The preconditions and side effects of the step, except those that the page states once for the plan."""
-        caveats = dict.fromkeys(caveat for advice in self.step.outages for caveat in advice.caveats)
-        return [as_sentence(caveat) for caveat in caveats if caveat not in (TOLERATION_CAVEAT, CONFIRM_HINT)]
+        return [as_sentence(caveat) for caveat in self.step.caveats if caveat != TOLERATION_CAVEAT]
 
 
 class OwnerSection(NamedTuple):
@@ -122,10 +117,7 @@ def survive_files(survival: Survival, written: WrittenPlan | None = None) -> dic
         repaired_after="" if survival.duration_s is None else duration(survival.duration_s),
         written=written,
         sections=sections,
-        is_zonal=is_zonal,
         select_risks=select_risks,
-        select_fixes=select_fixes,
-        fixes=list_fixes(survival.fixes),
         **_plan_context(written) if written else {},
         **map_context(survival),
     )
@@ -240,10 +232,11 @@ def _list_sections(written: WrittenPlan) -> list[OwnerSection]:
 
 def _plan_context(written: WrittenPlan) -> dict[str, object]:
     plan, change, whole = written.plan, written.change, written.whole
-    conditions = [*plan_caveats(sort_plan(plan)), *source_caveats(change), *describe_previews(change)]
-    conditions += (*describe_left_out(whole), *describe_coverage(plan))
-    outages = [advice for row in _list_steps(written) for advice in row.step.outages]
-    if any(TOLERATION_CAVEAT in advice.caveats for advice in outages):  # also of a step that is applied by hand
+    conditions = [*plan_caveats(plan), *source_caveats(change), *describe_previews(change)]
+    conditions += (*describe_left_out(whole), *describe_trade_offs(whole))
+    if any(
+        TOLERATION_CAVEAT in row.step.caveats for row in _list_steps(written)
+    ):  # also of a step that is applied by hand
         conditions.insert(0, as_sentence(TOLERATION_CAVEAT))
     return {
         "steps": [*map(describe_plan_step, whole.steps)],

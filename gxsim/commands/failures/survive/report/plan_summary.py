@@ -5,15 +5,18 @@ from dataclasses import replace
 from pathlib import Path
 
 from gxsim.analysis.advice.whole_plan import WholePlan
-from gxsim.analysis.remediation.owner_plans import sort_plan
 from gxsim.analysis.remediation.plan import PatchPlan
-from gxsim.analysis.remediation.second_replica import CONFIRM_FLAG
 from gxsim.report.common.answer import Answer, Detail, Essential
 from gxsim.report.common.block import Foot, NextStep
-from gxsim.report.common.plan_file import describe_left_out, describe_plan_step, tabulate_standings
+from gxsim.report.common.plan_file import (
+    describe_check,
+    describe_left_out,
+    describe_plan_step,
+    describe_trade_offs,
+    tabulate_standings,
+)
 from gxsim.report.failures.plan import (
     compare_standings,
-    describe_coverage,
     describe_nodes,
     describe_optional_replicas,
     describe_patches,
@@ -35,7 +38,7 @@ def with_plan_summary(
 
     *options* are those of this ``survive``, and *folder* is where the plan is written, if anywhere.
     """
-    patches, details = sort_plan(patches), answer.details
+    details = answer.details
     if not whole.steps:
         checked = [Essential("No tried fix helps, so there is no plan.")] if answer.risks else []
         foot = Foot(checked=checked, not_checked=[*describe_left_out(whole)]) + answer.foot
@@ -51,7 +54,7 @@ def with_plan_summary(
     foot = Foot(
         checked=[Essential(describe_steps(whole)), *_describe_patches(patches)],
         assumed=list(plan_caveats(patches)),
-        not_checked=[*describe_left_out(whole), *describe_coverage(patches)],
+        not_checked=[*describe_left_out(whole)],
         more=list(describe_optional_replicas(patches)),
         next_step=next_step,
     )
@@ -75,7 +78,7 @@ def describe_steps(whole: WholePlan) -> str:
     text = f"The whole plan has {counted(len(whole.steps), 'step')}"
     if whole.migrations:
         text += f", of which {whole.migrations} {plural(whole.migrations, 'is a migration', 'are migrations')}"
-    return f"{text}. No node or zone failure is then worse overall."
+    return " ".join([f"{text}.", *describe_trade_offs(whole), describe_check(whole)])
 
 
 def _describe_patches(patches: PatchPlan) -> Iterator[str]:
@@ -102,7 +105,7 @@ def _patch_grid(plan: PatchPlan) -> Grid:
             step.target.key,
             describe_step(step),
             ", ".join(patch.kind for patch in step.patches),
-            listed(list(dict.fromkeys(advice.subject.name for advice in step.outages)), 3),
+            listed(step.helps, 3),
         )
         for step in plan.steps
     )
@@ -112,12 +115,7 @@ def _patch_grid(plan: PatchPlan) -> Grid:
 
 def _decision_grid(plan: PatchPlan) -> Grid:
     rows = tuple(
-        row(
-            decision.name, decision.outages[0].failure.label if decision.outages else "its node", decision.grounds.cause
-        )
-        for decision in plan.decisions
+        row(decision.name, "a zone" if decision.is_zonal else "a node", decision.cause) for decision in plan.decisions
     )
-    for target in plan.optional_replicas:
-        rows += (row(target.key, "its node", f"a second replica needs {CONFIRM_FLAG} {target.key}"),)
-    columns = tuple(Heading(title, keep_if_constant=True) for title in ("Workload", "Failure", "Why it has no patch"))
-    return Grid(name="plan", title="Outages without a patch", columns=columns, rows=rows)
+    columns = tuple(Heading(title, keep_if_constant=True) for title in ("Object", "Failure", "Why it has no patch"))
+    return Grid(name="plan", title="Risks without a patch", columns=columns, rows=rows)

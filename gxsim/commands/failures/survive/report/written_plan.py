@@ -5,10 +5,10 @@ from dataclasses import asdict, replace
 from pathlib import Path
 from typing import Any
 
-from gxsim.analysis.advice.whole_plan import Step
+from gxsim.analysis.advice.plan_harm import describe_change
 from gxsim.analysis.advice.written_fixes import WrittenFixes
 from gxsim.analysis.base.change import format_options
-from gxsim.analysis.base.fix_table import list_fixes
+from gxsim.analysis.base.fix_table import Fix
 from gxsim.analysis.remediation.plan import Standing
 from gxsim.analysis.targets.exception_entries import exception_fields
 from gxsim.commands.failures.survive.report.plan_summary import with_plan_summary
@@ -48,7 +48,7 @@ def with_instructions(answer: Answer, written: WrittenPlan, folder: Path) -> Ans
     steps += setting_instructions(written.full.settings, folder)
     if written.exceptions:
         steps.append(f"To accept what the patches leave, review {folder / EXCEPTIONS}.")
-    omissions = [*source_caveats(written.change), *describe_previews(written.change), *_explain_fallbacks(written)]
+    omissions = [*source_caveats(written.change), *describe_previews(written.change)]
     foot = Foot(
         not_checked=[*map(Essential, omissions[:1]), *omissions[1:]],
         more=[*map(Essential, steps), *map(Detail, exception_instructions(written, folder))],
@@ -56,20 +56,9 @@ def with_instructions(answer: Answer, written: WrittenPlan, folder: Path) -> Ans
     return replace(answer, foot=foot + answer.foot)
 
 
-def _explain_fallbacks(written: WrittenPlan) -> Iterator[str]:
-    """Yield why workloads get another change than the redundancy that ``survive`` advises without ``--out``."""
-    names: dict[str, list[str]] = {}
-    for edit in written.withdrawn:
-        if edit.omissions and not edit.places and edit.workload in written.change.written:
-            names.setdefault(str(edit.omissions[0]), []).append(edit.workload.name)
-    for reason, workloads in names.items():
-        yield f"The patches add no redundancy to {listed(workloads, 3)}: {reason}."
-
-
 def plan_files(result: Survival, written: WrittenPlan) -> dict[str, str]:
     """Return the text of the plan, its patches, source edits and proposed exceptions by their paths."""
-    fixes, full = list_fixes(result.fixes), written.full
-    content = WrittenFixes(fixes, full.patches, written.change, written.plan, full.settings, written.whole)
+    content = WrittenFixes(written.full.patches, written.change, written.plan, written.whole)
     files = fix_files(content, list_risks(result), written.previews)
     if written.exceptions:
         files[EXCEPTIONS] = format_proposed_suite(written.exceptions)
@@ -104,9 +93,13 @@ def _plan_document(written: WrittenPlan) -> dict[str, Any]:
         **{name: _standing_document(standing) for name, standing in standings.items()},
         "steps": [_step_document(step) for step in written.whole.steps],
         "left_out": [_step_document(step) | {"why": str(objection)} for step, objection in written.whole.left_out],
+        "trade_offs": [
+            {"object": regression.after.name, "zone": zone, "change": describe_change(regression)}
+            for zone, regression in written.whole.trade_offs
+        ],
         "new_nodes": len(plan.new_nodes),
         "added_requests": plan.added_requests._asdict(),
-        "optional_replicas": [target.key for target in plan.optional_replicas],
+        "optional_replicas": list(plan.optional_replicas),
         "changes": [
             {"kind": ref.kind, "object": str(ref), "field": field, "current": current, "new": new}
             for ref, field, current, new, _ in changes
@@ -116,7 +109,8 @@ def _plan_document(written: WrittenPlan) -> dict[str, Any]:
             for item in written.full.settings
         ],
         "decisions": [
-            {"object": item.name, "cause": item.grounds.cause, "remedy": item.action} for item in plan.decisions
+            {"object": item.name, "cause": item.cause, "remedy": " ".join(map(str, item.fixes))}
+            for item in plan.decisions
         ],
         "exceptions": [exception_fields(item) | {"indirect": item.indirect} for item in written.exceptions],
         "by_hand": [target.key for target in written.by_hand],
@@ -130,6 +124,6 @@ def _standing_document(standing: Standing | None) -> dict[str, Any] | None:
     return standing._asdict() | {"totals": asdict(standing.totals) if standing.totals else None}
 
 
-def _step_document(step: Step) -> dict[str, Any]:
+def _step_document(step: Fix) -> dict[str, Any]:
     text, options = describe_plan_step(step), format_options(step.changes)
     return {"text": text, "effort": str(step.effort), "assumes": list(step.assumes), "options": options}

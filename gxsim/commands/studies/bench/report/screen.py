@@ -27,7 +27,7 @@ from gxsim.report.common.gaps import GapText, build_gap_blocks, describe_gap, wi
 from gxsim.report.common.input_summary import input_summary_document
 from gxsim.report.text.formatting import listed, plural
 from gxsim.report.text.grid import Cell, Grid, Heading, Tone, row
-from gxsim.util.sentences import as_sentence
+from gxsim.util.sentences import Option, as_sentence
 from gxsim.util.units import counted
 
 TONES: dict[str, Tone] = {
@@ -167,6 +167,9 @@ def _describe_inputs(result: BenchResult) -> Foot:
         return [with_prefix(f"{_name_cases(names)}: ", sentence) for sentence, names in cases_by_sentence.items()]
 
     skipped = [Essential(f"Skipped case {name}: {file} is missing.") for name, file in result.left_out.items()]
+    if result.uncompared:
+        what = f"{_name_cases(result.uncompared)}: The baseline has no outages of node failures to compare. "
+        skipped.append(Essential(what, "Write it again with ", Option("--update"), "."))
     return Foot(assumed=with_cases(assumed), not_checked=[*skipped, *with_cases(not_checked)])
 
 

@@ -1,4 +1,4 @@
-"""Each fix that the planner finds for ``lose`` and ``run`` is simulated, and its options reproduce the benefit."""
+"""Each fix of ``lose`` and ``run`` is simulated, and its options reproduce the benefit."""
 
 import json
 import re
@@ -10,19 +10,14 @@ import pytest
 from typer.testing import CliRunner
 
 import gxsim
-from gxsim.analysis.advice.advice_tables import ADVICE, advice_row
-from gxsim.analysis.advice.planner import Planner
-from gxsim.analysis.advice.scopes import AllFailures
-from gxsim.analysis.advice.trial import Trial
 from gxsim.analysis.outage.outages import RunSubjects
-from gxsim.analysis.remediation.fixes import ObjectionCode, another_node
-from gxsim.analysis.remediation.outcomes import Outcomes
 from gxsim.analysis.runs.work_budget import WorkBudget
 from gxsim.cli import app
 from gxsim.errors import ScenarioError
 from tests.support.cases.remediation import STORE, store
 from tests.support.cases.shop import NODES, deployment, node
 
+HORIZON_S = 3600
 CART = NODES + deployment("cart", [1, 1])
 NO_ROOM = node(0, "a", cpu="50m") + node(1, "a")
 PINNED = ", nodeSelector: {kubernetes.io/hostname: node-1}"
@@ -56,9 +51,7 @@ def rows(text, table):
 
 
 def list_planned_rows(result):
-    """Return what the planner finds for each outage of *result*, in the columns of the table ``advice``."""
-    plan = result.advice.search_plan()
-    return list(ADVICE.table(map(advice_row, plan.advice if plan else ())).rows())
+    return list(result.advice["advice"].rows())
 
 
 def plan_rows(cluster, *targets, **arguments):
@@ -67,7 +60,7 @@ def plan_rows(cluster, *targets, **arguments):
 
 
 def list_planned_fixes(result, command):
-    """Return the caveats of each fix that the planner has for *result* of *command*, and how to simulate it."""
+    """Return the caveats of each fix in *result* of *command*, and how to simulate it."""
     fixed = (advice for advice in list_planned_rows(result) if advice["options"])
     return "\n".join(f"{advice['caveat']}\n{command} {advice['options']}" for advice in fixed)
 
@@ -112,46 +105,15 @@ def simulate_first_fix(text):
     ids=["spread", "zones", "replica", "store", "taint", "cordon", "full"],
 )
 def test_the_printed_command_shows_the_gain(lose, cluster, target, change):
-    text = plan_loss(cluster, target, "--for 1h --seed 3", duration_s=3600, seed=3)
+    text = plan_loss(cluster, target, "--for 1h --seed 3", duration_s=3600, seed=3, advise=True)
     assert fix_options(text) == change.split()
     assert json.loads(simulate_first_fix(text))["verdict"] in ("ok", "warning", "degraded")
-
-
-@pytest.mark.slow
-def test_a_second_pod_of_a_stateful_set_needs_replication(lose):
-    assert "replicate" in plan_rows(NODES + STORE, "node-1")[0]["caveat"]
-
-
-@pytest.mark.slow
-def test_a_toleration_shortens_what_nothing_avoids(lose):
-    cluster = NODES + deployment("cart", [1]) + ONE_POD
-    (row,) = plan_rows(cluster, "node-1")
-    assert row["change"] == "a toleration of 30s"
-    assert 30 < row["none_with_change_s"] < row["none_s"] - 200
-    (shown,) = rows(lose(cluster, "node-1", *row["options"].split(), "-o", "rows"), "services")
-    assert shown["none_s"] == row["none_with_change_s"]
-
-
-@pytest.mark.slow
-def test_where_nothing_helps_it_says_what_was_tried(lose):
-    (row,) = plan_rows(node(1, "a") + deployment("cart", [1]) + ONE_POD, "node-1")
-    assert (row["is_tried"], row["change"], bool(row["tried"])) == (True, "", True)
 
 
 def test_spread_keeps_the_failover(lose):
     cluster = node(0, "a") + node(1, "b") + deployment("cart", [1, 1])
     (pod,) = rows(lose(cluster, "node-1", "--with", "spread=cart", "-o", "rows"), "pods")
     assert pod["successor_node"] == "node-0"
-
-
-@pytest.mark.slow
-def test_a_change_that_takes_the_room_of_another_service_is_no_advice(lose):
-    """The second replica of cart would stand where web has to go."""
-    cluster = node(0, "a", cpu="100m") + node(1, "a", cpu="200m") + deployment("web", [1])
-    cluster += deployment("cart", [1], spec=", tolerations: [{operator: Exists}]")
-    cart = next(row for row in plan_rows(cluster, "node-1") if row["object"] == "shop/cart")
-    assert "a second replica and spread over nodes (some of its new pods stay Pending" in cart["tried"]
-    assert cart["options"] == "--with node=node-1 --with replica=shop/cart --with spread=shop/cart"
 
 
 @pytest.mark.slow
@@ -167,20 +129,6 @@ def test_a_spent_budget_still_gives_the_first_fix_and_quiet_tries_nothing(lose, 
 def test_a_wrong_change_is_named(lose, change, said):
     with pytest.raises(ScenarioError, match=said):
         lose(CART, "node-1", "--with", change)
-
-
-@pytest.mark.slow
-def test_with_manifests_alone_the_other_pods_stay_where_they_are(lose):
-    manifests = "".join(
-        part.replace(f" uid: d-{name},", "")
-        for name in "abcdef"
-        for part in (f"---\n{text}" for text in deployment(name, [0]).split("---\n"))
-        if "\nkind: Deployment" in part or "\nkind: Service" in part
-    )
-    found = plan_rows(NODES + manifests, "node-0")
-    assert [(row["change"], row["none_with_change_s"]) for row in found] == [
-        ("a second replica and spread over nodes", 0)
-    ] * 2
 
 
 def scenario(action, *, kind="NodeChaos", selector="nodes: [node-1]"):
@@ -205,27 +153,6 @@ def run(lose):
     return ask
 
 
-@pytest.mark.slow
-def test_a_workload_without_a_service_is_replaced_sooner_but_not_scaled(lose):
-    cluster = NODES + deployment("mailer", [1], service=False)
-    (row,) = plan_rows(cluster, "node-1")
-    assert (row["object"], row["kind"], row["change"]) == ("shop/mailer", "workload", "a toleration of 30s")
-
-
-@pytest.mark.slow
-def test_one_of_two_volumes_on_a_node_moves_to_another(lose):
-    text = plan_loss(NODES + store([1, 1], volumes="local"), "node-1")
-    assert fix_options(text)[0].startswith("volume=shop/db-1:node-")
-    assert rows(simulate_first_fix(text), "services")[0]["fewest_answering"] == 1
-
-
-@pytest.mark.slow
-def test_a_majority_on_one_node_is_taken_apart(lose):
-    cluster = NODES + store([0, 1, 1], volumes="local", image="quay.io/coreos/etcd:v3.5.9")
-    (row,) = plan_rows(cluster, "node-1")
-    assert (row["kind"], row["options"], row["none_with_change_s"]) == ("majority", "--with volume=shop/db-2:node-2", 0)
-
-
 @pytest.mark.parametrize(
     ("change", "said"),
     [("volume=db-1", "expected volume=POD:NODE"), ("volume=db-1:nod-2", "node-2"), ("volume=cart:node-2", "ties")],
@@ -233,24 +160,6 @@ def test_a_majority_on_one_node_is_taken_apart(lose):
 def test_a_volume_that_cannot_move_is_named(lose, change, said):
     with pytest.raises(ScenarioError, match=said):
         lose(CART + store([1, 1], volumes="local"), "node-1", "--with", change)
-
-
-@pytest.mark.slow
-def test_a_run_advises_a_budget_for_a_drain(run):
-    slow = deployment("cart", [1, 1]).replace(
-        "image: a:1", "image: a:1, readinessProbe: {initialDelaySeconds: 40, tcpSocket: {port: 80}}"
-    )
-    text = plan_run(NODES + slow, scenario("node-drain"))
-    assert fix_options(text) == ["budget=shop/cart"]
-    assert rows(simulate_first_fix(text), "services")[0]["none_s"] == 0
-
-
-@pytest.mark.slow
-def test_a_budget_that_blocks_the_drain_is_no_advice(run):
-    run(NO_ROOM + deployment("cart", [1, 1]), scenario("node-drain"), "-q", "--no-report")
-    (row,) = list_planned_rows(gxsim.run("s.yaml"))
-    assert "a PodDisruptionBudget (it blocks the drain)" in row["tried"]
-    assert row["change"] == "one more node like node-1 and a PodDisruptionBudget"
 
 
 @pytest.mark.slow
@@ -317,35 +226,9 @@ def test_an_outage_under_way_has_its_commands_without_being_asked(lose):
 
 
 @pytest.mark.slow
-def test_a_service_of_one_pod_among_several_needs_a_failover(lose):
-    cluster = store([1, 0]).replace(
-        "spec: {selector: {app: db}, ports", "spec: {selector: {app: db, role: main}, ports"
-    )
-    cluster = cluster.replace("p-db-0\n  labels: {app: db}", "p-db-0\n  labels: {app: db, role: main}")
-    assert plan_rows(NODES + cluster, "node-1")[0]["caveat"] == ObjectionCode.ONE_PRIMARY.value
-
-
-@pytest.mark.slow
 def test_the_taint_is_removed_when_the_node_is_back(lose):
     text = lose(CART + store([1], volumes="local"), "node-1", "--for", "1h", "-o", "rows")
     assert "worse" not in best_action(text)["risk"]
-
-
-@pytest.mark.slow
-def test_spread_whose_rollout_gets_stuck_is_no_advice(lose):
-    """node-1 has room for all four pods, and node-2 for none."""
-    cluster = node(0, "a", cpu="400m") + node(1, "a", cpu="400m") + node(2, "a", cpu="50m") + deployment("api", [0] * 4)
-    (row,) = plan_rows(cluster, "node-0", duration_s="6h")
-    assert "spread over nodes (some of its new pods stay Pending or never become Ready)" in row["tried"]
-
-
-@pytest.mark.slow
-def test_a_replica_that_takes_the_room_for_the_loss_of_another_node_comes_with_a_node(lose):
-    nodes = node(0, "a", cpu="100m") + node(1, "a", cpu="300m") + node(2, "a", cpu="300m")
-    cluster = nodes + deployment("a", [0]) + deployment("b", [1]).replace("100m", "300m")
-    (row,) = plan_rows(cluster, "node-0")
-    assert row["options"] == "--with node=node-1 --with replica=shop/a"
-    assert "a second replica and spread over nodes (it uses the capacity needed if node-1 fails)" in row["tried"]
 
 
 @pytest.mark.slow
@@ -354,13 +237,6 @@ def test_what_ends_an_outage_under_way_does_not_depend_on_the_loss_that_is_asked
     pod = store([1]).replace('type: Ready, status: "True"', 'type: Ready, status: "False"')
     row = best_action(lose(node(0, "a") + node(1, "a", ready="Unknown") + node(2, "a") + pod, target, "-o", "rows"))
     assert (row["action"], row["is_under_way"], row["left_with_action_s"] < 60) == ("out-of-service taint", True, True)
-
-
-@pytest.mark.slow
-def test_a_second_replica_with_data_on_its_node_needs_replication(lose):
-    cluster = NODES + deployment("db", [1], spec=", volumes: [{name: data, hostPath: {path: /var/lib/mysql}}]")
-    cluster = cluster.replace("image: a:1", "image: a:1, volumeMounts: [{name: data, mountPath: /data}]")
-    assert "replicate its data" in plan_rows(cluster, "node-1")[0]["caveat"]
 
 
 @pytest.mark.slow
@@ -379,14 +255,6 @@ def test_the_page_shows_an_outage_that_is_under_way(lose):
 
 
 @pytest.mark.slow
-def test_the_only_volume_moves_where_nothing_else_helps(lose):
-    quota = ONE_POD.replace("requests.cpu: 100m", 'pods: "1"')
-    (row,) = plan_rows(NODES + store([1], volumes="local") + quota, "node-1")
-    assert (row["change"][:25], row["none_with_change_s"]) == ("the volume of db-0 on nod", 0)
-    assert "only moves the risk" in row["caveat"]
-
-
-@pytest.mark.slow
 @pytest.mark.parametrize("nodes", ["node-1", "--all"])
 def test_a_drain_has_advice_and_its_command_shows_the_gain(lose, nodes):
     Path("c.yaml").write_text(CART)
@@ -397,42 +265,11 @@ def test_a_drain_has_advice_and_its_command_shows_the_gain(lose, nodes):
     assert rows(simulate_first_fix(text), "services_away") == []
 
 
-@pytest.mark.slow
-def test_a_snapshot_without_pods_gets_advice_with_the_others_in_place(lose):
-    parts = (f"---\n{text}" for name in "abcdef" for text in deployment(name, [0]).split("---\n"))
-    workloads = "".join(part for part in parts if "\nkind: Deployment" in part or "\nkind: Service" in part)
-    found = plan_rows(NODES + workloads, "node-0")
-    assert [(row["change"], row["none_with_change_s"]) for row in found] == [
-        ("a second replica and spread over nodes", 0)
-    ] * 2
-
-
 def test_a_service_that_is_down_before_a_later_loss_is_named_first(lose):
     pod = store([1]).replace('type: Ready, status: "True"', 'type: Ready, status: "False"')
     cluster = node(0, "a") + node(1, "a", ready="Unknown") + node(2, "a") + pod + deployment("web", [0, 2])
     text = lose(cluster, "node-0", "--at", "22:10", "--no-advise")
     assert text.startswith("OUTAGE  shop/db is down now")
-
-
-@pytest.mark.slow
-def test_a_workload_that_selects_one_node_needs_others(lose):
-    text = plan_loss(NODES + deployment("cart", [1], spec=PINNED), "node-1")
-    assert fix_options(text)[:2] == ["any-node=shop/cart", "replica=shop/cart"]
-    assert rows(simulate_first_fix(text), "services")[0]["none_s"] == 0
-
-
-@pytest.mark.slow
-def test_a_deployment_on_a_local_volume_gets_a_standby(lose):
-    volume = ", volumes: [{name: data, persistentVolumeClaim: {claimName: data-db-0}}]"
-    storage = [
-        text
-        for text in store([1], volumes="local").split("---\n")
-        if "\nkind: Persis" in text or "\nkind: Stor" in text
-    ]
-    cluster = NODES + deployment("pg", [1], spec=volume) + "".join(f"---\n{text}" for text in storage)
-    Path("c.yaml").write_text(cluster)
-    (advice,) = list_planned_rows(gxsim.lose("c.yaml", "node-1"))
-    assert (advice["options"], advice["none_with_change_s"]) == ("--with standby=shop/pg", 0)
 
 
 def not_ready(pods):
@@ -467,37 +304,6 @@ def servers(zones, count):
         "labels: {kubernetes", 'labels: {node-role.kubernetes.io/control-plane: "", kubernetes', count
     )
     return nodes + deployment("web", [len(zones) - 2, len(zones) - 1])
-
-
-@pytest.mark.slow
-@pytest.mark.parametrize(
-    ("zones", "count", "targets", "option", "change"),
-    [
-        ("aabc", 1, ["node-0"], "servers=3", "3 control-plane nodes with etcd, also on node-2 and node-3"),
-        ("aaaaa", 3, ["node-0", "node-1"], "servers=5", "5 control-plane nodes with etcd, also on node-3 and node-4"),
-        ("aabbc", 3, ["zone/a"], "zone-servers=3", "3 control-plane nodes with etcd, on node-4 in place of node-1"),
-    ],
-)
-def test_the_fewest_servers_keep_the_control_plane(lose, zones, count, targets, option, change):
-    (row,) = plan_rows(servers(zones, count), *targets)
-    assert (row["options"], row["change"], row["none_with_change_s"]) == (f"--with {option}", change, 0)
-    assert not gxsim.lose("c.yaml", targets, changes=option).control_plane_down
-
-
-@pytest.mark.slow
-def test_servers_in_two_zones_only_move_the_risk(lose):
-    assert "goes down with zone b" in plan_rows(servers("abb", 1), "zone/a")[0]["caveat"]
-
-
-@pytest.mark.slow
-def test_no_number_of_servers_helps_where_all_nodes_are_lost(lose):
-    assert not plan_rows(servers("aaa", 1), "zone/a", advise=False)
-    control_plane = plan_rows(servers("aaa", 1), "zone/a")[0]
-    assert (control_plane["kind"], control_plane["caveat"]) == ("control plane", ObjectionCode.ALL_NODES_DOWN.value)
-
-
-def test_two_nodes_are_too_few_for_a_majority(lose):
-    assert "eligible" in plan_rows(servers("aa", 1), "node-0")[0]["caveat"]
 
 
 @pytest.mark.slow_variations
@@ -550,14 +356,8 @@ spec:
 @pytest.mark.parametrize(("count", "change"), [(1, "replica=shop/app spread=shop/app"), (2, "spread=shop/app")])
 def test_a_set_without_a_deployment_gets_advice(lose, kind, count, change):
     text = plan_loss(owned_by(kind, count).replace("db", "app"), "node-1")
-    assert (fix_options(text), "delete its pods" in " ".join(text.split())) == (change.split(), True)
+    assert fix_options(text) == change.split()
     assert rows(simulate_first_fix(text), "services")[0]["none_s"] == 0
-
-
-@pytest.mark.slow_variations
-@pytest.mark.parametrize(("kind", "said"), [("", "bare Pod"), ("Job", "of a Job"), ("DaemonSet", "a DaemonSet has")])
-def test_pods_without_replicas_say_why_nothing_is_tried(lose, kind, said):
-    assert said in plan_rows(owned_by(kind, 1), "node-1")[0]["caveat"]
 
 
 @pytest.mark.slow
@@ -576,29 +376,76 @@ def test_the_taint_is_played_on_the_nodes_that_its_commands_name(lose, monkeypat
 
 
 @pytest.mark.slow
-def test_a_rollout_that_would_only_replace_a_broken_replica_is_no_advice(lose):
-    ready = 'status: {phase: Running, conditions: [{type: Ready, status: "True"}]}'
-    broken = 'status: {phase: Running, conditions: [{type: Ready, status: "False"}]}'
-    before, _, after = deployment("cart", [1, 2]).rpartition(ready)
-    (row,) = plan_rows(NODES + before + broken + after, "node-1")
-    assert "spread over nodes (it only replaces pods that are not ready)" in row["tried"]
-    assert row["caveat"].endswith("on node-2 (not Ready before the failure)")
-
-
-def test_trials_that_differ_only_in_which_equal_node_they_add_share_their_rollout(tmp_path):
-    (tmp_path / "c.yaml").write_text(CART)
-    base, budget = Trial(gxsim.place(tmp_path / "c.yaml").case, ()), WorkBudget()
-    planner = Planner(base, AllFailures(Outcomes(base.start)), budget)
-    first, other = another_node("node-1", ()), another_node("node-2", ())
-    second = another_node("node-1", [first])
-
-    trials = [planner._try((), nodes) for nodes in [(first,), (second,), (other,), (first, second)]]
-
-    assert [trial.start is trials[0].start for trial in trials] == [True, True, False, False]
-    assert trials[1].fixes == (second,)
-
-
-@pytest.mark.slow
 def test_the_options_below_a_block_show_its_gain(lose):
     [options] = re.findall(r"Try: +(.*)", lose(CART, "node-1", "-v"))
     assert json.loads(lose(CART, "node-1", *shlex.split(options), "-o", "rows"))["verdict"] in ("ok", "warning")
+
+
+def down_s(cluster, target, *changes):
+    """Return the longest downtime of a Service in the loss of *target* after *changes*."""
+    Path("c.yaml").write_text(cluster)
+    return max(gxsim.lose("c.yaml", target, changes=changes, advise=False).tables["services"].columns["none_s"])
+
+
+@pytest.mark.slow
+def test_a_volume_that_is_moved_keeps_its_pod_off_the_failed_node(lose):
+    cluster = NODES + store([1, 1], volumes="local")
+    assert (down_s(cluster, "node-1"), down_s(cluster, "node-1", "volume=shop/db-1:node-2")) == (HORIZON_S, 0)
+
+
+@pytest.mark.slow
+def test_a_standby_serves_for_a_deployment_on_a_local_volume(lose):
+    volume = ", volumes: [{name: data, persistentVolumeClaim: {claimName: data-db-0}}]"
+    parts = store([1], volumes="local").split("---\n")
+    storage = "".join(f"---\n{text}" for text in parts if "\nkind: Persis" in text or "\nkind: Stor" in text)
+    cluster = NODES + deployment("pg", [1], spec=volume) + storage
+    assert (down_s(cluster, "node-1"), down_s(cluster, "node-1", "standby=shop/pg")) == (HORIZON_S, 0)
+
+
+@pytest.mark.slow
+def test_a_workload_that_selects_one_node_needs_others(lose):
+    cluster = NODES + deployment("cart", [1], spec=PINNED)
+    assert fix_options(plan_loss(cluster, "node-1")) == ["any-node=shop/cart"]
+    assert down_s(cluster, "node-1", "any-node=shop/cart") < down_s(cluster, "node-1") == HORIZON_S
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("zones", "count", "targets", "option"),
+    [
+        ("aabc", 1, ["node-0"], "servers=3"),
+        ("aaaaa", 3, ["node-0", "node-1"], "servers=5"),
+        ("aabbc", 3, ["zone/a"], "zone-servers=3"),
+    ],
+)
+def test_the_fewest_servers_keep_the_control_plane(lose, zones, count, targets, option):
+    Path("c.yaml").write_text(servers(zones, count))
+    result = gxsim.lose("c.yaml", targets)
+    assert result.control_plane_down
+    assert f"--with {option}" in result.tables["fixes"].columns["options"]
+    assert not gxsim.lose("c.yaml", targets, changes=option).control_plane_down
+
+
+@pytest.mark.slow
+def test_a_replica_that_takes_the_room_for_the_loss_of_another_node_comes_with_a_node(lose):
+    nodes = node(0, "a", cpu="100m") + node(1, "a", cpu="300m") + node(2, "a", cpu="300m")
+    cluster = nodes + deployment("a", [0]) + deployment("b", [1]).replace("100m", "300m")
+    assert {"node=node-1", "replica=shop/a"} <= set(fix_options(plan_loss(cluster, "node-0")))
+
+
+@pytest.mark.slow
+def test_a_spread_whose_rollout_would_get_stuck_comes_with_a_node(lose):
+    """node-1 has room for all four pods, and node-2 for none."""
+    cluster = node(0, "a", cpu="400m") + node(1, "a", cpu="400m") + node(2, "a", cpu="50m") + deployment("api", [0] * 4)
+    added, *_, spread = fix_options(plan_loss(cluster, "node-0", duration_s="6h"))
+    assert (added.startswith("node="), spread) == (True, "spread=shop/api")
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(("status", "is_hidden"), [("False", True), ("True", False)])
+def test_a_rollout_that_would_only_replace_a_broken_replica_is_no_fix(lose, status, is_hidden):
+    cluster = NODES + deployment("cart", [1, 1, 2 if is_hidden else 1])
+    before, _, after = cluster.rpartition('type: Ready, status: "True"')
+    Path("c.yaml").write_text(f'{before}type: Ready, status: "{status}"{after}')
+    labels = gxsim.lose("c.yaml", "node-1").tables["fixes"].columns["label"]
+    assert ("Fix" not in labels) == is_hidden

@@ -1,4 +1,4 @@
-"""Decide from the judged impacts which outages a plan has to fix, how short is short enough, and what remains."""
+"""Sum up what single failures do to a cluster, for the comparison before and after a plan."""
 
 from collections.abc import Iterable, Sequence
 from math import inf
@@ -7,43 +7,13 @@ from gxsim.analysis.base.verdict import Verdict
 from gxsim.analysis.edits.plans import count_totals
 from gxsim.analysis.outage.damage import Damage
 from gxsim.analysis.outage.impact import Impact
-from gxsim.analysis.remediation.fixes import Objection, ObjectionCode
-from gxsim.analysis.remediation.plan import Advice, Standing
+from gxsim.analysis.remediation.outcomes import NODE, ZONE, Outcomes
+from gxsim.analysis.remediation.plan import Standing
 from gxsim.analysis.runs.failures import FailureKind
 from gxsim.analysis.targets.applications import ApplicationKind
 from gxsim.analysis.targets.assessment import Assessment
 from gxsim.analysis.targets.judge import Judgement, Status
-from gxsim.analysis.targets.suite import Target
 from gxsim.model.spec.suite import Disruption
-from gxsim.simulation.dependencies.graph import Vertex
-
-
-class Goals:
-    """The objects whose downtime must shrink, given the *judgements* on one kind of failure.
-
-    An object that meets its own target still needs a fix if its clients miss theirs, unless it is accepted.
-    """
-
-    def __init__(self, judgements: Iterable[Judgement]):
-        downtimes = [judgement for judgement in judgements if judgement.impact.is_downtime]
-        open_ones = list(filter(needs_fix, downtimes))
-        self._targets: dict[Vertex, list[Target]] = {judgement.impact.vertex: [] for judgement in open_ones}
-        self._background = {item.impact.vertex for item in downtimes if item.impact.is_background}
-        self.accepted = {item.impact.vertex for item in downtimes if item.status is Status.ACCEPTED}
-        exempt = (self.accepted | self._background) - self._targets.keys()
-        for judgement in open_ones:
-            for ref in filter(None, (judgement.impact.object, judgement.impact.dependency)):
-                if (vertex := Vertex(ref.kind, ref.namespace, ref.name)) not in exempt:
-                    self._targets.setdefault(vertex, []).extend(filter(None, [judgement.target]))
-
-    def assign(self, advice: Advice, vertex: Vertex) -> None:
-        """Give the *advice* on *vertex* its tightest target, or else the reason to leave it alone."""
-        if vertex in self._targets:
-            advice.goal = min(self._targets[vertex], key=lambda target: target.limit_s, default=None)
-        else:
-            advice.obstacle = Objection(
-                ObjectionCode.BACKGROUND if vertex in self._background else ObjectionCode.SETTLED
-            )
 
 
 def needs_fix(judgement: Judgement) -> bool:
@@ -52,6 +22,11 @@ def needs_fix(judgement: Judgement) -> bool:
     if judgement.status is not Status.UNTARGETED:
         return judgement.fails
     return impact.is_felt or (impact.is_overload and impact.verdict is Verdict.DEGRADED)
+
+
+def summarise_outcomes(outcomes: Outcomes, namespace: str = "") -> Standing:
+    """Summarise what the node and zone failures of *outcomes* do to *namespace*, or to the whole cluster."""
+    return summarise_standing(outcomes.assess(namespace), [*outcomes.damages(NODE), *outcomes.damages(ZONE)])
 
 
 def summarise_standing(assessment: Assessment, damages: Sequence[Damage]) -> Standing:

@@ -1,16 +1,17 @@
-"""Which longer outages ``list_harm`` holds against a change."""
+"""Which longer outages count against a plan, and which it only reports."""
 
 import pytest
 
 import gxsim
-from gxsim.analysis.remediation.outcomes import Outcomes, list_harm
+from gxsim.analysis.remediation.outcomes import Outcomes
 from gxsim.analysis.runs.runner import SimulationStart
 from gxsim.analysis.targets.suite import resolve_suite
 from tests.support import builders as k8s
+from tests.support.cases.remediation import compare_outcomes
 from tests.support.node_pools import app, karpenter_node, node_claim, node_pool
 
 
-def compare(*, filler_cpu, suite=None, pools=None):
+def compare(*, filler_cpu, suite=None, pools=None, lists_trade_offs=False):
     """List the harm of a filler that grows. Only zone a has two nodes, so only its failure takes both pods of web."""
     zones = {"a1": "a", "a2": "a", "b1": "b"}
     pools = [node_pool()] if pools is None else pools
@@ -23,12 +24,17 @@ def compare(*, filler_cpu, suite=None, pools=None):
         return gxsim.load([*k8s.snapshot(*nodes, *pools), *web, *filler])
 
     case = load("1")
-    before = Outcomes(SimulationStart(case), resolve_suite(case, suite))
-    return [harm for harm in list_harm(before, before.after_change(SimulationStart(load(filler_cpu)))) if "web" in harm]
+    before = Outcomes.of_cluster(SimulationStart(case), resolve_suite(case, suite))
+    comparison = compare_outcomes(before, SimulationStart(load(filler_cpu)))
+    if lists_trade_offs:
+        return [(zone, regression.after.name) for zone, regression in comparison.list_trade_offs()]
+    return [harm.witness for harm in comparison.list_harm() if "worse for shop/web" in harm.text]
 
 
-def test_waiting_for_a_new_node_in_a_zone_failure_is_no_harm():
+def test_waiting_for_a_new_node_in_a_zone_failure_is_only_reported():
     assert compare(filler_cpu="4500m") == []
+    assert ("a", "shop/web") in compare(filler_cpu="4500m", lists_trade_offs=True)
+    assert compare(filler_cpu="1", lists_trade_offs=True) == []
 
 
 @pytest.mark.parametrize(("limit", "is_harm"), [("6m30s", True), ("10m", False)])
@@ -45,4 +51,4 @@ def test_the_pool_that_starts_slowest_limits_the_wait():
 
 @pytest.mark.parametrize(("filler_cpu", "is_harm"), [("4500m", True), ("2", False)])
 def test_without_node_pools_a_longer_outage_is_harm(filler_cpu, is_harm):
-    assert bool(compare(filler_cpu=filler_cpu, pools=[])) is is_harm
+    assert compare(filler_cpu=filler_cpu, pools=[]) == ([("zone", "a")] if is_harm else [])
