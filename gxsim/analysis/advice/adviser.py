@@ -8,9 +8,10 @@ from collections.abc import Iterator, Sequence
 from dataclasses import replace
 from functools import cached_property
 
-from gxsim.analysis.advice.candidate import Candidate
+from gxsim.analysis.advice.candidate import draft_fix
 from gxsim.analysis.advice.try_fix import TrialBudget, join_changes
 from gxsim.analysis.base.fix_locations import FixLocation, find_fix_location
+from gxsim.analysis.base.fix_table import Fix
 from gxsim.analysis.outage.effects import FailedConnections
 from gxsim.analysis.outage.impact import Impact
 from gxsim.analysis.remediation.causes import Preempted, Unavailability
@@ -59,59 +60,6 @@ from gxsim.util.units import listed
 Trouble = RootCause | Impact | Proposal  # a finding brings its own Proposal
 HITS_ANY_POD = frozenset({ReasonCode.PREEMPTED_BY, ReasonCode.PVC_NOT_FOUND})  # so more pods would not help
 MAX_NAMES = 3
-PLACEMENT_REMEDIES = frozenset(
-    {
-        Remedy.SPREAD,
-        Remedy.ZONE_SPREAD,
-        Remedy.SPREAD_MEMBERS,
-        Remedy.REBALANCE,
-        Remedy.REPLICA,
-        Remedy.THIRD_SITE,
-        Remedy.ZONAL_CONTROL_PLANE,
-    }
-)
-# The remedies that edit nothing in the manifests of the harmed workload.
-OUTSIDE_MANIFESTS = frozenset(
-    {
-        Remedy.CONTROL_PLANE,
-        Remedy.THIRD_SITE,
-        Remedy.OUT_OF_SERVICE,
-        Remedy.FORCE_DELETE,
-        Remedy.RESTORE,
-        Remedy.UNCORDON,
-        Remedy.AWAIT_NODE,
-        Remedy.ZONAL_CONTROL_PLANE,
-        Remedy.DNS_HEALTH_CHECKS,
-        Remedy.LOAD_BALANCER,
-        Remedy.FASTER_REROUTING,
-        Remedy.FASTER_CHECKS,
-        Remedy.LOWER_TTL,
-        Remedy.SHORTER_TTL,
-        Remedy.RETRIES,
-        Remedy.NODE,
-        Remedy.NODES,
-        Remedy.MATCHING_NODE,
-        Remedy.DEVICES,
-        Remedy.NODE_FOR_VICTIM,
-        Remedy.SECOND_NODE,
-        Remedy.SECOND_DOMAIN,
-        Remedy.FAILED_ZONE,
-        Remedy.ON_DEMAND_NODE,
-        Remedy.UNTAINTED_NODE,
-        Remedy.VOLUME_PLACE,
-        Remedy.POOL_LIMIT,
-        Remedy.QUOTA,
-        Remedy.RAISE_QUOTA,
-        Remedy.DECLARE_COPIES,
-        Remedy.DECLARE_VOLUME,
-        Remedy.DECLARE_FAILOVER,
-        Remedy.DECLARE_START,
-        Remedy.DECLARE_DEPENDENCY,
-        Remedy.ACCEPT,
-        Remedy.REDESIGN,
-        Remedy.UNKNOWN,
-    }
-)
 
 
 class Adviser:
@@ -158,7 +106,7 @@ class Adviser:
             self._proposals[id(trouble)] = trouble, proposals or (self._propose_last_resort(cause),)
         return self._proposals[id(trouble)][1]
 
-    def list_candidates(self, troubles: Sequence[Trouble], *, is_shown: bool = True) -> list[Candidate]:
+    def list_candidates(self, troubles: Sequence[Trouble], *, is_shown: bool = True) -> list[Fix]:
         """Return what to try for *troubles*, which share a cause and a fix. Each candidate has the changes for all.
 
         In a large cluster, the nodes that they need together are counted only if their fix *is_shown* on the screen.
@@ -179,21 +127,22 @@ class Adviser:
         proposals = (candidate for proposal in self.propose(trouble) for candidate in proposal.candidates)
         return list(dict.fromkeys(proposals))[:MAX_CANDIDATES]
 
-    def _join_proposals(self, troubles: Sequence[Trouble], proposals: Sequence[Proposal]) -> Candidate:
+    def _join_proposals(self, troubles: Sequence[Trouble], proposals: Sequence[Proposal]) -> Fix:
         """Word the first of *proposals* for all of them. Each is for one of *troubles*."""
         first, cluster, keys = proposals[0], self._case.cluster, self._judge.applications.deployment_keys
         places = tuple(dict.fromkeys(filter(None, map(self._find_place, troubles, proposals, strict=True))))
         names = list(dict.fromkeys(proposal.name for proposal in proposals))
         if len(first.workloads) > 1 and first.workloads.issuperset(names[1:]):  # it is for all of them already
             proposals, names = [first], names[:1]
-        parts = [Candidate.from_proposal(proposal.rename(keys), cluster) for proposal in proposals]
+        parts = [draft_fix(proposal.rename(keys), cluster) for proposal in proposals]
         if names[1:]:
             first = first.rename({first.name: f"each of {listed([keys.get(name, name) for name in names], MAX_NAMES)}"})
         return replace(
-            Candidate.from_proposal(first.rename(keys), cluster, places),
+            draft_fix(first.rename(keys), cluster, places),
             changes=join_changes(part.changes for part in parts) if parts[0].changes else (),
             assumes=tuple(dict.fromkeys(text for part in parts for text in part.assumes)),
             commands=tuple(dict.fromkeys(command for part in parts for command in part.commands)),
+            patches=tuple(patch for part in parts for patch in part.patches),
             workloads=frozenset[str]().union(*(part.workloads for part in parts)),
             unconfirmed=frozenset[str]().union(*(part.unconfirmed for part in parts)),
         )
@@ -316,7 +265,7 @@ class Adviser:
         """Return where the user makes the change of *proposal*. A new node has no such place."""
         if (
             (proposal.like and not proposal.then)
-            or proposal.remedy in OUTSIDE_MANIFESTS
+            or proposal.remedy.facts.is_elsewhere
             or proposal.has_objection(ObjectionCode.ONE_MEMBER)
         ):
             return None
@@ -342,7 +291,7 @@ class Adviser:
 
 
 def _changes_placement(proposal: Proposal) -> bool:
-    return not PLACEMENT_REMEDIES.isdisjoint([proposal.remedy, *(fix.kind for fix in proposal.fixes)])
+    return proposal.remedy.facts.places_pods or any(fix.kind.facts.places_pods for fix in proposal.fixes)
 
 
 def propose_for_impact(impact: Impact) -> Proposal | None:

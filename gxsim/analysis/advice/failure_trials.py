@@ -10,10 +10,10 @@ from functools import cache, cached_property, partial
 from math import inf
 from typing import NamedTuple
 
-from gxsim.analysis.advice.candidate import Candidate, TrialFinding
+from gxsim.analysis.advice.candidate import TrialFinding
 from gxsim.analysis.advice.fix_sentences import describe_downtime
 from gxsim.analysis.advice.question import ChangedCluster, Question, TrialReply
-from gxsim.analysis.base.fix_table import Effort, Measure
+from gxsim.analysis.base.fix_table import Effort, Fix, Measure
 from gxsim.analysis.base.result import tables_by_name
 from gxsim.analysis.base.verdict import Verdict
 from gxsim.analysis.outage.effects import Effect
@@ -124,7 +124,7 @@ class FailureTrials:
         return Question(self.start.case, reply, self._ask, start=self.start, sweep=self.sweep, can_advise=True)
 
     def build_finding(
-        self, subjects: Sequence[str], troubles: Sequence[RootCause | Impact], candidates: Sequence[Candidate]
+        self, subjects: Sequence[str], troubles: Sequence[RootCause | Impact], candidates: Sequence[Fix]
     ) -> TrialFinding:
         """Return the finding of a block with these *troubles*. It has no measure if no run can bring back the first."""
         # Once a primary and its read replica are one workload, the row of their root cause would mix up both.

@@ -5,7 +5,7 @@ from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from math import inf
 
-from gxsim.analysis.advice.candidate import HIGHER_IS_BETTER, Candidate, TrialFinding
+from gxsim.analysis.advice.candidate import HIGHER_IS_BETTER, TrialFinding, as_full_sentence
 from gxsim.analysis.base.change import Change
 from gxsim.analysis.base.fix_table import Fix, Label, Measure, MeasuredFinding
 from gxsim.analysis.edits.edits import list_changes
@@ -22,7 +22,7 @@ from gxsim.analysis.remediation.fixes import (
 )
 from gxsim.analysis.remediation.proposal import count_nodes
 from gxsim.kube.apiserver.pod_requests import Quantities
-from gxsim.util.sentences import NamedNode, Sentence, join_sentences, list_parts
+from gxsim.util.sentences import NamedNode, Sentence, join_sentences
 from gxsim.util.units import approximate_duration, listed
 
 MAX_NAMES = 3
@@ -35,7 +35,7 @@ class Attempt:
     It is made for the first finding. Once it has passed, *measured* holds what it does to each of them.
     """
 
-    candidate: Candidate
+    candidate: Fix
     findings: list[TrialFinding]
     nodes: list[str] = field(default_factory=list)
     quotas: dict[str, Quantities] = field(default_factory=dict)
@@ -79,7 +79,7 @@ def describe_tried(attempt: Attempt, earlier: Sequence[Attempt]) -> Fix:
         sentences.append("Add " + _describe_nodes(attempt.nodes) + ending)
     if attempt.quotas:
         sentences.append(f"{'Then' if sentences else 'First'} raise {describe_quota_limits(attempt.quotas)}")
-    action = join_sentences(map(_as_sentence, [*sentences, candidate.text]))
+    action = join_sentences(map(as_full_sentence, [*sentences, candidate.text]))
     sentences += [_with_remark(candidate.text, gain), *candidate.conditions]
     if attempt.nodes and adds_own_nodes:
         total = len(list(filter(find_copied_node, attempt.changes)))
@@ -90,7 +90,7 @@ def describe_tried(attempt: Attempt, earlier: Sequence[Attempt]) -> Fix:
         sentences.append(f"It does not help {listed(attempt.not_helped, MAX_NAMES)}")
     measured = tuple(item for items in attempt.measured.values() for item in items)
     fix = _build_fix(Label.FIX, sentences, candidate, attempt.measured, attempt.changes, measured)
-    return replace(fix, action=action, conditions=candidate.conditions)
+    return replace(fix, action=action)
 
 
 def _find_least_gain(values: Sequence[MeasuredFinding]) -> MeasuredFinding:
@@ -123,27 +123,31 @@ def _collect_new_nodes(attempt: Attempt) -> set[str]:
     return set(filter(None, map(find_copied_node, attempt.changes)))
 
 
-def describe_untried(candidate: Candidate, findings: Sequence[TrialFinding], why: str = "") -> Fix:
+def describe_untried(candidate: Fix, findings: Sequence[TrialFinding], why: str = "") -> Fix:
     """Return *candidate* without a gain. *why* is the clause that says what kept it from being tried."""
     remark = ""
-    if candidate.obstacle:
-        remark = f"{NOT_SIMULATED}, because {candidate.obstacle}"
+    if candidate.terms.obstacle:
+        remark = f"{NOT_SIMULATED}, because {candidate.terms.obstacle}"
     elif candidate.changes:
         remark = NOT_SIMULATED + why
-    sentences = [*filter(None, [candidate.prerequisite]), _with_remark(candidate.text, remark), *candidate.conditions]
+    sentences = [
+        *filter(None, [candidate.terms.prerequisite]),
+        _with_remark(candidate.text, remark),
+        *candidate.conditions,
+    ]
     return _build_fix(candidate.label, sentences, candidate, findings, candidate.changes)
 
 
-def describe_rejected(candidate: Candidate, finding: TrialFinding, objection: Objection) -> Fix:
+def describe_rejected(candidate: Fix, finding: TrialFinding, objection: Objection) -> Fix:
     """Say that *candidate* was tried for *finding*, and why it failed."""
-    text = Sentence(f'gxsim tried this without success ({objection}): "', _as_sentence(candidate.text), '"')
+    text = Sentence(f'gxsim tried this without success ({objection}): "', as_full_sentence(candidate.text), '"')
     does_harm = objection.code is not ObjectionCode.NO_GAIN
     return Fix(
         Label.NO_FIX, text, finding.subjects, changes=candidate.changes, does_harm=does_harm, concerns=finding.concerns
     )
 
 
-def describe_switchover(candidate: Candidate, finding: TrialFinding) -> Fix:
+def describe_switchover(candidate: Fix, finding: TrialFinding) -> Fix:
     """Return the standby of *candidate* as an action, since it ends a blocked drain only at the cost of an outage."""
     action = _with_remark(candidate.text, "this unblocks the drain, which then causes an outage")
     return _build_fix(Label.TO_DO, [action, *candidate.conditions], candidate, [finding], candidate.changes)
@@ -160,27 +164,19 @@ def describe_downtime(before_s: float, after_s: float, without_outage: str = "no
 def _build_fix(
     label: Label,
     sentences: Iterable[str],
-    candidate: Candidate,
+    candidate: Fix,
     findings: Collection[TrialFinding],
     changes: tuple[Change, ...],
     measured: tuple[MeasuredFinding, ...] = (),
 ) -> Fix:
-    return Fix(
-        label,
-        join_sentences(map(_as_sentence, sentences)),
-        tuple(dict.fromkeys(subject for finding in findings for subject in finding.subjects)),
-        note=join_sentences(map(_as_sentence, candidate.notes)),
+    return replace(
+        candidate,
+        label=label,
+        text=join_sentences(map(as_full_sentence, sentences)),
+        subjects=tuple(dict.fromkeys(subject for finding in findings for subject in finding.subjects)),
         changes=changes,
         findings=measured,
-        effort=candidate.effort,
-        assumes=candidate.assumes,
-        commands=candidate.commands,
-        safeguard=candidate.safeguard,
-        is_destructive=candidate.is_destructive,
-        places=candidate.places,
-        accepts_harm=candidate.accepts_harm,
         concerns=tuple(concern for finding in findings for concern in finding.concerns),
-        unconfirmed=candidate.unconfirmed,
     )
 
 
@@ -191,10 +187,3 @@ def _describe_nodes(likes: Sequence[str]) -> Sentence:
 
 def _with_remark(text: str, remark: str) -> Sentence:
     return Sentence(text, " (", remark, ")") if remark else Sentence(text)
-
-
-def _as_sentence(clause: str) -> Sentence:
-    """Capitalise *clause*, and end it with a full stop unless it ends in a command to copy."""
-    first, *rest = parts = list_parts(clause)
-    is_open = isinstance(parts[-1], NamedNode) or (isinstance(parts[-1], str) and not parts[-1].endswith("."))
-    return Sentence(first[:1].upper() + first[1:] if isinstance(first, str) else first, *rest, "." if is_open else "")

@@ -19,7 +19,6 @@ from gxsim.analysis.overlay.resource_edits import build_resource
 from gxsim.analysis.remediation.changes import format_changes, list_changes
 from gxsim.analysis.remediation.fixes import (
     KINDS_WITHOUT_ROLLOUT,
-    TEMPLATE_FIXES,
     Objection,
     ObjectionCode,
     Shorthand,
@@ -56,7 +55,6 @@ from gxsim.model.base.object_ref import ObjectRef
 from gxsim.model.k8s.cluster import Workload
 from gxsim.model.k8s.node import Node
 
-PATCHED_REMEDIES = frozenset({Remedy.REPLICA, Remedy.MAX_REPLICAS, Remedy.PDB, Remedy.FASTER_EVICTION, *TEMPLATE_FIXES})
 NODE_OPERATIONS = (Remedy.ADD_NODE, Remedy.UNCORDON)  # a patch may rest on these
 CAVEATS = {
     Remedy.ANY_NODE: "check that its pods do not depend on the nodes selected now",
@@ -113,7 +111,7 @@ def _verify(case: Case, checker: PlanChecker | None, patched: WholePlan, namespa
     if checker is None:
         return Verification(None, None)
     shorthands = parse_fixes([change.value for change in patched.changes], case.cluster)
-    given = tuple(fix for fix in shorthands if fix.kind not in PATCHED_REMEDIES)  # these are in no source
+    given = tuple(fix for fix in shorthands if not fix.kind.facts.has_patch)  # these are in no source
     comparison = checker.compare(Trial(edited, given))
     if harm := next(comparison.list_harm(), None):
         return Verification(None, Objection(ObjectionCode.HARMFUL, harm.text))
@@ -194,7 +192,7 @@ class _PatchWriter:
         if shorthand.kind is Remedy.REPLICA:
             is_standby = bool(self._workloads[shorthand.target].claim_templates)
             return not (is_standby or shorthand.target.key in fix.unconfirmed)
-        return shorthand.kind in PATCHED_REMEDIES
+        return shorthand.kind.facts.has_patch
 
     def list_new_nodes(self, shorthands: Shorthands) -> tuple[Node, ...]:
         originals = {node.name: node for node in self._cluster.nodes}
@@ -237,7 +235,7 @@ class _PatchWriter:
         yield from (text for kind, text in CAVEATS.items() if kind in kinds)
         if adds_replica(tuple(fixes)) and workload.replicas < 2 and is_assumed_stateless(self._cluster, workload):
             yield STATELESS_CONDITION
-        if kinds & {Remedy.FASTER_EVICTION, *TEMPLATE_FIXES}:
+        if any(kind.facts.edits_template for kind in kinds):
             if workload.kind in KINDS_WITHOUT_ROLLOUT:
                 yield f"delete its pods one by one, because a {workload.kind} does not roll out a new template"
             if has_unsafe_surge(workload):

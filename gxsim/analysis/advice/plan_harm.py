@@ -219,13 +219,13 @@ class PlanComparison:
             yield PlanHarm(f"a drain of {node} strands {listed(sorted(stranded), 2)}", FailureKey(DRAIN, node))
 
 
-def _count_protected_pods(cluster: Outcomes) -> Counter[tuple[str, *tuple[object, ...]]]:
+def _count_protected_pods(cluster: Outcomes) -> Counter[tuple[str, str, tuple[object, ...]]]:
     state = cluster.start.state
     return Counter(
         (
             pod_workload_key(state, pod),
             state.node_name(state.pod_node[pod]),
-            *((pdb.key, pdb.min_available, pdb.max_unavailable) for pdb in pdbs_for_pod(state, pod)),
+            tuple((pdb.key, pdb.min_available, pdb.max_unavailable) for pdb in pdbs_for_pod(state, pod)),
         )
         for pod in state.bound_pods().tolist()
     )

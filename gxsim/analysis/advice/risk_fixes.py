@@ -9,7 +9,7 @@ from dataclasses import dataclass, field, replace
 from functools import cached_property
 
 from gxsim.analysis.advice.adviser import Adviser, Trouble, propose_for_races
-from gxsim.analysis.advice.candidate import Candidate, TrialFinding
+from gxsim.analysis.advice.candidate import TrialFinding
 from gxsim.analysis.advice.failure_trials import FailureTrials
 from gxsim.analysis.advice.fix_sentences import describe_untried
 from gxsim.analysis.advice.stopgap import find_recovery, find_stopgap
@@ -94,7 +94,7 @@ class RiskFixes:
         for fix in advise_on_pool_refusals(refusals):
             waiting = (group for group in self.leading if any(risk.keys.intersection(fix.subjects) for risk in group))
             subjects = tuple(risk.key for risk in next(waiting, ())) or (NODE_POOLS,)
-            findings.append(TrialFinding(subjects, (), [Candidate(fix.text, label=fix.label)]))
+            findings.append(TrialFinding(subjects, (), [Fix(fix.label, fix.text)]))
         return findings
 
     def list_race_findings(self, races: Table) -> list[TrialFinding]:
@@ -197,7 +197,7 @@ def build_other_findings(subject: str, proposals: Iterable[Proposal | None], adv
 
 def build_manual_finding(subject: str, text: str, label: Label = Label.TO_DO) -> TrialFinding:
     """Return a finding whose only advice is the sentence *text*, which has no full stop."""
-    return TrialFinding((subject,), (), [Candidate(text, label=label)])
+    return TrialFinding((subject,), (), [Fix(label, text)])
 
 
 def _list_subjects(group: Sequence[RiskRecord]) -> tuple[str, ...]:

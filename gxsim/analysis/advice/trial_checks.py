@@ -6,10 +6,9 @@ from dataclasses import replace
 from functools import cached_property, partial
 from typing import NamedTuple
 
-from gxsim.analysis.advice.candidate import Candidate
 from gxsim.analysis.advice.question import ChangedCluster, Question
 from gxsim.analysis.advice.trial import ANY_KIND, Trial
-from gxsim.analysis.base.fix_table import Effort
+from gxsim.analysis.base.fix_table import Effort, Fix
 from gxsim.analysis.gaps.assumed_cluster import has_assumed_nodes
 from gxsim.analysis.inputs.input_summary import rejected_pods_table
 from gxsim.analysis.inputs.rollout_notes import STALLED
@@ -53,7 +52,7 @@ class Setback(NamedTuple):
     workloads: frozenset[str] = frozenset()
     find_nodes: Callable[[], Sequence[str]] = tuple
     quotas: RequiredQuotas = frozendict()
-    quotas_by_candidate: Mapping[Candidate, RequiredQuotas] = frozendict()
+    quotas_by_candidate: Mapping[Fix, RequiredQuotas] = frozendict()
     is_independent: bool = False
 
 
@@ -89,7 +88,7 @@ class ClusterChecks:
     """Compares the cluster *before* with the one that *candidates* have *changed*, which has copies of *new_nodes*."""
 
     def __init__(
-        self, before: ClusterBefore, changed: ChangedCluster, candidates: Sequence[Candidate], new_nodes: Sequence[str]
+        self, before: ClusterBefore, changed: ChangedCluster, candidates: Sequence[Fix], new_nodes: Sequence[str]
     ):
         self._before, self._changed, self._candidates, self._new_nodes = before, changed, candidates, new_nodes
         self._old = before.trial
@@ -116,7 +115,7 @@ class ClusterChecks:
             return Setback(Objection(ObjectionCode.QUOTA_FULL), quotas=short, quotas_by_candidate=shares)
         return None
 
-    def _select_limits(self, quotas: RequiredQuotas, candidate: Candidate) -> RequiredQuotas:
+    def _select_limits(self, quotas: RequiredQuotas, candidate: Fix) -> RequiredQuotas:
         """Return the limits among *quotas* that the new pods of *candidate* count against."""
         state, namespaces = self._old.start.state, set(map(namespace_in, candidate.workloads))
         pods = (pod for target in _as_targets(candidate.workloads) for pod in self._old.list_pods(target))
@@ -160,7 +159,7 @@ class ClusterChecks:
     @cached_property
     def _spread(self) -> list[ObjectTarget]:
         """The workloads that get a spread rule."""
-        return _as_targets({key for item in self._candidates if item.spreads_pods for key in item.workloads})
+        return _as_targets({key for item in self._candidates if item.terms.spreads_pods for key in item.workloads})
 
     def _check_preemption(self) -> Setback | None:
         revision = self._changed.revision
@@ -185,7 +184,7 @@ class ClusterChecks:
     def _check_old_pods(self) -> Setback | None:
         """Check that the new pods of each migration fit beside the old ones, which the rollout has dropped."""
         for candidate in self._candidates:
-            if candidate.needs_old_pods and (likes := self._find_nodes_beside_old_pods(candidate.workloads)):
+            if candidate.terms.needs_old_pods and (likes := self._find_nodes_beside_old_pods(candidate.workloads)):
                 objection = Objection(ObjectionCode.NOT_READY)
                 return Setback(objection, candidate.workloads, partial(tuple, likes), is_independent=True)
         return None

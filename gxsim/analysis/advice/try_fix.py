@@ -17,7 +17,7 @@ from math import inf
 from operator import or_
 from typing import NamedTuple
 
-from gxsim.analysis.advice.candidate import Candidate, TrialFinding, is_gain
+from gxsim.analysis.advice.candidate import TrialFinding, is_gain
 from gxsim.analysis.advice.fix_sentences import (
     Attempt,
     describe_rejected,
@@ -29,7 +29,7 @@ from gxsim.analysis.advice.fix_sentences import (
 from gxsim.analysis.advice.question import ChangedCluster, Question, TrialReply
 from gxsim.analysis.advice.trial_checks import ClusterBefore, ClusterChecks, Setback
 from gxsim.analysis.base.change import Change
-from gxsim.analysis.base.fix_table import Fix, MeasuredFinding
+from gxsim.analysis.base.fix_table import Fix, Label, MeasuredFinding
 from gxsim.analysis.base.verdict import Verdict
 from gxsim.analysis.edits.edits import list_changes
 from gxsim.analysis.remediation.fixes import Objection, ObjectionCode, find_copied_node
@@ -112,7 +112,7 @@ class _Search:
         self._queues = {finding: list(finding.candidates[:MAX_CANDIDATES]) for finding in findings}
         self._accepted: list[Attempt] = []
         self._passed_together: list[Sequence[Attempt]] = []
-        self._rejected: dict[TrialFinding, tuple[Candidate, Objection]] = {}
+        self._rejected: dict[TrialFinding, tuple[Fix, Objection]] = {}
         self._untried: dict[TrialFinding, str] = {}  # what keeps the first in its queue from a trial
         self._unshared: set[TrialFinding] = set()  # the fix of another finding has not ended these
 
@@ -211,7 +211,7 @@ class _Search:
 
     def _count_room(self, group: Sequence[Attempt]) -> Attempt | None:
         """Return the nodes that a large *group* lacks as a whole. Give each attempt those that it lacks alone."""
-        if len(group) <= MAX_SINGLE_TRIALS or group[0].candidate.keeps_nodes or not self._question.start:
+        if len(group) <= MAX_SINGLE_TRIALS or group[0].candidate.terms.keeps_nodes or not self._question.start:
             return None
         start, shared = self._question.start, _list_new_nodes(group)
         if missing := count_missing_capacity(start, _join_changes(group)).nodes:
@@ -219,7 +219,7 @@ class _Search:
                 attempt.nodes += count_missing_capacity(start, attempt.changes).nodes
             shared = _list_new_nodes(group)
             missing = count_missing_capacity(start, _join_changes(group)).nodes
-        return Attempt(Candidate(""), [], [*shared, *missing])
+        return Attempt(Fix(Label.TO_DO, ""), [], [*shared, *missing])
 
     def _roll_out(self, group: Sequence[Attempt]) -> _Rollout | Setback:
         """Apply the changes of *group*, and check all that takes no further run."""
@@ -353,7 +353,7 @@ class _Search:
 
     def _list_fixes(self) -> Iterator[Fix]:
         attempts = {finding: attempt for attempt in reversed(self._accepted) for finding in attempt.measured}
-        left: dict[tuple[Candidate, str], list[TrialFinding]] = {}
+        left: dict[tuple[Fix, str], list[TrialFinding]] = {}
         for finding, queue in self._queues.items():
             if queue and finding not in attempts:
                 left.setdefault((queue[0], self._untried.get(finding, "")), []).append(finding)
@@ -363,7 +363,7 @@ class _Search:
                 continue
             if finding in self._rejected:
                 candidate, objection = self._rejected[finding]
-                if objection.code is ObjectionCode.UNBLOCKS_OUTAGE and candidate.adds_standby:
+                if objection.code is ObjectionCode.UNBLOCKS_OUTAGE and candidate.terms.adds_standby:
                     yield describe_switchover(candidate, finding)
                     continue
                 yield describe_rejected(candidate, finding, objection)
@@ -381,7 +381,7 @@ def _group_attempts(attempts: Sequence[Attempt]) -> Iterator[Sequence[Attempt]]:
     """Yield the *attempts* that share a rollout. None may lean on the room that another makes."""
     shared = [attempt for attempt in attempts if not _makes_room(attempt)]
     for keeps_nodes in (True, False):
-        if group := [attempt for attempt in shared if attempt.candidate.keeps_nodes is keeps_nodes]:
+        if group := [attempt for attempt in shared if attempt.candidate.terms.keeps_nodes is keeps_nodes]:
             yield group
     yield from ([attempt] for attempt in attempts if attempt not in shared)
 
@@ -408,7 +408,7 @@ def _supply(group: Sequence[Attempt], setback: Setback, *, shares_nodes: bool) -
     for attempt in group:
         own_quotas = setback.quotas_by_candidate.get(attempt.candidate, {})
         attempt.raise_quotas(setback.quotas if len(group) == 1 else own_quotas)
-    takers = [attempt for attempt in group if not attempt.candidate.keeps_nodes]
+    takers = [attempt for attempt in group if not attempt.candidate.terms.keeps_nodes]
     if takers and not setback.quotas and (shares_nodes or len(group) == 1) and (likes := setback.find_nodes()):
         blamed = [attempt for attempt in takers if attempt.candidate.workloads & setback.workloads]
         last = (blamed or [attempt for attempt in takers if attempt.candidate.workloads] or takers)[-1]
@@ -432,16 +432,16 @@ def _list_new_nodes(group: Sequence[Attempt]) -> list[str]:
 
 def _makes_room(attempt: Attempt) -> bool:
     adds_nodes = any(change.option == "add_node" or find_copied_node(change) for change in attempt.changes)
-    return adds_nodes or attempt.candidate.raises_quota
+    return adds_nodes or attempt.candidate.terms.raises_quota
 
 
-def _overlap(first: Candidate, second: Candidate) -> bool:
+def _overlap(first: Fix, second: Fix) -> bool:
     """Return True if *first* includes *second*, or if they change the same workload or field."""
     is_included = Counter(second.changes) <= Counter(first.changes)
     return is_included or bool(first.workloads & second.workloads) or _contradict(first.changes, second.changes)
 
 
-def _is_meant_for(host: Attempt, finding: TrialFinding, own: Candidate) -> bool:
+def _is_meant_for(host: Attempt, finding: TrialFinding, own: Fix) -> bool:
     """Return True if *host* includes the *own* candidate of *finding*, rules it out, or is for the same kind of harm.
 
     Any other fix ends the finding only by accident, as a spare node ends a stalled rollout.
@@ -451,9 +451,9 @@ def _is_meant_for(host: Attempt, finding: TrialFinding, own: Candidate) -> bool:
     return is_alike or Counter(own.changes) <= Counter(changes) or _contradict(changes, own.changes)
 
 
-def _would_undo(candidate: Candidate, accepted: Attempt) -> bool:
+def _would_undo(candidate: Fix, accepted: Attempt) -> bool:
     """Return True if *candidate* contradicts the *accepted* fix. It may raise a limit that was not yet high enough."""
-    only_raises_limits = candidate.raises_quota and not candidate.workloads
+    only_raises_limits = candidate.terms.raises_quota and not candidate.workloads
     return not only_raises_limits and _contradict(candidate.changes, accepted.changes)
 
 

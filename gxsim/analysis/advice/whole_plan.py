@@ -11,7 +11,6 @@ from dataclasses import dataclass, field, replace
 from functools import partial
 from typing import NamedTuple
 
-from gxsim.analysis.advice.candidate import Candidate
 from gxsim.analysis.advice.fix_sentences import Attempt, name_field
 from gxsim.analysis.advice.missing_capacity import count_missing_capacity
 from gxsim.analysis.advice.plan_harm import PlanBaseline, PlanComparison, PlanHarm, TradeOff
@@ -25,7 +24,7 @@ from gxsim.analysis.base.fix_table import Effort, Fix, Label
 from gxsim.analysis.gaps.assumed_cluster import has_assumed_nodes, lacks_nodes
 from gxsim.analysis.placement.admission_denials import describe_quota_limits
 from gxsim.analysis.remediation.causes import Unavailability
-from gxsim.analysis.remediation.fixes import OPTIONS, Objection, ObjectionCode, find_copied_node
+from gxsim.analysis.remediation.fixes import Objection, ObjectionCode, find_copied_node
 from gxsim.analysis.remediation.outcomes import ZONE, Outcomes
 from gxsim.analysis.remediation.plan import Standing
 from gxsim.analysis.remediation.proposal import count_nodes
@@ -141,7 +140,7 @@ class PlanChecker:
         changes = join_steps(steps).changes
         adds_nodes = not any(change.option == "remove_node" for change in changes)  # that would only undo the removal
         missing = count_missing_capacity(self.before.start, changes)
-        supplies = Attempt(Candidate(""), [], list(missing.nodes) if adds_nodes else [])
+        supplies = Attempt(Fix(Label.TO_DO, ""), [], list(missing.nodes) if adds_nodes else [])
         supplies.raise_quotas(missing.quotas if raises_quotas and steps[1:] else {})
         repairs = 0
         while True:
@@ -235,8 +234,8 @@ def _with_one_spread(steps: Sequence[Fix]) -> list[Fix]:
     by_zone = {}
     for change in (change for item in steps for change in item.changes):
         kind, _, workload = change.value.partition("=")
-        if (change.option, kind) == (WITH, OPTIONS[Remedy.ZONE_SPREAD]):
-            by_zone[Change(WITH, f"{OPTIONS[Remedy.SPREAD]}={workload}")] = change, workload
+        if (change.option, kind) == (WITH, Remedy.ZONE_SPREAD.facts.option):
+            by_zone[Change(WITH, f"{Remedy.SPREAD.facts.option}={workload}")] = change, workload
     joined = []
     for item in steps:
         if workloads := [by_zone[change][1] for change in item.changes if change in by_zone]:

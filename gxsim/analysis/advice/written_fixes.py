@@ -6,8 +6,8 @@ from dataclasses import dataclass, replace
 from gxsim.analysis.advice.patch_plan import FixPlan
 from gxsim.analysis.advice.standing import summarise_outcomes
 from gxsim.analysis.advice.whole_plan import Standings, WholePlan
+from gxsim.analysis.base.patch import Patch
 from gxsim.analysis.edits.at_source import SourceChange, write_at_source
-from gxsim.analysis.inputs.edit import Patch
 from gxsim.analysis.remediation.plan import PatchPlan
 
 

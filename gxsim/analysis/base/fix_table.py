@@ -8,6 +8,7 @@ from typing import Any, NamedTuple
 
 from gxsim.analysis.base.change import Change, format_options
 from gxsim.analysis.base.fix_locations import FixLocation
+from gxsim.analysis.base.patch import Patch
 from gxsim.model.base.object_ref import ObjectRef
 from gxsim.model.base.table import Column, Table, TableSchema, TypedCell
 from gxsim.util.sentences import Command, Sentence, join_sentences
@@ -98,9 +99,41 @@ class Concern(NamedTuple):
     obstacle: str = ""
 
 
+class TrialTerms(NamedTuple):
+    """How a fix is to be tried.
+
+    Attributes
+    ----------
+    obstacle
+        Why it is not tried, as a clause. Set it also if the gain would rest on a value that gxsim cannot know.
+    prerequisite
+        A sentence on the step that a trial would add by itself, for the case that there is none.
+    spreads_pods
+        Whether it helps only if the pods of its workloads get different nodes.
+    raises_quota
+        Whether it raises a ResourceQuota or the limit of a pool, which may also admit the pods of another fix.
+    adds_standby
+        Whether it gives a store a standby. The switchover to that is the shortest outage that a drain can cause.
+    keeps_nodes
+        Whether it gives way to the next candidate rather than get a new node.
+    needs_old_pods
+        Whether the pods that it replaces must run beside the new ones for a while, as for an import of their data.
+    """
+
+    obstacle: str = ""
+    prerequisite: str = ""
+    spreads_pods: bool = False
+    raises_quota: bool = False
+    adds_standby: bool = False
+    keeps_nodes: bool = False
+    needs_old_pods: bool = False
+
+
 @dataclass(frozen=True, slots=True)
 class Fix(TypedCell):
-    """One piece of advice.
+    """One piece of advice, before or after its trial.
+
+    A candidate for ``try_fix`` has only its action as *text*, without the last full stop, because the gain follows.
 
     Attributes
     ----------
@@ -121,7 +154,11 @@ class Fix(TypedCell):
     accepts_harm
         The advice is to leave things as they are.
     action, conditions
-        The parts of the text of a tried fix before and after its gain.
+        The parts of the text before and after its gain.
+    patches
+        Those that make its ``--set`` changes, where that is safe.
+    workloads, terms
+        The keys of the workloads whose pods it adds or replaces, and what else its trial has to know.
     does_harm
         Its trial has shown new harm, and not only a lack of gain.
     concerns, unconfirmed
@@ -143,6 +180,9 @@ class Fix(TypedCell):
     accepts_harm: bool = field(default=False, kw_only=True)
     action: str = field(default="", kw_only=True, compare=False)
     conditions: tuple[str, ...] = field(default=(), kw_only=True, compare=False)
+    patches: tuple[Patch, ...] = field(default=(), kw_only=True, compare=False)
+    workloads: frozenset[str] = field(default=frozenset(), kw_only=True)
+    terms: TrialTerms = field(default=TrialTerms(), kw_only=True)
     does_harm: bool = field(default=False, kw_only=True, compare=False)
     concerns: tuple[Concern, ...] = field(default=(), kw_only=True, compare=False)
     unconfirmed: frozenset[str] = field(default=frozenset(), kw_only=True, compare=False)
@@ -154,6 +194,10 @@ class Fix(TypedCell):
 
     def __str__(self) -> str:
         return self.text
+
+    @property
+    def can_be_tried(self) -> bool:
+        return bool(self.changes) and not self.terms.obstacle
 
     @property
     def text_with_note(self) -> Sentence:

@@ -5,7 +5,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace
 from typing import Any
 
-from gxsim.analysis.advice.candidate import Candidate, TrialFinding
+from gxsim.analysis.advice.candidate import TrialFinding, draft_fix
 from gxsim.analysis.advice.try_fix import TrialBudget
 from gxsim.analysis.base.fix_table import Fix, Label, Measure
 from gxsim.analysis.buying.shortage import PendingPods
@@ -58,7 +58,7 @@ def list_pending_findings(
     if is_for_now or not (nodes and decisions and helped and all(step.is_decision for step in decisions)):
         helped = [row for row in rows if row["workload"] in proposal.workloads or (row["failure"] and not may_grow)]
         return [_build_finding(proposal, rows, helped or rows, state)]
-    decision = Candidate.from_proposal(join_steps(decisions, proposal.remains), state.cluster)
+    decision = draft_fix(join_steps(decisions, proposal.remains), state.cluster)
     return [
         _build_finding(join_steps(nodes, ""), rows, helped, state),
         TrialFinding((Concern.NODE_FAILURE,), (), [decision]),
@@ -133,8 +133,8 @@ def _list_plain_nodes(proposal: Proposal, state: ClusterState) -> list[Node]:
     return [state.nodes[state.node_index[like]] for like in proposal.new_nodes]
 
 
-def _build_candidate(proposal: Proposal, state: ClusterState) -> Candidate:
-    candidate = Candidate.from_proposal(replace(proposal, moves=None), state.cluster)
+def _build_candidate(proposal: Proposal, state: ClusterState) -> Fix:
+    candidate = draft_fix(replace(proposal, moves=None), state.cluster)
     nodes = _list_plain_nodes(proposal, state)
     return replace(candidate, text="Add " + describe_copies(nodes, state)) if nodes else candidate
 

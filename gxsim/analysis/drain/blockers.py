@@ -7,7 +7,6 @@ from typing import Any, NamedTuple
 import numpy as np
 
 from gxsim.analysis.drain.evictions import NEW_NODE, NOT_ON_UNCORDON, UNCORDON, find_evicted_pods, index_pod_outcomes
-from gxsim.analysis.inputs.edit import Patch
 from gxsim.analysis.outage.effects import Effect
 from gxsim.analysis.outage.failed_jobs import is_recreated_with_node
 from gxsim.analysis.outage.lost_files import LostFiles, find_lost_files
@@ -117,7 +116,6 @@ class Obstacle(NamedTuple):
     why: Reason | str
     remedy: Proposal | str
     blocks: bool = False
-    patches: tuple[Patch, ...] = ()
 
     @property
     def cells(self) -> dict[str, Any]:
@@ -489,7 +487,6 @@ def with_scheduling_fixes(
     for obstacle in stranded:
         is_edited = obstacle in pods and pod_workload_key(final_state, pods[obstacle]) in proposal.edited
         fixed[obstacle] = obstacle._replace(remedy=proposal if is_edited else proposal.without_setting())
-    fixed[stranded[0]] = fixed[stranded[0]]._replace(patches=proposal.patches)
     return [fixed.get(obstacle, obstacle) for obstacle in obstacles]
 
 
@@ -504,7 +501,7 @@ def find_blocked_evictions(state: ClusterState, order: Sequence[int], run: Compl
         elif key in messages:
             remedy = pdb_remedy(run.state, pod, order, case)
             why = explain_blocked_eviction(run.state, pod, messages[key])
-            blocked.append(Obstacle(node, key, "budget", why, remedy, blocks=True, patches=remedy.patches))
+            blocked.append(Obstacle(node, key, "budget", why, remedy, blocks=True))
     return blocked
 
 

@@ -21,7 +21,6 @@ from gxsim.analysis.drain.outages import (
 )
 from gxsim.analysis.drain.ranges import as_range, max_duration_s, min_duration_s, pair_rows, widen_range
 from gxsim.analysis.drain.runs import MaintenancePlan, widen_shared_fields
-from gxsim.analysis.inputs.edit import Patch
 from gxsim.analysis.outage.observed_run import ObservedRun
 from gxsim.analysis.outage.roles import failover_remarks
 from gxsim.analysis.placement.unschedulable import explain_node_autoscaling
@@ -150,7 +149,6 @@ class DrainPlan(MaintenancePlan):
     pool: str = ""
     fastest_helped_s: float | None = None
     slowest_helped_s: float | None = None
-    remedy_patches: tuple[Patch, ...] = ()
     model: Model | None = field(default=None, repr=False)
     affected_pods: AffectedPods = field(default_factory=AffectedPods, repr=False)
 
@@ -318,7 +316,6 @@ def build_drain_plan(
         nodes=DRAINS.table(rows),
         pods=pods,
         obstacles=OBSTACLES.table(obstacle.cells for obstacle in obstacles),
-        remedy_patches=tuple(patch for obstacle in obstacles for patch in obstacle.patches),
         services=_build_interrupted_table(state, order, drains.run, pods),
         helped_s=helped_s,
     )

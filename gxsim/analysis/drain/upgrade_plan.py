@@ -18,7 +18,6 @@ from gxsim.analysis.drain.outages import PDB, PROBE, AffectedPods
 from gxsim.analysis.drain.ranges import as_range, widen_range
 from gxsim.analysis.drain.runs import MaintenancePlan, widen_shared_fields
 from gxsim.analysis.drain.upgrade_run import UpgradeOrder, UpgradeRun
-from gxsim.analysis.inputs.edit import Patch
 from gxsim.analysis.inputs.input_summary import InputSummary
 from gxsim.analysis.outage.impact import object_ref
 from gxsim.analysis.outage.sealed_stores import SealedStore
@@ -105,7 +104,6 @@ class UpgradePlan(MaintenancePlan):
     sealed_stores: tuple[SealedStore, ...] = ()
     is_partial: bool = False
     pool: str = ""
-    remedy_patches: tuple[Patch, ...] = ()
     affected_pods: AffectedPods = field(default_factory=AffectedPods, repr=False)
 
     @property

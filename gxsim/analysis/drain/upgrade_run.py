@@ -217,7 +217,6 @@ def _find_blockers(state: ClusterState, drain: NodeDrain, batch: Sequence[int], 
             why,
             SPEED_UP if is_slow else remedy,
             blocks=True,
-            patches=() if is_slow else remedy.patches,
         )
     yield from (build_terminating_obstacle(state, pod) for pod in drain.evicted)
 

@@ -9,8 +9,9 @@ from dataclasses import dataclass, field, replace
 from pathlib import Path
 from typing import Any, NamedTuple
 
+from gxsim.analysis.base.patch import Patch
 from gxsim.analysis.edits.revisions import Revision
-from gxsim.analysis.inputs.edit import Edit, Patch
+from gxsim.analysis.inputs.edit import Edit
 from gxsim.analysis.overlay.rebuild import build_edited_cluster
 from gxsim.analysis.remediation.plan import PatchPlan, Verification
 from gxsim.errors import ScenarioError

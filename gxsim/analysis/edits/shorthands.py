@@ -24,7 +24,6 @@ from gxsim.analysis.remediation.control_plane import ControlPlaneLayout, apply_c
 from gxsim.analysis.remediation.fixes import (
     CONTROL_PLANE_FIXES,
     KINDS_WITHOUT_ROLLOUT,
-    TEMPLATE_FIXES,
     Shorthand,
     format_fix,
     group_by_workload,
@@ -49,7 +48,6 @@ from gxsim.util.units import listed
 
 Expansion = Callable[[Sequence[Shorthand], SimulationStart], Edit]
 Remedies = Mapping[Shorthand, KnownRemedy]
-WORKLOAD_FIXES = (Remedy.REPLICA, Remedy.MAX_REPLICAS, Remedy.PDB, Remedy.STANDBY, *TEMPLATE_FIXES)
 
 
 def build_shorthand_edit(texts: Sequence[str], namespace: str = "") -> Edit:
@@ -68,7 +66,9 @@ def _list_steps(texts: Sequence[str], namespace: str, start: SimulationStart, le
     migrated = {key for remedy in remedies.values() for key in list_recreated(remedy)}
     first = select(Remedy.ADD_NODE, Remedy.UNCORDON, Remedy.RAISE_QUOTA, Remedy.POOL_SIZE, Remedy.KNOWN)
     later = list[Shorthand]()
-    for fix in select(*WORKLOAD_FIXES):
+    # A shorter toleration is simulated in place, after the rollout.
+    rolled_out = (kind for kind in Remedy if kind.facts.has_patch and kind is not Remedy.FASTER_EVICTION)
+    for fix in select(*rolled_out, Remedy.STANDBY):
         is_migrated = (fix.target.kind, fix.target.namespace, fix.target.name) in migrated
         (later if is_migrated else first).append(fix)
     steps: list[tuple[Expansion, list[Shorthand]]] = [(_restore_nodes, select(Remedy.NODE_UP))]
@@ -151,7 +151,7 @@ def _edit_documents(known: Remedies, fixes: Sequence[Shorthand], start: Simulati
         notes.append(_note(f"{target.kind} {target.key}", describe_effect(workload, kinds, model)))
         if Remedy.REPLICA in kinds and workload.replicas < 2:
             with_standby.add(workload.key)
-        if workload.kind in KINDS_WITHOUT_ROLLOUT and not TEMPLATE_FIXES.isdisjoint(kinds):
+        if workload.kind in KINDS_WITHOUT_ROLLOUT and any(kind.facts.edits_template for kind in kinds):
             recreated.add(workload.full_key)
     steps.append(partial(patch_workloads, cluster, by_workload))
 

@@ -1,10 +1,11 @@
 """The ``Edit`` that a ``Change`` stands for, and the ``Patch`` that ``--out`` writes."""
 
-from collections.abc import Callable, Iterable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Sequence
 from dataclasses import dataclass, field
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING
 
 from gxsim.analysis.base.change import Change
+from gxsim.analysis.base.patch import Patch
 from gxsim.loader.case import Case
 from gxsim.loader.files.documents import Document
 from gxsim.loader.node_pools.node_sets import NodeSet
@@ -16,39 +17,7 @@ if TYPE_CHECKING:
     from gxsim.analysis.runs.runner import SimulationStart
 
 Documents = list[Document]
-API_VERSIONS = {  # of the patched kinds outside apps/v1
-    "HorizontalPodAutoscaler": "autoscaling/v2",
-    "HTTPScaledObject": "http.keda.sh/v1alpha1",
-    "PodDisruptionBudget": "policy/v1",
-    "ReplicationController": "v1",
-    "ScaledObject": "keda.sh/v1alpha1",
-}
 WITH_SOURCE = "--with"  # the ``file`` of the documents and patches that its values stand for
-
-
-@dataclass(frozen=True, slots=True)
-class Patch:
-    """A strategic merge patch for the ``spec`` of one object, or the whole spec if the object ``is_new``.
-
-    ``purpose`` tells the patches of one object apart. ``notes`` are for the person who applies it.
-    """
-
-    kind: str
-    namespace: str
-    name: str
-    spec: Mapping[str, Any] = field(hash=False)
-    purpose: str = ""
-    is_new: bool = False
-    notes: tuple[str, ...] = ()
-
-    @property
-    def manifest(self) -> dict[str, Any]:
-        return {
-            "apiVersion": API_VERSIONS.get(self.kind, "apps/v1"),
-            "kind": self.kind,
-            "metadata": {"name": self.name, "namespace": self.namespace},
-            "spec": self.spec,
-        }
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

@@ -1,7 +1,7 @@
 """The outcome of one failure: its impacts, and whether they are simulated, proven or unknown."""
 
 import math
-from collections.abc import Iterable, Mapping
+from collections.abc import Mapping
 from dataclasses import dataclass, field
 from enum import StrEnum
 from functools import cached_property
@@ -13,9 +13,8 @@ from gxsim.analysis.outage.impact import Impact, is_election, is_route, worst_ve
 from gxsim.analysis.runs.failures import Failure
 from gxsim.model.base.table import Table
 from gxsim.model.k8s.cluster import SCALABLE_KINDS
-from gxsim.simulation.dependencies.graph import CONTROL_PLANE, GROUP, SERVICE, Graph, service_vertex
+from gxsim.simulation.dependencies.graph import CONTROL_PLANE, GROUP, SERVICE
 from gxsim.simulation.dependencies.outages import CALLED_KINDS
-from gxsim.simulation.dependencies.propagation import FAILS, find_down_by_policy, propagate_failure
 
 # Values of the column ``loss``.
 ONE_NODE, TWO_NODES, ZONES, REGIONS, SPOT_POOLS = "1 node", "2 nodes", "zone", "region", "spot"
@@ -173,11 +172,3 @@ class Damage:
 def size_label(size: int) -> str:
     """Name the kind of failure in which *size* nodes fail, such as ``2 nodes``, for the column ``loss``."""
     return ONE_NODE if size == 1 else f"{size} nodes"
-
-
-def add_failing_callers(graph: Graph, services: Iterable[str]) -> list[str]:
-    """Return *services*, the Services that fail without them, and those that NetworkPolicies break."""
-    names = sorted(services)
-    states = propagate_failure(graph, set(map(service_vertex, names))) if names else {}
-    callers = [vertex for vertex, state in states.items() if state == FAILS] + find_down_by_policy(graph)
-    return list(dict.fromkeys((*names, *sorted(vertex.key for vertex in callers if vertex.kind == SERVICE))))

@@ -15,7 +15,7 @@ from gxsim.analysis.outage.impact import Impact, ImpactClass
 from gxsim.analysis.outage.impact_classes import ImpactClassifier
 from gxsim.analysis.outage.observed_run import ObservedRun
 from gxsim.analysis.runs.runner import RunSpec, SimulationStart, simulate_failures
-from gxsim.kube.state import NO_OWNER, PENDING, PHASE_RUNNING, pod_top_owner, pod_top_owners
+from gxsim.kube.state import NO_OWNER, pod_top_owner, pod_top_owners
 from gxsim.kube.state.selection import all_member_pods, long_running_services, workloads_without_service
 from gxsim.loader.scenario.targets import ObjectTarget
 from gxsim.model.k8s.names import split_key
@@ -24,7 +24,7 @@ from gxsim.simulation.dependencies import graph
 from gxsim.simulation.dependencies.endpoints import ServiceSeries, ready_series, series_since
 from gxsim.simulation.dependencies.graph import SERVICE, Vertex, group_vertex
 from gxsim.simulation.dependencies.health import Health, HealthInterval
-from gxsim.simulation.dependencies.outages import Outage, api_status, evaluated_groups
+from gxsim.simulation.dependencies.outages import Outage, evaluated_groups
 from gxsim.simulation.results.health import count_dependents
 
 WORKLOAD, QUORUM, CONTROL_PLANE = "workload", "majority", "control plane"
@@ -105,11 +105,6 @@ class RunSubjects:
         """Return the downtime of *subject* after *from_s*; inf if it never recovers."""
         outage = self.by_subject.get(subject)
         return self._sum_downtime_s(outage.intervals if outage else (), from_s)
-
-    @property
-    def api_downtime_s(self) -> float:
-        """Downtime of the Kubernetes API; inf if it never recovers."""
-        return self._sum_downtime_s(self.health.unhealthy_intervals(api_status(self.health)), self.from_s)
 
     def _sum_downtime_s(self, intervals: Iterable[HealthInterval], from_s: float) -> float:
         """Sum the parts of *intervals* after *from_s*; inf if the last one reaches the end of the run."""
@@ -206,20 +201,6 @@ class RunSubjects:
         if subject.kind == WORKLOAD:
             return self.health.intrinsic.pod_workloads[self.pods[subject][0]]
         return Vertex(SERVICE, *split_key(subject.name))
-
-    def nodes_before(self, subject: OutageSubject) -> dict[int, int]:
-        """Map each scheduled pod of *subject* to its node just before ``from_s``, as rows."""
-        return {pod: node for pod in self.pods.get(subject, ()) if (node := self._nodes_before[pod]) != PENDING}
-
-    @cached_property
-    def _nodes_before(self) -> list[int]:
-        """The node row of each pod just before ``from_s``; PENDING if it was absent, ended or unscheduled."""
-        before_s = float(np.nextafter(self.from_s, 0.0))
-        exists, terminating, nodes = (
-            self.timeline.at(name, before_s) for name in ("pod_exists", "pod_terminating", "pod_node")
-        )
-        is_active = (exists > 0) & (terminating == 0) & (self.timeline.at("pod_phase", before_s) <= PHASE_RUNNING)
-        return list(np.where(is_active, nodes, PENDING).tolist())
 
     def faulted_nodes(self, *effects: FaultEffect) -> set[int]:
         """Return the rows of the nodes that a fault with one of *effects* targets."""

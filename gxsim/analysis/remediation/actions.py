@@ -11,7 +11,6 @@ _MOVE_DATA = "Move the data of {name} to a database or object store, then run 2 
 _ACCEPT = "Accept the downtime of {name}, or replace it with software that supports 2 replicas"
 _IF_SAFE = "Run 2 replicas of {name} if two pods can share the work"
 _DEPLOYMENT = "Run {name} from a Deployment"
-_ADD_NODE = "Add a node, so that {name} has capacity after a failure"
 # The first entry that applies decides. ``{name}`` is the workload, and ``{object}`` the object of the objection.
 ACTIONS = {
     ObjectionCode.OPERATOR_OWNED: (
@@ -45,7 +44,6 @@ ACTIONS = {
     ObjectionCode.ELECTION_OFF: "Turn on leader election in {name} ({object}), then run 2 replicas",
     ObjectionCode.NO_ELECTION: "Run 2 replicas of {name} if the software supports leader election",
     ObjectionCode.SERVES_NO_REQUESTS: _IF_SAFE,
-    ObjectionCode.UNCONFIRMED: _IF_SAFE,
     ObjectionCode.SINGLETON: "Run 2 replicas of {name} with strategy RollingUpdate, if two pods may overlap",
     ObjectionCode.CAPPED: "Raise the minimum and maximum of the autoscaler of {name} to 2",
     ObjectionCode.PAUSED: "Remove the annotation paused-replicas from ScaledObject {object}",
@@ -57,19 +55,6 @@ ACTIONS = {
     ObjectionCode.NO_WORKLOAD: "Add the workload of {name} to the input with -f",
     ObjectionCode.NO_PODS: "Start the pods of {name}",
     ObjectionCode.POD_SECURITY: "Change the pod template of {name} so that Pod Security {object} admits it",
-    ObjectionCode.FAILS_OVER: Remedy.FASTER_FAILOVER.action,
-    ObjectionCode.NEEDS_OVER_MAJORITY: "Lower the quorum setting of {name} to a majority of its pods",
-    ObjectionCode.FAIL_TOGETHER: "Spread the pods of {name} over more nodes or zones",
-    ObjectionCode.FEW_SERVERS: "Run at least 3 control-plane nodes, so that a majority survives",
-    ObjectionCode.OVERLOADED: "Give {name} more {object}",
-    ObjectionCode.SHORT_OF_CPU: "Give {name} more CPU or replicas",
-    ObjectionCode.PREEMPTED: "Add a node, or raise the priority of {name}",
-    ObjectionCode.OUT_OF_MEMORY: "Raise the memory requests on the node of {name} to the real usage",
-    ObjectionCode.DEPENDENT: "Fix {object}, which {name} needs",
-    ObjectionCode.NOT_READY: _ADD_NODE,
-    ObjectionCode.USES_HEADROOM: _ADD_NODE,
-    ObjectionCode.PREEMPTS: _ADD_NODE,
-    ObjectionCode.BLOCKS_REPLACEMENT: _ADD_NODE,
 }
 
 

@@ -23,7 +23,6 @@ HPA, PDB = "HorizontalPodAutoscaler", "PodDisruptionBudget"
 PREFIXES = {HPA: "HPA ", PDB: "PDB ", **{kind: f"{kind} " for kind in KEDA_BOUNDS}}
 UNSET = "none"
 SPREAD_FIELD = "topologySpreadConstraints"
-TEMPLATE_FIXES = frozenset({Remedy.FASTER_EVICTION, Remedy.ANY_NODE, Remedy.TOLERATE_TAINT, *TOPOLOGY_KEYS})
 
 
 class ValueChange(NamedTuple):
@@ -65,7 +64,7 @@ def list_changes(cluster: Cluster, workload: Workload, fixes: Iterable[Shorthand
     """Return what the patches for *fixes* change in *workload*, its HPA and its PDB."""
     fixes = list(fixes)
     changes = [change for fix in fixes for change in _changes_of(cluster, workload, fix)]
-    if has_unsafe_surge(workload) and any(fix.kind in TEMPLATE_FIXES for fix in fixes):
+    if has_unsafe_surge(workload) and any(fix.kind.facts.edits_template for fix in fixes):
         changes.append(ValueChange(ObjectRef(*workload.full_key), "strategy", workload.update_strategy, "Recreate"))
     return tuple(change for change in changes if change.current != change.new)
 

@@ -134,33 +134,6 @@ BY_ERROR = {
     ErrorCause.HEALTH_CHECKS: Remedy.FASTER_CHECKS,
     ErrorCause.DNS_CACHE: Remedy.LOWER_TTL,
 }
-KINDS = {  # the kinds of the remedies that are more specific than a table shows them
-    Remedy.NODES: Remedy.NODE,
-    Remedy.NODE_FOR_VICTIM: Remedy.NODE,
-    Remedy.RAISE_QUOTA: Remedy.QUOTA,
-    Remedy.POOL_LIMIT: Remedy.NODE,
-    Remedy.REBALANCE: Remedy.SPREAD,
-    Remedy.SPREAD_THROUGH_OWNER: Remedy.THROUGH_OWNER,
-    Remedy.ZONE_SPREAD: Remedy.SPREAD,
-    Remedy.THIRD_MEMBER: Remedy.SPARE_MEMBER,
-    Remedy.RESTORE_MEMBERS: Remedy.SPARE_MEMBER,
-    Remedy.THIRD_SITE: Remedy.SPREAD,
-    Remedy.NO_SPARE_MEMBER: Remedy.SPARE_MEMBER,
-    Remedy.SECOND_NODE: Remedy.MATCHING_NODE,
-    Remedy.SECOND_DOMAIN: Remedy.MATCHING_NODE,
-    Remedy.FASTER_CHECKS: Remedy.FASTER_REROUTING,
-    Remedy.LOWER_TTL: Remedy.FASTER_REROUTING,
-    Remedy.ADMISSION: Remedy.UNKNOWN,
-    Remedy.BROKEN_HPA: Remedy.UNKNOWN,
-    Remedy.UNKNOWN_POOL: Remedy.UNKNOWN,
-    Remedy.REPAIR_PODS: Remedy.UNKNOWN,
-    Remedy.SCHEDULE_PODS: Remedy.UNKNOWN,
-    Remedy.TAINTED_VOLUME_NODE: Remedy.TOLERATE_TAINT,
-    Remedy.READY_ENDPOINTS: Remedy.UNKNOWN,
-    Remedy.CLIENT_SERVICE: Remedy.UNKNOWN,
-    Remedy.SELECTOR: Remedy.UNKNOWN,
-    Remedy.DETECTING_PROBE: Remedy.UNKNOWN,
-}
 RUNS_ALONE = (
     ObjectionCode.SINGLE_OPERATOR,
     ObjectionCode.ELECTION_OFF,
@@ -248,7 +221,7 @@ class RemedyChooser:
             if proposal.remedy is Remedy.MAX_REPLICAS:
                 maximums = propose_maximums(overload.cause, overload.peak_saturation, self._state.cluster)
                 return Choice(Remedy.MAX_REPLICAS, maximums.or_else(proposal) if maximums else proposal)
-            if proposal.remedy in (Remedy.QUOTA, Remedy.THROUGH_OWNER, *KINDS):
+            if proposal.remedy in (Remedy.QUOTA, Remedy.THROUGH_OWNER) or proposal.remedy.facts.kind:
                 return classify_proposal(proposal)
             return Choice(Remedy.CPU if overload.cause.resource.is_cpu else Remedy.CAPACITY, proposal)
         if isinstance(impact.payload, FailedConnections):
@@ -598,11 +571,6 @@ def _loses_backup(impact: Impact) -> bool:
     return bool(recovery and impact.is_certain and recovery.copy is Copy.NONE and recovery.backup)
 
 
-def choose_for_entry(population: str, case: Case) -> Remedy:
-    """Return what would let the users of *population* in while the node at which they enter is down."""
-    return BY_WEAKNESS[_find_entry_weakness(population, case)]
-
-
 def _find_entry_weakness(population: str, case: Case) -> Weakness:
     users = next(users for users in case.model.populations if users.name == population)
     if len(entry_nodes(case.model, case.cluster, users)) > 1:
@@ -722,4 +690,4 @@ def classify_proposal(proposal: Proposal) -> Choice:
         codes = {objection.code for objection in proposal.objections}
         remedy = next((kind for code, kind in BY_OBJECTION.items() if code in codes), Remedy.UNKNOWN)
     uses_one_member = proposal.has_objection(ObjectionCode.ONE_MEMBER)
-    return Choice(KINDS.get(remedy, remedy), proposal, Weakness.ONE_MEMBER if uses_one_member else None)
+    return Choice(remedy.kind, proposal, Weakness.ONE_MEMBER if uses_one_member else None)

@@ -7,7 +7,7 @@ from gxsim.analysis.remediation.changes import format_changes, list_changes
 from gxsim.analysis.remediation.fixes import Objection, ObjectionCode, Shorthand
 from gxsim.analysis.remediation.remedy import Remedy
 from gxsim.analysis.remediation.remedy_finder import RemedyFinder
-from gxsim.analysis.remediation.second_replica import CONFIRM_FLAG, is_assumed_stateless
+from gxsim.analysis.remediation.second_replica import is_assumed_stateless
 from gxsim.kube.datastores.catalog import is_voter
 from gxsim.kube.state import ClusterState
 from gxsim.model.catalogue.lookup import find_software, identify_software, list_image_names
@@ -36,19 +36,16 @@ NEEDS_SETUP = frozenset(
 class Grounds(NamedTuple):
     """Why something is left to a person. *remedy* is an imperative clause, and empty unless it is known to apply.
 
-    *tried* names the fix that a simulation rejected, if the *objections* come from that. *no_fix* says why the
-    catalogue has no remedy for this product.
+    *no_fix* says why the catalogue has no remedy for this product.
     """
 
     objections: tuple[Objection, ...]
     remedy: str = ""
-    tried: str = ""
     no_fix: str = ""
 
     @property
     def cause(self) -> str:
-        reasons = "; ".join(map(str, self.objections)) or "no known change helps"
-        return f"gxsim tried {self.tried} ({reasons})" if self.tried else reasons
+        return "; ".join(map(str, self.objections)) or "no known change helps"
 
     def __str__(self) -> str:
         if self.no_fix:
@@ -72,8 +69,6 @@ def find_grounds(state: ClusterState, workload: Workload | None, objections: Ite
         condition = "if it is stateless, " if is_assumed_stateless(cluster, workload) else ""
         changes = format_changes(list_changes(cluster, workload, [Shorthand(Remedy.REPLICA), Shorthand(Remedy.SPREAD)]))
         return Grounds(objections, f"{condition}raise {objections[0].object}, then change {changes}")
-    if ObjectionCode.UNCONFIRMED in codes:
-        return Grounds(objections, f"confirm that it can run as two pods with {CONFIRM_FLAG} {workload.key}")
     if codes & NEEDS_SETUP:
         remedy = _describe_known_remedy(state, workload)
         reasons = [NO_KNOWN_FIX[name] for name in list_image_names(workload.template) if name in NO_KNOWN_FIX]

@@ -8,7 +8,7 @@ from functools import reduce
 import numpy as np
 
 from gxsim.analysis.base.change import Change
-from gxsim.analysis.inputs.edit import Patch
+from gxsim.analysis.base.patch import Patch
 from gxsim.analysis.outage.roles import role_candidates, role_keys
 from gxsim.analysis.placement.increments import ReplicaIncrement
 from gxsim.analysis.placement.resource_measures import REQUESTS, RequestRewriter

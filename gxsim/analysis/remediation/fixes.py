@@ -7,7 +7,7 @@ from typing import NamedTuple
 
 from gxsim.analysis.base.change import WITH, Change
 from gxsim.analysis.buying.copies import choose_copied_nodes
-from gxsim.analysis.remediation.remedy import OPTIONS, Remedy
+from gxsim.analysis.remediation.remedy import Remedy
 from gxsim.errors import Argument, ScenarioError
 from gxsim.loader.files.fields import as_list, suggest_name
 from gxsim.loader.node_pools.node_sets import find_one_node
@@ -59,7 +59,6 @@ class ObjectionCode(Enum):
     HIDES_BROKEN_PODS = "it only replaces pods that are not ready"
     WORSE = "worse for {}"
     PREEMPTS = "its rollout preempts {}"
-    BLOCKS_DRAIN = "it blocks the drain"
     MOVES_RISK = "it only moves the risk to {}"
     USES_HEADROOM = "it uses the capacity needed if {} fails"
     BLOCKS_REPLACEMENT = "a replacement pod stays Pending if {} fails"
@@ -68,31 +67,17 @@ class ObjectionCode(Enum):
     NO_GAIN = "no benefit"
     UNDECIDED = "its effect is unknown"
     CONFLICTS = "it cannot be made together with an earlier fix"
-    LESS_GAIN = "less benefit"
     FIXED_BY_CHART = "chart {} fixes it at one replica"
-    EVICTION_FAILS = "faster eviction was tried ({})"
-    NOT_WRITTEN = "changing {}"
     OVER_BUDGET = "the search ended first"
     # No fix applies to the outage.
     DEPENDENT = "the root cause is {}"
     PINNED = "its node constraints allow no other node"
     VOLUMES_TOGETHER = "the volumes of its pods are in one place"
     MEMBERS_TOGETHER = "it fails together with other members of its quorum"
-    PREEMPTED = "pods of higher priority preempt it"
-    OUT_OF_MEMORY = "rescheduled pods exhaust the memory of its node"
     BACKGROUND = "it is background software, and only pauses"
     SETTLED = "it is accepted, or within what its clients tolerate"
-    STILL_TOO_LONG = "it still misses its target"
-    FAILS_OVER = "it already fails over to a standby"
     ONE_MEMBER = "it is one of several members that hold the same data; let its clients use the others"
     ONE_PRIMARY = "clients reach only one pod; add a failover"
-    NEEDS_OVER_MAJORITY = "it fails although most of its pods remain; review its quorum setting"
-    FAIL_TOGETHER = "too many pods fail together despite {}; spread them wider"
-    BACKUP_ON_DISK = "its backup is on the same disk as its data"
-    ONE_ENTRY = "the entry point is a single node"
-    FEW_SERVERS = "too few control-plane nodes remain"
-    OVERLOADED = "it runs out of {}"
-    SHORT_OF_CPU = "it gets too little CPU (bottleneck: {})"
     NO_PODS = "it has no pods"
     STATIC_POD = "a static pod runs only on the node that has its file"
     UNSIMULATED_OWNER = "the owner of its pod is not simulated, and may not recreate it"
@@ -101,7 +86,6 @@ class ObjectionCode(Enum):
     JOB = "a second pod of a Job would do its work twice"
     NO_WORKLOAD = "the input lacks the Deployment, StatefulSet or ReplicaSet of the pods"
     POD_SECURITY = "Pod Security {} rejects its new pods"
-    ALL_NODES_DOWN = "all nodes are down at once"
 
 
 class Objection(NamedTuple):
@@ -116,8 +100,6 @@ class Objection(NamedTuple):
 
 NODE_FIXES = (Remedy.NODE_UP, Remedy.UNCORDON, Remedy.ADD_NODE)
 CONTROL_PLANE_FIXES = (Remedy.CONTROL_PLANE, Remedy.ZONAL_CONTROL_PLANE)
-IN_PLACE_FIXES = frozenset((Remedy.PDB, Remedy.FASTER_EVICTION))  # simulated without adding or moving a pod
-TEMPLATE_FIXES = frozenset((Remedy.ANY_NODE, Remedy.TOLERATE_TAINT, Remedy.SPREAD, Remedy.ZONE_SPREAD))  # replace pods
 TOPOLOGY_KEYS = {Remedy.SPREAD: HOSTNAME, Remedy.ZONE_SPREAD: "topology.kubernetes.io/zone"}
 MIN_DOMAINS = 2  # of a spread whose second domain an autoscaler has yet to add
 TOLERATION_S = 30  # long enough for a node that is silent for a few seconds to keep its pods
@@ -195,11 +177,6 @@ def list_new_nodes(likes: Iterable[str], fixes: Shorthands = ()) -> Shorthands:
     return nodes
 
 
-def without_serials(fixes: Iterable[Shorthand]) -> Shorthands:
-    """Return *fixes* without the numbers that tell equal new nodes apart. Equal results give the same cluster."""
-    return tuple(fix._replace(size=0) if fix.kind == Remedy.ADD_NODE else fix for fix in dict.fromkeys(fixes))
-
-
 def group_by_workload(fixes: Iterable[Shorthand]) -> dict[ObjectTarget, list[Shorthand]]:
     """Group the fixes of workloads by their target, leaving out all other fixes."""
     groups: dict[ObjectTarget, list[Shorthand]] = {}
@@ -218,14 +195,14 @@ def format_fix(fix: Shorthand, ambiguous: Collection[str]) -> str:
     """Return *fix* as a value of ``--with``. It names the workload's kind only if its key is *ambiguous*."""
     target = fix.target
     if fix.kind is Remedy.DNS_HEALTH_CHECKS:
-        return f"{OPTIONS[fix.kind]}={fix.size}s"
+        return f"{fix.kind.facts.option}={fix.size}s"
     if fix.kind is Remedy.POOL_SIZE:
-        return f"{OPTIONS[fix.kind]}={target.name}:{fix.size}"
+        return f"{fix.kind.facts.option}={target.name}:{fix.size}"
     if fix.kind in (*CONTROL_PLANE_FIXES, *NODE_FIXES, Remedy.RAISE_QUOTA, Remedy.KNOWN):
-        return f"{OPTIONS[fix.kind]}={target.name or fix.size}"
+        return f"{fix.kind.facts.option}={target.name or fix.size}"
     kind = f"{target.kind.lower()}/" if target.key in ambiguous else ""
     argument = f":{fix.argument or fix.size}" if fix.argument or fix.size else ""
-    return f"{OPTIONS[fix.kind]}={target.namespace}/{kind}{target.name}{argument}"
+    return f"{fix.kind.facts.option}={target.namespace}/{kind}{target.name}{argument}"
 
 
 def format_options(fixes: Iterable[Shorthand], ambiguous: Collection[str]) -> str:
@@ -250,7 +227,7 @@ def to_change(fix: Shorthand, ambiguous: Collection[str] = ()) -> Change:
 def find_copied_node(change: Change) -> str:
     """Return the name of the node of which *change* adds a copy, or "" for any other change."""
     option, _, name = change.value.partition("=")
-    return name if (change.option, option) == (WITH, OPTIONS[Remedy.ADD_NODE]) else ""
+    return name if (change.option, option) == (WITH, Remedy.ADD_NODE.facts.option) else ""
 
 
 def parse_fixes(texts: str | Sequence[str], cluster: Cluster, namespace: str = "") -> list[Shorthand]:
@@ -268,7 +245,7 @@ def _parse_fix(text: str, cluster: Cluster, namespace: str, earlier: Sequence[No
     """Parse one value of ``--with``, such as ``spread=shop/cart``, and check that its target exists."""
     where = Argument("changes", text)
     prefix, _, name = text.partition("=")
-    kinds = {option: kind for kind, option in OPTIONS.items()}
+    kinds = {kind.facts.option: kind for kind in Remedy if kind.facts.option}
     if prefix not in kinds or not name:
         raise ScenarioError(where, f"expected CHANGE=WORKLOAD, such as spread=shop/cart; changes: {', '.join(kinds)}")
     kind = kinds[prefix]

@@ -6,9 +6,9 @@ An autoscaler owns the replica count of its workload, so a fix raises the autosc
 from collections.abc import Iterator, Mapping, Sequence
 from typing import Any
 
-from gxsim.analysis.inputs.edit import Patch
+from gxsim.analysis.base.patch import Patch
 from gxsim.analysis.remediation.fixes import MIN_DOMAINS, TOLERATION_S, TOPOLOGY_KEYS, Shorthand
-from gxsim.analysis.remediation.remedy import OPTIONS, Remedy
+from gxsim.analysis.remediation.remedy import Remedy
 from gxsim.analysis.remediation.safety import shared_volumes
 from gxsim.analysis.remediation.usable_nodes import needs_min_domains
 from gxsim.kube.controllers.admission.node_name import allowed_nodes
@@ -39,7 +39,7 @@ def build_patches(cluster: Cluster, workload: Workload, fixes: Sequence[Shorthan
         if workload.replicas < 2 and not cluster.find_hpas(workload):  # an autoscaler owns the count
             spec["replicas"] = 2
     if maximum := max((fix.size for fix in fixes if fix.kind == Remedy.MAX_REPLICAS), default=0):
-        purpose = OPTIONS[Remedy.MAX_REPLICAS]
+        purpose = Remedy.MAX_REPLICAS.facts.option
         patches += (
             Patch("HorizontalPodAutoscaler", workload.namespace, hpa.name, {"maxReplicas": maximum}, purpose)
             for hpa in cluster.find_hpas(workload)
@@ -48,7 +48,7 @@ def build_patches(cluster: Cluster, workload: Workload, fixes: Sequence[Shorthan
         elsewhere = {Remedy.PDB, Remedy.MAX_REPLICAS}
         if cluster.find_hpas(workload):
             elsewhere.add(Remedy.REPLICA)
-        purpose = "-".join(OPTIONS[kind] for kind in kinds if kind not in elsewhere)
+        purpose = "-".join(kind.facts.option for kind in kinds if kind not in elsewhere)
         patches.append(Patch(*workload.full_key, spec, purpose))
     if Remedy.PDB in kinds:
         patches.append(pdb_patch(cluster, workload))
@@ -77,9 +77,9 @@ def hpa_patches(cluster: Cluster, workload: Workload, replicas: int) -> Iterator
             if hpa.owner and hpa.has_editable_owner:
                 paths = KEDA_BOUNDS[hpa.owner.kind]
                 spec = apply_changes({}, [FieldChange(paths[field], count) for field, count in spec.items()])
-                yield Patch(hpa.owner.kind, workload.namespace, hpa.owner.name, spec, OPTIONS[Remedy.REPLICA])
+                yield Patch(hpa.owner.kind, workload.namespace, hpa.owner.name, spec, Remedy.REPLICA.facts.option)
             else:
-                yield Patch("HorizontalPodAutoscaler", workload.namespace, hpa.name, spec, OPTIONS[Remedy.REPLICA])
+                yield Patch("HorizontalPodAutoscaler", workload.namespace, hpa.name, spec, Remedy.REPLICA.facts.option)
 
 
 def honor_taints_patch(workload: Workload) -> Patch | None:

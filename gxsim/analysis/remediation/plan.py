@@ -6,7 +6,7 @@ from typing import TYPE_CHECKING, Any, NamedTuple
 
 from gxsim.analysis.base.fix_locations import FixLocation
 from gxsim.analysis.base.fix_table import Fix, list_measured_objects
-from gxsim.analysis.inputs.edit import Patch
+from gxsim.analysis.base.patch import Patch
 from gxsim.analysis.remediation.changes import ValueChange, count_added_pods
 from gxsim.analysis.remediation.fixes import Objection, Shorthands, replicated_workloads
 from gxsim.analysis.remediation.outcomes import Outcomes

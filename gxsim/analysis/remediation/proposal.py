@@ -7,7 +7,7 @@ from string import Formatter
 from typing import TYPE_CHECKING, NamedTuple
 
 from gxsim.analysis.base.change import Change
-from gxsim.analysis.inputs.edit import Patch
+from gxsim.analysis.base.patch import Patch
 from gxsim.analysis.remediation.changes import ValueChange, format_changes
 from gxsim.analysis.remediation.fixes import (
     NOT_SIMULATED,
@@ -31,15 +31,6 @@ if TYPE_CHECKING:
     from gxsim.analysis.remediation.known_remedies import KnownRemedy
 
 MAX_CANDIDATES = 3
-HIDDEN_CAUSES = (
-    Remedy.RELIEVE_NODE,
-    Remedy.STARTUP_TAINT,
-    Remedy.REPAIR_NODE,
-    Remedy.GIVE_UP_VOLUME,
-    Remedy.OUTDATED_POD,
-    Remedy.HOST_PORT,
-    Remedy.CREATE_CLASS,
-)
 
 
 class RaisedLimits(NamedTuple):
@@ -191,7 +182,7 @@ class Proposal(TypedCell):
     @property
     def cause(self) -> str:
         """A sentence on what lies behind the scheduler's message, or "" if that message says it all."""
-        return _as_sentence(self._fill(self.remedy.objection)) + "." if self.remedy in HIDDEN_CAUSES else ""
+        return _as_sentence(self._fill(self.remedy.objection)) + "." if self.remedy.facts.explains_pending else ""
 
     @property
     def missing_quota(self) -> str:

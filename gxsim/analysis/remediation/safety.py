@@ -14,7 +14,6 @@ from gxsim.analysis.placement.required_quotas import find_quota_shortage
 from gxsim.analysis.remediation.fixes import (
     IMAGE_CONDITION,
     REPLICATED_KINDS,
-    TEMPLATE_FIXES,
     TOLERATION_S,
     TOPOLOGY_KEYS,
     ZONE_CONDITION,
@@ -68,7 +67,6 @@ NEEDS_REPLICATION = (
 MAY_KEEP_DATA = (ObjectionCode.MAY_BE_STORE, ObjectionCode.EMBEDDED_DATABASE, ObjectionCode.DEVELOPMENT_MODE)
 WITHOUT_REPLICAS = {"DaemonSet": ObjectionCode.DAEMON_SET, "Job": ObjectionCode.JOB, "CronJob": ObjectionCode.JOB}
 OPENS_NODES = (Remedy.TOLERATE_TAINT, Remedy.ANY_NODE, Remedy.MOVE_VOLUME, Remedy.UNCORDON)
-STARTS_PODS = frozenset({Remedy.REPLICA, Remedy.MAX_REPLICAS, Remedy.FASTER_EVICTION, *TEMPLATE_FIXES})
 ERASES_DATA = "That erases the data which the pod keeps outside a PVC"
 ADDON_MODE = "addonmanager.kubernetes.io/mode"  # kubernetes/kubernetes: cluster/addons/addon-manager/README.md
 
@@ -81,7 +79,8 @@ def check_fixes(state: ClusterState, model: Model, fixes: Iterable[Shorthand], p
 def list_conditions(cluster: Cluster, workload: Workload, fixes: Iterable[Shorthand]) -> tuple[str, ...]:
     """Return what must hold in the real cluster for *fixes* of *workload* to be safe, but the input does not show."""
     kinds = {fix.kind for fix in fixes}
-    conditions = [] if kinds.isdisjoint(STARTS_PODS) else list(list_start_conditions(workload))
+    starts_pods = any(kind.facts.has_patch for kind in kinds if kind is not Remedy.PDB)
+    conditions = list(list_start_conditions(workload)) if starts_pods else []
     if Remedy.ZONE_SPREAD in kinds and has_assumed_nodes(cluster):
         conditions.append(ZONE_CONDITION)
     return tuple(conditions)

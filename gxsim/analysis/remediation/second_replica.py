@@ -31,8 +31,6 @@ from gxsim.model.k8s.rbac import ACCOUNT, ANY, BINDING_KINDS, Binding, RbacRule,
 
 STATELESS_CONDITION = "scaling assumes stateless pods"
 CONFIRM_FLAG = "--confirm-replica"
-CONFIRM_HINT = f"if it can run as two pods, add {CONFIRM_FLAG} WORKLOAD to get a second replica instead"
-STANDBY_CONDITION = "the application must replicate its data and fail over"
 OBJECTIONS = {
     SecondReplica.SEPARATE: ObjectionCode.SEPARATE_STATE,
     SecondReplica.SHARD: ObjectionCode.SHARDED,

@@ -215,13 +215,6 @@ def raise_quota_for_all(proposal: Proposal, others: Iterable[Proposal]) -> Propo
     return _with_quota_limits(proposal, highest)
 
 
-def drop_quota(proposal: Proposal | None) -> Proposal | None:
-    """Return the steps of *proposal* behind its quota, for a decision that gives the quota itself."""
-    if proposal is None or proposal.remedy is not Remedy.RAISE_QUOTA:
-        return proposal
-    return replace(proposal.then[0], then=proposal.then[1:], remains=proposal.remains) if proposal.then else None
-
-
 def mark_first_step(proposal: Proposal) -> Proposal:
     """Add to *proposal* that nothing has looked for the blockers behind it."""
     return replace(proposal, remains=proposal.remains or FIRST_STEP)

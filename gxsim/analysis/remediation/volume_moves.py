@@ -1,6 +1,5 @@
 """Move a pod and its node-bound PVs to another node, for ``--with volume=POD:NODE``."""
 
-from collections.abc import Collection
 from dataclasses import replace
 
 from gxsim.kube.scheduler import Framework
@@ -12,8 +11,8 @@ from gxsim.model.k8s.node import Node
 from gxsim.model.k8s.selectors import NodeSelector, NodeSelectorTerm, Requirement
 
 
-def find_destination_nodes(case: Case, start: ClusterState, pod: int, *, but: Collection[int] = ()) -> list[str]:
-    """List the names of the nodes that fit *pod* if its PVs move too, best score first. Skip the rows in *but*."""
+def find_destination_nodes(case: Case, start: ClusterState, pod: int) -> list[str]:
+    """List the names of the nodes that fit *pod* if its PVs move too, best score first."""
     state = start.copy()
     for volume in pinning_volumes(state, pod):
         state.storage.put_volume(replace(volume, node_affinity=None, labels={}))
@@ -21,7 +20,7 @@ def find_destination_nodes(case: Case, start: ClusterState, pod: int, *, but: Co
     state.delete(pod, keep_claims=True)
     row = state.create(state.pod_names[pod], template, owner=owner, ordinal=int(state.pod_ordinal[pod]))
     evaluation = Framework(state, case.profile).explain(row)
-    fitting = (node for node, fits in enumerate(evaluation.feasible.tolist()) if fits and node not in but)
+    fitting = (node for node, fits in enumerate(evaluation.feasible.tolist()) if fits)
     return [state.nodes[node].name for node in sorted(fitting, key=lambda node: -evaluation.total[node])]
 
 

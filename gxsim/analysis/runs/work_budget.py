@@ -22,14 +22,12 @@ WORK_PER_DISPLACED_POD = 6
 WORK_PER_PENDING_POD = 30  # estimated: its preemption, and its retries until the run ends
 WORK_PER_JOB = 8  # estimated: the Events of a Job and its pod
 WORK_PER_REFUSAL_STEP = 4  # fitted to a blocked upgrade, in which a retry wakes the controllers but adds no Event
-WORK_PER_SWEPT_FIX = 10  # fitted to the rollouts alone, of the 64 to 127 fixes for all failures at 20 nodes
 
 DEFAULT_WORK = 12_000 * LIMIT_FACTOR  # a few CPU seconds
 SWEEP_WORK = 5 * DEFAULT_WORK  # for commands whose subject is every failure
 CONSOLIDATION_WORK, CONSOLIDATION_PERIOD_S = SWEEP_WORK // 2, 7 * 86_400.0  # for Karpenter, per replay or week
 ORDERS_WORK = 4 * DEFAULT_WORK // 3  # pays all scheduling orders if a run has up to 500 Events
 FIX_WORK = DEFAULT_WORK // 3  # set aside for the search for fixes before optional runs begin
-OVERDRAFT_WORK = 2 * FIX_WORK  # lets the search for fixes simulate what it has found
 VERDICT_FACTOR = 5  # runs that may change the verdict can use this multiple of the limit
 NOTICEABLE_WORK = 8_000  # about two CPU seconds; a verdict that is certain is shown before this much further work
 BRIEF_WORK = 1_000 * LIMIT_FACTOR  # for runs that cannot change the verdict of a default screen
@@ -65,10 +63,6 @@ class WorkBudget:
     def can_afford(self, work: int) -> bool:
         """Return True if *work* fits in what remains."""
         return work <= self.remaining
-
-    def can_overdraw(self, work: int) -> bool:
-        """Return True if *work* fits in what remains plus ``OVERDRAFT_WORK``, which lets a search finish."""
-        return self.spent + work <= self.limit + OVERDRAFT_WORK
 
     def count_runs(self, run_work: int, wanted: int, *, decides_verdict: bool = False) -> int:
         """Return how many of the *wanted* runs fit if each takes *run_work*."""

@@ -8,8 +8,8 @@ from gxsim.analysis.advice.patch_plan import FixPlan, plan_fixes
 from gxsim.analysis.advice.whole_plan import join_steps, list_steps, prepare_checker
 from gxsim.analysis.advice.written_fixes import collect_fixes
 from gxsim.analysis.base.fix_table import FIXES, list_fixes
+from gxsim.analysis.base.patch import Patch
 from gxsim.analysis.base.result import CommandResult
-from gxsim.analysis.inputs.edit import Patch
 from gxsim.loader.case import Case
 from gxsim.report.common.plan_file import describe_written_plan, plan_file
 from gxsim.report.common.risk import Risk
@@ -83,4 +83,5 @@ def build_drain_contents(
     report = {**drain_files(plan), **after}
     fixes = list_fixes(plan.fixes)
     planned = plan_fixes(case, fixes, prepare_checker(case) if list_steps(fixes) else None)
-    return build_patch_contents(planned, folder, plan.remedy_patches, beside=report, risks=risks)
+    patches = [patch for step in planned.whole.steps for patch in step.patches]
+    return build_patch_contents(planned, folder, patches, beside=report, risks=risks)

@@ -6,8 +6,8 @@ import shlex
 from collections.abc import Iterable
 from pathlib import Path
 
+from gxsim.analysis.base.patch import Patch
 from gxsim.analysis.edits.at_source import SourceChange
-from gxsim.analysis.inputs.edit import Patch
 from gxsim.analysis.targets.exception_entries import exception_fields
 from gxsim.loader.files.reader import SUGGESTED_PATCH
 from gxsim.loader.render.checkout import find_checkout

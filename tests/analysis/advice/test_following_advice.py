@@ -6,9 +6,9 @@ from random import Random
 import pytest
 
 import gxsim
+from gxsim.analysis.base.patch import Patch
 from gxsim.analysis.base.verdict import Verdict
 from gxsim.analysis.edits.at_source import write_at_source
-from gxsim.analysis.inputs.edit import Patch
 from gxsim.analysis.outage.comparison import DOWNTIME_NOISE_S
 from gxsim.analysis.remediation.fixes import ZONE_CONDITION
 from gxsim.analysis.remediation.remedy import Remedy

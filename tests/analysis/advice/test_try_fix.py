@@ -5,11 +5,11 @@ from math import inf
 import pytest
 
 import gxsim
-from gxsim.analysis.advice.candidate import Candidate, TrialFinding, is_gain, read_measure
+from gxsim.analysis.advice.candidate import TrialFinding, is_gain, read_measure
 from gxsim.analysis.advice.question import Question, TrialReply
 from gxsim.analysis.advice.try_fix import TrialBudget, try_fix
 from gxsim.analysis.base.change import Change, format_options
-from gxsim.analysis.base.fix_table import Label, Measure
+from gxsim.analysis.base.fix_table import Fix, Label, Measure, TrialTerms
 from gxsim.analysis.base.verdict import Verdict
 from gxsim.analysis.edits.revisions import apply_changes
 from gxsim.analysis.remediation.fixes import Objection, ObjectionCode
@@ -27,7 +27,13 @@ def nodes(**cpus):
 
 def replica(name, **options):
     changes = Change("changes", f"replica=shop/{name}"), Change("changes", f"spread=shop/{name}")
-    return Candidate(f"Run 2 replicas of {name}", changes, workloads=frozenset({f"shop/{name}"}), **options)
+    return Fix(
+        Label.TO_DO,
+        f"Run 2 replicas of {name}",
+        changes=changes,
+        workloads=frozenset({f"shop/{name}"}),
+        terms=TrialTerms(**options),
+    )
 
 
 def outage(name, *candidates):
@@ -61,10 +67,10 @@ def test_fixes_that_pass_share_one_rollout_and_keep_their_own_options():
 
 
 def test_a_candidate_without_a_gain_gives_way_to_the_next():
-    useless = Candidate("Add a PDB", (Change("changes", "budget=shop/web"),))
+    useless = Fix(Label.TO_DO, "Add a PDB", changes=(Change("changes", "budget=shop/web"),))
     [fix] = try_for_loss(ROOMY, outage("web", useless, replica("web")))
     assert (fix.label, fix.changes) == (Label.FIX, replica("web").changes)
-    failed, manual = try_for_loss(ROOMY, outage("web", useless, Candidate("Free the disk")))
+    failed, manual = try_for_loss(ROOMY, outage("web", useless, Fix(Label.TO_DO, "Free the disk")))
     assert (failed.label, manual.label, manual.text) == (Label.NO_FIX, Label.TO_DO, "Free the disk.")
 
 
@@ -86,7 +92,7 @@ def test_a_full_quota_is_raised_first():
 
 
 def test_what_was_not_tried_promises_no_gain():
-    invalid = Candidate("Scale it", (Change("scale", "shop/absent=2"),))
+    invalid = Fix(Label.TO_DO, "Scale it", changes=(Change("scale", "shop/absent=2"),))
     for candidate, budget, reason in [
         (replica("web"), TrialBudget(0, 0), "without --advise"),
         (replica("web", obstacle="its limit is unknown"), None, "its limit is unknown"),
@@ -98,7 +104,7 @@ def test_what_was_not_tried_promises_no_gain():
 
 
 def test_findings_that_one_candidate_ends_share_its_fix():
-    both = Candidate("Run 2 of each", (*replica("web").changes, *replica("cart").changes))
+    both = Fix(Label.TO_DO, "Run 2 of each", changes=(*replica("web").changes, *replica("cart").changes))
     [fix] = try_for_loss(ROOMY, outage("web", both), outage("cart", replica("cart")))
     assert (fix.subjects, len(fix.findings)) == (("web", "cart"), 2)
 
@@ -127,9 +133,16 @@ def test_a_finding_that_its_shared_candidate_does_not_help_gets_no_second_trial(
 @pytest.mark.parametrize("undoes", [True, False])
 def test_a_fix_that_undoes_an_earlier_one_is_withdrawn(undoes):
     pin = Change("set", "shop/web:spec.template.spec.nodeSelector.disk=ssd")
-    for_web = Candidate("Run 3 replicas of web", (Change("scale", "shop/web=3"),), workloads=frozenset({"shop/web"}))
+    for_web = Fix(
+        Label.TO_DO,
+        "Run 3 replicas of web",
+        changes=(Change("scale", "shop/web=3"),),
+        workloads=frozenset({"shop/web"}),
+    )
     changes = (pin, *replica("cart").changes) if undoes else replica("cart").changes
-    for_cart = Candidate("Run 2 replicas of cart", changes, workloads=frozenset({"shop/cart", "shop/web"}))
+    for_cart = Fix(
+        Label.TO_DO, "Run 2 replicas of cart", changes=changes, workloads=frozenset({"shop/cart", "shop/web"})
+    )
     hosts = k8s.snapshot(k8s.node("a", cpu="8", labels={"disk": "ssd"}), k8s.node("b", cpu="6"), k8s.node("c"))
     cluster = [*hosts, *app("web", ["a"]), *app("cart", ["a"])]
 
@@ -171,7 +184,7 @@ def test_a_gain_is_no_fix_if_the_verdict_is_known_to_get_worse(before, after, la
 def test_many_fixes_that_fail_together_are_tried_in_halves():
     names, asked = [f"app{number}" for number in range(8)], []
     apps = [item for name in names for item in app(name, ["a"], cpu="100m")]
-    invalid = Candidate("Scale it", (Change("scale", "shop/absent=2"),))
+    invalid = Fix(Label.TO_DO, "Scale it", changes=(Change("scale", "shop/absent=2"),))
     findings = [outage(name, invalid if name == "app7" else replica(name)) for name in names]
     fixes = try_for_loss([*nodes(a="4", b="6", c="8"), *apps], *findings, budget=TrialBudget.unlimited(), asked=asked)
     assert [fix.label for fix in fixes] == [*[Label.FIX] * 7, Label.TO_DO]

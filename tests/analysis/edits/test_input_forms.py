@@ -16,7 +16,7 @@ import gxsim
 from gxsim.analysis.base.change import Change
 from gxsim.analysis.edits.revisions import apply_changes
 from gxsim.analysis.placement.place import place_case
-from gxsim.analysis.remediation.remedy import OPTIONS
+from gxsim.analysis.remediation.remedy import Remedy
 from gxsim.analysis.runs.runner import SimulationStart
 from gxsim.commands.inputs.snapshot.anonymise import anonymise_snapshot
 from gxsim.commands.inputs.snapshot.exported_files import read_exported_objects
@@ -208,7 +208,10 @@ def change(form, changes, folder):
 
 
 def test_every_kind_of_change_is_tested():
-    assert set(OPTIONS.values()) - set(KINDS) == {"up", "max-nodes"}  # they need a failed node, or an autoscaler
+    assert {remedy.facts.option for remedy in Remedy if remedy.facts.option} - set(KINDS) == {
+        "up",
+        "max-nodes",
+    }  # they need a failed node, or an autoscaler
 
 
 @pytest.mark.slow_variations

@@ -36,7 +36,6 @@ def test_the_only_replica_gets_the_node_that_a_second_one_lacks():
     plan = gxsim.drain(build_cluster(["a"], k8s.pdb("shop/web", minAvailable=1), spare_cpu="500m"), "a")
     fix = next(plan.tables["fixes"].rows())
     assert (fix["label"], "spec.replicas=2" in fix["options"], "--with node=a" in fix["options"]) == ("Fix", True, True)
-    assert plan.remedy_patches == ()
 
 
 @pytest.mark.slow

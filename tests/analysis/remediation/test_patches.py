@@ -12,7 +12,8 @@ import yaml
 from typer.testing import CliRunner
 
 import gxsim
-from gxsim.analysis.inputs.edit import Edit, Patch
+from gxsim.analysis.base.patch import Patch
+from gxsim.analysis.inputs.edit import Edit
 from gxsim.analysis.remediation.fixes import parse_fixes, replicated_workloads
 from gxsim.analysis.remediation.patches import build_patches
 from gxsim.cli import app

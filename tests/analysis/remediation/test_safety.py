@@ -3,7 +3,8 @@
 import pytest
 
 import gxsim
-from gxsim.analysis.base.fix_table import list_finding_fixes
+from gxsim.analysis.advice.whole_plan import list_steps
+from gxsim.analysis.base.fix_table import list_finding_fixes, list_fixes
 from gxsim.analysis.drain.blockers import LOST_MAJORITY, REMEDIES, SPREAD_MEMBERS
 from gxsim.analysis.remediation.fixes import ObjectionCode, parse_fixes
 from gxsim.analysis.remediation.remedy import Remedy
@@ -149,14 +150,18 @@ def test_a_tainted_worker_is_named_where_a_copy_of_a_node_cannot_help(load):
 )
 def test_blocked_drain_scales_only_what_is_safe_to_scale(load, objects, patched):
     plan = gxsim.drain(load(*objects, k8s.pdb("app", minAvailable=1)), "a", timeout_s=60, with_range=False)
-    assert [patch.kind for patch in plan.remedy_patches] == patched
+    assert [patch.kind for patch in list_patches(plan)] == patched
     assert (plan.helped_s is not None) == bool(patched)
+
+
+def list_patches(plan):
+    return [patch for fix in list_steps(list_fixes(plan.fixes)) for patch in fix.patches]
 
 
 @pytest.mark.parametrize(("metadata", "count"), [({}, 1), (OPERATED, 0)])
 def test_pdb_of_an_operator_is_not_patched(load, metadata, count):
     case = load(app(), k8s.with_metadata(k8s.pdb("app", maxUnavailable=0), **metadata), on="ab")
-    assert len(gxsim.drain(case, "a", timeout_s=60, with_range=False).remedy_patches) == count
+    assert len(list_patches(gxsim.drain(case, "a", timeout_s=60, with_range=False))) == count
 
 
 @pytest.mark.slow_variations
@@ -170,7 +175,7 @@ def test_honor_is_advised_only_where_it_schedules_the_pod(load, policy, has_full
     workload = k8s.deployment("app", cpu="1", pod_spec={"topologySpreadConstraints": rules})
     plan = gxsim.drain(load(workload, on="ab", nodes=nodes if has_full_neighbour else nodes[:2]), "a", with_range=False)
     (remedy,) = plan.obstacles.columns["remedy"]
-    assert ("Honor" in remedy) == bool(plan.remedy_patches) == is_advised
+    assert ("Honor" in remedy) == bool(list_patches(plan)) == is_advised
 
 
 @pytest.mark.slow

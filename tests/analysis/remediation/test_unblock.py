@@ -70,7 +70,7 @@ def test_a_drain_names_a_setting_only_for_the_workload_that_needs_it():
     remedies = {row["pod"].split("-")[0]: row["remedy"] for row in plan.obstacles.typed_rows()}
     assert [step.remedy for step in remedies["shop/web"].steps] == [Remedy.HONOR_TAINTS, Remedy.ADD_NODE]
     assert [step.remedy for step in remedies["shop/batch"].steps] == [Remedy.ADD_NODE]
-    assert [patch.name for patch in plan.remedy_patches] == ["web"]
+    assert [patch.name for patch in remedies["shop/web"].patches] == ["web"]
     assert remedies["shop/web"].covers(remedies["shop/batch"])  # the fix for web includes the node
 
 

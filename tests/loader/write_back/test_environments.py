@@ -7,8 +7,8 @@ import pytest
 import yaml
 
 import gxsim
+from gxsim.analysis.base.patch import Patch
 from gxsim.analysis.edits.at_source import Omission, write_at_source
-from gxsim.analysis.inputs.edit import Patch
 from gxsim.loader.write_back.changes import Obstacle
 from tests.support import builders as b
 

@@ -4,7 +4,7 @@ from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from typing import Any
 
-from gxsim.analysis.advice.candidate import Candidate, TrialFinding
+from gxsim.analysis.advice.candidate import TrialFinding, draft_fix
 from gxsim.analysis.advice.question import ChangedCluster, Question, TrialReply
 from gxsim.analysis.advice.try_fix import try_fix
 from gxsim.analysis.base.change import Change
@@ -123,7 +123,7 @@ def _list_findings(result: Headroom, question: HeadroomQuestion) -> Iterator[Tri
     """Yield what a change of the cluster may end besides Pending pods, worst first."""
     state, fits = question.placed.state, result.main_fits
     if proposal := fits.control_plane_fix:
-        candidate = Candidate.from_proposal(proposal, state.cluster)
+        candidate = draft_fix(proposal, state.cluster)
         yield _build_count_finding(HeadroomConcern.FATAL_FAILURE, N_MINUS_1, [candidate])
     if result.lacks_capacity or question.buys:
         is_for_failure = bool(result.by_requests.now.count and result.by_requests.n_minus_1 and not question.buys)
@@ -136,7 +136,7 @@ def _list_findings(result: Headroom, question: HeadroomQuestion) -> Iterator[Tri
         yield build_load_finding(result.load, result.first_limit, question.placed)
 
 
-def _build_count_finding(subject: str, situation: str, candidates: Sequence[Candidate]) -> TrialFinding:
+def _build_count_finding(subject: str, situation: str, candidates: Sequence[Fix]) -> TrialFinding:
     def describe_gain(_: float, after: float) -> str:
         failure = " with one node down" if situation == N_MINUS_1 else ""
         return f"then there is capacity for {after:.0f}{failure}"
@@ -145,10 +145,10 @@ def _build_count_finding(subject: str, situation: str, candidates: Sequence[Cand
     return TrialFinding((subject,), (measure,), candidates, describe_gain)
 
 
-def _propose_nodes(result: Headroom, question: HeadroomQuestion) -> Iterator[Candidate]:
+def _propose_nodes(result: Headroom, question: HeadroomQuestion) -> Iterator[Fix]:
     """Yield the nodes with the lowest price per further copy, or with the most copies if prices cannot be compared."""
     if result.is_blocked_by_rules and not question.buys:
-        yield Candidate("Change what keeps the pods off the nodes that you have, before you consider a new node")
+        yield Fix(Label.TO_DO, "Change what keeps the pods off the nodes that you have, before you consider a new node")
         return
     shapes = [shape for shape in result.shapes.typed_rows() if shape["like"] != SMALLEST]
     shapes.sort(key=lambda shape: shape["like"] in question.placed.state.node_index)  # Those on offer win a tie.
@@ -161,7 +161,9 @@ def _propose_nodes(result: Headroom, question: HeadroomQuestion) -> Iterator[Can
         yield _build_node_candidate(best, question)
     else:
         tried = f"Even {MAX_EXTRA_NODES} more nodes" if result.is_of_tenant or question.buys else "One more node"
-        yield Candidate(Sentence(f"{tried} of these shapes would not help. Use ", Option("--buy"), " to try others"))
+        yield Fix(
+            Label.TO_DO, Sentence(f"{tried} of these shapes would not help. Use ", Option("--buy"), " to try others")
+        )
 
 
 def _price_per_copy(shape: Shape) -> float:
@@ -169,21 +171,21 @@ def _price_per_copy(shape: Shape) -> float:
     return float(shape["nodes_for_one"] * shape["cost_per_month"] / max(shape["more"], 1))
 
 
-def _build_node_candidate(shape: Shape, question: HeadroomQuestion) -> Candidate:
+def _build_node_candidate(shape: Shape, question: HeadroomQuestion) -> Fix:
     """Return the candidate that adds enough nodes of *shape* for one more copy to fit."""
     state, like, count = question.placed.state, shape["like"], shape["nodes_for_one"]
     removed = [node for node in question.case.removed.nodes if node.name == like]
     machine_type = machine_types().get(shape["machine_type"].lower())
     conditions = ("The images must support arm64",) if machine_type and machine_type.arch == "arm64" else ()
     if removed:  # No option can copy a node that another option removes.
-        return Candidate("Add " + describe_copies(removed * count, state), conditions=conditions)
+        return Fix(Label.TO_DO, "Add " + describe_copies(removed * count, state), conditions=conditions)
     if like in state.node_index:
         text, value = describe_copies([state.nodes[state.node_index[like]]] * count, state), f"like={like}"
     else:
         text, value = Sentence(f"{counted(count, 'node')} like {like}"), like
         if shape["cost_per_month"] is not None:
             text += f" for {format_money(count * shape['cost_per_month'], shape['currency'])} a month"
-    return Candidate("Add " + text, (Change("add_node", value),) * count, conditions=conditions)
+    return Fix(Label.TO_DO, "Add " + text, changes=(Change("add_node", value),) * count, conditions=conditions)
 
 
 def _to_do(subject: str, text: str, *commands: Command) -> Fix:

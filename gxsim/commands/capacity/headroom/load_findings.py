@@ -4,8 +4,8 @@ from bisect import bisect_right
 from collections.abc import Sequence
 from dataclasses import replace
 
-from gxsim.analysis.advice.candidate import Candidate, TrialFinding
-from gxsim.analysis.base.fix_table import Measure
+from gxsim.analysis.advice.candidate import TrialFinding, draft_fix
+from gxsim.analysis.base.fix_table import Fix, Label, Measure
 from gxsim.analysis.binpacking.kinds import FailureTolerance
 from gxsim.analysis.capacity.load.load_placement import LoadPlacer
 from gxsim.analysis.capacity.load.load_result import (
@@ -38,7 +38,7 @@ def build_load_finding(load: LoadLimits, first: FirstLimit, placed: Placed) -> T
     factor = FACTORS[bisect_right(FACTORS, limit.factor, hi=HIGHEST)]
     if load.is_tight:
         factor = max(factor, LOW_FACTOR if situation == NOW else 1.0)
-    candidates = [Candidate.from_proposal(propose_for_overload(limit.overloaded[0].cause), placed.case.cluster)]
+    candidates = [draft_fix(propose_for_overload(limit.overloaded[0].cause), placed.case.cluster)]
     if not limit.has_unknown_processes:
         raises = _find_raises(load, first, placed, factor)
         if raises:
@@ -73,17 +73,18 @@ def _leave_to_hpa(relief: Relief) -> Relief:
     return replace(relief, keeps_minimum=is_capped)
 
 
-def _build_candidate(raises: Sequence[Relief]) -> Candidate:
-    return Candidate(
+def _build_candidate(raises: Sequence[Relief]) -> Fix:
+    return Fix(
+        Label.TO_DO,
         f"Raise {listed([relief.describe() for relief in raises])}",
-        tuple(change for relief in raises for change in relief.changes),
+        changes=tuple(change for relief in raises for change in relief.changes),
         workloads=frozenset(str(relief.cause.subject) for relief in raises),
     )
 
 
-def _refer_to_size(load: LoadLimits, situation: str, factor: float, raises: Sequence[Relief]) -> Candidate:
+def _refer_to_size(load: LoadLimits, situation: str, factor: float, raises: Sequence[Relief]) -> Fix:
     options = [Option("--load", f"{load.scope.namespace}={factor:g}x".removeprefix("="))]
     options += [Option("--survive", FAILURES[situation])] if situation in FAILURES else []
     workloads = listed([str(relief.cause.subject) for relief in raises], 2)
     text = f"Give {workloads} more capacity. The command below finds the settings and the nodes that this takes"
-    return Candidate(text, commands=(gxsim_command("size", *options),))
+    return Fix(Label.TO_DO, text, commands=(gxsim_command("size", *options),))

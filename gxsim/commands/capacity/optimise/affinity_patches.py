@@ -9,10 +9,11 @@ from typing import Any, NamedTuple
 
 import numpy as np
 
+from gxsim.analysis.base.patch import Patch
 from gxsim.analysis.binpacking.layout import LOAD, NODES, ceil_percent
 from gxsim.analysis.binpacking.patterns import Ints
 from gxsim.analysis.edits.revisions import Revision
-from gxsim.analysis.inputs.edit import Edit, Patch
+from gxsim.analysis.inputs.edit import Edit
 from gxsim.analysis.overlay.rebuild import build_edited_cluster
 from gxsim.analysis.placement.movable import MovablePods
 from gxsim.analysis.placement.place import Placed, place_case

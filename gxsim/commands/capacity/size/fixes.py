@@ -3,7 +3,7 @@
 from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass
 
-from gxsim.analysis.advice.candidate import Candidate, TrialFinding
+from gxsim.analysis.advice.candidate import TrialFinding, draft_fix
 from gxsim.analysis.advice.question import ChangedCluster, Question, TrialReply
 from gxsim.analysis.advice.try_fix import TrialBudget, try_fix
 from gxsim.analysis.base.change import Change
@@ -123,7 +123,7 @@ def _try_setting(result: Sizing, question: SizeQuestion) -> Iterator[Fix]:
     finding = TrialFinding(
         (SizeConcern.ADDITION,),
         (ADDED_NODES,),
-        [Candidate.from_proposal(result.limit.setting, result.changed.cluster)],
+        [draft_fix(result.limit.setting, result.changed.cluster)],
         lambda _, after: "then fewer new nodes are needed" if after else "then no new node is needed",
     )
 
@@ -198,7 +198,10 @@ def _advise_on_load(result: Sizing, load: LoadChanges, question: SizeQuestion) -
     changes = (*_list_new_nodes(added), *list_changes(load.changes)) if has_options else ()
     measure = Measure(LOAD_CHANGES.name)
     finding = TrialFinding(
-        (SizeConcern.LOAD,), (measure,), [Candidate(text, changes)], lambda *_: "then they carry this load"
+        (SizeConcern.LOAD,),
+        (measure,),
+        [Fix(Label.TO_DO, text, changes=changes)],
+        lambda *_: "then they carry this load",
     )
 
     def ask(changed: ChangedCluster) -> TrialReply:

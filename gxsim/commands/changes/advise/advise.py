@@ -10,6 +10,7 @@ from gxsim.analysis.advice.patch_plan import FixPlan, plan_fixes
 from gxsim.analysis.advice.whole_plan import PlanChecker
 from gxsim.analysis.base.arguments import check_namespace
 from gxsim.analysis.base.fix_table import Fix, list_fixes, tabulate_fixes
+from gxsim.analysis.base.patch import Patch
 from gxsim.analysis.base.result import CommandResult
 from gxsim.analysis.base.verdict import Verdict, derive_verdict
 from gxsim.analysis.buying.offers import build_offers
@@ -18,7 +19,6 @@ from gxsim.analysis.capacity.sizing.verification import SavingsVerifier
 from gxsim.analysis.edits.revisions import Revision
 from gxsim.analysis.gaps.external_controllers import workloads_on_nodes
 from gxsim.analysis.inputs.case import Input, Scheduler, resolve_case
-from gxsim.analysis.inputs.edit import Patch
 from gxsim.analysis.inputs.gap_needs import list_gap_needs
 from gxsim.analysis.inputs.input_summary import InputSummary
 from gxsim.analysis.inputs.missing_kinds import add_missing_kind_notes

@@ -12,8 +12,8 @@ from gxsim.analysis.advice.try_fix import TrialBudget
 from gxsim.analysis.advice.whole_plan import PlanChecker
 from gxsim.analysis.base.change import format_options
 from gxsim.analysis.base.fix_table import Fix, Label, MeasuredFinding, select_fixes
+from gxsim.analysis.base.patch import Patch
 from gxsim.analysis.gaps.assumed_cluster import has_assumed_nodes
-from gxsim.analysis.inputs.edit import Patch
 from gxsim.analysis.outage.comparison import DOWNTIME_NOISE_S
 from gxsim.analysis.outage.impact import Impact, is_route
 from gxsim.analysis.outage.simulated_failure import PERMANENT_FAILURE_HORIZON_S

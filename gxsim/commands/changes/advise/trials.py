@@ -4,7 +4,7 @@ from collections.abc import Iterable, Sequence
 from typing import Any, NamedTuple
 
 from gxsim.analysis.base.change import Change
-from gxsim.analysis.inputs.edit import Patch
+from gxsim.analysis.base.patch import Patch
 from gxsim.analysis.placement.cost import ADDED, REMOVED, cost_table
 from gxsim.analysis.remediation.gains import GAINS, GIVEN_BY, GOAL, OBJECT
 from gxsim.model.base.table import Column, TableSchema

@@ -5,7 +5,7 @@ from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import replace
 from math import inf
 
-from gxsim.analysis.advice.candidate import Candidate, TrialFinding
+from gxsim.analysis.advice.candidate import TrialFinding
 from gxsim.analysis.advice.fix_sentences import describe_gains, describe_untried
 from gxsim.analysis.advice.question import ChangedCluster, Question, TrialReply
 from gxsim.analysis.advice.try_fix import TrialBudget, try_fix
@@ -51,10 +51,10 @@ class ChangeFixes:
         self._classifier = review.acceptance.judge.classifier
         problems = [finding for finding in order_findings(review.all_findings) if finding.needs_action]
         self.findings = align_quota_fixes(order_by_cause(problems))
-        self._leads: list[tuple[Finding, Candidate]] = []  # each finding so far, with its first candidate
+        self._leads: list[tuple[Finding, Fix]] = []  # each finding so far, with its first candidate
         self._guesses: set[tuple[tuple[str, ...], tuple[Change, ...]]] = set()  # whose failure says nothing
 
-    def prepare(self, finding: Finding, shared: Sequence[Candidate] = ()) -> TrialFinding:
+    def prepare(self, finding: Finding, shared: Sequence[Fix] = ()) -> TrialFinding:
         """Give *finding* its candidates, or the *shared* ones that are for similar findings too.
 
         The fix for its cause comes first, so pass the ``findings`` in order.
@@ -106,7 +106,7 @@ class ChangeFixes:
         questions = WorkBudget().count_runs(rollout_work, rollouts) if rollout_work else rollouts
         return TrialBudget(0, 0) if is_large_cluster(state) or not questions else TrialBudget(rollouts, 0, questions)
 
-    def _propose_old_values(self, finding: Finding, own: Candidate) -> list[Candidate]:
+    def _propose_old_values(self, finding: Finding, own: Fix) -> list[Fix]:
         """Return the undoing of the edit behind *finding*, unless its rule knows a better step that cannot be tried."""
         review = self._review
         is_blamed = finding.rule in EDIT_RULES or finding.severity == ERROR
@@ -130,7 +130,7 @@ class ChangeFixes:
         """Yield how to avoid the downtime of the rollout, if any restart has it and so no finding reports it."""
         if not any(finding.is_symptom for finding in self.findings):
             for proposal in self._review.downtime_fixes:
-                yield describe_untried(Candidate(str(proposal)), [TrialFinding((ANY_RESTART,), (), ())])
+                yield describe_untried(Fix(Label.TO_DO, str(proposal)), [TrialFinding((ANY_RESTART,), (), ())])
 
 
 def fix_diff(review: DiffResult, repeat: Callable[[Sequence[Change]], DiffResult]) -> list[Fix]:
@@ -149,7 +149,7 @@ def fix_diff(review: DiffResult, repeat: Callable[[Sequence[Change]], DiffResult
     return fixes.find(list(map(fixes.prepare, fixes.findings)), lambda _: unchanged, ask, reply)
 
 
-def _may_end(lead: Finding, candidate: Candidate, finding: Finding) -> bool:
+def _may_end(lead: Finding, candidate: Fix, finding: Finding) -> bool:
     """Return True if the *candidate* for *lead* may end *finding* too, because that follows from the same cause."""
     if finding.root_cause is not None:
         return lead.root_cause == finding.root_cause
@@ -166,18 +166,18 @@ def _may_end(lead: Finding, candidate: Candidate, finding: Finding) -> bool:
     return is_outage(finding) and lead.severity == ERROR and is_related and lead.rule != "drain"
 
 
-def with_nodes_first(candidate: Candidate) -> Candidate:
+def with_nodes_first(candidate: Fix) -> Fix:
     """Add the nodes of *candidate* with ``--add-node``, because ``--with`` would add them only after the rollout."""
     likes = Counter(filter(None, map(find_copied_node, candidate.changes)))
     nodes = (Change("add_node", f"like={like},count={count}") for like, count in likes.items())
     return replace(candidate, changes=(*nodes, *(item for item in candidate.changes if not find_copied_node(item))))
 
 
-def _buys_nodes(candidate: Candidate) -> bool:
+def _buys_nodes(candidate: Fix) -> bool:
     return any(change.option == "add_node" for change in candidate.changes)
 
 
-def _comes_too_late(finding: Finding, candidate: Candidate) -> bool:
+def _comes_too_late(finding: Finding, candidate: Fix) -> bool:
     """Return True if *finding* is about the rollout, which is over before a trial applies the ``--with`` of a fix."""
     is_in_rollout = finding.is_symptom or is_about_deploying(finding)
     return is_in_rollout and any(change.option == WITH for change in candidate.changes)

@@ -5,8 +5,8 @@ import re
 from collections.abc import Iterator, Sequence
 from typing import Any
 
-from gxsim.analysis.advice.candidate import Candidate
 from gxsim.analysis.base.change import Change
+from gxsim.analysis.base.fix_table import Fix, Label
 from gxsim.analysis.remediation.changes import set_field
 from gxsim.commands.changes.review.base.edits import MINOR_FIELDS, ObjectEdits, at_path
 from gxsim.commands.changes.review.base.object_changes import SENSITIVE_FIELDS, ObjectChange, is_public_kind
@@ -24,7 +24,7 @@ PLAIN_KEY = re.compile(r"[\w-]+")
 JSON_SCALAR = re.compile(r"true|false|null|-?[\d.]+")
 
 
-def propose_old_values(finding: Finding, edits: ObjectEdits, changes: Sequence[ObjectChange]) -> Candidate | None:
+def propose_old_values(finding: Finding, edits: ObjectEdits, changes: Sequence[ObjectChange]) -> Fix | None:
     """Return the candidate that undoes the edit behind *finding*, or None unless that is an evident, public setting."""
     change = next((change for change in changes if change.key == finding.cause), None)
     if change is None or change.written_kind or not is_public_kind(change.key[0]):
@@ -42,7 +42,7 @@ def propose_old_values(finding: Finding, edits: ObjectEdits, changes: Sequence[O
             return None
     options = tuple(_assign(change.key, path, value) for path, value in values.items())
     workloads = frozenset(map(qualified_name, finding.workloads))
-    return Candidate(_describe(change.key, values), options, workloads=workloads)
+    return Fix(Label.TO_DO, _describe(change.key, values), changes=options, workloads=workloads)
 
 
 def _choose_paths(change: ObjectChange, blamed: FieldPath) -> list[FieldPath]:

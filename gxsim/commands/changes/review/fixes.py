@@ -3,7 +3,7 @@
 from collections.abc import Iterable, Sequence
 from math import inf
 
-from gxsim.analysis.advice.candidate import Candidate, TrialFinding
+from gxsim.analysis.advice.candidate import TrialFinding, draft_fix
 from gxsim.analysis.advice.fix_sentences import describe_downtime, describe_untried
 from gxsim.analysis.base.fix_table import Fix, Label, Measure, tabulate_fixes
 from gxsim.analysis.base.verdict import Verdict
@@ -56,7 +56,7 @@ def _counts_pending_pods(finding: Finding) -> bool:
     return int(finding.after) > int(finding.before)
 
 
-def build_trial_finding(finding: Finding, candidates: Sequence[Candidate]) -> TrialFinding:
+def build_trial_finding(finding: Finding, candidates: Sequence[Fix]) -> TrialFinding:
     """Return *finding* with its *candidates*, as ``try_fix`` takes it."""
 
     def describe_gain(before: float, after: float) -> str:
@@ -71,16 +71,16 @@ def build_trial_finding(finding: Finding, candidates: Sequence[Candidate]) -> Tr
     return TrialFinding((finding.key,), (measure_finding(finding),), candidates, describe_gain)
 
 
-def list_candidates(finding: Finding, cluster: Cluster) -> list[Candidate]:
+def list_candidates(finding: Finding, cluster: Cluster) -> list[Fix]:
     """Return what the rule of *finding* proposes for *cluster*, cheapest first."""
     if isinstance(finding.fix, Proposal):
-        return [Candidate.from_proposal(proposal, cluster) for proposal in finding.fix.candidates]
+        return [draft_fix(proposal, cluster) for proposal in finding.fix.candidates]
     return [as_plain_candidate(finding)]
 
 
-def as_plain_candidate(finding: Finding) -> Candidate:
+def as_plain_candidate(finding: Finding) -> Fix:
     """Return the fix of *finding* as text that is not tried."""
-    return Candidate(finding.remediation, label=Label.NEEDS if finding.rule in ASKS_FOR_INPUT else Label.TO_DO)
+    return Fix(Label.NEEDS if finding.rule in ASKS_FOR_INPUT else Label.TO_DO, finding.remediation)
 
 
 def list_untried_fixes(findings: Iterable[Finding]) -> list[Fix]:

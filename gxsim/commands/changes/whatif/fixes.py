@@ -7,7 +7,7 @@ from functools import partial
 from itertools import chain
 
 from gxsim.analysis.advice.adviser import Adviser, propose_for_races
-from gxsim.analysis.advice.candidate import Candidate, TrialFinding
+from gxsim.analysis.advice.candidate import TrialFinding, draft_fix
 from gxsim.analysis.advice.question import ChangedCluster, TrialReply
 from gxsim.analysis.base.change import Change
 from gxsim.analysis.base.fix_table import Fix, Label, Measure
@@ -70,7 +70,7 @@ def with_places(fix: Fix, proposals: Mapping[str, Proposal], adviser: Adviser) -
     return replace(fix, places=places if len(places) <= MAX_PLACES else ())
 
 
-def _share_candidates(findings: Sequence[Finding], adviser: Adviser) -> dict[str, list[Candidate]]:
+def _share_candidates(findings: Sequence[Finding], adviser: Adviser) -> dict[str, list[Fix]]:
     """Return one list of candidates for the *findings* that have the same reason and kind of fix, by their keys."""
     by_reason: dict[Hashable, list[dict[str, Proposal]]] = {}
     for finding in findings:
@@ -80,7 +80,7 @@ def _share_candidates(findings: Sequence[Finding], adviser: Adviser) -> dict[str
                 group[finding.key] = proposal
             else:
                 groups.append({finding.key: proposal})
-    shared: dict[str, list[Candidate]] = {}
+    shared: dict[str, list[Fix]] = {}
     for group in chain.from_iterable(by_reason.values()):
         if len(group) > 1:
             shared |= dict.fromkeys(group, adviser.list_candidates(list(group.values())))
@@ -101,7 +101,7 @@ def _prepare_obstacle(result: WhatIf, finding: Finding, impact: Impact, proposal
     counts = Counter((row["node"], str(row["cause"])) for row in result.difference.drain_obstacles.rows())
     where = (("node", node), ("cause", cause)) if counts[node, cause] == 1 else (("pod", pod),)
     cluster = result.before.case.cluster
-    candidates = [with_nodes_first(Candidate.from_proposal(item, cluster)) for item in proposal.candidates]
+    candidates = [with_nodes_first(draft_fix(item, cluster)) for item in proposal.candidates]
     gain = "it no longer blocks the drain" if impact.obstacle.blocks else "the drain no longer harms it"
     subjects = (name_obstacle(impact), finding.key)
     return TrialFinding(subjects, (Measure(DRAIN_OBSTACLES.name, "", where),), candidates, lambda *_: gain)

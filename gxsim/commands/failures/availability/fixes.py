@@ -3,7 +3,7 @@
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
 
-from gxsim.analysis.advice.candidate import Candidate, TrialFinding
+from gxsim.analysis.advice.candidate import TrialFinding, draft_fix
 from gxsim.analysis.advice.fix_sentences import describe_untried
 from gxsim.analysis.base.fix_table import Fix, Label
 from gxsim.analysis.outage.impact_classes import ImpactClassifier
@@ -43,7 +43,7 @@ def advise_on_part(structure: ClusterFaultTree, part: int, tied: Sequence[str]) 
     title, cluster = structure.failures[part].title, structure.steady.settled.case.cluster
     fixes: dict[str, Fix] = {}
     for proposal in _propose_each(structure, part):
-        candidate = Candidate.from_proposal(proposal, cluster)
+        candidate = draft_fix(proposal, cluster)
         if proposal.known:  # its action does not name the workload, and neither does the title of the block
             candidate = replace(candidate, text=f"Make {proposal.name} redundant: " + proposal.known.action)
         finding = TrialFinding((title, proposal.name), (), [candidate])

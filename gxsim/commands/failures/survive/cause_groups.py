@@ -27,26 +27,6 @@ CAUSE_GROUPS = TableSchema(
     ),
     given_by=("gxsim survive",),
 )
-# Kinds that are variants of one remedy.
-FAMILIES = {
-    Remedy.REPLICA: Remedy.WORKLOAD_EDIT,
-    Remedy.REPLICA_IF_STATELESS: Remedy.WORKLOAD_EDIT,
-    Remedy.FASTER_EVICTION: Remedy.WORKLOAD_EDIT,
-    Remedy.CPU: Remedy.CAPACITY,
-    Remedy.MAX_REPLICAS: Remedy.CAPACITY,
-    Remedy.QUOTA: Remedy.CAPACITY,
-}
-DESIGN_REMEDIES = (
-    Remedy.OFF_DISK_BACKUP,
-    Remedy.BACKUP,
-    Remedy.DNS_HEALTH_CHECKS,
-    Remedy.LOAD_BALANCER,
-    Remedy.FRESHER_COPY,
-    Remedy.PERSISTENT_VOLUME,
-    Remedy.REPLACE_HOST_PATH,
-    Remedy.DATA_MOUNT,
-    Remedy.FASTER_REROUTING,
-)
 
 
 class CauseGroup(NamedTuple):
@@ -69,7 +49,7 @@ class CauseGroup(NamedTuple):
 
     @property
     def mitigation(self) -> Remedy:
-        return FAMILIES[self.mitigations[0]] if self.is_mixed else self.mitigations[0]
+        return self.mitigations[0].family if self.is_mixed else self.mitigations[0]
 
     @property
     def first(self) -> RootCause:
@@ -97,7 +77,7 @@ def group_causes(assessment: Assessment) -> list[CauseGroup]:
         choice, impact = chooser.choose(cause), cause.lead.impact
         reason = (impact.effect, *list_reason_codes(impact.reason)) if choice.kind is Remedy.UNKNOWN else ()
         likeness = (cause.status, cause.harm, cause.failure, cause.lead.downtime_s == math.inf, reason)
-        groups.setdefault((FAMILIES.get(choice.kind, choice.kind), likeness), []).append((cause, choice))
+        groups.setdefault((choice.kind.family, likeness), []).append((cause, choice))
     return [CauseGroup(*zip(*members, strict=True)) for members in groups.values()]
 
 

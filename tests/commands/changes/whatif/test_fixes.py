@@ -3,7 +3,6 @@
 import pytest
 
 import gxsim
-from gxsim.analysis.advice.candidate import Candidate
 from gxsim.analysis.base.change import Change
 from gxsim.analysis.base.fix_table import Fix, Label, list_fixes, select_fixes
 from gxsim.analysis.remediation.proposal import Proposal
@@ -104,7 +103,7 @@ class PlacingAdviser:
     """Finds the place of each proposal in the workload that it names."""
 
     def list_candidates(self, proposals):
-        return [Candidate("", places=tuple(proposal.name for proposal in proposals))]
+        return [Fix(Label.TO_DO, "", places=tuple(proposal.name for proposal in proposals))]
 
 
 @pytest.mark.parametrize(

@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING
 
 import numpy as np
 
-from gxsim.analysis.advice.candidate import Candidate, TrialFinding
+from gxsim.analysis.advice.candidate import TrialFinding
 from gxsim.analysis.base.change import Change
 from gxsim.analysis.base.fix_table import (
     Fix,
@@ -114,7 +114,10 @@ class StorageAdviser:
         text, changes = self._describe_resize(largest, field)
         subjects = tuple(disk_key(purchase.row) for purchase in purchases)
         return TrialFinding(
-            subjects, (_measure_disk(largest.row),), [Candidate(text, tuple(changes))], self._describe_gain
+            subjects,
+            (_measure_disk(largest.row),),
+            [Fix(Label.TO_DO, text, changes=tuple(changes))],
+            self._describe_gain,
         )
 
     def _shorten_retention(self, retention: ShorterRetention, resize: TrialFinding) -> Iterator[Fix]:
