@@ -37,6 +37,7 @@ from gxsim.analysis.remediation.propose import (
     propose_for_target,
     propose_maximums,
     propose_pdb,
+    propose_pdb_beside_owner,
     propose_shorter_ttl,
     with_owner_scaled,
 )
@@ -410,6 +411,9 @@ class RemedyChooser:
 
     def _propose_for_pods(self, cause: RootCause, too_few: TooFewPods) -> Proposal:
         state, model = self._state, self._case.model
+        is_drained = cause.failure is Disruption.DRAIN and not cause.lead.impact.is_permanent
+        if is_drained and (pdb := propose_pdb_beside_owner(too_few, state)):
+            return pdb
         if cause.worst.target:
             return propose_for_target(too_few, state, model, _find_excess_s(cause))
         proposal = propose_fix(too_few, state, model)

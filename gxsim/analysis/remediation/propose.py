@@ -199,6 +199,21 @@ def propose_pdb(state: ClusterState, model: Model, pod: int) -> Proposal | None:
     return None if check_fixes(state, model, fixes, pod) else _change(state, workload, fixes)
 
 
+def propose_pdb_beside_owner(cause: TooFewPods, state: ClusterState) -> Proposal | None:
+    """Return a PDB for the replicas of an unknown operator, which would revert an edit but not a new object."""
+    pod = cause.failed[0]
+    template, row = state.template_of(pod), pod_top_owner(state, pod)
+    if row == NO_OWNER or len(cause.pods) < 2 or cause.is_quorum or template.managed:
+        return None
+    owner = check_edit(state.owners[row].workload)
+    if not owner or owner.code is not ObjectionCode.OPERATOR_OWNED:
+        return None
+    if pdbs_for_labels(state, template.namespace, template.labels):
+        return None
+    details = {"count": str(len(cause.pods) - 1), "owner": owner.object}  # a count needs no scale subresource
+    return Proposal(Remedy.PDB_BESIDE_OWNER, pod_workload_key(state, pod), details)
+
+
 def propose_control_plane(*, is_zonal: bool = False, state: ClusterState | None = None, size: int = 3) -> Proposal:
     """Propose a control plane of *size* nodes. With *is_zonal*, it must survive each zone of *state*."""
     if is_zonal and state and lacks_third_zone(state):

@@ -82,6 +82,7 @@ class Remedy(Enum):
     SPREAD_RULE = "Spread the pods of {name} by a topologySpreadConstraint on {key} with maxSkew 1 and DoNotSchedule"
     MIN_REPLICAS = "Set {field}: {replicas} in {kind} {name}"
     PDB = "Add a PDB for {name}", Facts(option="budget", has_patch=True)
+    PDB_BESIDE_OWNER = "Add a PDB with minAvailable: {count} for the pods of {name}, unless {owner} can create one"
     SCALE_UP = "Scale {name} up if it should run"
     NODE_SELECTOR = "Replace nodeName in {name} with the nodeSelector kubernetes.io/hostname: {node}"
     HONOR_TAINTS = "Set nodeTaintsPolicy: Honor in the topology spread of {name}"
@@ -265,6 +266,7 @@ class Remedy(Enum):
         "Correct the image {image} of {name}, or give it an imagePullSecret for that registry. "
         "Run {command} to read the registry's answer"
     )
+    LOAD_IMAGE = "Load the image {image} of {name} onto its nodes, or let it be pulled from a registry"
     WITHDRAWN_IMAGE = (
         "Replace the image {image} of {name}, which Bitnami no longer publishes. "
         "Its copy under docker.io/bitnamilegacy gets no updates"

@@ -16,6 +16,7 @@ from gxsim.analysis.state.unready_pods import (
 )
 from gxsim.kube.apiserver.pod_references import ACCOUNT, find_absent_references
 from gxsim.kube.controllers.volume.attach_detach import VolumeHolders
+from gxsim.kube.kubelet.image_pulls import Images, Unpullable
 from gxsim.kube.scheduler import Framework
 from gxsim.kube.state import NO_OWNER, PENDING, ClusterState, pod_top_owner, pod_workload_key
 from gxsim.kube.state.control_plane import BrokenComponents
@@ -36,7 +37,7 @@ def propose_for_unready(state: ClusterState, case: Case, pod: int, reported: Pod
     """Return the fix for the cause of the unready *pod*, or else the command that shows it.
 
     Pass the pod as it is *reported* if its node is not in the input. Return None if the snapshot does not report it, so
-    that there is nothing to read.
+    that there is nothing to read, and its image is not the cause.
     """
     name, row = pod_workload_key(state, pod), pod_top_owner(state, pod)
     is_pending = reported is None and state.pod_node[pod] == PENDING
@@ -46,7 +47,8 @@ def propose_for_unready(state: ClusterState, case: Case, pod: int, reported: Pod
         return deletion
     reported = reported or find_reported_pod(state, pod)
     if reported is None:
-        return None
+        image = None if is_pending else _find_unpullable(state, pod)
+        return Proposal(Remedy.LOAD_IMAGE, name, {"image": image.image}) if image else None
     if reason := explain_unready(state, reported):
         return _propose_for_reason(reason, state, case, pod, reported)
     if row != NO_OWNER and reported.template.claims and reported.node_name and not state.pod_running[pod]:
@@ -54,6 +56,10 @@ def propose_for_unready(state: ClusterState, case: Case, pod: int, reported: Pod
         if VolumeHolders(state, running).take(pod) is not None:
             return propose_for_multi_attach(state.owners[row].workload, len(pods_by_top_owner(state)[row]))
     return _after_dependency(propose_reading_events(reported, name), state, case, pod)
+
+
+def _find_unpullable(state: ClusterState, pod: int) -> Unpullable | None:
+    return state.records.read(Images).unpullable(state, state.template_of(pod), int(state.pod_node[pod]))
 
 
 def propose_for_broken_components(state: ClusterState, case: Case) -> Proposal | None:

@@ -63,3 +63,23 @@ def test_the_pdb_of_several_replicas_is_relaxed_if_a_further_one_is_rejected(on,
     assert scaled.replicas == len(on) + 1
     edits = [edit.value for fallback in fallbacks for edit in fallback.edits]
     assert ("shop/pdb/web:spec.maxUnavailable=1" in edits) == is_relaxed
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(("on", "gets_pdb"), [("aa", True), ("a", False)])
+def test_the_replicas_of_an_unknown_operator_get_a_pdb_of_their_own(on, gets_pdb):
+    owner = {"apiVersion": "example.com/v1", "kind": "Domain", "name": "shop", "uid": "d", "controller": True}
+    container = k8s.container(readinessProbe={"initialDelaySeconds": 60, "tcpSocket": {"port": 80}})
+    web = k8s.deployment("shop/web", containers=[container], metadata={"ownerReferences": [owner]})
+    cluster = k8s.snapshot(k8s.node("a"), k8s.node("b", cpu="2"), *k8s.running(web, on), k8s.service("shop/web"))
+    texts = gxsim.drain(cluster, "a").tables["fixes"].columns["text"]
+    assert ("minAvailable: 1" in texts[0]) == gets_pdb
+
+
+@pytest.mark.slow
+def test_a_pod_that_no_snapshot_reports_gets_the_fix_for_its_missing_image():
+    node = k8s.node("a")
+    node["status"]["images"] = [{"names": ["other:1"]}]
+    web = k8s.deployment("shop/web", containers=[k8s.container(image="web:1", imagePullPolicy="Never")])
+    result = gxsim.survive([node, web, k8s.service("shop/web")], sizes=1, score=False)
+    assert any("Load the image web:1" in text for text in result.tables["fixes"].columns["text"])
