@@ -100,7 +100,8 @@ def test_lose_on_a_plain_snapshot_imports_no_heavy_package_and_no_other_command(
 
 def test_survive_on_plain_manifests_imports_no_optional_subsystem():
     modules = imported_modules("survive", "-f", EXAMPLE)
-    assert "gxsim.analysis.advice.patch_plan" in modules
+    assert "gxsim.analysis.advice.try_fix" in modules
+    assert "gxsim.analysis.advice.patch_plan" not in modules
     assert not modules & (HEAVY_PACKAGES - {"yaml"})
     assert not modules & {f"gxsim.{name}" for name in UNUSED_BY_SURVIVE}
 

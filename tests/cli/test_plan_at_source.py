@@ -8,7 +8,6 @@ import pytest
 from typer.testing import CliRunner
 
 import gxsim
-from gxsim.analysis.remediation.fixes import ObjectionCode
 from gxsim.cli import app
 from gxsim.commands.failures.survive.report.drift import drift_caveats
 from gxsim.loader.write_back.origins import DriftedObject
@@ -108,6 +107,5 @@ def test_a_chart_that_renders_differently_asks_for_values():
 def test_what_a_chart_fixes_at_one_replica_is_not_scaled():
     plan = survive(b.write_yaml("nodes.yaml", NODES), "chart", release="shop").plan
     assert {step.target.name for step in plan.steps} == {"web", "api"}
-    assert [(decision.name, decision.reason.code) for decision in plan.decisions] == [
-        ("shop/sessions", ObjectionCode.FIXED_BY_CHART)
-    ]
+    [decision] = plan.decisions
+    assert (decision.name, "fixes it at one replica" in decision.cause) == ("shop/sessions", True)

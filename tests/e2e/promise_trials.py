@@ -21,7 +21,7 @@ from tests.e2e.promises import Observation, Promise
 FIXES = "fixes"  # the folder of --out, inside that of the trial
 PATCHES = Path(FIXES, "patches")
 # The values of --with that a patch can carry out. Others need a person, for example to move data.
-PATCHABLE_CHANGES = {"replica", "spread", "zone-spread", "toleration", "budget", "any-node"}
+PATCHABLE_CHANGES = {"replica", "spread", "zone-spread", "toleration", "budget"}
 PATCH_COMMAND = re.compile(r"^# (kubectl .+)$", re.MULTILINE)
 NEW_NODES = re.compile(r"\b(?P<count>a|\d+) nodes? like (?P<like>worker-\d+)")  # whatif names them only in a sentence
 KUBECTL_TIMEOUT_S = 60

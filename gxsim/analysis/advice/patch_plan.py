@@ -56,11 +56,6 @@ from gxsim.model.k8s.cluster import Workload
 from gxsim.model.k8s.node import Node
 
 NODE_OPERATIONS = (Remedy.ADD_NODE, Remedy.UNCORDON)  # a patch may rest on these
-CAVEATS = {
-    Remedy.ANY_NODE: "check that its pods do not depend on the nodes selected now",
-    Remedy.TOLERATE_TAINT: "check that its pods may use the tainted nodes",
-    Remedy.FASTER_EVICTION: TOLERATION_CAVEAT,
-}
 
 
 class FixPlan(NamedTuple):
@@ -192,7 +187,7 @@ class _PatchWriter:
         if shorthand.kind is Remedy.REPLICA:
             is_standby = bool(self._workloads[shorthand.target].claim_templates)
             return not (is_standby or shorthand.target.key in fix.unconfirmed)
-        return shorthand.kind.facts.has_patch
+        return shorthand.kind.facts.has_patch and not shorthand.kind.facts.lifts_rule
 
     def list_new_nodes(self, shorthands: Shorthands) -> tuple[Node, ...]:
         originals = {node.name: node for node in self._cluster.nodes}
@@ -232,7 +227,8 @@ class _PatchWriter:
         """Yield the preconditions and side effects of the patches that make *fixes* to *workload*."""
         kinds = {fix.kind for fix in fixes}
         yield from list_conditions(self._cluster, workload, fixes)
-        yield from (text for kind, text in CAVEATS.items() if kind in kinds)
+        if Remedy.FASTER_EVICTION in kinds:
+            yield TOLERATION_CAVEAT
         if adds_replica(tuple(fixes)) and workload.replicas < 2 and is_assumed_stateless(self._cluster, workload):
             yield STATELESS_CONDITION
         if any(kind.facts.edits_template for kind in kinds):

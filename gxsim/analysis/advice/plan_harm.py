@@ -11,6 +11,7 @@ from typing import NamedTuple
 
 import numpy as np
 
+from gxsim.analysis.advice.plan_nodes import SHORTAGES
 from gxsim.analysis.advice.trial import Trial
 from gxsim.analysis.inputs.input_summary import rejected_pods_table
 from gxsim.analysis.outage.comparison import (
@@ -56,10 +57,14 @@ EXEMPTIONS = (
 
 
 class PlanHarm(NamedTuple):
-    """A clause on what is worse, and the failure or drain that is its *witness*. Without one, it needs neither."""
+    """A clause on what is worse, and the failure or drain that is its *witness*. Without one, it needs neither.
+
+    It *is_shortage* if running pods lack memory or CPU.
+    """
 
     text: str
     witness: FailureKey | None = None
+    is_shortage: bool = False
 
 
 class TradeOff(NamedTuple):
@@ -122,6 +127,7 @@ class PlanComparison:
         """Yield only what is worse in the run of *witness*. That may blame a step, but must not accept a plan."""
         if witness is None:
             yield from map(PlanHarm, self._compare_baselines())
+            yield from (PlanHarm(text, is_shortage=True) for text in self._compare_usage())
         elif witness.kind == DRAIN and witness.name in self.after.start.state.node_index:
             yield from self._compare_drain(witness.name)
         elif failure := self.after.failures.get(witness):
@@ -139,7 +145,7 @@ class PlanComparison:
             if not (kind == ZONE and self._is_traded(regression)):
                 witness = _find_witness(damages, regression)
                 text = f"worse for {regression.after.name} if {witness.label} fails: {describe_change(regression)}"
-                yield PlanHarm(text, witness)
+                yield PlanHarm(text, witness, regression.after.effect in SHORTAGES)
         if kind == ZONE and self._is_zone_short:
             return
         was_pending, _ = count_pending(self.before.damages(kind), self.grown)
@@ -190,15 +196,19 @@ class PlanComparison:
             yield "admission rejects more pods"
         if why := describe_new_attach_errors(before.start, after.start):
             yield why
+        down = [subject.name for subject in new.downtime_s if subject not in old.downtime_s and new.is_desired(subject)]
+        if down:
+            yield f"it takes down {listed(down, 2)}"
+
+    def _compare_usage(self) -> Iterator[str]:
+        """Describe the CPU and memory that pods newly lack without any failure."""
+        before, after = self.before, self.after
         yield from find_cpu_shortages(before.start.state, after.start.state, before.start.case.model)
         was_killed, killed = (
             detect_out_of_memory(ObservedRun(side.start, side.sweep.baseline, 0.0)) for side in (before, after)
         )
         for regression in compare_sweeps(SweepImpacts(list(was_killed)), SweepImpacts(list(killed))):
             yield f"pods of {regression.after.name} run out of memory"
-        down = [subject.name for subject in new.downtime_s if subject not in old.downtime_s and new.is_desired(subject)]
-        if down:
-            yield f"it takes down {listed(down, 2)}"
 
     def _may_stall(self, node: str) -> bool:
         """Return False if a drain of *node* leaves no pod Pending, and no PDB on it rests on a changed workload."""

@@ -6,7 +6,9 @@ Each function gives, for each new node, the name of the node in the input that i
 from collections.abc import Collection, Sequence
 
 from gxsim.analysis.advice.trial import ANY_KIND, Trial
+from gxsim.analysis.buying.copy_market import CopyMarket
 from gxsim.analysis.gaps.assumed_cluster import has_assumed_nodes
+from gxsim.analysis.outage.effects import Effect
 from gxsim.analysis.remediation.causes import Unavailability
 from gxsim.analysis.remediation.proposal import Proposal
 from gxsim.analysis.remediation.remedy import Remedy
@@ -14,6 +16,8 @@ from gxsim.analysis.remediation.replica_trials import WantedReplicas
 from gxsim.analysis.remediation.unblock import Unblocker, can_use_new_node
 from gxsim.kube.state import NO_OWNER, PENDING, ClusterState, pod_top_owner, pod_workload_key
 from gxsim.loader.scenario.targets import ObjectTarget
+
+SHORTAGES = (Effect.OUT_OF_MEMORY, Effect.OVERLOADED)  # what ``find_relief_node`` may end
 
 
 def find_nodes_for_pods(trial: Trial, targets: Sequence[ObjectTarget]) -> list[str]:
@@ -58,6 +62,20 @@ def find_nodes_for_failures(
     unblocker = Unblocker(trial.start.state, trial.case.model, trial.case.profile, is_wanted=is_wanted)
     proposal = unblocker.propose(failures) or unblocker.without_preemption().propose(failures)
     return _list_originals(trial, proposal)
+
+
+def find_relief_node(trial: Trial, workloads: Collection[str]) -> list[str]:
+    """Return one node like those that *workloads* run on, if they have any.
+
+    Pods that use more than they request run out of memory or CPU although the scheduler has placed them all. Only a
+    simulation tells whether the node is enough for them.
+    """
+    state = trial.start.state
+    rows = {
+        int(state.pod_node[pod]) for pod in state.bound_pods().tolist() if pod_workload_key(state, pod) in workloads
+    }
+    like = CopyMarket(state, [state.nodes[row] for row in sorted(rows)], trial.case.profile).buy_one() if rows else None
+    return _find_originals(trial, [like.name]) if like else []
 
 
 def _list_originals(trial: Trial, proposal: Proposal | None) -> list[str]:

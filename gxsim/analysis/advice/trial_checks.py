@@ -30,9 +30,11 @@ from gxsim.model.k8s.names import namespace_in, split_key
 from gxsim.model.k8s.pod import PodAffinity
 from gxsim.simulation.dependencies.workloads import BATCH_KINDS
 lazy from gxsim.analysis.advice.plan_nodes import (
+    SHORTAGES,
     find_nodes_against_preemption,
     find_nodes_for_failures,
     find_nodes_for_pods,
+    find_relief_node,
 )
 
 TRIAL_NOISE = Tolerance(share=0.1)  # the recovery from a long outage varies by more than the usual noise
@@ -256,6 +258,8 @@ class ClusterChecks:
             return None
         if objection := self.compare_impacts(old.impacts, new.impacts):
             find_nodes = partial(find_nodes_for_failures, self._new, [Unavailability(new.failure.nodes)], self._moved)
+            if any(impact.effect in SHORTAGES for impact in new.impacts):
+                find_nodes = partial(find_relief_node, self._new, self._workloads)
             text = f"it is worse for {objection.object} if {node} fails"
             return Setback(Objection(ObjectionCode.HARMFUL, text), find_nodes=find_nodes)
         return None

@@ -14,7 +14,7 @@ from typing import NamedTuple
 from gxsim.analysis.advice.fix_sentences import Attempt, name_field
 from gxsim.analysis.advice.missing_capacity import count_missing_capacity
 from gxsim.analysis.advice.plan_harm import PlanBaseline, PlanComparison, PlanHarm, TradeOff
-from gxsim.analysis.advice.plan_nodes import find_nodes_for_failures
+from gxsim.analysis.advice.plan_nodes import find_nodes_for_failures, find_relief_node
 from gxsim.analysis.advice.question import ChangedCluster, Question, TrialReply
 from gxsim.analysis.advice.trial import Trial
 from gxsim.analysis.advice.trial_checks import ClusterBefore, ClusterChecks, Setback
@@ -173,7 +173,7 @@ class PlanChecker:
             return comparison
         if harm.witness and harm.witness not in self._witnesses:
             self._witnesses.append(harm.witness)
-        find_nodes = partial(_find_nodes, trial, comparison, harm.witness)
+        find_nodes = partial(_find_nodes, trial, comparison, harm)
         return _Failed(Setback(Objection(ObjectionCode.HARMFUL, harm.text), find_nodes=find_nodes), harm, supplies)
 
     def _roll_out(self, changes: tuple[Change, ...]) -> Trial | Setback:
@@ -204,10 +204,12 @@ class PlanChecker:
         return position, objections[position + 1]
 
 
-def _find_nodes(trial: Trial, comparison: PlanComparison, witness: FailureKey | None) -> list[str]:
-    """Name the nodes to copy, so that neither the failure *witness* nor that of a full node leaves pods Pending."""
+def _find_nodes(trial: Trial, comparison: PlanComparison, harm: PlanHarm) -> list[str]:
+    """Name the nodes to copy against *harm*. Neither its failure nor that of a full node may leave pods Pending."""
+    if harm.is_shortage:
+        return find_relief_node(trial, comparison.grown)
     failures = [Unavailability((trial.start.state.node_index[node],)) for node in trial.costliest_nodes]
-    if failure := witness and comparison.after.failures.get(witness):
+    if failure := harm.witness and comparison.after.failures.get(harm.witness):
         failures.insert(0, Unavailability(failure.nodes, failure.kind == ZONE))
     return find_nodes_for_failures(trial, failures, comparison.grown)
 

@@ -10,6 +10,7 @@ from gxsim.analysis.base.patch import Patch
 from gxsim.analysis.remediation.changes import ValueChange, count_added_pods
 from gxsim.analysis.remediation.fixes import Objection, Shorthands, replicated_workloads
 from gxsim.analysis.remediation.outcomes import Outcomes
+from gxsim.analysis.targets.applications import ApplicationKind
 from gxsim.analysis.targets.importance import Importance
 from gxsim.errors import ScenarioError
 from gxsim.kube.controllers.admission.sidecar_injection import inject_sidecars
@@ -18,6 +19,7 @@ from gxsim.loader.scenario.targets import ObjectTarget
 from gxsim.model.base.applied_change import ClusterFigures
 from gxsim.model.base.object_ref import ObjectRef
 from gxsim.model.k8s.node import Node
+from gxsim.simulation.dependencies.graph import ENTRY
 
 if TYPE_CHECKING:
     from gxsim.analysis.remediation.known_remedies import KnownRemedy
@@ -82,7 +84,8 @@ class Decision(NamedTuple):
 
     @property
     def name(self) -> str:
-        return str(self.object)
+        """The name by which a Suite selects the object."""
+        return f"{ApplicationKind.USERS}:{self.object}" if self.object.kind == ENTRY else str(self.object)
 
 
 class Standing(NamedTuple):

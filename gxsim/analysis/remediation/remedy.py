@@ -17,6 +17,8 @@ class Facts(NamedTuple):
         The name of the remedy under which a screen groups it with its variants.
     has_patch, edits_template
         Whether a patch of a workload, or of its HPA or PDB, makes it, and whether that edits the pod template.
+    lifts_rule
+        Whether it lifts a rule on placement that someone made on purpose. Its patch is simulated, but never written.
     places_pods
         Whether it helps only by where pods run, and so is futile if every placement fails.
     is_elsewhere
@@ -32,6 +34,7 @@ class Facts(NamedTuple):
     family: str = ""
     has_patch: bool = False
     edits_template: bool = False
+    lifts_rule: bool = False
     places_pods: bool = False
     is_elsewhere: bool = False
     asks_for_input: bool = False
@@ -87,7 +90,10 @@ class Remedy(Enum):
     NODE_SELECTOR = "Replace nodeName in {name} with the nodeSelector kubernetes.io/hostname: {node}"
     HONOR_TAINTS = "Set nodeTaintsPolicy: Honor in the topology spread of {name}"
     RAISE_QUOTA = "Raise {limits}", Facts(option="no-quota", kind="QUOTA", is_elsewhere=True)
-    ANY_NODE = "Let {name} use other nodes", Facts(option="any-node", has_patch=True, edits_template=True)
+    ANY_NODE = (
+        "Let {name} use other nodes",
+        Facts(option="any-node", has_patch=True, edits_template=True, lifts_rule=True),
+    )
     # Rollouts
     KEEP_STRATEGY = "Keep the previous update strategy of {name}"
     DEFAULT_STRATEGY = "Remove maxUnavailable and maxSurge from {name}, so that the default strategy keeps a pod Ready"
@@ -358,7 +364,7 @@ class Remedy(Enum):
     TOLERATE_TAINT = (
         "Add a toleration for the taint {taint} to {name}, or add an untainted node",
         "every node is tainted",
-        Facts(option="taint", has_patch=True, edits_template=True),
+        Facts(option="taint", has_patch=True, edits_template=True, lifts_rule=True),
     )
     TAINTED_VOLUME_NODE = (
         "Add a toleration for the taint {taint} to {name}",

@@ -154,8 +154,8 @@ def test_only_the_failure_that_showed_the_harm_is_repeated_to_find_its_step(monk
 
 
 def test_a_plan_that_may_raise_no_quota_leaves_out_the_step_that_needs_it():
-    quota = k8s.resource("ResourceQuota", "shop/cap", spec={"hard": {"pods": "4"}})  # a replacement needs one too
+    quota = k8s.resource("ResourceQuota", "shop/cap", spec={"hard": {"pods": "4"}})
     checker = prepare_checker(load(*served("shop/web", "a"), *served("shop/cart", "b"), quota))
-    steps = [step(f"Scale {key}.", (Change("scale", f"{key}=2"),)) for key in ("shop/web", "shop/cart")]
+    steps = [step("Scale it.", (Change("scale", value),)) for value in ("shop/web=2", "shop/cart=3")]
     plan = checker.build(steps, raises_quotas=False)
     assert (plan.steps, [item.step for item in plan.left_out]) == ((steps[0],), [steps[1]])

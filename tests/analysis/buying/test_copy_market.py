@@ -3,15 +3,12 @@
 import pytest
 
 import gxsim
-from gxsim.analysis.advice import planner
-from gxsim.analysis.advice.plan_nodes import propose_relief_nodes
+from gxsim.analysis.advice.plan_nodes import find_relief_node
 from gxsim.analysis.advice.trial import Trial
 from gxsim.analysis.buying.copy_market import CopyMarket
 from gxsim.analysis.remediation.causes import Unschedulable
 from gxsim.analysis.remediation.propose import propose_fix
-from gxsim.analysis.remediation.remedy import Remedy
 from gxsim.analysis.remediation.unblock import Unblocker
-from gxsim.loader.scenario.targets import ObjectTarget
 from gxsim.model.k8s.fit_error import FitError
 from tests.support import builders as b
 
@@ -49,24 +46,10 @@ def test_the_first_step_names_the_node_that_the_search_buys():
     assert first_step.like == searched.like == "b1"
 
 
-def test_relief_nodes_grow_and_copy_only_nodes_that_the_workload_uses():
+def test_a_relief_node_copies_only_nodes_that_the_workload_uses():
     web = b.running(b.deployment("shop/web", 2, cpu="100m"), ["large", "medium"])
     trial = Trial(gxsim.load(b.snapshot(*SIZES, *web)), ())
-    target = ObjectTarget(kind="Deployment", name="web", namespace="shop")
-    assert list(propose_relief_nodes(trial, [target])) == [["medium"], ["large"]]
-
-
-@pytest.mark.slow
-def test_a_plan_takes_the_first_relief_node_that_helps(monkeypatch):
-    nodes = [b.node("a"), b.node("b", cpu="6"), b.node("tainted", taints=[{"key": "batch", "effect": "NoSchedule"}])]
-    used = {"web": "3Gi", "api": "2Gi"}
-    usage = [{"namespace": "shop", "workload": name, "cpu": "50m", "memory": size} for name, size in used.items()]
-    cluster = [*nodes, b.document("Model", usage=usage)]
-    for key, replicas in (("shop/web", 1), ("shop/api", 2)):
-        cluster += b.deployment(key, replicas, cpu="100m", memory="256Mi"), b.service(key)
-    monkeypatch.setattr(planner, "propose_relief_nodes", lambda *_: [["tainted"], ["a"], ["b"]])
-    plan = gxsim.survive(cluster, sizes=1, score=False, advise=True).plan
-    assert [fix.target.name for fix in plan.fixes if fix.kind is Remedy.ADD_NODE] == ["a"]
+    assert (find_relief_node(trial, ["shop/web"]), find_relief_node(trial, [])) == (["medium"], [])
 
 
 def test_a_rare_shape_is_copied_only_if_no_common_one_will_do(monkeypatch):

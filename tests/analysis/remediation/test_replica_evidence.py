@@ -4,7 +4,6 @@ import pytest
 
 import gxsim
 from gxsim.analysis.edits.at_source import write_at_source
-from gxsim.analysis.remediation.fixes import ObjectionCode
 from gxsim.analysis.remediation.plan import AddedRequests
 from gxsim.analysis.remediation.remedy import Remedy
 from gxsim.analysis.remediation.second_replica import confirm_replicas, needs_confirmation
@@ -70,7 +69,7 @@ def test_an_unknown_workload_cannot_be_confirmed():
 def test_without_evidence_the_plan_shortens_the_toleration_and_offers_the_replica():
     plan = plan_for(gxsim.load([*NODES, *served(), *served("api")]))
     assert {fix.kind for fix in plan.fixes} == {Remedy.FASTER_EVICTION}
-    assert {target.name for target in plan.optional_replicas} == {"web", "api"}
+    assert set(plan.optional_replicas) == {"shop/web", "shop/api"}
     assert (plan.after.failing_applications, plan.added_requests.pods) == ((), 0)
     assert sum("drain" in caveat and "partition" in caveat for caveat in plan_caveats(plan)) == 1
     assert "--confirm-replica shop/" in next(describe_optional_replicas(plan))
@@ -81,8 +80,8 @@ def test_a_target_that_only_a_replica_meets_waits_for_the_confirmation():
     case = gxsim.load([*NODES, *served(cpu="500m", memory="1Gi")])
     plan = plan_for(case, "70s")
     (decision,) = plan.decisions
-    assert (plan.steps, decision.reason.code) == ((), ObjectionCode.UNCONFIRMED)
-    assert decision.action.endswith("--confirm-replica shop/web")
+    assert (plan.steps, decision.is_unconfirmed) == ((), True)
+    assert "--confirm-replica shop/web" in next(describe_optional_replicas(plan))
     assert plan_for(confirm_replicas(case, ["shop/web"]), "70s").added_requests == AddedRequests(1, 500, 2**30)
 
 

@@ -230,7 +230,7 @@ def test_a_scaled_object_that_scales_to_zero_is_a_decision(bounds):
     result = survive([*web(**spread(ZONE)), scaled])
     assert result.verdict is Verdict.WARNING
     assert "minReplicaCount: 2" in fixes(result)
-    assert "spec.minReplicaCount" in result.plan.decisions[0].action
+    assert "minReplicaCount" in result.plan.decisions[0].fixes[0].text
 
 
 @pytest.mark.slow

@@ -17,7 +17,7 @@ from gxsim.analysis.gaps.assumed_cluster import has_assumed_nodes
 from gxsim.analysis.outage.comparison import DOWNTIME_NOISE_S
 from gxsim.analysis.outage.impact import Impact, is_route
 from gxsim.analysis.outage.simulated_failure import PERMANENT_FAILURE_HORIZON_S
-from gxsim.analysis.remediation.fixes import ObjectionCode, find_copied_node
+from gxsim.analysis.remediation.fixes import Objection, ObjectionCode, find_copied_node
 from gxsim.analysis.remediation.outcomes import NODE
 from gxsim.analysis.runs.failures import FailureKey
 from gxsim.analysis.targets.assessment import Assessment
@@ -102,7 +102,12 @@ class OutageAdvice:
             if is_in_namespace(name, self.namespace):
                 yield NoAdvice(OUTAGE, NONE_APPLIES, "it is already down; repair it first", name)
         for rank, risk in enumerate(self.risks):
-            yield self._judge(risk, rank)
+            trial = self._judge(risk, rank)
+            yield trial
+            if isinstance(trial, NoAdvice):  # a recommendation names them in its own row
+                root, *others = _list_victims(risk)
+                why = str(Objection(ObjectionCode.DEPENDENT, root))
+                yield from (NoAdvice(OUTAGE, NONE_APPLIES, why, name) for name in others)
         for names, code in ((self.background, ObjectionCode.BACKGROUND), (self.settled, ObjectionCode.SETTLED)):
             yield from (NoAdvice(OUTAGE, NONE_APPLIES, code.value, name) for name in sorted(names))
 

@@ -109,13 +109,13 @@ def _list_blocks(result: Improvements, gains: Sequence[Row], fixes: Sequence[Fix
 
     Of the outages with a tried fix, only the first gets a block, and the table has the others.
     """
-    words, tried, untried = CauseRisks(result.assessment, result.beginning), list[Block](), list[Block]()
+    words, outages, has_tried = CauseRisks(result.assessment, result.beginning), list[Block](), False
     for risk in result.risks:
         own = select_fixes(fixes, [risk.key])
         is_tried = any(fix.label is Label.FIX for fix in own)
-        if risk.origin and own and not (is_tried and tried):
-            (tried if is_tried else untried).append(replace(words.describe(risk.origin), fixes=own).block)
-    outages = [*tried, *untried]
+        if risk.origin and own and not (is_tried and has_tried):
+            outages.append(replace(words.describe(risk.origin), fixes=own).block)
+            has_tried |= is_tried
     yield from outages[:1]
     if for_nodes := select_fixes(fixes, [TOO_FEW_NODES]):
         why = " ".join(describe_reserve_problems(result.reserves)) if result.reserves.missed else ""

@@ -132,7 +132,7 @@ def test_the_verdict_data_loss_leads_with_the_store():
 @pytest.mark.slow
 def test_the_plan_names_the_confirmation_that_a_patch_awaits():
     result = survive(single("web"), max_downtime="65s")
-    assert "--confirm-replica shop/web" in " ".join(describe_decisions(result.plan, ()))
+    assert "--confirm-replica shop/web" in " ".join(describe_decisions(result.plan))
 
 
 @pytest.mark.slow
@@ -192,5 +192,5 @@ def test_the_worst_cause_leads_the_fixes_even_without_a_search():
 
 @pytest.mark.slow
 def test_advise_gives_users_at_one_node_the_remedy_of_survive():
-    reasons = gxsim.advise([*NODES, *with_users()], tries=1).no_advice.columns["why"]
-    assert Remedy.DNS_HEALTH_CHECKS.action in reasons
+    changes = gxsim.advise([*NODES, *with_users()], tries=1).gains.columns["change"]
+    assert changes == [f"{Remedy.DNS_HEALTH_CHECKS.action}."]

@@ -236,14 +236,14 @@ def suite(folder: Path, **spec: Any) -> str:
 
 @pytest.mark.slow
 @pytest.mark.parametrize("is_asked", [True, False])
-def test_bench_fails_on_a_lower_score_only_where_the_case_asks(tmp_path: Path, is_asked: bool) -> None:
+def test_bench_compares_the_score_only_where_the_case_asks(tmp_path: Path, is_asked: bool) -> None:
     path = suite(tmp_path, cases=[{"name": "shop", "files": ["cluster.json"], "score": is_asked}])
     words = ["bench", path, "--baseline", str(tmp_path / "baseline.json"), "--no-speed"]
     written(tmp_path, SHOP[:-1], nodes="ab")
     assert CliRunner().invoke(app, [*words, "--update"]).exit_code == 0
     written(tmp_path, SHOP, nodes="ab")
     result = CliRunner().invoke(app, words)
-    assert (result.exit_code, "77.78" in result.stdout) == (is_asked, is_asked)
+    assert (result.exit_code, "77.78" in result.stdout) == (1, is_asked)  # the new outage fails in both
 
 
 @pytest.mark.slow

@@ -76,10 +76,9 @@ def test_default_output_fits_one_screen(name):
 
 @pytest.mark.slow
 @pytest.mark.skipif(not DUMPS.exists(), reason="needs the OpenShift snapshot")
-def test_a_single_control_plane_node_and_a_bare_pod_get_their_fixes():
+def test_a_single_control_plane_node_gets_its_fix():
     answer = render(gxsim.availability(DUMPS / "own-openshift" / "dump.yaml"))
-    worst, control_plane = answer.blocks[-2:]
-    assert "community-operators-7xk2m" in worst.fixes[0].text
+    control_plane = answer.blocks[-1]
     assert "master-0" in control_plane.why
     assert control_plane.fixes
 
