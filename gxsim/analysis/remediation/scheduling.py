@@ -256,15 +256,17 @@ def _free_own_node(cause: Unschedulable, state: ClusterState, model: Model, elig
     """Return the fix for a pod that is tied to the *eligible* nodes, so that a new node is of no use."""
     name, constraints = cause.name, cause.fit_error.constraints
     requests = state.request_vector(cause.template, cause.template.requests)
-    large_enough = [row for row in eligible if (state.allocatable[row] >= requests).all()]
+    available = [row for row in eligible if not _are_unavailable(cause, state, [row])]
+    rows = available or eligible  # free capacity on a failed or drained node is of no use
+    large_enough = [row for row in rows if (state.allocatable[row] >= requests).all()]
     if not large_enough and Constraint.RESOURCE in constraints:
         return _propose_larger_node(cause, state)
-    node = min(large_enough or eligible)
+    node = min(large_enough or rows)
     details = {"node": state.nodes[node].name}
     is_full = not constraints.isdisjoint(FULL_NODE_REMEDIES)
     if cause.is_daemon and is_full:
         return Proposal(Remedy.DAEMON_PRIORITY, name)
-    if _are_unavailable(cause, state, eligible):
+    if not available:
         if not state.nodes[node].ready:
             return Proposal(Remedy.REPAIR_NODE, name, details, subject=ObjectRef("Node", "", details["node"]))
         if node in cause.failed or not state.nodes[node].unschedulable:

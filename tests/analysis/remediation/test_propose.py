@@ -292,7 +292,8 @@ def test_drain_offers_no_node_for_a_pod_that_names_its_node():
 
 
 @pytest.mark.slow
-def test_lose_offers_no_node_for_a_pod_that_names_its_nodes():
+@pytest.mark.parametrize(("failed", "other"), ["ab", "ba"])
+def test_lose_frees_the_other_node_of_a_pod_that_names_its_nodes(failed, other):
     objects = web(None, on="ab", request="3", limit=None, pod_spec={"affinity": on_nodes(k8s.HOSTNAME, "a", "b")})
-    proposal = gxsim.lose(write("cluster", *objects), "a", advise=False).propose_for_pending()
-    assert (proposal.remedy, proposal.like) == (Remedy.FREE_NODE, "")
+    proposal = gxsim.lose(write("cluster", *objects), failed, advise=False).propose_for_pending()
+    assert (proposal.remedy, proposal.like, proposal.details["node"]) == (Remedy.FREE_NODE, "", other)
