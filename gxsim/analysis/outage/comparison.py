@@ -16,7 +16,7 @@ from gxsim.analysis.base.verdict import Verdict
 from gxsim.analysis.outage.effects import Effect, Meaning
 from gxsim.analysis.outage.impact import Impact, is_route
 from gxsim.model.base.object_ref import ObjectRef
-from gxsim.simulation.dependencies.graph import ENTRY
+from gxsim.simulation.dependencies.graph import ENTRY, GROUP
 
 DOWNTIME_NOISE_S = 30.0  # assumed: random timing alone can change a downtime by this much
 
@@ -87,6 +87,14 @@ class SweepImpacts:
                 longest_s[name] = max(longest_s[name], _duration_s(impact, unknown_s=math.inf))
         return dict(longest_s)
 
+    def find_previous(self, impact: Impact) -> Impact | None:
+        """Return the worst impact on this side with which the *impact* of the other side is compared."""
+        previous = self.worst.get((impact.object, impact.effect))
+        if previous is None and impact.object.kind == GROUP and impact.is_down:
+            # A migration turns a single instance into a quorum of the same name.
+            return max((old for old in self.outages if old.name == impact.name), key=_weigh, default=None)
+        return previous
+
     def find_longest_s(self, is_wanted: Callable[[ObjectRef], bool]) -> float:
         """Return the longest known outage of the objects that are wanted."""
         return max((impact.downtime_s or 0.0 for impact in self.outages if is_wanted(impact.object)), default=0.0)
@@ -109,7 +117,7 @@ def compare_sweeps(
     """
     regressions = []
     for (subject, effect), impact in after.worst.items():
-        previous = before.worst.get((subject, effect))
+        previous = before.find_previous(impact)
         if effect is Effect.AT_RISK and (subject, Effect.DOWN) in before.worst:
             continue
         if previous is not None and not _is_worse(impact, previous, tolerance):

@@ -4,11 +4,12 @@ from math import inf
 
 import pytest
 
+from gxsim.analysis.base.verdict import Verdict
 from gxsim.analysis.outage.comparison import TIMING_NOISE, Exemption, SweepImpacts, Tolerance, compare_sweeps
 from gxsim.analysis.outage.effects import Effect
 from gxsim.analysis.outage.impact import HOST, Impact, ImpactClass
 from gxsim.model.base.object_ref import ObjectRef
-from gxsim.simulation.dependencies.graph import ENTRY
+from gxsim.simulation.dependencies.graph import ENTRY, GROUP
 
 WEB, DB, READS = (ObjectRef("Service", "shop", name) for name in ("web", "db", "db-ro"))
 USERS, SITE = ObjectRef(ENTRY, "", "emea"), ObjectRef(HOST, "shop", "shop.example")
@@ -40,6 +41,13 @@ def test_the_larger_part_of_the_tolerance_counts(tolerance, after_s, is_worse):
     assert bool(compare_sweeps(side(down(WEB, 1000)), side(down(WEB, after_s)), tolerance)) is is_worse
 
 
+def test_a_new_quorum_is_compared_with_the_single_instance_that_it_replaces():
+    after = side(down(ObjectRef(GROUP, "shop", "db"), inf))
+    assert compare_sweeps(side(down(DB, inf)), after) == []
+    before = side(down(DB, 60), down(DB, 350), down(WEB, inf))
+    assert [regression.before for regression in compare_sweeps(before, after)] == [down(DB, 350)]
+
+
 @pytest.mark.parametrize(
     ("exemption", "before", "after", "is_exempt"),
     [
@@ -62,6 +70,7 @@ def test_the_larger_part_of_the_tolerance_counts(tolerance, after_s, is_worse):
         (Exemption.WARNING, side(), side(down(WEB, 60, impact_class=ImpactClass.BACKGROUND)), False),
         (Exemption.UNNOTICED, side(), side(down(WEB, 60, impact_class=ImpactClass.BACKGROUND)), True),
         (Exemption.UNNOTICED, side(), side(overloaded(WEB, 60)), False),
+        (Exemption.UNNOTICED, side(), side(Impact(WEB, Effect.PODS_MISSING, severity=Verdict.DEGRADED)), True),
         (Exemption.UNMEASURED, side(down(WEB, 60), down(WEB, None)), side(down(WEB, inf)), True),
         (Exemption.UNMEASURED, side(down(WEB, 60), down(DB, None)), side(down(WEB, inf)), False),
         (Exemption.HIDDEN_BY_OUTAGE, side(down(WEB, 300)), side(overloaded(WEB, 300)), True),
