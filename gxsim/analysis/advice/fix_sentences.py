@@ -75,7 +75,8 @@ def describe_tried(attempt: Attempt, earlier: Sequence[Attempt]) -> Fix:
     adds_own_nodes = any(map(find_copied_node, candidate.changes))
     is_shared = any(_collect_new_nodes(attempt) & _collect_new_nodes(other) for other in earlier)
     if attempt.nodes and not adds_own_nodes:
-        ending = " first, unless an earlier fix has added them" if is_shared else " first"
+        pronoun = "them" if attempt.nodes[1:] else "it"
+        ending = f" first, unless an earlier fix has added {pronoun}" if is_shared else " first"
         sentences.append("Add " + _describe_nodes(attempt.nodes) + ending)
     if attempt.quotas:
         sentences.append(f"{'Then' if sentences else 'First'} raise {describe_quota_limits(attempt.quotas)}")

@@ -97,7 +97,7 @@ def plan_fixes(case: Case, fixes: Sequence[Fix], checker: PlanChecker | None, na
             measured=MeasuredTrial(shorthands, after),
             importance=before.judge.importance,
         )
-    return FixPlan(whole, plan)
+    return FixPlan(replace(whole, patch_trade_offs=patched.trade_offs), plan)
 
 
 def _verify(case: Case, checker: PlanChecker | None, patched: WholePlan, namespace: str, edited: Case) -> Verification:

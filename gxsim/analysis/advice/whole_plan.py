@@ -61,13 +61,15 @@ class WholePlan:
     """*steps* that hold together, most important first. No two have the same change.
 
     *outcomes* are those of all node and zone failures with the plan, unless it is empty or was not checked. It accepts
-    the *trade_offs* among them. *standings* compare it with today, if they are known.
+    the *trade_offs* among them, and its patches alone the *patch_trade_offs*. *standings* compare it with today, if
+    they are known.
     """
 
     steps: tuple[Fix, ...] = ()
     left_out: tuple[LeftOutStep, ...] = ()
     outcomes: Outcomes | None = field(default=None, repr=False, compare=False)
     trade_offs: Sequence[TradeOff] = ()
+    patch_trade_offs: Sequence[TradeOff] = ()
     standings: Standings | None = None
 
     @property
@@ -225,10 +227,11 @@ def _add_supplies(steps: Sequence[Fix], supplies: Attempt) -> WholePlan:
 
 
 def _describe_supplies(supplies: Attempt) -> str:
-    actions = [f"add {count_nodes(count)} like {like}" for like, count in Counter(supplies.nodes).items()]
+    nodes = [f"{count_nodes(count)} like {like}" for like, count in Counter(supplies.nodes).items()]
+    actions = [f"add {listed(nodes, len(nodes))}"] if nodes else []
     if supplies.quotas:
         actions.append(f"raise {describe_quota_limits(supplies.quotas)}")
-    return f"So that all steps fit together, first {listed(actions, len(actions))}."
+    return f"So that all steps fit together, first {', and '.join(actions)}."
 
 
 def _with_one_spread(steps: Sequence[Fix]) -> list[Fix]:

@@ -1,10 +1,10 @@
 """Write a whole plan as ``plan.yaml``, and say what it lacks."""
 
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from pathlib import Path
 from typing import Any
 
-from gxsim.analysis.advice.plan_harm import describe_change
+from gxsim.analysis.advice.plan_harm import TradeOff, describe_change
 from gxsim.analysis.advice.whole_plan import Standings, WholePlan
 from gxsim.analysis.base.fix_table import Effort, Fix, list_measured_objects
 from gxsim.loader.nodes.prices import format_money
@@ -29,16 +29,13 @@ def plan_file(plan: WholePlan) -> dict[str, str]:
         return {}
     spec = {"steps": [_step_fields(step) for step in plan.steps]}
     document = {"apiVersion": API_VERSION, "kind": KIND, "metadata": {"name": "plan"}, "spec": spec}
-    return {
-        PLAN: format_suggestion(
-            [*USAGE, *describe_left_out(plan), *describe_trade_offs(plan)], dump_yaml(document, is_prose=True)
-        )
-    }
+    notes = [*USAGE, *describe_left_out(plan), *describe_trade_offs(plan, in_full=True)]
+    return {PLAN: format_suggestion(notes, dump_yaml(document, is_prose=True))}
 
 
 def describe_written_plan(plan: WholePlan, folder: Path) -> list[str]:
     """Return lines that name the file of *plan* in the output *folder*, say how to use it, and what it lacks."""
-    lines = [*describe_left_out(plan), *describe_trade_offs(plan)]
+    lines = [*describe_left_out(plan), *describe_trade_offs(plan), *describe_patch_trade_offs(plan)]
     if plan.steps:
         option = Option("--apply", str(folder))
         lines.insert(0, f"Written: {folder / PLAN} ({counted(len(plan.steps), 'step')}). To simulate it, add {option}")
@@ -77,13 +74,23 @@ def describe_check(plan: WholePlan) -> str:
     return f"{subject} is then worse off in the failures of {failures}."
 
 
-def describe_trade_offs(plan: WholePlan) -> Iterator[str]:
-    """Yield a sentence on the outages that *plan* prolongs, if there are any."""
-    changes = [
-        f"{regression.after.name} (zone {zone}, {describe_change(regression)})" for zone, regression in plan.trade_offs
-    ]
-    if changes:
-        yield f"No capacity is kept for a whole zone, so the plan makes its failure worse for {listed(changes, 2)}."
+def describe_trade_offs(plan: WholePlan, *, in_full: bool = False) -> Iterator[str]:
+    """Yield a sentence on the outages that *plan* prolongs, if there are any. A file names them *in_full*."""
+    if plan.trade_offs:
+        changes = _list_trade_offs(plan.trade_offs, in_full=in_full)
+        yield f"No capacity is kept for a whole zone, so the plan makes its failure worse for {changes}."
+
+
+def describe_patch_trade_offs(plan: WholePlan, *, in_full: bool = False) -> Iterator[str]:
+    """Yield a sentence on the outages that the patches prolong without the rest of *plan*, if there are any."""
+    if plan.patch_trade_offs:
+        changes = _list_trade_offs(plan.patch_trade_offs, in_full=in_full)
+        yield f"The patches alone make the failure of a zone worse for {changes}."
+
+
+def _list_trade_offs(trade_offs: Sequence[TradeOff], *, in_full: bool) -> str:
+    changes = [f"{change.after.name} (zone {zone}, {describe_change(change)})" for zone, change in trade_offs]
+    return listed(changes, len(changes) if in_full else 2)
 
 
 def describe_left_out(plan: WholePlan) -> Iterator[str]:

@@ -1,5 +1,6 @@
 """The summary of a fix plan: what its patches change, before and after, and what is left to decide."""
 
+from collections import Counter
 from collections.abc import Collection, Iterable, Iterator
 
 from gxsim.analysis.placement.cost import summarise_cost
@@ -24,20 +25,12 @@ from gxsim.util.units import human_bytes, human_cpu
 MAX_NAMES_WIDTH = 60
 
 
-def list_models(plan: PatchPlan) -> list[str]:
-    """Name the existing node that each new node of *plan* is like."""
-    return [fix.target.name for fix in plan.fixes if fix.kind == Remedy.ADD_NODE]
-
-
-def name_models(plan: PatchPlan) -> list[str]:
-    """List the short names of the nodes that the new nodes of *plan* are like, each once."""
-    return shorten_nodes(plan, dict.fromkeys(list_models(plan)))
-
-
-def shorten_nodes(plan: PatchPlan, names: Iterable[str]) -> list[str]:
-    """Return the short *names* of nodes in the cluster of *plan*."""
+def list_new_nodes(plan: PatchPlan) -> str:
+    """Count the new nodes of *plan* by the existing node that they are like."""
     short_names = shorten_node_names(node.name for node in plan.case.cluster.nodes)
-    return [short_names.get(name, name) for name in names]
+    counts = Counter(fix.target.name for fix in plan.fixes if fix.kind == Remedy.ADD_NODE)
+    groups = [f"{counted(count, 'node')} like {short_names.get(name, name)}" for name, count in counts.items()]
+    return listed(groups, len(groups))
 
 
 def describe_step(step: WorkloadFixes) -> str:

@@ -12,6 +12,7 @@ from gxsim.report.common.patch_files import patch_files, source_files
 from gxsim.report.common.plan_file import (
     describe_check,
     describe_left_out,
+    describe_patch_trade_offs,
     describe_plan_step,
     describe_trade_offs,
     plan_file,
@@ -26,6 +27,7 @@ from gxsim.report.failures.plan import (
     describe_priorities,
     describe_requests,
     describe_step,
+    list_new_nodes,
     name_owner,
     plan_caveats,
     select_risks,
@@ -61,15 +63,17 @@ def _write_summary(written: WrittenFixes, risks: Sequence[Risk], previews: Seque
     shown = (edit for edit in change.edits if edit.places or edit.lacks_source)
     edits = {(edit.workload.kind, str(edit.workload)): edit for edit in shown}
     helped = {key for _, key in edits} | {victim for setting in settings for victim in setting.victims}
-    title = f"Fixes for {counted(len(helped), 'workload')}" if helped else "A plan without patches"
+    title = "A plan without edits of the source" if written.patches else "A plan without patches"
+    if helped:
+        title = f"Fixes for {counted(len(helped), 'workload')}"
     blocks = [f"## {title}"]
     whole = replace(plan, steps=(*plan.steps, *previews))
     blocks += map(escape_markdown, _introduce(change, plan, whole))
     if whole_plan.standings:
         blocks.append(table_markdown(tabulate_standings(whole_plan.standings)))
-    checks = [*source_caveats(change)]
+    checks = [*describe_patch_trade_offs(whole_plan, in_full=True), *source_caveats(change)]
     if plan.new_nodes:
-        checks.insert(0, f"Add {counted(len(plan.new_nodes), 'node')} first. {describe_nodes(plan)}")
+        checks.insert(0, f"Add {list_new_nodes(plan)} first. {describe_nodes(plan)}")
     if checks:
         blocks += ["Before merging:", _list_items(checks)]
     if settings:
@@ -90,7 +94,7 @@ def _write_whole_plan(plan: WholePlan) -> Iterator[str]:
         yield f"`{PLAN}` has all steps. Those that the changes above lack, such as migrations, need a person."
         texts = map(escape_markdown, map(describe_plan_step, plan.steps))
         yield "\n".join(f"{number}. {text}" for number, text in enumerate(texts, 1))
-        yield from map(escape_markdown, filter(None, [*describe_trade_offs(plan), describe_check(plan)]))
+        yield from map(escape_markdown, filter(None, [*describe_trade_offs(plan, in_full=True), describe_check(plan)]))
     yield from map(escape_markdown, describe_left_out(plan))
 
 

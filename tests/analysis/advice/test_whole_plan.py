@@ -8,17 +8,22 @@ import yaml
 from typer.testing import CliRunner
 
 import gxsim
+from gxsim.analysis.advice.patch_plan import plan_fixes
 from gxsim.analysis.advice.whole_plan import PlanChecker, join_steps, prepare_checker
+from gxsim.analysis.advice.written_fixes import collect_fixes
 from gxsim.analysis.base.change import WITH, Change
-from gxsim.analysis.base.fix_table import Fix, Label, list_fixes
+from gxsim.analysis.base.fix_table import Concern, Fix, Label, Measure, MeasuredFinding, list_fixes
 from gxsim.analysis.edits.revisions import apply_changes
 from gxsim.analysis.outage.failure_sweep import FailureSweep
 from gxsim.analysis.remediation.fixes import ObjectionCode
 from gxsim.analysis.remediation.outcomes import NODE
 from gxsim.cli import app
+from gxsim.model.base.object_ref import ObjectRef
 from gxsim.report.common.plan_file import describe_plan_step
+from gxsim.report.failures.pull_request import fix_files
 from tests.support import builders as k8s
 from tests.support.cases.remedy_clusters import DISKS, NODES, load, store, worst_downtime_s
+from tests.support.node_pools import DEFAULT_TOLERATIONS
 
 pytestmark = pytest.mark.slow
 
@@ -159,3 +164,53 @@ def test_a_plan_that_may_raise_no_quota_leaves_out_the_step_that_needs_it():
     steps = [step("Scale it.", (Change("scale", value),)) for value in ("shop/web=2", "shop/cart=3")]
     plan = checker.build(steps, raises_quotas=False)
     assert (plan.steps, [item.step for item in plan.left_out]) == ((steps[0],), [steps[1]])
+
+
+def short_zone_case():
+    """Zone b has capacity for only one of the pods in zone a. That of mail is evicted first, so it gets it."""
+    nodes = [k8s.node(name, zone=name[0], cpu=cpu) for name, cpu in (("a1", "8"), ("a2", "6"), ("b1", "2500m"))]
+    web = k8s.running(k8s.deployment("shop/web", cpu="1", pod_spec={"tolerations": DEFAULT_TOLERATIONS}), ["a2"])
+    mail = k8s.running(k8s.deployment("shop/mail", cpu="2"), ["a1"])
+    return gxsim.load(k8s.snapshot(*nodes, *web, *mail, k8s.service("shop/web"), k8s.service("shop/mail")))
+
+
+def tried(*values):
+    gain = MeasuredFinding(Measure("root_causes", "downtime_s"), 350.0, 0.0)
+    return Fix(Label.FIX, "Do it.", changes=tuple(Change(WITH, value) for value in values), findings=(gain,))
+
+
+def test_harm_that_only_the_patches_alone_do_is_named_before_merging():
+    case, fixes = short_zone_case(), [tried("replica=shop/web", "zone-spread=shop/web"), tried("node=b1")]
+    planned = plan_fixes(case, fixes, prepare_checker(case))
+    assert not planned.whole.trade_offs
+    assert [(zone, change.after.name) for zone, change in planned.whole.patch_trade_offs] == [("a", "shop/mail")]
+    assert "shop/mail (zone a" in fix_files(collect_fixes(planned))["pull-request.md"]
+
+
+def test_the_summary_says_which_nodes_the_patches_need():
+    case, fixes = short_zone_case(), [tried("node=b1", "node=b1", "node=a2", "replica=shop/web")]
+    summary = fix_files(collect_fixes(plan_fixes(case, fixes, prepare_checker(case))))["pull-request.md"]
+    assert "Add 2 nodes like b1 and 1 node like a2 first." in summary
+
+
+def test_a_plan_gets_a_node_in_another_zone_for_the_pods_that_it_would_strand():
+    nodes = [k8s.node(name, zone=name[0], cpu=cpu) for name, cpu in (("a1", "4"), ("a2", "4"), ("b1", "16"))]
+    filler = k8s.pod("shop/filler", "b1", cpu="13500m")
+    case = gxsim.load(k8s.snapshot(*nodes, filler, *served("shop/web", ["a1"]), *served("shop/cart", ["a2"])))
+    request = Change("set", "shop/deploy/web:spec.template.spec.containers[0].resources.requests.cpu=2")
+    larger = step("Enlarge it.", (request,))
+    plan = prepare_checker(case).build([larger])
+    assert [item.changes for item in plan.steps] == [(Change(WITH, "node=b1"),), larger.changes]
+
+
+def test_a_standby_gets_no_patch():
+    case = load(*store("db/main", "example/store:1"), *served("shop/web", "b"))
+    planned = plan_fixes(case, [tried("replica=db/main"), tried("replica=shop/web")], None)
+    assert [item.target.key for item in planned.patches.steps] == ["shop/web"]
+
+
+def test_a_risk_without_a_patch_has_the_first_obstacle_that_is_known_as_its_cause():
+    web = ObjectRef("Deployment", "shop", "web")
+    fix = Fix(Label.TO_DO, "Decide.", concerns=(Concern(web), Concern(web, obstacle="it has one volume")))
+    [decision] = plan_fixes(load(*served("shop/web", "a")), [fix], None).patches.decisions
+    assert decision.cause == "it has one volume"

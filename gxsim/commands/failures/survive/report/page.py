@@ -27,7 +27,13 @@ from gxsim.loader.files.file_names import portable_text
 from gxsim.model.spec.suite import Disruption
 from gxsim.report.common.gaps import explain_gaps
 from gxsim.report.common.patch_files import patch_files, source_files
-from gxsim.report.common.plan_file import describe_left_out, describe_plan_step, describe_trade_offs, tabulate_standings
+from gxsim.report.common.plan_file import (
+    describe_left_out,
+    describe_patch_trade_offs,
+    describe_plan_step,
+    describe_trade_offs,
+    tabulate_standings,
+)
 from gxsim.report.common.risk import Risk
 from gxsim.report.failures.applications import (
     TITLES,
@@ -48,7 +54,7 @@ from gxsim.report.failures.plan import (
     describe_owner,
     describe_priorities,
     describe_requests,
-    name_models,
+    list_new_nodes,
     name_owner,
     plan_caveats,
     select_risks,
@@ -233,7 +239,7 @@ def _list_sections(written: WrittenPlan) -> list[OwnerSection]:
 def _plan_context(written: WrittenPlan) -> dict[str, object]:
     plan, change, whole = written.plan, written.change, written.whole
     conditions = [*plan_caveats(plan), *source_caveats(change), *describe_previews(change)]
-    conditions += (*describe_left_out(whole), *describe_trade_offs(whole))
+    conditions += (*describe_left_out(whole), *describe_trade_offs(whole), *describe_patch_trade_offs(whole))
     if any(
         TOLERATION_CAVEAT in row.step.caveats for row in _list_steps(written)
     ):  # also of a step that is applied by hand
@@ -261,6 +267,4 @@ def _describe_effect(standings: Standings) -> str:
 
 
 def _describe_node_step(plan: PatchPlan) -> str:
-    models = listed(name_models(plan), 3)
-    nodes = counted(len(plan.new_nodes), "node")
-    return f"Add {nodes} like {models}, so that the pods fit after a failure. {describe_nodes(plan)}"
+    return f"Add {list_new_nodes(plan)}, so that the pods fit after a failure. {describe_nodes(plan)}"

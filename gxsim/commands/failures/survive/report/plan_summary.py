@@ -11,6 +11,7 @@ from gxsim.report.common.block import Foot, NextStep
 from gxsim.report.common.plan_file import (
     describe_check,
     describe_left_out,
+    describe_patch_trade_offs,
     describe_plan_step,
     describe_trade_offs,
     tabulate_standings,
@@ -23,7 +24,7 @@ from gxsim.report.failures.plan import (
     describe_priorities,
     describe_requests,
     describe_step,
-    name_models,
+    list_new_nodes,
     plan_caveats,
 )
 from gxsim.report.text.formatting import counted, listed, plural
@@ -52,7 +53,7 @@ def with_plan_summary(
         command = gxsim_command("survive", *options, Option("--apply", str(folder)))
         next_step = NextStep("See what remains with the whole plan", command)
     foot = Foot(
-        checked=[Essential(describe_steps(whole)), *_describe_patches(patches)],
+        checked=[Essential(describe_steps(whole)), *_describe_patches(patches, whole)],
         assumed=list(plan_caveats(patches)),
         not_checked=[*describe_left_out(whole)],
         more=list(describe_optional_replicas(patches)),
@@ -81,11 +82,11 @@ def describe_steps(whole: WholePlan) -> str:
     return " ".join([f"{text}.", *describe_trade_offs(whole), describe_check(whole)])
 
 
-def _describe_patches(patches: PatchPlan) -> Iterator[str]:
+def _describe_patches(patches: PatchPlan, whole: WholePlan) -> Iterator[str]:
     yield Essential(describe_patches(patches))
     if patches.new_nodes:
-        nodes = f"{counted(len(patches.new_nodes), 'node')} like {listed(name_models(patches), 3)}"
-        yield Essential(f"The patches need {nodes} first. {describe_nodes(patches)}")
+        yield Essential(f"The patches need {list_new_nodes(patches)} first. {describe_nodes(patches)}")
+    yield from map(Essential, describe_patch_trade_offs(whole))
     if patches.fixes or patches.settings:
         yield from describe_priorities(patches)
         yield from map(Detail, [*compare_standings(patches), describe_requests(patches)])

@@ -5,7 +5,7 @@ from dataclasses import asdict, replace
 from pathlib import Path
 from typing import Any
 
-from gxsim.analysis.advice.plan_harm import describe_change
+from gxsim.analysis.advice.plan_harm import TradeOff, describe_change
 from gxsim.analysis.advice.written_fixes import WrittenFixes
 from gxsim.analysis.base.change import format_options
 from gxsim.analysis.base.fix_table import Fix
@@ -93,10 +93,8 @@ def _plan_document(written: WrittenPlan) -> dict[str, Any]:
         **{name: _standing_document(standing) for name, standing in standings.items()},
         "steps": [_step_document(step) for step in written.whole.steps],
         "left_out": [_step_document(step) | {"why": str(objection)} for step, objection in written.whole.left_out],
-        "trade_offs": [
-            {"object": regression.after.name, "zone": zone, "change": describe_change(regression)}
-            for zone, regression in written.whole.trade_offs
-        ],
+        "trade_offs": [*map(_trade_off_document, written.whole.trade_offs)],
+        "patch_trade_offs": [*map(_trade_off_document, written.whole.patch_trade_offs)],
         "new_nodes": len(plan.new_nodes),
         "added_requests": plan.added_requests._asdict(),
         "optional_replicas": list(plan.optional_replicas),
@@ -116,6 +114,11 @@ def _plan_document(written: WrittenPlan) -> dict[str, Any]:
         "by_hand": [target.key for target in written.by_hand],
         "verdict_with_exceptions": str(written.verdict),
     }
+
+
+def _trade_off_document(trade_off: TradeOff) -> dict[str, str]:
+    zone, regression = trade_off
+    return {"object": regression.after.name, "zone": zone, "change": describe_change(regression)}
 
 
 def _standing_document(standing: Standing | None) -> dict[str, Any] | None:
