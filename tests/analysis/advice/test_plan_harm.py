@@ -3,6 +3,7 @@
 import pytest
 
 import gxsim
+from gxsim.analysis.advice.plan_harm import _find_stranded
 from gxsim.analysis.remediation.outcomes import Outcomes
 from gxsim.analysis.runs.runner import SimulationStart
 from gxsim.analysis.targets.suite import resolve_suite
@@ -52,3 +53,25 @@ def test_the_pool_that_starts_slowest_limits_the_wait():
 @pytest.mark.parametrize(("filler_cpu", "is_harm"), [("4500m", True), ("2", False)])
 def test_without_node_pools_a_longer_outage_is_harm(filler_cpu, is_harm):
     assert compare(filler_cpu=filler_cpu, pools=[]) == ([("zone", "a")] if is_harm else [])
+
+
+def test_the_longest_trade_off_is_named_first():
+    nodes = [k8s.node(name, zone=name[0], cpu=cpu) for name, cpu in (("a1", "4"), ("b1", "8"))]
+
+    def start(api_on, web_on):
+        apps = [*app("api", api_on, cpu="100m", replicas=2), *app("web", web_on, cpu="1", replicas=2)]
+        fillers = [*app("big", ["b1"], cpu="5"), k8s.pod("shop/filler", "a1", cpu="2" if "a1" in web_on else "3500m")]
+        return SimulationStart(gxsim.load([*k8s.snapshot(*nodes), *apps, *fillers]))
+
+    spread = start(["a1", "b1"], ["a1", "b1"])
+    comparison = compare_outcomes(
+        Outcomes.of_cluster(spread, resolve_suite(spread.case)), start(["a1"] * 2, ["b1"] * 2)
+    )
+    trade_offs = [(zone, change.after.name) for zone, change in comparison.list_trade_offs()]
+    assert trade_offs == [("b", "shop/web"), ("a", "shop/api")]
+
+
+@pytest.mark.parametrize(("cpu", "stranded"), [("1", set()), ("3", {"shop/web"})])
+def test_a_drain_strands_only_what_stays_down(cpu, stranded):
+    case = gxsim.load([*k8s.snapshot(k8s.node("a", cpu="4"), k8s.node("b", cpu="2")), *app("web", ["a"], cpu=cpu)])
+    assert _find_stranded(Outcomes.of_cluster(SimulationStart(case), resolve_suite(case)), "a") == stranded

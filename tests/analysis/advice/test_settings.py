@@ -40,6 +40,13 @@ def test_the_patch_of_a_setting_ends_the_permanent_outage(write_out, command):
     assert worst_downtime_s(apply_changes(case, {"apply": str(out / "patches")}), "pg") < 120
 
 
+def test_a_patch_has_the_api_version_of_its_own_kind(write_out):
+    backup = k8s.resource("Backup", "pg/nightly", "postgresql.cnpg.io/v2")
+    _, out = write_out([backup, *cnpg()], "lose", "a")
+    (path,) = (out / "patches").glob("*cluster_main*")
+    assert yaml.safe_load(path.read_text())["apiVersion"] == "postgresql.cnpg.io/v1"
+
+
 def test_a_patch_works_on_a_resource_that_the_snapshot_lacks(write_out):
     objects = longhorn_client("delete-both-statefulset-and-deployment-pod", copies_on="b")
     case, out = write_out([obj for obj in objects if obj["kind"] != "Volume"], "survive")
