@@ -30,9 +30,13 @@ from gxsim.analysis.outage.out_of_memory import detect_out_of_memory
 from gxsim.analysis.outage.outages import RunSubjects
 from gxsim.analysis.placement.starved_pods import describe_new_attach_errors, find_cpu_shortages
 from gxsim.analysis.remediation.outcomes import NODE, ZONE, Outcomes, count_pending
+from gxsim.analysis.runs.arrival_orders import can_strand_pod
 from gxsim.analysis.runs.failures import BEGIN_S, FailureKey
+from gxsim.analysis.runs.races import MAX_RUNS
 from gxsim.analysis.runs.reschedule import belongs_to_node, pending_reason, pods_on_nodes
+from gxsim.analysis.runs.work_budget import WorkBudget
 from gxsim.analysis.targets.judge import Judge
+from gxsim.analysis.targets.scheduling_orders import compare_orders, list_stranded
 from gxsim.kube.controllers.disruption.pdb import pdbs_for_pod
 from gxsim.kube.scheduler import Framework
 from gxsim.kube.state import pod_workload_key
@@ -137,8 +141,26 @@ class PlanComparison:
         """Return what is worse in the failure of a zone, but is not held against the plan. The longest is first."""
         damages = self.after.damages(ZONE)
         traded = list(filter(self._is_traded, self._find_regressions(ZONE, damages)))
+        reordered = self._list_newly_contested_zones()
+        traded += (regression for regression in self._find_regressions(ZONE, reordered) if regression.after.is_down)
         traded.sort(key=lambda regression: regression.after.downtime_s or 0.0, reverse=True)
-        return [TradeOff(_find_witness(damages, regression).name, regression) for regression in traded]
+        longest: dict[str, TradeOff] = {}
+        for regression in traded:
+            zone = _find_witness([*damages, *reordered], regression).name
+            longest.setdefault(regression.after.name, TradeOff(zone, regression))
+        return list(longest.values())
+
+    def _list_newly_contested_zones(self) -> list[Damage]:
+        """Return the worst scheduling order of each zone failure in which the order matters only with the plan."""
+        start = self.before.start
+        uncontested = {damage.failure.key: damage for damage in self.before.damages(ZONE) if not damage.is_contested}
+        failures = [damage.failure for damage in self.after.damages(ZONE) if damage.failure.key in uncontested]
+        contested = []
+        for failure, worst in compare_orders(self.after.sweep, failures, WorkBudget(), self.after.judge).worst.items():
+            old = uncontested[failure.key]
+            if not can_strand_pod(start.state, start.case.profile, old.failure.nodes, MAX_RUNS, list_stranded(old)):
+                contested.append(worst)
+        return contested
 
     def _compare_failures(self, kind: str, damages: Sequence[Damage]) -> Iterator[PlanHarm]:
         for regression in self._find_regressions(kind, damages):

@@ -109,8 +109,7 @@ def compare_orders(
             failure = damage.failure
             if not damage.is_contested and (is_decided or sweep.screen.has_ample_room(failure.nodes)):
                 continue
-            stranded = {impact.name for impact in damage.impacts if impact.missing_pods or impact.is_permanent}
-            if not needs_simulated_orders(sweep.start, [failure.nodes], stranded):
+            if not needs_simulated_orders(sweep.start, [failure.nodes], list_stranded(damage)):
                 continue
             decides_verdict = not is_decided and _may_prolong_or_cause_outage(sweep, damage)
             paying = budget if decides_verdict else spare_budget
@@ -129,6 +128,11 @@ def compare_orders(
                 at_risk[damage.label] = services
             is_decided = is_decided or _has_error(judge, worst[failure], services)
     return OrderComparison(worst, at_risk, () if is_decided else tuple(uncompared), is_cut_short)
+
+
+def list_stranded(damage: Damage) -> set[str]:
+    """Name what stays down or lacks pods in the order that *damage* describes."""
+    return {impact.name for impact in damage.impacts if impact.missing_pods or impact.is_permanent}
 
 
 def _rank_shortage(damage: Damage) -> tuple[bool, bool, int, float]:

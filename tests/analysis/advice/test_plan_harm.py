@@ -4,7 +4,7 @@ import pytest
 
 import gxsim
 from gxsim.analysis.advice.plan_harm import _find_stranded
-from gxsim.analysis.remediation.outcomes import Outcomes
+from gxsim.analysis.remediation.outcomes import ZONE, Outcomes
 from gxsim.analysis.runs.runner import SimulationStart
 from gxsim.analysis.targets.suite import resolve_suite
 from tests.support import builders as k8s
@@ -75,3 +75,19 @@ def test_the_longest_trade_off_is_named_first():
 def test_a_drain_strands_only_what_stays_down(cpu, stranded):
     case = gxsim.load([*k8s.snapshot(k8s.node("a", cpu="4"), k8s.node("b", cpu="2")), *app("web", ["a"], cpu=cpu)])
     assert _find_stranded(Outcomes.of_cluster(SimulationStart(case), resolve_suite(case)), "a") == stranded
+
+
+@pytest.mark.parametrize(("filler_cpu", "is_named"), [("100m", True), ("1900m", False)])
+def test_an_outage_in_another_order_is_named_unless_it_was_possible_before(filler_cpu, is_named):
+    """With the larger filler, the large pod fits only on b1, and only if it arrives before the small one."""
+    nodes = [k8s.node(name, zone=name[0], cpu=cpu) for name, cpu in (("a1", "8"), ("b1", "4"), ("b2", "600m"))]
+
+    def start(cpu):
+        apps = [*app("large", ["a1"], cpu="1800m"), *app("small", ["a1"], cpu="500m")]
+        return SimulationStart(gxsim.load([*k8s.snapshot(*nodes), *apps, k8s.pod("shop/filler", "b1", cpu=cpu)]))
+
+    old = start(filler_cpu)
+    comparison = compare_outcomes(Outcomes.of_cluster(old, resolve_suite(old.case)), start("2"))
+    first_order = (impact for damage in comparison.after.damages(ZONE) for impact in damage.outages)
+    assert [impact.is_permanent for impact in first_order if impact.name == "shop/large"] == [False]
+    assert [change.after.name for _, change in comparison.list_trade_offs()] == (["shop/large"] if is_named else [])
