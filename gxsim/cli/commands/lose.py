@@ -166,9 +166,10 @@ def _exit_code(result: LossAnswer | ImmediateImpact, fail_on: VerdictLevel | Non
 
 def _write_report(result: LossAnswer, out: OutputFolder, snapshot: dict[str, str]) -> None:
     """Write the page, tables and patches that ``gxsim run`` would write for the same failure."""
-    from gxsim.commands.report.run_files import loss_files
+    from gxsim.commands.report.run_files import build_loss_contents
     from gxsim.report.page.files import list_inputs, summary
 
-    texts = loss_files(result) | snapshot
+    contents = build_loss_contents(result)
+    texts = contents.texts | snapshot
     out.write(texts, list_inputs(result.case))
-    echo(f"Written: {summary(texts, out.path)}", err=True)
+    echo(f"Written: {summary(texts, out.path)}", *contents.instructions, err=True)

@@ -11,9 +11,11 @@ from gxsim.analysis.base.fix_table import list_fixes
 from gxsim.analysis.outage.impact import IMPACTS
 from gxsim.analysis.scenario.result import Result
 from gxsim.analysis.targets.root_causes import ROOT_CAUSES
+from gxsim.commands.report.folder_contents import FolderContents
 from gxsim.commands.report.render import render
 from gxsim.report.common import document
 from gxsim.report.common.input_summary import list_statements
+from gxsim.report.common.plan_file import describe_patch_trade_offs, describe_trade_offs
 from gxsim.report.failures.pull_request import fix_files
 from gxsim.report.page.files import table_files
 from gxsim.report.text.name_lists import use_name_lists
@@ -24,14 +26,19 @@ lazy from gxsim.commands.failures.run.report.page.html import render as render_p
 
 
 @use_name_lists(None)
-def loss_files(loss: LossAnswer, *, page: bool = True) -> dict[str, str]:
-    """Return the files that a run of the same failure as *loss* has, by their names."""
-    return run_files(rerun_as_scenario(loss), page=page, loss=loss)
+def build_loss_contents(loss: LossAnswer, *, page: bool = True) -> FolderContents:
+    """Return the files that a run of the same failure as *loss* has, and lines on what their plan makes worse."""
+    return _build_contents(rerun_as_scenario(loss), page=page, loss=loss)
 
 
 @use_name_lists(None)
-def run_files(result: Result, *, page: bool = True, loss: LossAnswer | None = None) -> dict[str, str]:
-    """Return the text of each file for *result* by its name. If it repeats a *loss*, the answer is that of the loss."""
+def run_files(result: Result, *, page: bool = True) -> dict[str, str]:
+    """Return the text of each file for *result* by its name."""
+    return _build_contents(result, page=page).texts
+
+
+def _build_contents(result: Result, *, page: bool, loss: LossAnswer | None = None) -> FolderContents:
+    """Return the files for *result*. If it repeats a *loss*, the answer is that of the loss."""
     if loss is not None:
         impacts = {name: loss.tables[name] for name in (IMPACTS.name, ROOT_CAUSES.name)}
         result = replace(result, tables=ChainMap(impacts, result.tables))  # type: ignore[arg-type]  # only read
@@ -48,4 +55,6 @@ def run_files(result: Result, *, page: bool = True, loss: LossAnswer | None = No
     advice, fixes = result.advice, list_fixes(result.fixes)
     is_checked = loss is not None or (isinstance(advice, AdviceTables) and advice.advise is True)
     checker = prepare_checker(result.case) if is_checked and list_steps(fixes) else None
-    return texts | fix_files(collect_fixes(plan_fixes(result.case, fixes, checker)), answer.risks)
+    written = collect_fixes(plan_fixes(result.case, fixes, checker))
+    trade_offs = [*describe_trade_offs(written.whole), *describe_patch_trade_offs(written.whole)]
+    return FolderContents(texts | fix_files(written, answer.risks), trade_offs)

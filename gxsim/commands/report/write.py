@@ -8,7 +8,7 @@ from typing import Protocol
 from gxsim.analysis.base.result import CommandResult
 from gxsim.analysis.scenario.result import Result
 from gxsim.commands.report.render import render
-from gxsim.commands.report.run_files import loss_files, run_files
+from gxsim.commands.report.run_files import build_loss_contents, run_files
 from gxsim.errors import ScenarioError
 from gxsim.report.page.files import list_inputs
 from gxsim.report.text.name_lists import use_name_lists
@@ -93,7 +93,7 @@ def _build_files(result: object, folder: Path, *, page: bool) -> tuple[dict[str,
         case Result():
             return run_files(result, page=page), result.case
         case LossAnswer():
-            return loss_files(result, page=page), result.case
+            return build_loss_contents(result, page=page).texts, result.case
         case DrainPlan() | UpgradePlan() if result.judged:
             case = result.judged.judge.classifier.case
             return build_drain_contents(result, case, folder, render(result).risks, {}).texts, case
