@@ -7,14 +7,14 @@ from tests.support.source_files import Source, read_sources
 # Each of these is defined twice, in modules that no command imports together. Remove names, but add none.
 DEFINED_TWICE = set(
     """
-    Bound Box CSIDriver CSINode CSIStorageCapacity Candidate Cause Cgroup Changes ClaimSpec
+    Bound Box CSIDriver CSINode CSIStorageCapacity Cause Cgroup Changes ClaimSpec
     Cluster Colocation ConfiguredLoad Container ContainerStatus Contradiction Decision DemandCache DiskContents
     Drawing EndpointAddress EndpointSlice FailureKey FieldChange FieldSetting Finding Frame Framework
     Fullness Increment Kubelet LabelSelector Level Levels Link LoadBalancer Member NetworkDelays Node NodeAffinity
     NodeCpu NodeLoad NodeMemory NodeSelector NodeSelectorTerm ObjectChange Observations Obstacle Origin
     OwnerReference PDBStatus Pause PeerWork Peers Plugin Pod PodAffinity PodAffinityTerm PodDisruptionBudget
-    PodStatus PriorityClass Probe Problem Prometheus Recommendation Rejection Release Replay Replicas Replication
-    Reply Resize Resized RunSummary Scope Score ScoringStrategy Screen Server Service ServicePort Situation Skew
+    PodStatus PriorityClass Probe Prometheus Recommendation Rejection Release Replay Replicas Replication
+    Reply Resize Resized RunSummary Score ScoringStrategy Screen Server Service ServicePort Situation Skew
     Stage Status StorageClass StoredFile SuccessRule Taint TemplateAction Term Timeout Toleration
     TopologySpreadConstraint Trial Visits VolumeBinding Voters Votes Webhook
     """.split()

@@ -6,7 +6,7 @@ from math import inf
 from typing import Any
 
 from gxsim.analysis.base.fix_locations import FixLocation
-from gxsim.analysis.base.fix_table import Concern, Effort, Fix, Label, Measure, MeasuredFinding, TrialTerms
+from gxsim.analysis.base.fix_table import Effort, Fix, Label, Measure, MeasuredFinding, TreatedRisk, TrialTerms
 from gxsim.analysis.outage.comparison import DOWNTIME_NOISE_S
 from gxsim.analysis.remediation.fixes import TOPOLOGY_KEYS, group_by_workload
 from gxsim.analysis.remediation.proposal import Proposal
@@ -45,7 +45,7 @@ class TrialFinding:
     candidates: Sequence[Fix]
     describe_gain: Callable[[float, float], str] | None = None
     describe_shared_gain: Callable[[Mapping[TrialFinding, MeasuredFinding]], str] | None = None
-    concerns: tuple[Concern, ...] = ()
+    concerns: tuple[TreatedRisk, ...] = ()
 
 
 def draft_fix(proposal: Proposal, cluster: Cluster, places: Sequence[FixLocation] = ()) -> Fix:

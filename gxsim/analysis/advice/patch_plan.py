@@ -14,7 +14,7 @@ from gxsim.analysis.advice.trial import Trial
 from gxsim.analysis.advice.whole_plan import PlanChecker, WholePlan, join_steps, list_steps, prepare_checker
 from gxsim.analysis.base.change import WITH
 from gxsim.analysis.base.fix_locations import find_fix_location
-from gxsim.analysis.base.fix_table import Concern, Effort, Fix, list_measured_objects
+from gxsim.analysis.base.fix_table import Effort, Fix, TreatedRisk, list_measured_objects
 from gxsim.analysis.overlay.resource_edits import build_resource
 from gxsim.analysis.remediation.changes import format_changes, list_changes
 from gxsim.analysis.remediation.fixes import (
@@ -126,7 +126,7 @@ def _list_decisions(
 ) -> tuple[Decision, ...]:
     """Group by object the risks of *rows* that the *patched* ones leave, each with its advice."""
     ended = {concern for fix in patched for concern in fix.concerns}
-    groups: dict[ObjectRef, list[tuple[Concern, Fix]]] = {}
+    groups: dict[ObjectRef, list[tuple[TreatedRisk, Fix]]] = {}
     for fix in rows:
         for concern in fix.concerns:
             if concern not in ended:

@@ -14,7 +14,7 @@ from gxsim.analysis.advice.failure_trials import FailureTrials
 from gxsim.analysis.advice.fix_sentences import describe_untried
 from gxsim.analysis.advice.stopgap import find_recovery, find_stopgap
 from gxsim.analysis.advice.try_fix import TrialBudget, choose_budget, explain_budget, try_fix
-from gxsim.analysis.base.fix_table import Concern, Effort, Fix, Label, select_fixes
+from gxsim.analysis.base.fix_table import Effort, Fix, Label, TreatedRisk, select_fixes
 from gxsim.analysis.base.short_node_names import shorten_nodes_in_fixes
 from gxsim.analysis.outage.effects import FailedConnections, Overloaded
 from gxsim.analysis.outage.impact import Impact
@@ -128,12 +128,12 @@ class RiskFixes:
             finding = self.trials.build_finding(subjects, list(map(_get_harm, group)), candidates)
         return replace(finding, concerns=tuple(map(self._describe_concern, group)))
 
-    def _describe_concern(self, risk: RiskRecord) -> Concern:
+    def _describe_concern(self, risk: RiskRecord) -> TreatedRisk:
         proposals = self.adviser.propose(self._get_trouble(risk))
         objections = dict.fromkeys(
             item for proposal in proposals for step in proposal.steps for item in step.objections
         )
-        return Concern(
+        return TreatedRisk(
             risk.subject,
             risk.origin.harm if risk.origin else "",
             is_zonal=risk.origin is not None and risk.origin.failure is Disruption.ZONE,

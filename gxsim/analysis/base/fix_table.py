@@ -86,7 +86,7 @@ class MeasuredFinding(NamedTuple):
     after: float | None = None
 
 
-class Concern(NamedTuple):
+class TreatedRisk(NamedTuple):
     """A risk that a fix is for: the *harm* to an *object*. It *is_zonal* if only the failure of a zone sets it off.
 
     *obstacle* says why no routine change ends it, if that is known.
@@ -184,7 +184,7 @@ class Fix(TypedCell):
     workloads: frozenset[str] = field(default=frozenset(), kw_only=True)
     terms: TrialTerms = field(default=TrialTerms(), kw_only=True)
     does_harm: bool = field(default=False, kw_only=True, compare=False)
-    concerns: tuple[Concern, ...] = field(default=(), kw_only=True, compare=False)
+    concerns: tuple[TreatedRisk, ...] = field(default=(), kw_only=True, compare=False)
     unconfirmed: frozenset[str] = field(default=frozenset(), kw_only=True, compare=False)
 
     def __post_init__(self) -> None:

@@ -12,7 +12,7 @@ from gxsim.analysis.advice.patch_plan import plan_fixes
 from gxsim.analysis.advice.whole_plan import PlanChecker, join_steps, prepare_checker
 from gxsim.analysis.advice.written_fixes import collect_fixes
 from gxsim.analysis.base.change import WITH, Change
-from gxsim.analysis.base.fix_table import Concern, Fix, Label, Measure, MeasuredFinding, list_fixes
+from gxsim.analysis.base.fix_table import Fix, Label, Measure, MeasuredFinding, TreatedRisk, list_fixes
 from gxsim.analysis.edits.revisions import apply_changes
 from gxsim.analysis.outage.failure_sweep import FailureSweep
 from gxsim.analysis.remediation.fixes import ObjectionCode
@@ -211,6 +211,6 @@ def test_a_standby_gets_no_patch():
 
 def test_a_risk_without_a_patch_has_the_first_obstacle_that_is_known_as_its_cause():
     web = ObjectRef("Deployment", "shop", "web")
-    fix = Fix(Label.TO_DO, "Decide.", concerns=(Concern(web), Concern(web, obstacle="it has one volume")))
+    fix = Fix(Label.TO_DO, "Decide.", concerns=(TreatedRisk(web), TreatedRisk(web, obstacle="it has one volume")))
     [decision] = plan_fixes(load(*served("shop/web", "a")), [fix], None).patches.decisions
     assert decision.cause == "it has one volume"

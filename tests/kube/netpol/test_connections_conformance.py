@@ -96,7 +96,7 @@ def policies(lines: list[str]) -> list[Object]:
 
 def houses(lines: list[str]) -> Iterator[Object]:
     """The node, the namespaces and their pods."""
-    yield obj("v1", "Node", {"name": "node", "labels": {KEYS["os"]: "linux"}})
+    yield obj("v1", "Node", {"name": "node", "labels": {KEYS["os"]: "linux", "kubernetes.io/hostname": "node"}})
     for number, house in enumerate("gshrf", 1):
         label = "other" if f"label {house} house=other" in lines else house
         yield obj("v1", "Namespace", {"name": house, "labels": {"house": label}})

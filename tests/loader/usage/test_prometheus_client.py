@@ -10,13 +10,12 @@ import pytest
 from typer.testing import CliRunner
 
 from gxsim.cli import app
-from gxsim.cli.common.crash_report import _without_values
 from gxsim.cli.common.prometheus import COMMANDS_WITH_USAGE
 from gxsim.errors import ScenarioError
 from gxsim.loader.usage.prometheus_client import HEADERS, PASSWORD, USER, query_usage
 from gxsim.loader.usage_formats.series import CPU
 from gxsim.notebook.source import Prometheus
-from gxsim.util.shell_command import command_words
+from gxsim.util.shell_command import command_words, mask_command_line
 from tests.support.builders import document, write_yaml
 from tests.support.cases.load import web, write_cluster
 
@@ -107,7 +106,7 @@ def test_a_password_in_the_url_is_sent_and_not_kept(server):
     url = server.url.replace("//", "//ops:s3c%2Fret@")
     source = Prometheus(url, "1h", "")
     assert server.last_headers["Authorization"] == f"Basic {BASIC}"
-    assert "s3c" not in repr([source.input, source.arguments, *_without_values(["--prometheus", url])])
+    assert "s3c" not in repr([source.input, source.arguments, *mask_command_line(["--prometheus", url])])
 
 
 @pytest.mark.parametrize("selector", ["cluster=prod,env!~a|b", '{cluster="prod", env!~"a|b"}'])

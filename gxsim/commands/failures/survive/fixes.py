@@ -8,7 +8,7 @@ from gxsim.analysis.advice.candidate import TrialFinding
 from gxsim.analysis.advice.failure_trials import MAX_REPEATED_FAILURES, FailureTrials
 from gxsim.analysis.advice.risk_fixes import PENDING_PODS, RiskFixes, build_manual_finding
 from gxsim.analysis.advice.try_fix import TrialBudget
-from gxsim.analysis.base.fix_table import Concern, Fix, Measure
+from gxsim.analysis.base.fix_table import Fix, Measure, TreatedRisk
 from gxsim.analysis.base.verdict import Verdict
 from gxsim.analysis.outage.damage import ONE_NODE, ZONES
 from gxsim.analysis.outage.failure_sweep import FailureSweep
@@ -70,7 +70,7 @@ def _list_other_findings(result: Survival, fixes: RiskFixes, trials: FailureTria
     if result.assessment.lucky and (is_thorough or not result.verdict.is_error):
         proposal = propose_for_luck(result.assessment.lucky, trials.start.state, trials.start.case.model)
         candidates = adviser.list_candidates([proposal])
-        concerns = tuple(dict.fromkeys(Concern(luck.workload, LUCK) for luck in result.assessment.lucky))
+        concerns = tuple(dict.fromkeys(TreatedRisk(luck.workload, LUCK) for luck in result.assessment.lucky))
         yield TrialFinding((LUCK,), _track_luck(result, trials), candidates, _describe_luck, concerns=concerns)
 
 

@@ -173,7 +173,7 @@ def test_names_stay_text_in_yaml_and_in_the_printed_command(folder):
     (folder / (name := "it's: #1 ${IMAGE}\u2028.yaml")).write_text(APP)
     words = ["init", "-f", name, "--out=-a b", "--node-shape", f"{SHAPE},name=1e3,zone=on", "--set-var", "IMAGE=a;b"]
     next_step = CliRunner().invoke(app, words, catch_exceptions=False).stdout.partition("Next: ")[2]
-    command = next_step.partition("gxsim ")[2].replace("\\\n", "")
+    command = next_step.partition("gxsim ")[2].replace("\\\n", "").replace("GXSIM_REDACTED", "app")
     printed = (
         CliRunner().invoke(app, [*shlex.split(command), "-o", "json", "--no-advise"], catch_exceptions=False).stdout
     )
