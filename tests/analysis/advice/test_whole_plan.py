@@ -18,6 +18,7 @@ from gxsim.analysis.outage.failure_sweep import FailureSweep
 from gxsim.analysis.remediation.fixes import ObjectionCode
 from gxsim.analysis.remediation.outcomes import NODE
 from gxsim.cli import app
+from gxsim.model.base.notes import NoteCode
 from gxsim.model.base.object_ref import ObjectRef
 from gxsim.report.common.plan_file import describe_plan_step
 from gxsim.report.failures.pull_request import fix_files
@@ -214,3 +215,8 @@ def test_a_risk_without_a_patch_has_the_first_obstacle_that_is_known_as_its_caus
     fix = Fix(Label.TO_DO, "Decide.", concerns=(TreatedRisk(web), TreatedRisk(web, obstacle="it has one volume")))
     [decision] = plan_fixes(load(*served("shop/web", "a")), [fix], None).patches.decisions
     assert decision.cause == "it has one volume"
+
+
+def test_the_workload_that_a_migration_recreates_is_no_unsimulated_edit():
+    migrated = apply_changes(gxsim.load("gx"), {"changes": "remedy=redis-ha:backend-mainnet/redis"})
+    assert NoteCode.UNSIMULATED_EDIT not in {note.code for note in migrated.notes}
