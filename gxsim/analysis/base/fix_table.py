@@ -100,7 +100,7 @@ class TreatedRisk(NamedTuple):
 
 
 class TrialTerms(NamedTuple):
-    """How a fix is to be tried.
+    """The settings for the trial of a fix.
 
     Attributes
     ----------

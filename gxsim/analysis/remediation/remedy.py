@@ -5,7 +5,7 @@ from typing import NamedTuple
 
 
 class Facts(NamedTuple):
-    """What gxsim knows of a remedy beyond its words.
+    """The properties of a remedy, other than its text.
 
     Attributes
     ----------
