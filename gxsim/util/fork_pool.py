@@ -13,6 +13,7 @@ from contextlib import ExitStack, contextmanager, suppress
 from multiprocessing.connection import Connection, wait
 from typing import Any, NoReturn, cast
 
+from gxsim.util.lost_result import Arrival, Lost
 from gxsim.util.progress import PROGRESS_THREAD
 
 _WORKERS: set[Connection] = set()  # of all open blocks
@@ -27,25 +28,23 @@ def can_fork() -> bool:
 @contextmanager
 def start_forks[Item, Result](
     function: Callable[[Item], Result], items: Sequence[Item], workers: int
-) -> Iterator[Iterator[Result]]:
-    """Start copies of this process, and yield an iterator of ``function(item)`` for each item in order.
+) -> Iterator[Iterator[Arrival[Result]]]:
+    """Start copies of this process, and yield an iterator of ``function(item)`` for each item as it arrives.
 
-    This process takes over the item of a worker that is killed or meets an error, and so raises that error itself.
-    All workers end with the block.
+    A worker that loses a result is not replaced. All workers end with the block.
     """
     unassigned = iter(range(len(items)))
     running: dict[Connection, int] = {}
-    results: dict[int, Result] = {}
 
-    def collect() -> Iterator[Result]:
-        for index, item in enumerate(items):
-            while index in running.values():
-                for worker in cast("list[Connection]", wait(list(running))):
-                    with suppress(EOFError, OSError):
-                        finished = running.pop(worker)
-                        results[finished] = worker.recv()
-                        _assign(worker, unassigned, running)
-            yield results.pop(index) if index in results else function(item)
+    def collect() -> Iterator[Arrival[Result]]:
+        while running:
+            for worker in cast("list[Connection]", wait(list(running))):
+                index, result = running.pop(worker), Lost.RESULT
+                with suppress(EOFError, OSError):
+                    result = worker.recv()
+                    _assign(worker, unassigned, running)
+                yield index, result
+        yield from ((index, Lost.RESULT) for index in unassigned)
 
     with ExitStack() as cleanup:
         for _ in range(min(workers, len(items))):
@@ -64,8 +63,8 @@ def _assign(worker: Connection, unassigned: Iterator[int], running: dict[Connect
     if (index := next(unassigned, None)) is None:
         worker.close()
         return
+    running[worker] = index  # first, so that the item counts as lost if the worker has died
     worker.send(index)
-    running[worker] = index
 
 
 def _fork(compute: Callable[[int], Any], cleanup: ExitStack) -> Connection:

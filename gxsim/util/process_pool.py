@@ -10,6 +10,7 @@ import threading
 import time
 import warnings
 from collections.abc import Callable, Generator, Iterator, Sequence
+from concurrent.futures import BrokenExecutor
 from contextlib import contextmanager, suppress
 from multiprocessing import resource_tracker
 from typing import Any
@@ -18,24 +19,32 @@ from joblib import Parallel, delayed
 from joblib.externals.loky.backend import resource_tracker as joblib_tracker
 from joblib.externals.loky.backend.reduction import dumps
 
+from gxsim.util.lost_result import Arrival, Lost
+
 
 def map_in_workers[Item, Result](
     function: Callable[[Item], Result], items: Sequence[Item], workers: int
-) -> Generator[Result]:
-    """Start *workers* processes and yield ``function(item)`` for each item in order.
+) -> Generator[Arrival[Result]]:
+    """Start *workers* processes and yield ``function(item)`` for each item as it arrives.
 
-    Each worker unpickles *function* once, so the objects bound to it keep their caches between items.
+    Each worker unpickles *function* once, so the objects bound to it keep their caches between items. If one dies, all
+    unfinished items are lost.
     """
     parent, packed = os.getpid(), pack_function(function)
+    unfinished = dict(enumerate(items))
     with without_ctrl_c():
-        calls = (delayed(_call)(parent, packed, item) for item in items)
-        results = Parallel(n_jobs=workers, return_as="generator")(calls)
+        calls = (delayed(_call)(parent, packed, index, item) for index, item in enumerate(items))
+        # With one job, joblib would start no process.
+        arrivals = Parallel(n_jobs=max(workers, 2), return_as="generator_unordered")(calls)
     try:
-        for result in results:  # noqa: UP028  ``yield from`` would close the generator before warnings are off
-            yield result
+        for index, result in arrivals:
+            del unfinished[index]
+            yield index, result
+    except BrokenExecutor:
+        yield from ((index, Lost.RESULT) for index in unfinished)
     finally:
         with warnings.catch_warnings(action="ignore"):  # joblib warns about results that nobody has read
-            results.close()
+            arrivals.close()
 
 
 def pack_function(function: Callable[..., Any]) -> bytes:
@@ -72,10 +81,10 @@ def without_ctrl_c() -> Iterator[None]:
         signal.pthread_sigmask(signal.SIG_SETMASK, before)
 
 
-def _call(parent: int, packed: bytes, item: object) -> Any:
+def _call(parent: int, packed: bytes, index: int, item: object) -> tuple[int, Any]:
     """Call the pickled function *packed* on *item* in a worker, which is set to exit when the process *parent* does."""
     exit_with_parent(parent)
-    return _unpack(packed)(item)
+    return index, _unpack(packed)(item)
 
 
 @functools.cache

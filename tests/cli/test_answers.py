@@ -15,7 +15,7 @@ from gxsim.commands.changes.review.suite.calibration import RelativeDuration
 from gxsim.report.common.document import to_json_types
 from tests.support.paths import TESTS
 from tests.support.small_world import network, small_world
-from tests.support.studies import Serial
+from tests.support.studies import run_here
 
 COMMANDS = typer.main.get_command(app).commands
 ANSWERING = sorted(COMMANDS.keys() - {"snapshot", "init", "alerts"})  # two write files; see test_alerts.py
@@ -61,7 +61,7 @@ def same_speed(monkeypatch: pytest.MonkeyPatch) -> None:
 @pytest.fixture(autouse=True)
 def serial_sweep(monkeypatch: pytest.MonkeyPatch) -> None:
     """Run a study in this process. test_sweep_engines.py covers the workers."""
-    monkeypatch.setattr("gxsim.commands.studies.sweep.sweep.LocalEngine", Serial)
+    run_here(monkeypatch)
 
 
 def arguments(name: str, folder: Path) -> dict[str, str]:

@@ -1,9 +1,9 @@
-"""Small studies of the example shop, and an engine that plays them in the process of a test."""
+"""Small studies of the example shop."""
 
 import shutil
 
-from gxsim.analysis.runs.remote_tasks import code_digest
-from gxsim.commands.studies.sweep.worker import run_task
+from gxsim.analysis.runs.parallel import NO_WORKERS
+from gxsim.commands.studies.sweep import rounds
 from tests.support import builders
 from tests.support.paths import ROOT
 
@@ -32,18 +32,16 @@ def study(*axes, **spec):
     )
 
 
-class Serial:
-    """One run after the other; ``played`` has those of all engines."""
+def run_here(monkeypatch):
+    """Let every study run in the process of the test. Return the list that receives their tasks."""
+    tasks = []
 
-    played = 0
+    def map_here(function, items):
+        for task in items:
+            tasks.append(task)
+            with NO_WORKERS.use():
+                text = function(task)
+            yield task, text
 
-    def __init__(self, parcel, *_):
-        self.parcel = parcel
-
-    def run_tasks(self, tasks, keep):
-        for task in tasks:
-            Serial.played += 1
-            keep(task, run_task(code_digest(), self.parcel, task.point, task.seed, task.start))
-
-    def close(self):
-        pass
+    monkeypatch.setattr(rounds, "map_as_finished", map_here)
+    return tasks

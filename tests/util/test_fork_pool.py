@@ -1,4 +1,4 @@
-"""Forked workers return results in order, and leave no process behind."""
+"""Forked workers return each result once, and leave no process behind."""
 
 import os
 import signal
@@ -10,6 +10,7 @@ import psutil
 import pytest
 
 from gxsim.util.fork_pool import can_fork, count_busy_forks, start_forks
+from gxsim.util.lost_result import Lost
 
 pytestmark = pytest.mark.skipif(sys.platform != "linux", reason="workers are forked only on Linux")
 
@@ -22,8 +23,9 @@ def leaves_no_process():
 
 
 def map_in_forks(function, items, workers):
-    with start_forks(function, items, workers) as results:
-        yield from results
+    with start_forks(function, items, workers) as arrivals:
+        results = dict(arrivals)
+    return [results[index] for index in range(len(items))]
 
 
 def test_workers_begin_before_a_result_is_read_and_are_busy_until_they_have_one():
@@ -33,18 +35,18 @@ def test_workers_begin_before_a_result_is_read_and_are_busy_until_they_have_one(
         os.write(writer, b"x")
         while count_busy_forks():
             time.sleep(0.01)
-        assert list(results) == [b"x"]
+        assert list(results) == [(0, b"x")]
     os.close(reader)
     os.close(writer)
 
 
-def test_results_come_in_order_from_other_processes():
+def test_results_come_from_other_processes():
     items, pids = zip(*map_in_forks(lambda item: (item, os.getpid()), range(9), 2), strict=True)
     assert (items, len(set(pids) - {os.getpid()})) == (tuple(range(9)), 2)
 
 
-@pytest.mark.parametrize("deadly", [{3}, {0, 1}])
-def test_the_parent_takes_over_from_killed_workers(deadly):
+@pytest.mark.parametrize(("deadly", "lost"), [({3}, {3}), ({0, 1}, set(range(6)))])
+def test_a_killed_worker_loses_its_item_and_the_last_one_all_others(deadly, lost):
     parent = os.getpid()
 
     def square(item):
@@ -52,12 +54,11 @@ def test_the_parent_takes_over_from_killed_workers(deadly):
             os.kill(os.getpid(), signal.SIGKILL)
         return item * item
 
-    assert list(map_in_forks(square, range(6), 2)) == [0, 1, 4, 9, 16, 25]
+    assert list(map_in_forks(square, range(6), 2)) == [Lost.RESULT if item in lost else item**2 for item in range(6)]
 
 
-def test_an_error_is_raised_in_the_parent():
-    with pytest.raises(ZeroDivisionError):
-        list(map_in_forks(lambda item: 1 / item, [2, 0, 1], 2))
+def test_an_error_loses_its_item():
+    assert map_in_forks(lambda item: 1 / item, [2, 0, 1], 2) == [0.5, Lost.RESULT, 1]
 
 
 def test_workers_ignore_ctrl_c():
@@ -68,7 +69,7 @@ def test_workers_ignore_ctrl_c():
             signal.raise_signal(signal.SIGINT)
         return os.getpid()
 
-    assert parent not in list(map_in_forks(interrupt_worker, range(4), 2))
+    assert Lost.RESULT not in map_in_forks(interrupt_worker, range(4), 2)
 
 
 def test_ctrl_c_ends_busy_workers():

@@ -1,4 +1,4 @@
-"""Simulate the runs of a study or of ``map_runs`` on an existing Dask cluster.
+"""Simulate the runs of ``map_runs`` on an existing Dask cluster.
 
 This uses Dask's own client, because joblib's Dask backend waits forever on a run that kills its workers.
 """
@@ -10,13 +10,13 @@ import warnings
 from collections import deque
 from collections.abc import Callable, Generator, Iterator, Sequence
 from concurrent.futures import CancelledError
-from contextlib import ExitStack, closing, suppress
+from contextlib import ExitStack, suppress
 from pkgutil import resolve_name
 from typing import Any
 
 from distributed import Client, Future, KilledWorker
 
-from gxsim.analysis.runs.remote_tasks import RunTask, code_digest
+from gxsim.analysis.runs.remote_tasks import code_digest
 from gxsim.errors import Argument, ScenarioError
 from gxsim.util.units import human_duration
 
@@ -33,15 +33,14 @@ _LOG = logging.getLogger("gxsim")
 
 
 class DaskCluster:
-    """Engine that submits runs to the Dask scheduler at *address*. Raises ScenarioError.
+    """Submits runs to the Dask scheduler at *address*. Raises ScenarioError.
 
-    Workers call *function* with the digest of this build, the *payload* and the arguments of one call.
+    Workers call *function* with the digest of this build, the *payload* and one item.
     The scheduler itself reassigns the runs of a lost worker.
     """
 
-    def __init__(self, payload: bytes, address: str, function: Callable[..., Any], resume_hint: str, killed: str):
-        self._killed = killed
-        self._function_name, self._resume_hint = f"{function.__module__}:{function.__name__}", resume_hint
+    def __init__(self, payload: bytes, address: str, function: Callable[..., Any]):
+        self._function_name = f"{function.__module__}:{function.__name__}"
         self._where, self._payload, self._stack = Argument("dask", address), payload, ExitStack()
         for logger in map(logging.getLogger, LOGGERS):
             self._stack.callback(logger.setLevel, logger.level)
@@ -56,46 +55,33 @@ class DaskCluster:
         self._payload_future: Future | None = None
         self._workers, self._counted_s, self._had_workers_s = 0, -POLL_INTERVAL_S, time.monotonic()
 
-    def run_tasks(self, tasks: Sequence[RunTask], on_result: Callable[[RunTask, str], None]) -> None:
-        """Simulate the *tasks* of a study, and call *on_result* with the outcome of each as it arrives."""
-        with closing(self.call([task.arguments for task in tasks])) as outcomes:
-            for index, outcome in outcomes:
-                on_result(tasks[index], self._killed if outcome is None else outcome)
-
-    def call(self, arguments: Sequence[tuple[Any, ...]]) -> Generator[tuple[int, Any]]:
-        """Yield the index and outcome of a call with each of *arguments* as it arrives; None if it kills its workers.
+    def call(self, items: Sequence[bytes]) -> Generator[tuple[int, Any]]:
+        """Yield the index and outcome of each of *items* as it arrives, or None if Dask abandons it.
 
         Dask abandons every run that was assigned to several workers when they died (``allowed-failures``), even one
-        that was only queued there. Each abandoned run is therefore retried alone at the end.
+        that was only queued there.
         """
-        abandoned = []
         try:
-            for index, outcome in self._run_batch(dict(enumerate(arguments))):
-                if outcome is None:
-                    abandoned.append(index)
-                else:
-                    yield index, outcome
-            for index in abandoned:
-                yield from self._run_batch({index: arguments[index]})
+            yield from self._run_all(items)
         except Exception as error:
             if self._client.status == "running" and not isinstance(error, OSError | CancelledError):
                 raise
-            raise ScenarioError(self._where, f"lost the connection to the scheduler; {self._resume_hint}") from None
+            raise ScenarioError(self._where, "lost the connection to the scheduler") from None
 
     def close(self) -> None:
         """Disconnect. The cluster then drops the runs that have not started."""
         with suppress(OSError):
             self._stack.close()
 
-    def _run_batch(self, arguments: dict[int, tuple[Any, ...]]) -> Iterator[tuple[int, Any]]:
-        """Yield each key of *arguments* with its outcome. Runs that have finished are still reported on Ctrl-C."""
-        waiting, running = deque(arguments), dict[Future, int]()
+    def _run_all(self, items: Sequence[bytes]) -> Iterator[tuple[int, Any]]:
+        """Yield the index of each item with its outcome. Runs that have finished are still reported on Ctrl-C."""
+        waiting, running = deque(range(len(items))), dict[Future, int]()
         try:
             while waiting or running:
                 max_running = RUNS_PER_WORKER * max(self._count_workers(), 1)
                 while waiting and len(running) < max_running:
                     index = waiting.popleft()
-                    running[future := self._submit(arguments[index])] = index
+                    running[future := self._submit(items[index])] = index
                     future.add_done_callback(lambda _: self._arrival.set())
                 self._arrival.wait(POLL_INTERVAL_S)
                 self._arrival.clear()
@@ -124,7 +110,7 @@ class DaskCluster:
         """Call a client *method*, and raise TimeoutError instead of waiting forever."""
         return self._client.sync(method, *arguments, callback_timeout=CONNECT_S)
 
-    def _submit(self, arguments: tuple[Any, ...]) -> Future:
+    def _submit(self, item: bytes) -> Future:
         """Submit one run. The payload is a task rather than scattered data, so Dask recreates it if workers die."""
         if self._payload_future is None or self._payload_future.status == "error":
             with warnings.catch_warnings(action="ignore"):  # Dask warns about a large graph
@@ -134,7 +120,7 @@ class DaskCluster:
         def gxsim_run(*arguments: Any) -> Any:  # pickled by value, so the scheduler does not need gxsim
             return resolve_name(name)(*arguments)
 
-        return self._client.submit(gxsim_run, code_digest(), self._payload_future, *arguments, pure=False)
+        return self._client.submit(gxsim_run, code_digest(), self._payload_future, item, pure=False)
 
     def _count_workers(self) -> int:
         """Return the number of workers. Raises ScenarioError if there have been none for too long."""
@@ -147,7 +133,7 @@ class DaskCluster:
         if self._workers:
             self._had_workers_s = now_s
         elif now_s > self._had_workers_s + NO_WORKER_TIMEOUT_S:
-            raise ScenarioError(self._where, f"the cluster has had no workers for {limit}; {self._resume_hint}")
+            raise ScenarioError(self._where, f"the cluster has had no workers for {limit}")
         elif now_s > self._had_workers_s + NO_WORKER_WARNING_S:
             _LOG.warning("the Dask cluster has no workers; waiting up to %s", limit)
         return self._workers

@@ -12,10 +12,10 @@ from contextvars import ContextVar
 from functools import partial
 from itertools import batched
 from typing import NamedTuple
-lazy from concurrent.futures import BrokenExecutor
 
 from gxsim.analysis.runs.work_budget import WORK_PER_S
 from gxsim.errors import Argument, ScenarioError
+from gxsim.util.lost_result import Arrival, Lost
 from gxsim.util.progress import SIMULATE, step
 lazy from gxsim.analysis.runs.engines import check_dask, map_on_dask
 lazy from gxsim.util.fork_pool import can_fork, count_busy_forks, start_forks
@@ -75,18 +75,13 @@ def use_workers(jobs: int = 0, dask: str = "") -> Iterator[None]:
     ...     gxsim.upgrade("shop.yaml").done
     True
     """
-    check_workers(jobs, dask)
+    if not isinstance(jobs, int) or jobs < 0 or (jobs and dask):
+        raise ScenarioError(Argument("jobs"), "expected either a number of local processes or a Dask scheduler")
     if dask:
         check_dask(dask)
     choice = WorkerChoice(jobs, dask) if jobs or dask else get_workers()
     with choice.use():
         yield
-
-
-def check_workers(jobs: int, dask: str) -> None:
-    """Raise ScenarioError unless *jobs* and *dask* are one valid choice."""
-    if not isinstance(jobs, int) or jobs < 0 or (jobs and dask):
-        raise ScenarioError(Argument("jobs"), "expected either a number of local processes or a Dask scheduler")
 
 
 def get_workers() -> WorkerChoice:
@@ -133,11 +128,39 @@ def start_runs[Item, Result](
     choice, work = get_workers(), item_work * (len(items) + 1)
     workers = _count_workers(choice, len(items) + 1, _expect_s(choice, work))
     if workers > 1 and can_fork() and not choice.dask:
-        with start_forks(_bind_workers(NO_WORKERS, function), items, workers) as results:
-            yield results
+        with start_forks(_bind_workers(NO_WORKERS, function), items, workers) as arrivals:
+            yield _put_in_order(arrivals, function, items)
     else:
         with closing(map_runs(function, items, item_work * len(items))) as results:
             yield results
+
+
+def map_as_finished[Item, Result](
+    function: Callable[[Item], Result], items: Sequence[Item]
+) -> Generator[tuple[Item, Result | Lost]]:
+    """Like ``map_runs``, for hours of work. Yield each item with its result at once, so that the caller can save it.
+
+    By default there is a worker for each processor. An item whose worker dies is repeated alone in another one, and is
+    lost if that dies too. It never runs in this process, unless there are to be no workers.
+    """
+    choice = get_workers()
+    if choice == NO_WORKERS:
+        yield from ((item, function(item)) for item in items)
+        return
+    function, waiting = _bind_workers(NO_WORKERS, function), list(items)
+    while waiting:
+        unfinished, suspect = dict(enumerate(waiting)), None
+        with closing(_send(function, waiting, choice.jobs or cpu_count(), choice.dask)) as arrivals:
+            for index, result in arrivals:
+                del unfinished[index]
+                if isinstance(result, Lost):
+                    suspect = index
+                    break
+                yield waiting[index], result
+        if suspect is not None:
+            [(_, result)] = _send(function, [waiting[suspect]], 1, choice.dask)
+            yield waiting[suspect], result
+        waiting = list(unfinished.values())
 
 
 def map_failures[Item, Result](
@@ -175,21 +198,36 @@ def _count_workers(choice: WorkerChoice, item_count: int, expected_s: float) -> 
 def _map_in_workers[Item, Result](
     function: Callable[[Item], Result], items: Sequence[Item], workers: int, dask: str
 ) -> Generator[Result]:
-    if can_fork() and not dask:
-        with start_forks(function, items, workers) as forked:
-            yield from forked
-        return
-    run_batch = partial(_map_batch, function)
-    batches = list(batched(items, math.ceil(len(items) / (workers * MAX_BATCHES)), strict=False))
-    pending = map_on_dask(run_batch, batches, dask) if dask else map_in_workers(run_batch, batches, workers)
-    done = 0
-    try:
-        with closing(pending):
-            for results in pending:
-                yield from results
-                done += len(results)
-    except BrokenExecutor:
-        yield from map(function, items[done:])
+    size = 1 if can_fork() and not dask else math.ceil(len(items) / (workers * MAX_BATCHES))
+    run_batch, batches = partial(_map_batch, function), list(batched(items, size, strict=False))
+    with closing(_send(run_batch, batches, workers, dask)) as arrivals:
+        for results in _put_in_order(arrivals, run_batch, batches):
+            yield from results
+
+
+def _send[Item, Result](
+    function: Callable[[Item], Result], items: Sequence[Item], workers: int, dask: str
+) -> Generator[Arrival[Result]]:
+    if dask:
+        yield from map_on_dask(function, items, dask)
+    elif can_fork():
+        with start_forks(function, items, workers) as arrivals:
+            yield from arrivals
+    else:
+        yield from map_in_workers(function, items, workers)
+
+
+def _put_in_order[Item, Result](
+    arrivals: Iterator[Arrival[Result]], function: Callable[[Item], Result], items: Sequence[Item]
+) -> Iterator[Result]:
+    """Yield the result of each item. This process repeats a lost one, and so raises the error of its worker itself."""
+    arrived: dict[int, Result | Lost] = {}
+    for index, item in enumerate(items):
+        while index not in arrived:
+            arrived.update([next(arrivals)])
+        result = arrived.pop(index)
+        yield function(item) if isinstance(result, Lost) else result
+    next(arrivals, None)  # spawned workers are kept only if their map ends by itself
 
 
 def _map_batch[Item, Result](function: Callable[[Item], Result], items: Sequence[Item]) -> list[Result]:

@@ -1,28 +1,10 @@
-"""Tasks for worker processes, and the check that a worker runs the same build."""
+"""Identify the build of gxsim, which a remote worker and a saved run must share with this process."""
 
 import functools
 import hashlib
 from pathlib import Path
-from typing import NamedTuple
 
 from gxsim import version
-
-
-class RunTask(NamedTuple):
-    """One run. *key* identifies it in the store, and *point* is a pickle of (reading index, settings).
-
-    Runs with the same *start* key differ only in faults and horizon.
-    """
-
-    key: str
-    point: bytes
-    seed: int | None
-    start: str
-
-    @property
-    def arguments(self) -> tuple[bytes, int | None, str]:
-        """The arguments of ``run_task`` that follow the payload."""
-        return self.point, self.seed, self.start
 
 
 def check_build(code: str) -> None:

@@ -19,6 +19,7 @@ from gxsim.analysis.runs.parallel import (
     WorkerChoice,
     get_workers,
     keep_workers,
+    map_as_finished,
     map_runs,
     start_runs,
     use_workers,
@@ -26,6 +27,7 @@ from gxsim.analysis.runs.parallel import (
 from gxsim.analysis.runs.work_budget import WORK_PER_S
 from gxsim.cli import app
 from gxsim.simulation.simulator import Simulation
+from gxsim.util.lost_result import Lost
 from gxsim.util.process_pool import pack_function, unpack_function
 from tests.support.paths import ROOT
 
@@ -141,6 +143,33 @@ def test_this_process_takes_over_from_a_worker_that_is_killed(monkeypatch, forks
 
     with use_workers(2):
         assert list(map_runs(double, range(5), work=1)) == [0, 2, 4, 6, 8]
+
+
+@needs_fork
+def test_the_error_of_a_worker_is_raised_here(monkeypatch):
+    monkeypatch.setattr(parallel, "can_fork", lambda: True)
+    with use_workers(2), pytest.raises(ZeroDivisionError):
+        list(map_runs(lambda item: 1 / item, [2, 0, 1], work=1))
+
+
+@needs_fork
+@pytest.mark.parametrize("items", [range(8), [2]])
+def test_long_work_loses_only_the_items_that_kill_two_workers(monkeypatch, tmp_path, items):
+    monkeypatch.setattr(parallel, "can_fork", lambda: True)
+    parent, mark = os.getpid(), tmp_path / "killed once"
+
+    def double(item):
+        assert os.getpid() != parent
+        if item == 0 and not mark.exists():
+            mark.touch()
+            signal.raise_signal(signal.SIGKILL)
+        if item in (2, 3, 4):
+            signal.raise_signal(signal.SIGKILL)
+        return 2 * item
+
+    with use_workers(2):
+        finished = sorted(map_as_finished(double, items))
+    assert finished == [(item, Lost.RESULT if item in (2, 3, 4) else 2 * item) for item in items]
 
 
 @needs_fork

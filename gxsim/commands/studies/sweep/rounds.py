@@ -4,16 +4,18 @@ import logging
 import math
 import time
 from collections.abc import Sequence
+from contextlib import closing
 
-from gxsim.analysis.runs.engines import RunEngine
-from gxsim.analysis.runs.remote_tasks import RunTask
+from gxsim.analysis.runs.parallel import map_as_finished
 from gxsim.commands.studies.sweep.exposure import FaultExposure, describe_rare_fault
 from gxsim.commands.studies.sweep.intervals import estimate_mean
 from gxsim.commands.studies.sweep.plan import StudyPlan
 from gxsim.commands.studies.sweep.store import RunStore
 from gxsim.commands.studies.sweep.tasks import TaskFactory
-from gxsim.commands.studies.sweep.worker import RunOutcome
+from gxsim.commands.studies.sweep.worker import KILLED, RunOutcome, RunTask, StudyWorker
+from gxsim.errors import ScenarioError
 from gxsim.model.spec.study import MAX_RUNS
+from gxsim.util.lost_result import Lost
 from gxsim.util.progress import SIMULATE, ProgressStep, step
 from gxsim.util.units import counted, human_duration
 
@@ -58,13 +60,14 @@ class RunScheduler:
 
     def __init__(self, plan: StudyPlan, tasks: TaskFactory, store: RunStore, *, resume: bool):
         self._plan, self._tasks, self._store, self._resume = plan, tasks, store, resume
+        self._worker = StudyWorker(tasks.payload)
         self._outcomes = dict[str, RunOutcome]()
         self._runs = dict[str, tuple[int, int]]()  # (point, run) by task key
         self._keys = [list[str]() for _ in plan.points]
         self._progress, self._began_s, self.resumed = ProgressStep(SIMULATE), time.monotonic(), 0
 
-    def run_study(self, engine: RunEngine) -> list[list[RunOutcome]]:
-        """Run the study on *engine*, and return the outcomes of each point in seed order.
+    def run_study(self) -> list[list[RunOutcome]]:
+        """Run the study, and return the outcomes of each point in seed order.
 
         Raises ScenarioError for a metric that matches nothing at any point.
         """
@@ -72,10 +75,20 @@ class RunScheduler:
         run_counts = dict.fromkeys(plan.points, plan.runs)
         with step(SIMULATE) as self._progress:
             while run_counts:
-                engine.run_tasks(self._pending_tasks(run_counts), self._record_outcome)
+                self._run_tasks(self._pending_tasks(run_counts))
                 run_counts = self._next_round()
         self._check_measures([outcome for point in plan.points for outcome in self._point_outcomes(point)])
         return [*map(self._point_outcomes, plan.points)]
+
+    def _run_tasks(self, tasks: Sequence[RunTask]) -> None:
+        try:
+            with closing(map_as_finished(self._worker.run, tasks)) as finished:
+                for task, text in finished:
+                    self._record_outcome(task, KILLED if isinstance(text, Lost) else text)
+        except ScenarioError as error:
+            if self._store.file and self._outcomes:
+                error.add_note("The finished runs are saved. Continue with --resume.")
+            raise
 
     def _point_outcomes(self, point: int) -> list[RunOutcome]:
         return [self._outcomes[key] for key in self._keys[point]]

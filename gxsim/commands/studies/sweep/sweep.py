@@ -7,16 +7,13 @@ from pathlib import Path
 
 from gxsim.analysis.base.fix_table import tabulate_fixes
 from gxsim.analysis.inputs.gap_needs import list_gap_needs
-from gxsim.analysis.runs.engines import RunEngine, connect_dask
-from gxsim.analysis.runs.parallel import check_workers, cpu_count
+from gxsim.analysis.runs.parallel import use_workers
 from gxsim.commands.studies.sweep.fixes import find_fixes
 from gxsim.commands.studies.sweep.plan import StudyPlan, build_plan
-from gxsim.commands.studies.sweep.processes import LocalEngine
 from gxsim.commands.studies.sweep.results import Sweep, build_result
 from gxsim.commands.studies.sweep.rounds import RunScheduler
 from gxsim.commands.studies.sweep.store import RunStore
 from gxsim.commands.studies.sweep.tasks import TaskFactory
-from gxsim.commands.studies.sweep.worker import KILLED, run_task
 from gxsim.errors import Argument, ScenarioError
 from gxsim.loader.files.fields import as_list
 from gxsim.loader.files.in_memory import OneOrMoreDocuments, accepts_in_memory
@@ -51,7 +48,7 @@ def sweep(
     resume : bool, default False
         Reuse the runs saved in *out*. A run is reused only if its input, metrics, seed and gxsim build are the same.
     jobs : int, optional
-        Number of local worker processes. Defaults to one per CPU.
+        Number of local worker processes. Defaults to one per CPU. With 1, everything runs in this process.
     dask : str, optional
         Address of a Dask scheduler to use instead. The input, including its Secrets, is sent to the workers.
     seed : int, optional
@@ -112,19 +109,12 @@ def run_plan(plan: StudyPlan, *, out: Path | None, resume: bool, jobs: int, dask
         raise ScenarioError(
             Argument("resume"), "requires the folder of the earlier runs, such as ", Argument("out", "study")
         )
-    check_workers(jobs, dask)
-    with step(LOAD):
-        tasks = TaskFactory(plan, out)
-    with closing(_create_engine(tasks.payload, jobs, dask)) as engine, closing(RunStore(out)) as store:
-        rounds = RunScheduler(plan, tasks, store, resume=resume)
-        outcomes = rounds.run_study(engine)
-        store.finish()
+    with use_workers(jobs, dask):
+        with step(LOAD):
+            tasks = TaskFactory(plan, out)
+        with closing(RunStore(out)) as store:
+            rounds = RunScheduler(plan, tasks, store, resume=resume)
+            outcomes = rounds.run_study()
+            store.finish()
     result = build_result(plan, outcomes, rounds.resumed)
     return replace(result, fixes=tabulate_fixes([*find_fixes(result), *list_gap_needs(result.beginning)]))
-
-
-def _create_engine(payload: bytes, jobs: int, dask: str) -> RunEngine:
-    """Create the backend: a Dask client if *dask* is an address, otherwise local processes."""
-    if not dask:
-        return LocalEngine(payload, jobs or cpu_count())
-    return connect_dask(payload, dask, run_task, resume_hint="continue with --resume", killed=KILLED)

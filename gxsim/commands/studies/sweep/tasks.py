@@ -8,10 +8,10 @@ from collections.abc import Sequence
 from contextlib import suppress
 from pathlib import Path
 
-from gxsim.analysis.runs.remote_tasks import RunTask, code_digest
+from gxsim.analysis.runs.remote_tasks import code_digest
 from gxsim.commands.studies.sweep.plan import StudyPlan, read_cluster_files
 from gxsim.commands.studies.sweep.settings import FieldSetting
-from gxsim.commands.studies.sweep.worker import StudyPayload, reject_dropped_objects
+from gxsim.commands.studies.sweep.worker import RunTask, StudyPayload, reject_dropped_objects
 from gxsim.commands.studies.sweep.yearly_downtime import availability_notes
 from gxsim.errors import ScenarioError
 from gxsim.loader.case import Case
@@ -57,7 +57,7 @@ class TaskFactory:
             left_out=plan.left_out,
             known=baseline.remarks.union(availability_notes(plan.long_run) if plan.long_run else ()),
             workloads=baseline.workloads,
-        ).pack()
+        )
 
     def task(self, point: int, run: int) -> RunTask:
         """Build the task for one *run* of *point*.

@@ -4,19 +4,14 @@ Workers receive documents and build each Case themselves. Building Cases central
 of one process, and copies of the files would need the user's absolute paths.
 """
 
-import functools
 import json
 import pickle
-import threading
-import zlib
 from collections.abc import Hashable, Iterator, Mapping, Sequence
 from dataclasses import astuple, dataclass, field, replace
 from typing import Any, NamedTuple
 
 from gxsim.analysis.inputs.case import complete_case
 from gxsim.analysis.inputs.input_summary import InputSummary
-from gxsim.analysis.runs.parallel import NO_WORKERS
-from gxsim.analysis.runs.remote_tasks import check_build
 from gxsim.analysis.runs.runner import SimulationStart
 from gxsim.commands.studies.sweep.exposure import (
     FaultExposure,
@@ -38,10 +33,17 @@ from gxsim.model.base.object_ref import ObjectRef
 from gxsim.model.spec.model import FOR_AVAILABILITY
 from gxsim.util.units import listed
 
-_RUN_LOCK = threading.Lock()  # Dask worker threads share caches, and gain nothing under the GIL
-_LAST_START: dict[
-    tuple[bytes, str], SimulationStart
-] = {}  # by payload and start key; building a start is a quarter of a run
+
+class RunTask(NamedTuple):
+    """One run. *key* identifies it in the store, and *point* is a pickle of (reading index, settings).
+
+    Runs with the same *start* key differ only in faults and horizon.
+    """
+
+    key: str
+    point: bytes
+    seed: int | None
+    start: str
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -84,10 +86,6 @@ class StudyPayload:
     known: frozenset[str]
     workloads: WorkloadsByNode
 
-    def pack(self) -> bytes:
-        """Serialize the payload for ``run_task``."""
-        return zlib.compress(pickle.dumps(self), 1)
-
 
 class RunOutcome(NamedTuple):
     """The result of a run: a value per metric, notes on its start and its fault exposure, or else an *error*."""
@@ -109,7 +107,7 @@ class RunOutcome(NamedTuple):
 
     @classmethod
     def parse(cls, text: str) -> RunOutcome:
-        """Decode the JSON *text* that ``run_task`` returned. Older stores lack the last field."""
+        """Decode the JSON *text* that ``StudyWorker.run`` returned. Older stores lack the last field."""
         observations, notes, error, exposure, basis, gaps, *optional = json.loads(text)
         return cls(
             [MetricValue(*fields) for fields in observations],
@@ -125,60 +123,63 @@ class RunOutcome(NamedTuple):
 KILLED = json.dumps(RunOutcome(error="the run crashes every worker that starts it; it may need more memory"))
 
 
-def run_task(code: str, payload: bytes, point: bytes, seed: int | None, start: str) -> str:
-    """Simulate one run of a study in a worker, and return its outcome as JSON.
+class StudyWorker:
+    """Simulates the runs of the study in *payload*. Each process has a copy, which reuses the work of its last run."""
 
-    *payload* is the packed StudyPayload, and *point* the pickled input index and settings. Runs with an equal *start*
-    key share their initial state. Raises ImportError if *code*, the digest of the coordinator's gxsim build, differs
-    from the worker's.
-    """
-    check_build(code)
-    with _RUN_LOCK, NO_WORKERS.use():
-        unpacked, _ = _unpack(payload)
+    def __init__(self, payload: StudyPayload):
+        self._payload = payload
+        self._objects: dict[Hashable, Any] = {}  # those of the first point, after admission
+        self._last_case: dict[bytes, Case] = {}  # by point
+        self._last_start: dict[str, SimulationStart] = {}  # by key; building a start is a quarter of a run
+
+    def run(self, task: RunTask) -> str:
+        """Simulate *task*, and return its outcome as JSON."""
         try:
-            with use_bundle(unpacked.loader.files, has_disk=False):
-                outcome = _simulate(unpacked, _load_point(payload, point).with_seed(seed), (payload, start))
+            with use_bundle(self._payload.loader.files, has_disk=False):
+                outcome = self._simulate(task)
         except ScenarioError as error:
             outcome = RunOutcome(error=str(error))
         except MemoryError:
             return KILLED
         except Exception as error:  # the replay command writes the bug report
             outcome = RunOutcome(error=f"{type(error).__name__}: {error}. This is a bug in gxsim")
-    return json.dumps(outcome)
+        return json.dumps(outcome)
 
+    def _load_point(self, point: bytes) -> Case:
+        if point not in self._last_case:
+            reading, settings = pickle.loads(point)
+            with shared_load_cache(dict(self._objects) or self._objects):
+                self._last_case = {point: self._payload.loader.case(self._payload.readings[reading], settings)}
+        return self._last_case[point]
 
-def _simulate(payload: StudyPayload, case: Case, start: tuple[bytes, str]) -> RunOutcome:
-    """Simulate *case*, and collect its metrics, the workloads that its faults hit, and notes that the baseline lacks.
-
-    The initial state of the previous run is reused if it had the same key *start*.
-    """
-    reject_dropped_objects(case, payload.known)
-    run, observations, yearly, summary, gaps = run_and_measure(
-        case, payload.measures, payload.left_out, earlier=_LAST_START.get(start)
-    )
-    _LAST_START.clear()
-    _LAST_START[start] = run.start
-    exposure = measure_exposure(run, payload.workloads)
-    if all(
-        measure.is_yearly for measure in payload.measures
-    ):  # every node fails, and the Scenario's faults are ignored
-        exposure = FaultExposure(has_random_placement(run))
-    notes: list[str] = []
-    if yearly:
-        notes += availability_notes(yearly)
-        summary = replace(summary, notes=tuple(note for note in summary.notes if note.reason != FOR_AVAILABILITY))
-        exposure = exposure._replace(nodes=nodes_by_workload(run.start.state))
-    notes += start_remarks(summary)
-    new_notes = [note for note in notes if note not in payload.known]
-    assumed = {_format_note(note) for note in summary.notes if note.category == ASSUMED}
-    return RunOutcome(
-        observations,
-        new_notes,
-        exposure=exposure,
-        basis=DowntimeBasis.from_result(yearly) if yearly else DowntimeBasis(),
-        gaps=[(gap.reason.value, gap.cause, [astuple(ref) for ref in gap.objects]) for gap in gaps],
-        assumptions=[note for note in new_notes if note in assumed],
-    )
+    def _simulate(self, task: RunTask) -> RunOutcome:
+        """Collect the metrics of *task*, the workloads that its faults hit, and the notes that the baseline lacks."""
+        payload, case = self._payload, self._load_point(task.point).with_seed(task.seed)
+        reject_dropped_objects(case, payload.known)
+        run, observations, yearly, summary, gaps = run_and_measure(
+            case, payload.measures, payload.left_out, earlier=self._last_start.get(task.start)
+        )
+        self._last_start = {task.start: run.start}
+        exposure = measure_exposure(run, payload.workloads)
+        if all(measure.is_yearly for measure in payload.measures):
+            # Every node fails, and the Scenario's faults are ignored.
+            exposure = FaultExposure(has_random_placement(run))
+        notes: list[str] = []
+        if yearly:
+            notes += availability_notes(yearly)
+            summary = replace(summary, notes=tuple(note for note in summary.notes if note.reason != FOR_AVAILABILITY))
+            exposure = exposure._replace(nodes=nodes_by_workload(run.start.state))
+        notes += start_remarks(summary)
+        new_notes = [note for note in notes if note not in payload.known]
+        assumed = {_format_note(note) for note in summary.notes if note.category == ASSUMED}
+        return RunOutcome(
+            observations,
+            new_notes,
+            exposure=exposure,
+            basis=DowntimeBasis.from_result(yearly) if yearly else DowntimeBasis(),
+            gaps=[(gap.reason.value, gap.cause, [astuple(ref) for ref in gap.objects]) for gap in gaps],
+            assumptions=[note for note in new_notes if note in assumed],
+        )
 
 
 def reject_dropped_objects(case: Case, known: frozenset[str]) -> None:
@@ -202,21 +203,3 @@ def start_remarks(start: InputSummary) -> Iterator[str]:
 def _format_note(note: Note) -> str:
     value = "" if note.value is None else f" = {note.value}"
     return f"{note.category}: {note.subject}{value} ({note.reason})"
-
-
-@functools.lru_cache(maxsize=1)
-def _unpack(payload: bytes) -> tuple[StudyPayload, dict[Hashable, Any]]:
-    """Unpack *payload*, and return it with an empty cache for its decoded objects."""
-    return pickle.loads(zlib.decompress(payload)), {}
-
-
-@functools.lru_cache(maxsize=1)
-def _load_point(payload: bytes, point: bytes) -> Case:
-    """Load the Case of one point of the study from the pickled study *payload*.
-
-    *point* is the pickled pair of an input index and field settings. Objects that are unchanged since the first point
-    do not go through admission again.
-    """
-    (unpacked, objects), (reading, settings) = _unpack(payload), pickle.loads(point)
-    with shared_load_cache(dict(objects) or objects):
-        return unpacked.loader.case(unpacked.readings[reading], settings)

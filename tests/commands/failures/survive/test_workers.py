@@ -97,8 +97,8 @@ def test_runs_go_to_the_workers_of_dask_and_an_error_is_raised_here(dask_cluster
     address, workers = dask_cluster
     with gxsim.use_workers(dask=address):
         assert set(map_runs(lambda _: os.getpid(), range(4), work=1)) <= set(workers)
-    with pytest.raises(ZeroDivisionError):
-        list(map_on_dask(lambda item: 1 / item, [2, 0, 1], address))
+        with pytest.raises(ZeroDivisionError):
+            list(map_runs(lambda item: 1 / item, [2, 0, 1], work=1))
 
 
 def test_dask_gives_the_same_answer_although_a_worker_is_killed(snapshot, serial, dask_cluster):

@@ -13,28 +13,27 @@ import gxsim
 from gxsim.analysis.runs import runner as play
 from gxsim.cli import app
 from gxsim.commands.report.render import render
-from gxsim.commands.studies.sweep import sweep as module
+from gxsim.commands.studies.sweep import rounds
 from gxsim.commands.studies.sweep.designs import compared_points, compute_sensitivities
 from gxsim.commands.studies.sweep.intervals import estimate_mean, paired_difference
 from gxsim.commands.studies.sweep.plan import build_plan
-from gxsim.commands.studies.sweep.worker import RunOutcome
+from gxsim.commands.studies.sweep.worker import RunOutcome, StudyWorker
 from gxsim.errors import ScenarioError
 from tests.support import builders as b
 from tests.support import small_runs
 from tests.support.cases.downtime import HOST
 from tests.support.paths import TESTS
-from tests.support.studies import CART, DOCS, GRACE, LOSS, REPLICAS, Serial, scenario, study, write
+from tests.support.studies import CART, DOCS, GRACE, LOSS, REPLICAS, run_here, scenario, study, write
 
 SNAPSHOT = TESTS / "truth" / "snapshot" / "healthy.json.gz"
 REQUESTS = "deploy/cart:spec.template.spec.containers[cart].resources.requests"
 
 
 @pytest.fixture(autouse=True)
-def folder(tmp_path, monkeypatch):
+def played(tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
-    monkeypatch.setattr(module, "LocalEngine", Serial)
-    monkeypatch.setattr(Serial, "played", 0)
     scenario()
+    return run_here(monkeypatch)
 
 
 def means(answer, measure=0):
@@ -251,22 +250,22 @@ def test_workers_need_no_file_that_a_point_names(monkeypatch):
     traces = {"field": "scenario:faults[0].traceFile", "values": ["10.csv", "30.csv"]}
     models = {"field": "scenario:model", "values": ["model-10.yaml", "model-30.yaml"]}
 
-    def without_files(parcel, jobs):
+    def without_files(payload):
         Path("empty").mkdir()
         monkeypatch.chdir("empty")
-        return Serial(parcel)
+        return StudyWorker(payload)
 
-    monkeypatch.setattr(module, "LocalEngine", without_files)
+    monkeypatch.setattr(rounds, "StudyWorker", without_files)
     answer = gxsim.sweep([study(traces, models, measures=[CART, "fires(Never)"]), "prometheus.yml"])
     assert np.subtract(means(answer)[1:], means(answer)[1]) == pytest.approx([0, 20, 20, 40], abs=2)
     assert means(answer, 1) == [math.inf] * 5
 
 
 @pytest.mark.slow
-def test_resume_plays_only_what_is_new_and_all_of_a_changed_input():
+def test_resume_plays_only_what_is_new_and_all_of_a_changed_input(played):
     gxsim.sweep(study(GRACE), out="out")
     file = study({**GRACE, "values": ["40s", "60s", "20s"]})
-    assert (gxsim.sweep(file, out="out", resume=True).resumed, Serial.played) == (3, 4)
+    assert (gxsim.sweep(file, out="out", resume=True).resumed, len(played)) == (3, 4)
     scenario(horizon="16m")
     assert gxsim.sweep(file, out="out", resume=True).resumed == 0
 

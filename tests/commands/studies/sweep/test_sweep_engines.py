@@ -3,18 +3,19 @@
 import os
 import pickle
 import signal
+import sys
 from pathlib import Path
 
 import psutil
 import pytest
 
 import gxsim
-from gxsim.commands.studies.sweep import sweep as module
+from gxsim.analysis.runs import parallel
 from gxsim.commands.studies.sweep.store import RunStore
 from gxsim.commands.studies.sweep.tasks import TaskFactory
 from gxsim.commands.studies.sweep.worker import KILLED, RunOutcome
 from tests.support.dask_cluster import local_dask_cluster
-from tests.support.studies import GRACE, REPLICAS, Serial, scenario, study
+from tests.support.studies import GRACE, REPLICAS, scenario, study
 
 pytestmark = pytest.mark.slow
 KILLER = 3, 1  # the point and its run
@@ -43,9 +44,7 @@ def serial(tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
     scenario()
     study(GRACE, REPLICAS, runs=3)
-    with monkeypatch.context() as patch:
-        patch.setattr(module, "LocalEngine", Serial)
-        return play("serial")
+    return play("serial", jobs=1)
 
 
 def after_fifth_run(monkeypatch, action):
@@ -61,15 +60,24 @@ def after_fifth_run(monkeypatch, action):
 
 
 @pytest.fixture
-def on_processes(monkeypatch):
-    """The options of the engine, and a function that gives the process ids of its workers."""
-    monkeypatch.setattr("gxsim.commands.studies.sweep.processes.MAX_WORKER_DEATHS", 2)
-    others = set(psutil.Process().children())
+def on_spawned(monkeypatch):
+    """The options of the study, and a function that gives the process ids of its workers."""
+    monkeypatch.setattr(parallel, "can_fork", lambda: False)
 
     def workers():
-        return [one.pid for one in set(psutil.Process().children()) - others if "LokyProcess" in str(one.cmdline())]
+        return [child.pid for child in psutil.Process().children() if "LokyProcess" in str(child.cmdline())]
 
     return {"jobs": 2}, workers
+
+
+@pytest.fixture
+def on_forks(monkeypatch):
+    """The same for forked workers."""
+    if sys.platform != "linux":
+        pytest.skip("workers are forked only on Linux")
+    monkeypatch.setattr(parallel, "can_fork", lambda: True)
+    others = set(psutil.Process().children())
+    return {"jobs": 2}, lambda: [child.pid for child in set(psutil.Process().children()) - others]
 
 
 @pytest.fixture
@@ -79,7 +87,7 @@ def on_dask(tmp_path):
         yield {"dask": address}, lambda: workers
 
 
-@pytest.mark.parametrize("engine", ["on_processes", "on_dask"])
+@pytest.mark.parametrize("engine", ["on_forks", "on_spawned", "on_dask"])
 def test_killed_workers_cost_only_the_run_that_kills_each(engine, serial, request, monkeypatch):
     options, workers = request.getfixturevalue(engine)
     after_fifth_run(monkeypatch, lambda: os.kill(workers()[0], signal.SIGKILL))
@@ -97,11 +105,10 @@ def test_killed_workers_cost_only_the_run_that_kills_each(engine, serial, reques
 
 
 @pytest.mark.usefixtures("serial")
-def test_ctrl_c_loses_no_finished_run_and_leaves_no_worker(on_processes, monkeypatch):
+def test_ctrl_c_loses_no_finished_run_and_leaves_no_worker(on_forks, monkeypatch):
     after_fifth_run(monkeypatch, lambda: signal.default_int_handler(signal.SIGINT, None))
     with pytest.raises(KeyboardInterrupt):
-        play("stopped", jobs=1)
-    assert not on_processes[1]()
-    monkeypatch.setattr(module, "LocalEngine", Serial)
-    assert play("stopped", resume=True).resumed == 5
+        play("stopped", jobs=2)
+    assert not on_forks[1]()
+    assert play("stopped", resume=True, jobs=1).resumed == 5
     assert contents("stopped") == contents("serial")

@@ -5,10 +5,9 @@ import pytest
 import gxsim
 from gxsim.analysis.base.verdict import Verdict
 from gxsim.commands.report.render import render
-from gxsim.commands.studies.sweep import sweep as sweep_module
 from gxsim.commands.studies.sweep.report.pictures import find_colour_limits
 from tests.support.answers import advice, assert_fits_screen, assert_transcript, grid_rows, screen
-from tests.support.studies import CART, GRACE, REPLICAS, Serial, scenario, study, write
+from tests.support.studies import CART, GRACE, REPLICAS, run_here, scenario, study, write
 
 pytestmark = pytest.mark.slow
 
@@ -16,7 +15,7 @@ pytestmark = pytest.mark.slow
 @pytest.fixture(autouse=True)
 def _in_one_process(tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
-    monkeypatch.setattr(sweep_module, "LocalEngine", Serial)
+    run_here(monkeypatch)
     monkeypatch.setattr("joblib.cpu_count", lambda: 1)
     scenario()
 
