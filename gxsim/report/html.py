@@ -116,7 +116,7 @@ def verdict_html(answer: Answer) -> str:
 
 def findings_html(answer: Answer, max_rows: int | None = None) -> str:
     """Return the numbered blocks of *answer*. Its other risks are named, and a collapsed table has all of them."""
-    outline = build_outline(answer, max_label_lines=None)
+    outline = build_outline(answer, max_foot_lines=None)
     content = blocks_html(outline.blocks) + "".join(table_html(grid, max_rows) for grid in outline.others)
     count = len(split_risks(answer.risks))
     if count > len(outline.risks.blocks):

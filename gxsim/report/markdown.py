@@ -9,7 +9,7 @@ from gxsim.report.common.caveats import detail_grids
 from gxsim.report.common.changed import describe_changes
 from gxsim.report.common.outline import build_outline
 from gxsim.report.common.risk_list import RiskList, risks_grid
-from gxsim.report.common.spelling import with_input_options, without_screen_options
+from gxsim.report.common.spelling import without_screen_options
 from gxsim.report.text.grid import Grid
 from gxsim.report.text.markdown import SIGNS, escape_markdown, table_markdown
 from gxsim.util.sentences import Sentence
@@ -25,7 +25,7 @@ def answer_markdown(
     if answer.beginning is not None:
         answer = replace(answer, beginning=answer.beginning.with_portable_paths())
     status = f"{SIGNS.get(answer.tone, '')}**{answer.status_word}** " if answer.status_word else ""
-    outline = with_input_options(build_outline(answer, namespace=namespace, max_label_lines=None), input_options)
+    outline = build_outline(answer, namespace=namespace, input_options=input_options, max_foot_lines=None)
     main = [risks_grid(answer.risks), *answer.grids] if outline.risks.rest else answer.grids
     opening = [status + escape_markdown(answer.headline), *blocks_markdown(outline.blocks, verbose=True)]
     details = detail_grids(answer) if verbose else []

@@ -5,13 +5,14 @@ from dataclasses import dataclass, replace
 from functools import cache
 from typing import NamedTuple
 
-from gxsim.report.common.answer import Answer, Essential
-from gxsim.report.common.block import Block, Foot
+from gxsim.report.common.answer import Answer
+from gxsim.report.common.block import Block
 from gxsim.report.common.caveats import NOTES_GRID, detail_grids, with_brief_assumptions
-from gxsim.report.common.outline import MAX_LABEL_LINES, WIDE, Outline, build_outline
+from gxsim.report.common.outline import OTHER_FINDINGS, Outline, build_outline, tabulate_findings
 from gxsim.report.common.pointers import Pointers
 from gxsim.report.common.risk_list import MAX_BLOCKS, risks_grid
-from gxsim.report.common.spelling import with_input_options
+from gxsim.report.common.short_foot import FOOT_LABEL_WIDTH, MAX_FOOT_LINES, list_foot_paragraphs
+from gxsim.report.common.spelling import WIDE
 from gxsim.report.text.grid import Cell, Grid, drop_constant_columns, with_brief_notes
 from gxsim.report.text.name_lists import current_name_lists, use_name_lists
 from gxsim.report.text.paragraphs import labelled_lines, paragraph_lines, wrap_sentence
@@ -19,47 +20,43 @@ from gxsim.report.text.printable import printable_line
 from gxsim.report.text.table_block import TableBlock, share_lines
 from gxsim.report.text.terminal_table import Line, StyledText, lay_out, line_text
 from gxsim.report.text.wrapping import DEFAULT_WIDTH, wrap_text
-from gxsim.util.sentences import Sentence, has_partial_list, join_sentences, list_parts
+from gxsim.util.sentences import has_partial_list
 
 SCREEN_LINES = 48  # at the default width; a narrower terminal gets more
 MIN_ROWS = 3  # shown even if a narrow terminal leaves no space for them
 VERBOSE_LINES = 150
-BLOCK_LABEL_WIDTH, FOOT_LABEL_WIDTH = len("Breaks: "), len("Not checked: ")
+BLOCK_LABEL_WIDTH = len("Breaks: ")
 # The most that these parts take of a verbose screen that would be longer.
 MAX_TABLE_LINES = 40
 MAX_NOTES_LINES = 60
 
 
 class _Allowance(NamedTuple):
-    """The most *blocks* on a default screen, and the most lines of each label of the foot and of each table.
+    """The most *blocks* on a default screen, and the most lines of each table.
 
     The blocks after the first *full_blocks* are abridged.
     """
 
     blocks: int
-    label_lines: int
     table_lines: int
     full_blocks: int | None = None
 
 
 # Sentences are never cut. A screen that is too long tries the next of these, and so leaves whole facts to -v.
 ALLOWANCES = (
-    _Allowance(MAX_BLOCKS, MAX_LABEL_LINES, 20),
-    _Allowance(MAX_BLOCKS, MAX_LABEL_LINES, 10),
-    _Allowance(4, MAX_LABEL_LINES, 10),
-    _Allowance(4, 3, 10, full_blocks=1),
-    _Allowance(4, 3, 10, full_blocks=0),
-    _Allowance(4, 2, 8, full_blocks=0),
-    _Allowance(4, 1, 6, full_blocks=0),
-    _Allowance(3, 3, 10),
-    _Allowance(3, 3, 10, full_blocks=1),
-    _Allowance(3, 2, 8, full_blocks=1),
-    _Allowance(3, 3, 10, full_blocks=0),
-    _Allowance(3, 2, 8, full_blocks=0),
-    _Allowance(3, 1, 6, full_blocks=0),
-    _Allowance(2, 2, 8, full_blocks=0),
-    _Allowance(2, 1, 5, full_blocks=0),
-    _Allowance(1, 1, 5, full_blocks=0),
+    _Allowance(MAX_BLOCKS, 20),
+    _Allowance(MAX_BLOCKS, 10),
+    _Allowance(4, 10),
+    _Allowance(4, 10, full_blocks=1),
+    _Allowance(4, 10, full_blocks=0),
+    _Allowance(4, 8, full_blocks=0),
+    _Allowance(4, 6, full_blocks=0),
+    _Allowance(3, 10),
+    _Allowance(3, 10, full_blocks=0),
+    _Allowance(3, 6, full_blocks=0),
+    _Allowance(2, 8, full_blocks=0),
+    _Allowance(2, 5, full_blocks=0),
+    _Allowance(1, 5, full_blocks=0),
 )
 
 
@@ -102,13 +99,14 @@ def _default_screen(answer: Answer, screen: Screen) -> list[list[Line]]:
     pointers, shows_all = Pointers(answer, is_verbose=False), _shows_all_rows(screen)
     for allowance in ALLOWANCES:
         max_blocks = None if shows_all else allowance.blocks
-        outline = _build_outline(answer, screen, max_blocks, allowance.label_lines, allowance.full_blocks)
+        outline = _build_outline(
+            answer, screen, max_blocks, MAX_FOOT_LINES - screen.reserved_lines, allowance.full_blocks
+        )
         max_lines = None if shows_all else allowance.table_lines
-        others = [_table_lines(grid, screen, None, max_lines) for grid in outline.others]
+        others = [_table_lines(grid, screen, None, max_lines) for grid in _list_others(outline)]
         tables = [_table_lines(grid, screen, pointers, max_lines) for grid in answer.grids]
-        foot = _with_pointer_to_names(outline, answer.headline)
         opening = [verdict_lines(answer, screen.width), *_lay_out_blocks(answer, outline, screen)]
-        parts = [*opening, *others, *tables, _foot_lines(outline.changed, foot, screen.width)]
+        parts = [*opening, *others, *tables, _foot_lines(outline, screen.width)]
         if shows_all or _count_lines(parts) + screen.reserved_lines <= count_screen_lines(screen.width):
             break
     return parts
@@ -118,27 +116,27 @@ def _build_outline(
     answer: Answer,
     screen: Screen,
     max_blocks: int | None,
-    max_label_lines: int | None,
+    max_foot_lines: int | None,
     max_full_blocks: int | None = None,
 ) -> Outline:
     if screen.wide:  # it has a table of all risks instead of their blocks
         answer = replace(answer, risks=())
-    outline = build_outline(
+    return build_outline(
         answer,
         namespace=screen.namespace,
+        input_options=screen.input_options,
         max_blocks=max_blocks,
-        max_label_lines=max_label_lines,
+        max_foot_lines=max_foot_lines,
         max_full_blocks=max_full_blocks,
     )
-    return with_input_options(outline, screen.input_options)
 
 
-def _with_pointer_to_names(outline: Outline, headline: str) -> Foot:
-    foot = outline.foot
-    texts = [headline, *foot.sentences, *(block.title for block in outline.blocks)]
-    if any(map(has_partial_list, texts)) and not any(WIDE in list_parts(sentence) for sentence in foot.more):
-        return foot + Foot(more=[Sentence("Add ", WIDE, " for all names.")])
-    return foot
+def _list_others(outline: Outline) -> list[Grid]:
+    """Return the tables that follow the blocks. The findings of the foot open the last, and are never cut."""
+    cells = [Cell(sentence, "warn") for sentence in outline.foot.findings]
+    titles = [title for grid in outline.others if grid.title == OTHER_FINDINGS for (title,) in grid.rows]
+    findings = replace(tabulate_findings([*cells, *titles]), min_rows=len(cells))
+    return [*(grid for grid in outline.others if grid.title != OTHER_FINDINGS), findings]
 
 
 def _lay_out_blocks(answer: Answer, outline: Outline, screen: Screen) -> list[list[Line]]:
@@ -160,19 +158,9 @@ def _block_lines(number: int, block: Block, screen: Screen) -> list[Line]:
     return lines
 
 
-def _foot_lines(changed: Sequence[str], foot: Foot, width: int) -> list[Line]:
-    """Lay out the foot. Each fact starts a line, and the next command has one to itself."""
-    by_label = {"Changed": changed, **foot.by_label}
-    if foot.more:  # mere pointers share a paragraph
-        pointers = join_sentences(sentence for sentence in foot.more if not isinstance(sentence, Essential))
-        by_label["More"] = [*(text for text in foot.more if isinstance(text, Essential)), *filter(None, [pointers])]
-    if step := foot.next_step:
-        by_label["Next"] = [*([step.purpose + ":"] if step.purpose else []), Sentence(step.command)]
-    lines = []
-    for label, sentences in by_label.items():
-        for position, sentence in enumerate(sentences):
-            lines += labelled_lines(("" if position else f"{label}:").ljust(FOOT_LABEL_WIDTH), sentence, width)
-    return lines
+def _foot_lines(outline: Outline, width: int) -> list[Line]:
+    paragraphs = list_foot_paragraphs(outline.changed, outline.foot)
+    return [line for label, text in paragraphs for line in labelled_lines(label.ljust(FOOT_LABEL_WIDTH), text, width)]
 
 
 def _table_lines(grid: Grid | None, screen: Screen, pointers: Pointers | None, max_lines: int | None) -> list[Line]:
@@ -191,7 +179,9 @@ def _verbose_blocks(answer: Answer, screen: Screen) -> list[list[Line]]:
     opening = verdict_lines(answer, screen.width)
     for lines in _lay_out_blocks(answer, outline, screen):
         opening += [[], *lines]
-    closing = _foot_lines(outline.changed, outline.foot, screen.width)
+    closing = _foot_lines(outline, screen.width)
+    if outline.foot.findings:
+        opening += [[], *_table_lines(_list_others(outline)[-1], screen, None, None)]
     if other_risks := _list_other_risks(answer, outline, screen):
         opening += [[], *_table_block(other_risks, screen, pointers).lines(MAX_TABLE_LINES)]
     for grid in answer.grids[:-1]:

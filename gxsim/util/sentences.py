@@ -115,6 +115,11 @@ def gxsim_command(*words: str | Option) -> Command:
     return Command("gxsim", arguments, tuple(word for word in words if isinstance(word, Option)))
 
 
+def set_in_model(assignment: str) -> Option:
+    """Build the option that makes an *assignment* such as ``dns.ttl=60s``. It also works without a Model file."""
+    return Option("--set", f"model:{assignment}")
+
+
 def parse_command(words: Sequence[str]) -> Command:
     """Build a command of gxsim from the *words* after ``gxsim``, in which the arguments precede the options."""
     arguments = list(takewhile(lambda word: not word.startswith("-"), words))

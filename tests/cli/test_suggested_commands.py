@@ -18,7 +18,6 @@ from gxsim.cli.common import answers
 from gxsim.cli.help import ENTRIES
 from gxsim.notebook.python_advice import spell_as_python
 from gxsim.report.common.outline import build_outline
-from gxsim.report.common.spelling import with_input_options
 from gxsim.util.sentences import Code, Command, Option, list_parts
 from tests.support import builders
 from tests.support.command_lines import SNAPSHOT, WITH_TABLES
@@ -117,7 +116,7 @@ def takes_value(command, option):
 )
 def test_every_suggested_command_runs_and_none_is_plain_text(ask, line):
     answer, screen = ask(line)
-    outline = build_outline(answer, max_blocks=None, max_label_lines=None)
+    outline = build_outline(answer, max_blocks=None, max_foot_lines=None)
     assert {
         text: found for text in (answer.headline, *list_texts(outline)) if (found := find_plain_commands(text))
     } == {}
@@ -128,7 +127,7 @@ def test_every_suggested_command_runs_and_none_is_plain_text(ask, line):
         assert isinstance(python, Code) or is_shell_only(command), command
         if isinstance(python, Code) and inputs[:1] == ["-f"]:
             assert repr(eval(python.text, {"gxsim": gxsim, "cluster": load_cluster(inputs)}))  # noqa: S307
-    if step := with_input_options(outline, inputs).foot.next_step:
+    if step := outline.foot.next_step:
         assert step.purpose
 
 

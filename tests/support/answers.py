@@ -8,12 +8,14 @@ from gxsim.report.common.caveats import describe_input
 from gxsim.report.common.gaps import explain_gaps
 from gxsim.report.common.outline import build_outline
 from gxsim.report.common.risk import split_risks
+from gxsim.report.common.short_foot import MAX_FOOT_LINES
 from gxsim.report.terminal import DEFAULT_WIDTH, SCREEN_LINES, Screen, terminal_lines
 from tests.support.paths import TESTS
 
 TRANSCRIPTS = TESTS / "testdata" / "transcripts"
 
 FOOT_LABELS = ("Changed", "Checked", "Assumed", "Not checked", "More", "Next")
+FOOT_PARAGRAPH = re.compile(rf"^({'|'.join(FOOT_LABELS)}): +(.*(?:\n {{13}}.*)*)", re.MULTILINE)
 
 
 def screen(result, *, verbose=False, width=DEFAULT_WIDTH):
@@ -81,7 +83,7 @@ def has_blocks(text):
 def outline(result):
     """Return all blocks and the whole foot of a result or an Answer, with what the report says about the input."""
     answer = result if isinstance(result, Answer) else render(result)
-    return build_outline(explain_gaps(answer), max_blocks=None, max_label_lines=None)
+    return build_outline(explain_gaps(answer), max_blocks=None, max_foot_lines=None)
 
 
 def advice(result, label=None):
@@ -95,6 +97,11 @@ def caveats(result):
     return [*foot.not_checked, *foot.assumed]
 
 
+def findings(result):
+    """Return the bad news of a result or an Answer that has no block."""
+    return list(outline(result).foot.findings)
+
+
 def next_words(result):
     """Return the words after the program in the next command of a result or an Answer; none if it suggests none."""
     step = (result if isinstance(result, Answer) else render(result)).foot.next_step
@@ -103,8 +110,11 @@ def next_words(result):
 
 def foot_of(text):
     """Return the unwrapped text under each label of the foot of terminal output."""
-    labelled = re.findall(rf"^({'|'.join(FOOT_LABELS)}): +(.*(?:\n {{13}}.*)*)", text, re.MULTILINE)
-    return {label: unwrapped(sentences) for label, sentences in labelled}
+    return {label: unwrapped(sentences) for label, sentences in FOOT_PARAGRAPH.findall(text)}
+
+
+def count_foot_lines(text):
+    return sum(len(match[0].splitlines()) for match in FOOT_PARAGRAPH.finditer(text))
 
 
 def assert_fits_screen(text):
@@ -115,7 +125,8 @@ def assert_fits_screen(text):
 
 
 def assert_brief_closing(text):
-    """Check that the labels of the foot are in their order."""
+    """Check that the labels of the foot are in their order, and that it is short."""
+    assert count_foot_lines(text) <= MAX_FOOT_LINES, text
     assert list(foot_of(text)) == [label for label in FOOT_LABELS if label in foot_of(text)], text
 
 

@@ -26,14 +26,14 @@ class AssumedUnit(Enum):
 
 
 class Assumption(NamedTuple):
-    """An unmeasured ``value``, the ``field`` of the Model that sets it, such as ``usage.cpu``, and its ``source``.
+    """An unmeasured ``value``, its ``source``, and the ``assignment`` to a field of the Model that it comes from.
 
     ``subject`` is the workload or channel that the Model's entry names. It is empty for the total of all users.
     """
 
     quantity: AssumedUnit
     value: float
-    field: str
+    assignment: str
     source: str
     subject: str = ""
 
@@ -62,10 +62,12 @@ class AssumedLoad:
         usage = find_usage(self.usage, namespace, name)
         if usage is None or usage.source.startswith(MEASURED):
             return None
-        subject = f"{namespace}/{usage.workload}"
+        subject, entry = f"{namespace}/{usage.workload}", f"usage[{self.usage.index(usage)}]"
         if is_memory:
-            return Assumption(AssumedUnit.MEMORY_BYTES, usage.memory_bytes, "usage.memory", usage.source, subject)
-        return Assumption(AssumedUnit.CPU_MILLI, usage.cpu_milli, "usage.cpu", usage.source, subject)
+            assignment = f"{entry}.memory={usage.memory_bytes // 2**20}Mi"
+            return Assumption(AssumedUnit.MEMORY_BYTES, usage.memory_bytes, assignment, usage.source, subject)
+        assignment = f"{entry}.cpu={usage.cpu_milli}m"
+        return Assumption(AssumedUnit.CPU_MILLI, usage.cpu_milli, assignment, usage.source, subject)
 
     def find_for_shortage(self, shortage: Shortage) -> Assumption | None:
         """Return the assumption behind the demand of an overload or a limit."""
@@ -85,11 +87,12 @@ def find_assumed_load(model: Model) -> AssumedLoad:
 
 def _find_assumed_writes(model: Model, ledger: Ledger, requests: Assumption | None) -> Assumption | None:
     rate = write_rate(model, ledger)
+    assignment = f"ledgers[{ledger.name}].rate={rate:g}"
     if ledger.rate is None:
-        return Assumption(AssumedUnit.WRITES_PER_S, rate, requests.field, requests.source) if requests else None
+        return Assumption(AssumedUnit.WRITES_PER_S, rate, assignment, requests.source) if requests else None
     if ledger.source.startswith(MEASURED):
         return None
-    return Assumption(AssumedUnit.WRITES_PER_S, rate, "ledgers.rate", ledger.source, ledger.name)
+    return Assumption(AssumedUnit.WRITES_PER_S, rate, assignment, ledger.source, ledger.name)
 
 
 def _find_assumed_requests(model: Model) -> Assumption | None:
@@ -97,8 +100,9 @@ def _find_assumed_requests(model: Model) -> Assumption | None:
     if not assumed:
         return None
     largest = max(assumed, key=lambda population: (population.rate, population.users))
+    entry = f"populations[{largest.name}]"
     if largest.users:
-        return Assumption(AssumedUnit.USERS, sum(users.users for users in assumed), "populations.users", largest.source)
-    return Assumption(
-        AssumedUnit.REQUESTS_PER_S, sum(users.rate for users in assumed), "populations.rate", largest.source
-    )
+        count = sum(users.users for users in assumed)
+        return Assumption(AssumedUnit.USERS, count, f"{entry}.users={largest.users}", largest.source)
+    rate = sum(users.rate for users in assumed)
+    return Assumption(AssumedUnit.REQUESTS_PER_S, rate, f"{entry}.rate={largest.rate:g}", largest.source)

@@ -3,7 +3,7 @@
 from gxsim.analysis.base.assumed_load import AssumedUnit, Assumption
 from gxsim.model.base.notes import A_MODEL
 from gxsim.report.common.answer import Detail
-from gxsim.util.sentences import with_remark
+from gxsim.util.sentences import Sentence, set_in_model, with_remark
 from gxsim.util.units import counted, human_bytes
 
 
@@ -19,7 +19,9 @@ def assumed_caveats(assumption: Assumption | None) -> list[str]:
     if assumption is None:
         return []
     subject = f" for {assumption.subject}" if assumption.subject else ""
-    return describe_assumed(_format_value(assumption) + subject, assumption.field, assumption.source)
+    value, option = _format_value(assumption) + subject, set_in_model(assumption.assignment)
+    sources = [Detail(f'The source of {value} is "{assumption.source}".')] if assumption.source else []
+    return [Sentence(f"The load is {value}. To change it: ", option), *sources]
 
 
 def describe_assumed(value: str, field: str, source: str, quantity: str = "load") -> list[str]:

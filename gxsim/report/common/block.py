@@ -1,6 +1,6 @@
 """The parts of a report besides its headline and its tables: numbered blocks, and the foot."""
 
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from dataclasses import dataclass, replace
 from typing import NamedTuple
 
@@ -47,11 +47,11 @@ class Block:
     tone: Tone = "warn"
 
     def list_entries(self, *, verbose: bool = False) -> list[Entry]:
-        """Return the labelled lines below the title. Only if *verbose* do they have all commands and options."""
+        """Return the labelled lines below the title. Only if *verbose* do they have notes, all commands and options."""
         entries = [Entry("Owner", ", ".join(self.owners)), Entry("Why", self.why), Entry("Breaks", self.breaks)]
         last_place = ""
         for position, fix in enumerate(self.fixes):
-            entries += [Entry(str(fix.label), fix.text), Entry("Note", fix.note)]
+            entries += [Entry(str(fix.label), fix.text), Entry("Note", fix.note if verbose else "")]
             place = "; ".join(dict.fromkeys(map(describe_location, fix.places))) or ("" if position else self.place)
             if place != last_place:
                 entries.append(Entry("Where", place))
@@ -65,15 +65,11 @@ class Block:
         return [entry for entry in entries if entry.text]
 
     def abridge(self) -> Block:
-        """Return this block for a full screen: without asides, notes and the actions that follow a tried fix."""
+        """Return this block for a full screen: without asides and the actions that follow a tried fix."""
         labels = [fix.label for fix in self.fixes]
         count = labels.index(Label.FIX) + 1 if Label.FIX in labels else len(labels)
         fixes = [*self.fixes[:count], *(fix for fix in self.fixes[count:] if fix.label is Label.NEEDS)]
-        return replace(
-            self,
-            why=without_asides(self.why),
-            fixes=[replace(fix, note="") for fix in fixes],
-        )
+        return replace(self, why=without_asides(self.why), fixes=fixes)
 
 
 def _has_brief_commands(fix: Fix) -> bool:
@@ -104,6 +100,8 @@ class Foot:
 
     Attributes
     ----------
+    findings
+        Bad news that has no block. A terminal shows it as rows below the blocks.
     checked
         What was simulated, and what held.
     assumed
@@ -114,6 +112,7 @@ class Foot:
         Which option shows what.
     """
 
+    findings: Sequence[str] = ()
     checked: Sequence[str] = ()
     assumed: Sequence[str] = ()
     not_checked: Sequence[str] = ()
@@ -123,17 +122,24 @@ class Foot:
     @property
     def by_label(self) -> dict[str, Sequence[str]]:
         """The sentences under each label that has any, in the order of the report."""
-        labelled = {"Checked": self.checked, "Assumed": self.assumed, "Not checked": self.not_checked}
-        return {label: sentences for label, sentences in (labelled | {"More": self.more}).items() if sentences}
+        labelled = {
+            "Also found": self.findings,
+            "Checked": self.checked,
+            "Assumed": self.assumed,
+            "Not checked": self.not_checked,
+            "More": self.more,
+        }
+        return {label: sentences for label, sentences in labelled.items() if sentences}
 
     @property
     def sentences(self) -> list[str]:
         """The sentences under all labels."""
-        return [*self.checked, *self.assumed, *self.not_checked, *self.more]
+        return [*self.findings, *self.checked, *self.assumed, *self.not_checked, *self.more]
 
     def __add__(self, other: Foot) -> Foot:
         """Join the sentences of both, without empty or repeated ones. The first next step wins."""
         return Foot(
+            findings=_join(self.findings, other.findings),
             checked=_join(self.checked, other.checked),
             assumed=_join(self.assumed, other.assumed),
             not_checked=_join(self.not_checked, other.not_checked),
@@ -141,15 +147,25 @@ class Foot:
             next_step=self.next_step or other.next_step,
         )
 
+    def map(self, convert: Callable[[str], str]) -> Foot:
+        """Apply *convert* to each sentence. Those that become empty are dropped."""
+        return Foot() + Foot(
+            findings=[*map(convert, self.findings)],
+            checked=[*map(convert, self.checked)],
+            assumed=[*map(convert, self.assumed)],
+            not_checked=[*map(convert, self.not_checked)],
+            more=[*map(convert, self.more)],
+            next_step=self.next_step,
+        )
+
+    def select(self, is_wanted: Callable[[str], bool]) -> Foot:
+        """Return the sentences that are wanted, and the next step."""
+        return self.map(lambda sentence: sentence if is_wanted(sentence) else "")
+
     def without(self, other: Foot) -> Foot:
         """Return the sentences that *other* lacks."""
         known = set(other.sentences)
-        return Foot(
-            checked=[sentence for sentence in self.checked if sentence not in known],
-            assumed=[sentence for sentence in self.assumed if sentence not in known],
-            not_checked=[sentence for sentence in self.not_checked if sentence not in known],
-            more=[sentence for sentence in self.more if sentence not in known],
-        )
+        return replace(self.select(lambda sentence: sentence not in known), next_step=None)
 
 
 def _join(first: Sequence[str], second: Sequence[str]) -> list[str]:

@@ -92,34 +92,30 @@ def describe_input(answer: Answer, namespace: str = "") -> Foot:
     on_raft = describe_notes(ranked[NoteCode.ASSUMED_RAFT_GROUP])  # ranked low, because any sign against it is a gap
     on_placement = describe_notes(ranked[NoteCode.GIVEN_PLACEMENT])
     if is_about_failures and answer.verdict in (Verdict.OK, Verdict.WARNING):
-        on_placement = _mark(on_placement, Sentence)  # no mere detail: with pods on other nodes, a failure may do harm
+        on_placement = on_placement.map(Sentence)  # no mere detail: with pods on other nodes, a failure may do harm
     feet = [
-        Foot(checked=list(describe_overridden_scaling(answer.beginning.notes))),
+        Foot(findings=list(describe_overridden_scaling(answer.beginning.notes))),
         Foot(not_checked=[*_describe_essential_notes(beginning.notes), *input_gaps(beginning, answer.about)]),
         describe_notes(ranked[NoteCode.UNSAMPLED_TRACES]),  # the request rate may be far too low
-        _mark(describe_notes(ranked[NoteCode.DUPLICATE]), Essential),  # one of two versions of an object is skipped
-        _mark(describe_notes(ranked[NoteCode.UNSIMULATED_EDIT]), Essential),
+        describe_notes(ranked[NoteCode.DUPLICATE]).map(Essential),  # one of two versions of an object is skipped
+        describe_notes(ranked[NoteCode.UNSIMULATED_EDIT]).map(Essential),
         answer.foot,
         _describe_traced_latency(beginning.notes) if ABOUT_PATHS in answer.about else Foot(),
         describe_notes(ranked[None]),
-        Foot(checked=[] if answer.reports_baseline else list(_baseline_problems(beginning))),
+        Foot(findings=[] if answer.reports_baseline else list(_baseline_problems(beginning))),
         on_placement,
         _uncertainties(beginning, answer.about),
-        on_raft if is_about_failures else _mark(on_raft, Detail),
+        on_raft if is_about_failures else on_raft.map(Detail),
         Foot(not_checked=[*map(Detail, describe_planned(beginning) if judges_services else ())]),
     ]
     return sum(feet, Foot())
-
-
-def _mark(foot: Foot, kind: type[Sentence]) -> Foot:
-    return replace(foot, assumed=[*map(kind, foot.assumed)], not_checked=[*map(kind, foot.not_checked)])
 
 
 def describe_overridden_scaling(notes: Sequence[Note]) -> Iterator[str]:
     """Yield a sentence on each requested replica count that an HPA overrides. It ends with an option to copy."""
     for note in notes:
         if note.code is NoteCode.SCALED_UNDER_HPA and note.first:
-            yield Essential(f"{note.subject} is not scaled as requested: {note.reason}")
+            yield f"{note.subject} is not scaled as requested: {note.reason}"
 
 
 def _describe_essential_notes(notes: Sequence[Note]) -> Iterator[str]:
@@ -189,7 +185,7 @@ def _absent_kinds(beginning: InputSummary) -> set[str]:
 def note_caveats(notes: Sequence[Note]) -> list[str]:
     """Return the sentences of ``describe_notes`` for a place that has no labels."""
     foot = describe_notes(notes)
-    return [*foot.checked, *foot.not_checked, *(with_prefix("Assumed: ", sentence) for sentence in foot.assumed)]
+    return [*foot.findings, *foot.not_checked, *(with_prefix("Assumed: ", sentence) for sentence in foot.assumed)]
 
 
 def describe_notes(notes: Sequence[Note]) -> Foot:
@@ -198,7 +194,7 @@ def describe_notes(notes: Sequence[Note]) -> Foot:
         f"gxsim ignores {note.subject} ({note.reason})." for note in notes if note.code is NoteCode.UNMATCHED_NAMES
     ]
     foot = Foot(
-        checked=list(describe_overridden_scaling(notes)), not_checked=[*_describe_essential_notes(notes), *unmatched]
+        findings=list(describe_overridden_scaling(notes)), not_checked=[*_describe_essential_notes(notes), *unmatched]
     )
     described = (NoteCode.REPLACED_MODEL, NoteCode.UNMATCHED_NAMES, NoteCode.SCALED_UNDER_HPA, *STATED_BY_USER)
     prominent = [note for note in notes if note.first and not note.missing and note.code not in described]
@@ -216,7 +212,7 @@ def describe_notes(notes: Sequence[Note]) -> Foot:
             foot += Foot(not_checked=[f"{owned}: their {operator} not simulated."])
     for note in notes:
         if note.code is NoteCode.GIVEN_PLACEMENT:
-            foot += _mark(_summarise_notes(note.category, [note]), Detail)
+            foot += _summarise_notes(note.category, [note]).map(Detail)
     return foot
 
 
@@ -264,7 +260,7 @@ def _baseline_problems(beginning: InputSummary) -> Iterator[str]:
         yield f"NetworkPolicies already deny {counted(len(denied), 'required connection')}."
     unready = [name for name in beginning.unready_services if name not in beginning.taken_down]
     if down := [*unready, *beginning.failing_services]:
-        yield f"Already down: {down[0] if len(down) == 1 else counted(len(down), 'Service')}."
+        yield f"Already down: {listed(down, 2)}."
     for trouble in Trouble:
         if titles := [report.title for report in beginning.status_reports if report.trouble is trouble]:
             yield f"Reported as {trouble.value}: {listed(titles, 2)}."

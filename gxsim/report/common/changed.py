@@ -5,12 +5,11 @@ from collections.abc import Sequence
 
 from gxsim.loader.nodes.prices import format_money
 from gxsim.model.base.applied_change import AppliedChange, AppliedPlan, ChangeOutcome, ClusterFigures
-from gxsim.report.common.answer import Detail, Essential
-from gxsim.util.sentences import Code, Option, Sentence
+from gxsim.report.common.answer import Essential
+from gxsim.util.sentences import Code, Sentence, as_sentence
 from gxsim.util.units import counted, listed, plural
 
 CHANGED_LABEL = "Changed: "
-MAX_ASSUMPTIONS_LENGTH = 220  # of those of a plan, on the default screen
 NO_EFFECT = {
     ChangeOutcome.UNCHANGED: "has no effect, because the cluster is already like that.",
     ChangeOutcome.NOT_SIMULATED: "has no effect on what gxsim simulates.",
@@ -36,21 +35,13 @@ def describe_changes(changes: Sequence[AppliedChange]) -> list[str]:
     applied = [Sentence(Code(format_applied_changes(changes), is_shell=True))]
     plans = [_describe_plan(change.plan) for change in changes if change.plan and change.has_effect]
     progress = [_describe_progress(change.plan) for change in changes if change.plan and change.plan.done]
-    return [*filter(None, applied), *plans, *describe_ineffective_changes(changes), *progress]
+    return [*filter(None, [*applied, *plans]), *describe_ineffective_changes(changes), *progress]
 
 
 def list_plan_assumptions(changes: Sequence[AppliedChange]) -> list[str]:
     """Return the sentences under ``Assumed`` on the plans among *changes*. The first is never left to ``-v``."""
-    clauses = [clause.rstrip(".") for change in changes if change.plan for clause in change.plan.assumes]
-    if not clauses:
-        return []
-    count = 1
-    while count < len(clauses) and len("; ".join(clauses[: count + 1])) <= MAX_ASSUMPTIONS_LENGTH:
-        count += 1
-    first = Essential(f"Conditions of the plan: {'; '.join(clauses[:count])}.")
-    if rest := clauses[count:]:
-        first = Essential(first, f" It has {len(rest)} more, which ", Option("-v"), " lists.")
-    return [first, *(Detail(f"Condition of the plan: {clause}.") for clause in rest)]
+    sentences = [as_sentence(clause) for change in changes if change.plan for clause in change.plan.assumes]
+    return [*map(Essential, sentences[:1]), *sentences[1:]]
 
 
 def count_steps(steps: int, migrations: int) -> str:
@@ -66,14 +57,13 @@ def count_steps(steps: int, migrations: int) -> str:
 def _describe_progress(plan: AppliedPlan) -> str:
     text = f"{plan.done} of {counted(plan.steps, 'step')} {plural(plan.done, 'is', 'are')} done"
     is_listed = plan.done == len(plan.done_names) and plan.done < plan.steps
-    return Essential(f"{text}: {listed(plan.done_names, 4)}." if is_listed else f"{text}.")
+    return f"{text}: {listed(plan.done_names, 4)}." if is_listed else f"{text}."
 
 
 def _describe_plan(plan: AppliedPlan) -> str:
-    text = f"The plan has {count_steps(plan.steps, plan.migrations)}"
     if not (plan.before and plan.after):
-        return f"{text}."
-    return f"{text}. Before it: {_describe_totals(plan.before)}. After it: {_describe_totals(plan.after)}."
+        return ""
+    return f"Before: {_describe_totals(plan.before)}. After: {_describe_totals(plan.after)}."
 
 
 def _describe_totals(totals: ClusterFigures) -> str:

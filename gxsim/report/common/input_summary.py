@@ -29,8 +29,8 @@ def answer_document(answer: Answer) -> dict[str, Any]:
 
 
 def list_statements(answer: Answer) -> list[str]:
-    """Return the headline of *answer* and what it has checked, for the key ``answer`` of a JSON document."""
-    return [str(sentence) for sentence in (answer.headline, *answer.foot.checked)]
+    """Return the headline of *answer* and what it has found and checked, for the key ``answer`` in JSON."""
+    return [str(sentence) for sentence in (answer.headline, *answer.foot.findings, *answer.foot.checked)]
 
 
 def _change_documents(changes: Iterable[AppliedChange]) -> list[dict[str, Any]]:

@@ -3,25 +3,24 @@
 Start with ``build_outline``. The terminal, Markdown and HTML only lay an ``Outline`` out.
 """
 
-import math
 from collections.abc import Sequence
 from dataclasses import dataclass, replace
 
 from gxsim.analysis.base.fix_table import Fix, Label
 from gxsim.analysis.base.verdict import Verdict
-from gxsim.report.common.answer import Answer, Detail, Essential
+from gxsim.report.common.answer import Answer, Detail
 from gxsim.report.common.block import Block, Foot
 from gxsim.report.common.caveats import describe_input
 from gxsim.report.common.changed import describe_changes, list_plan_assumptions
 from gxsim.report.common.risk_list import MAX_BLOCKS, RiskList
-from gxsim.report.text.grid import Cell, Grid, Heading, row
-from gxsim.util.sentences import Option, Sentence, list_parts
+from gxsim.report.common.short_foot import MAX_FOOT_LINES, shorten_foot
+from gxsim.report.common.spelling import VERBOSE, WIDE, complete_block, complete_foot
+from gxsim.report.text.grid import Cell, Grid, Heading, Wrapping, row
+from gxsim.util.sentences import Option, Sentence, has_partial_list, list_parts
 from gxsim.util.units import counted, listed
 
 MIN_RISK_BLOCKS = 4
-MAX_LABEL_LINES = 4
-FOOT_LINE_LENGTH = 87  # beside a label, at the default width
-VERBOSE, WIDE = Option("-v"), Option("-o", "wide")
+OTHER_FINDINGS = "Other findings"
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -43,41 +42,50 @@ def build_outline(
     answer: Answer,
     *,
     namespace: str = "",
+    input_options: Sequence[str] = (),
     max_blocks: int | None = MAX_BLOCKS,
-    max_label_lines: int | None = MAX_LABEL_LINES,
+    max_foot_lines: int | None = MAX_FOOT_LINES,
     max_full_blocks: int | None = None,
 ) -> Outline:
     """Choose what to show of *answer*. None lifts a limit. What is said about the input is limited to *namespace*.
 
     The blocks after *max_full_blocks* are abridged, and the findings that then get none are only counted.
+    *input_options*, such as ``-f cluster.json``, complete the gxsim commands.
     """
     if max_blocks is None:
         risks, own_count = RiskList.of(answer.risks, None), len(answer.blocks)
     else:
         risks = RiskList.of(answer.risks, max_blocks - _count_reserved_blocks(answer, max_blocks))
         own_count = max(max_blocks - len(risks.blocks), int(answer.verdict is Verdict.UNKNOWN))
-    if max_label_lines is None:  # only risks are too many to print with -v
+    if max_foot_lines is None:  # only risks are too many to print with -v
         own_count = len(answer.blocks)
     blocks = [*(risk.block for risk in risks.blocks), *answer.blocks[:own_count]]
     hidden = answer.blocks[own_count:]
     others = [risks.summarise_rest()]
     if max_full_blocks is None or not others[0].rows:
-        others.append(_tabulate_titles(hidden))
+        others.append(tabulate_findings([Cell(block.title, block.tone) for block in hidden]))
     if max_full_blocks is not None:
         blocks[max_full_blocks:] = map(Block.abridge, blocks[max_full_blocks:])
-    foot = describe_input(answer, namespace) + Foot(assumed=list_plan_assumptions(answer.changes))
-    shown = foot if max_label_lines is None else _shorten_foot(foot, max_label_lines)
-    omitted = foot.without(shown)
-    more = [*shown.more, *risks.point_to_rest()]
-    if not any(VERBOSE in list_parts(sentence) for sentence in more) and max_label_lines is not None:
-        more += _point_to_details(answer, omitted, len(hidden))
+    changed = describe_changes(answer.changes)
+    foot = Foot(assumed=list_plan_assumptions(answer.changes)) + describe_input(answer, namespace)
+    foot = complete_foot(foot, input_options)
+
+    def with_pointers(shown: Foot) -> Foot:
+        shown += Foot(more=risks.point_to_rest())
+        if any(map(has_partial_list, [answer.headline, *shown.sentences, *(block.title for block in blocks)])):
+            shown = _with_pointer(shown, WIDE, "all names")
+        if max_foot_lines is None:
+            return shown
+        return _with_pointer(shown, VERBOSE, _describe_details(answer, foot.without(shown), len(hidden)))
+
+    shown = foot if max_foot_lines is None else shorten_foot(foot, changed, max_foot_lines, with_pointers)
     return Outline(
         risks=risks,
-        blocks=_name_places_once(blocks),
+        blocks=[complete_block(block, input_options) for block in _name_places_once(blocks)],
         others=[grid for grid in others if grid.rows],
-        changed=describe_changes(answer.changes),
-        foot=replace(shown, more=more),
-        omitted=omitted,
+        changed=changed,
+        foot=with_pointers(shown),
+        omitted=foot.without(shown),
     )
 
 
@@ -101,44 +109,24 @@ def _count_reserved_blocks(answer: Answer, max_blocks: int) -> int:
     return min(len(answer.blocks), int(max_blocks > MIN_RISK_BLOCKS))
 
 
-def _tabulate_titles(blocks: Sequence[Block]) -> Grid:
-    rows = tuple(row(Cell(block.title, block.tone)) for block in blocks)
-    return Grid(name="", title="Other findings", columns=(Heading("Other findings"),), rows=rows)
+def tabulate_findings(cells: Sequence[Cell]) -> Grid:
+    """Give each finding that has no block a row."""
+    heading = Heading(OTHER_FINDINGS, wrapping=Wrapping.WORDS)
+    return Grid(name="", title=OTHER_FINDINGS, columns=(heading,), rows=tuple(map(row, cells)))
 
 
-def _shorten_foot(foot: Foot, max_lines: int) -> Foot:
-    return replace(
-        foot,
-        checked=_choose_sentences(foot.checked, max_lines),
-        assumed=_choose_sentences(foot.assumed, max_lines),
-        not_checked=_choose_sentences(foot.not_checked, max_lines),
-        more=_choose_sentences(foot.more, max_lines),
-    )
+def _with_pointer(foot: Foot, option: Option, subject: str) -> Foot:
+    """Say that *option* shows *subject*, if there is one and *foot* does not name that option yet."""
+    if not subject or any(option in list_parts(sentence) for sentence in foot.more):
+        return foot
+    return foot + Foot(more=[Sentence("Add ", option, f" for {subject}.")])
 
 
-def _choose_sentences(sentences: Sequence[str], max_lines: int) -> list[str]:
-    """Keep the first of *sentences*, those after it that fit *max_lines*, and all that are Essential."""
-    chosen: list[str] = []
-    lines = 0
-    for sentence in sentences:
-        if isinstance(sentence, Detail):
-            continue
-        lines += math.ceil(len(sentence) / FOOT_LINE_LENGTH)
-        if lines <= max_lines or not chosen or isinstance(sentence, Essential):
-            chosen.append(sentence)
-    return chosen
-
-
-def _point_to_details(answer: Answer, omitted: Foot, hidden_blocks: int) -> list[Sentence]:
+def _describe_details(answer: Answer, omitted: Foot, hidden_blocks: int) -> str:
     """Say what ``-v`` adds. Assumptions and gaps are counted, so that those on the screen do not pass for all."""
-    count = sum(not isinstance(sentence, Detail) for sentence in (*omitted.assumed, *omitted.not_checked))
-    counts = [
-        counted(number, noun) for number, noun in ((hidden_blocks, "more finding"), (count, "more caveat")) if number
-    ]
-    if counts:
-        subject = listed(["details", *counts])
-    elif omitted.sentences or answer.details is not tuple:
-        subject = "details"
-    else:
-        return []
-    return [Sentence("Add ", VERBOSE, f" for {subject}.")]
+    caveats = sum(not isinstance(sentence, Detail) for sentence in (*omitted.assumed, *omitted.not_checked))
+    counts = {"more finding": hidden_blocks, "more caveat": caveats}
+    if any(counts.values()):
+        return listed([counted(count, noun) for noun, count in counts.items() if count])
+    has_notes = any(fix.note for block in answer.blocks for fix in block.fixes)
+    return "details" if omitted.sentences or has_notes or answer.details is not tuple else ""

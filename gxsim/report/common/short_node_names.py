@@ -9,7 +9,6 @@ from gxsim.kube.state import ClusterState
 from gxsim.report.common.answer import Answer
 from gxsim.report.common.block import Block
 from gxsim.report.common.risk import Risk
-from gxsim.report.common.spelling import map_foot
 from gxsim.report.text.grid import Grid
 
 Shorten = Callable[[str], str]
@@ -36,7 +35,7 @@ def with_short_node_names(answer: Answer, state: ClusterState) -> Answer:
         blocks=[_shorten_block(block, shorten) for block in answer.blocks],
         table=answer.table and _shorten_grid(answer.table, shorten),
         second_table=answer.second_table and _shorten_grid(answer.second_table, shorten),
-        foot=map_foot(answer.foot, shorten),
+        foot=answer.foot.map(shorten),
     )
 
 

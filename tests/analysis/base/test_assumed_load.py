@@ -63,7 +63,7 @@ def assert_marked(result, is_marked):
     answer = render(result)
     assert ("assumed" in answer.headline) == is_marked, answer.headline
     assert any("Model" in sentence for sentence in build_outline(answer).foot.assumed) == is_marked
-    assert any("a guess" in caveat for caveat in build_outline(answer, max_label_lines=None).foot.assumed) == is_marked
+    assert any("a guess" in caveat for caveat in build_outline(answer, max_foot_lines=None).foot.assumed) == is_marked
     assert not any("a guess" in caveat for caveat in build_outline(answer).foot.assumed)
 
 

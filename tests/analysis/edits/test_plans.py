@@ -63,7 +63,7 @@ def test_the_answer_has_the_cluster_before_and_after_and_the_assumptions(shop):
     assert (record.steps, record.migrations, record.assumes) == (2, 1, ("shop/cart is stateless",))
     assert (record.before.nodes, record.before.pods) == (3, 7)  # with the user's other change
     assert (record.after.nodes, record.after.pods) == (4, 8)
-    assert "Conditions of the plan: shop/cart is stateless." in outline(gxsim.place(changed)).foot.assumed
+    assert "shop/cart is stateless." in outline(gxsim.place(changed)).foot.assumed
 
 
 def test_only_the_plan_is_read_in_its_folder(shop):
@@ -164,7 +164,7 @@ def test_a_command_shows_the_plan(question):
     write_plan(SECOND_CART, NEW_NODE)
     words = [*question.split(), "--apply", "plan"]
     foot = foot_of(CliRunner().invoke(app, words).stdout)
-    assert "Before it: 3 nodes for 420 USD a month and 5 pods. After it: 4 nodes for 561 USD" in foot["Changed"]
+    assert "Before: 3 nodes for 420 USD a month and 5 pods. After: 4 nodes for 561 USD" in foot["Changed"]
     assert "shop/cart is stateless" in foot["Assumed"]
     [change] = json.loads(CliRunner().invoke(app, [*words, "-o", "json"]).stdout)["changed"]
     assert change["plan"]["after"]["nodes"] == 4

@@ -10,6 +10,7 @@ from gxsim.analysis.base.verdict import Verdict
 from gxsim.report.common.answer import Answer, Detail, Essential
 from gxsim.report.common.block import Block, Foot, NextStep
 from gxsim.report.common.outline import build_outline
+from gxsim.report.common.short_foot import MAX_FOOT_LINES
 from gxsim.report.html import answer_html, foot_html
 from gxsim.report.markdown import answer_markdown
 from gxsim.report.terminal import Screen, terminal_lines
@@ -17,7 +18,7 @@ from gxsim.report.text.grid import Grid, Heading, row
 from gxsim.report.text.markdown import escape_markdown
 from gxsim.report.text.name_lists import listed
 from gxsim.util.sentences import Aside, Code, Command, Option, Sentence, gxsim_command, join_sentences
-from tests.support.answers import foot_of, screen, unwrapped
+from tests.support.answers import count_foot_lines, foot_of, screen, unwrapped
 from tests.support.risks import KEY, risk
 
 FOOT = Foot(
@@ -68,19 +69,34 @@ def test_markdown_and_html_have_the_same_labels_and_show_commands_as_code():
     assert ">gxsim lose a</code>" in html
 
 
-def test_a_label_keeps_its_first_lines_and_counts_the_caveats_that_it_omits():
-    report = answer(foot=Foot(checked=lines_of(6), not_checked=[f"No {text}" for text in lines_of(6)]))
+def test_the_labels_take_turns_until_the_foot_is_full_and_omitted_caveats_are_counted():
+    caveats = [f"No {text}" for text in lines_of(6)]
+    report = answer(foot=Foot(checked=lines_of(6), not_checked=caveats))
     foot = foot_of(screen(report))
-    assert foot["Checked"] == " ".join(lines_of(4))
-    assert foot["More"] == "Add -v for details and 2 more caveats."
+    assert count_foot_lines(screen(report)) == MAX_FOOT_LINES
+    assert (foot["Checked"], foot["Not checked"]) == (" ".join(lines_of(3)), " ".join(caveats[:4]))
+    assert foot["More"] == "Add -v for 2 more caveats."
     assert foot_of(screen(report, verbose=True))["Checked"] == " ".join(lines_of(6))
     visible, _, collapsed = foot_html(report).partition("<details>")
     assert ("Line3" in visible, "Line4" in visible, "Line4" in collapsed, "-v" in visible) == (True, False, True, False)
 
 
 def test_an_essential_sentence_is_always_shown_and_a_detail_never():
-    foot = Foot(checked=[Detail("Minor."), *lines_of(5), Essential("Data is lost.")])
-    assert build_outline(answer(foot=foot)).foot.checked == [*lines_of(4), "Data is lost."]
+    foot = Foot(checked=[Detail("Minor."), *lines_of(9), Essential("Quorum holds.")])
+    assert build_outline(answer(foot=foot)).foot.checked == [*lines_of(6), "Quorum holds."]
+
+
+@pytest.mark.parametrize(("count", "has_next_step"), [(6, True), (7, False)])
+def test_the_next_step_gives_way_to_essential_sentences(count, has_next_step):
+    foot = build_outline(answer(foot=Foot(assumed=[*map(Essential, lines_of(count))], next_step=FOOT.next_step))).foot
+    assert (foot.assumed, foot.next_step is not None) == (lines_of(count), has_next_step)
+
+
+def test_bad_news_is_a_row_on_the_screen_and_has_a_label_elsewhere():
+    report = answer(foot=Foot(findings=["A disk is full.", Detail("A pod moves.")], checked=["All pods fit."]))
+    assert "OTHER FINDINGS\nA disk is full.\n\nChecked:" in screen(report)
+    assert "OTHER FINDINGS\nA disk is full.\nA pod moves.\n" in screen(report, verbose=True)
+    assert "**Also found:** A disk is full." in answer_markdown(report)
 
 
 def test_a_sentence_is_shown_once_and_an_empty_label_not_at_all():
@@ -158,14 +174,10 @@ def test_a_full_screen_drops_asides_before_it_drops_blocks(aside_lines, is_abrid
     assert screen(report, verbose=True).count("Line0") == 4
 
 
-@pytest.mark.parametrize(("note_lines", "is_abridged"), [(1, False), (12, True)])
-def test_a_full_screen_drops_the_note_of_a_fix_and_keeps_its_text(note_lines, is_abridged):
-    fix = Fix(Label.TO_DO, "Add a node. It must have a GPU.", note=" ".join(lines_of(note_lines)))
-    report = answer(blocks=[replace(block(number), fixes=[fix]) for number in range(4)])
-    output = screen(report)
-    assert output.count(f"To do:  {fix.text}\n") == 4
-    assert (output.count("Note:") < 4) == is_abridged
-    assert screen(report, verbose=True).count("Note:") == 4
+def test_the_note_of_a_fix_is_left_to_verbose():
+    report = answer(blocks=[block(note="Then label it.")])
+    assert ("Then label it." in screen(report), "Then label it." in screen(report, verbose=True)) == (False, True)
+    assert "-v" in foot_of(screen(report))["More"]
 
 
 @pytest.mark.parametrize("names", [["nodes"], []])

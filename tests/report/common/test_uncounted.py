@@ -60,9 +60,7 @@ def test_unknown_leads_with_a_bound_where_there_is_one(gaps, bound, headline):
 
 def test_a_full_screen_keeps_the_count():
     sentences = [f"Sentence {number} takes a whole line{', and goes on' * 5}." for number in range(6)]
-    outline = build_outline(
-        answer_with([SKIPPED], Verdict.AT_RISK, foot=Foot(not_checked=sentences)), max_label_lines=1
-    )
+    outline = build_outline(answer_with([SKIPPED], Verdict.AT_RISK, foot=Foot(not_checked=sentences)), max_foot_lines=3)
     assert outline.omitted.not_checked
     assert "This answer leaves out 1 Deployment." in outline.foot.not_checked
 

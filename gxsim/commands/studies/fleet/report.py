@@ -87,7 +87,7 @@ def _describe_input(member: FleetMember) -> Foot:
     name = member.row["cluster"]
     return Foot(
         assumed=[with_prefix(f"{name}: ", sentence) for sentence in foot.assumed],
-        not_checked=[with_prefix(f"{name}: ", sentence) for sentence in (*foot.checked, *foot.not_checked)],
+        not_checked=[with_prefix(f"{name}: ", sentence) for sentence in (*foot.findings, *foot.not_checked)],
     )
 
 

@@ -140,7 +140,7 @@ def test_a_skipped_workload_stays_on_a_crowded_screen():
     invalid, _ = single("mail")
     invalid["spec"]["replicas"] = "many"
     answer = render(survive([invalid, *single("web")], advise=False))
-    assert "gxsim skipped " in build_outline(answer, max_label_lines=1).foot.not_checked[0]
+    assert "gxsim skipped " in build_outline(answer, max_foot_lines=3).foot.not_checked[0]
 
 
 @pytest.mark.slow

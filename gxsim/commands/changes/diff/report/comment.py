@@ -35,7 +35,7 @@ def format_comment(answer: Answer, namespace: str = "", acceptance: str = "") ->
         answer = replace(answer, beginning=answer.beginning.with_portable_paths())
     is_error = answer.verdict is not None and answer.verdict.is_error
     sign = SIGNS.get("bad" if is_error else answer.tone, "")
-    outline = build_outline(answer, namespace=namespace, max_blocks=None, max_label_lines=None)
+    outline = build_outline(answer, namespace=namespace, max_blocks=None, max_foot_lines=None)
     foot = without_screen_options(outline.foot)
     open_foot = _choose_open_foot(foot, has_blocks=bool(outline.blocks))
     title = f"### gxsim: {sign}{answer.status_word}: {escape_markdown(answer.headline)}"
@@ -64,7 +64,7 @@ def _choose_open_foot(foot: Foot, *, has_blocks: bool) -> Foot:
 
 
 def _select_essential(foot: Foot) -> Foot:
-    return foot.without(Foot(checked=[text for text in foot.sentences if not isinstance(text, Essential)]))
+    return Foot(findings=foot.findings) + replace(foot, next_step=None).select(lambda text: isinstance(text, Essential))
 
 
 def _with_place_in_title(block: Block) -> Block:

@@ -160,7 +160,7 @@ def _describe_inputs(result: BenchResult) -> Foot:
             foot = Foot(not_checked=list(input_gaps(case.beginning))) + describe_notes(case.beginning.notes)
             for sentence in foot.assumed:
                 assumed[sentence].append(case.name)
-            for sentence in (*foot.checked, *foot.not_checked):
+            for sentence in (*foot.findings, *foot.not_checked):
                 not_checked[sentence].append(case.name)
 
     def with_cases(cases_by_sentence: Mapping[str, Sequence[str]]) -> list[str]:
