@@ -206,7 +206,9 @@ class FailureTrials:
             return None
         lead = trouble.lead.impact
         if by_service and self.event and lead.is_down and not lead.dependency:
-            return Measure(IMPACTS.name, "downtime_s", (("object", lead.name), ("kind", lead.object.kind)))
+            # Without the effect, this would also select the risk that the new store runs from another cause, like DNS.
+            service = ("object", lead.name), ("kind", lead.object.kind), ("effect", lead.effect.value)
+            return Measure(IMPACTS.name, "downtime_s", service)
         failure = () if self.event else (("failure", str(trouble.failure or "")),)
         if trouble.harm not in TIMED_HARMS:
             return Measure(ROOT_CAUSES.name, "", (*where, *failure))
