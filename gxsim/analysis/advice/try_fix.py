@@ -180,6 +180,8 @@ class _Search:
         blamed = [attempt for attempt in group if attempt.candidate.workloads & setback.workloads] or group
         for attempt in group:
             attempt.quotas, attempt.measured, attempt.not_helped = {}, {}, []
+        # However costly the question is, the worst finding must not lose its trial through the fix of another.
+        self._budget.questions = max(1, self._budget.questions)
         others = [attempt for attempt in group if attempt not in blamed]
         parts = filter(None, [others, *_separate(blamed)])
         for part in sorted(parts, key=lambda part: group.index(part[0])):

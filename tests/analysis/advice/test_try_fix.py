@@ -66,6 +66,20 @@ def test_fixes_that_pass_share_one_rollout_and_keep_their_own_options():
     assert len(asked) == 1
 
 
+def test_the_worst_finding_keeps_its_trial_if_another_fix_spoils_the_only_question():
+    case, asked = gxsim.load(ROOMY), []
+
+    def ask(changed):
+        asked.append(changed)
+        harm = Objection(ObjectionCode.WORSE, "shop/db") if replica("cart").changes[0] in changed.changes else None
+        return TrialReply(gxsim.lose(changed.case, "a", advise=False).tables, harm=harm)
+
+    question = Question(case, TrialReply(gxsim.lose(case, "a", advise=False).tables), ask)
+    findings = [outage("web", replica("web")), outage("cart", replica("cart"))]
+    web, cart = try_fix(question, findings, TrialBudget(questions=1))
+    assert (web.label, cart.label, len(asked)) == (Label.FIX, Label.TO_DO, 2)
+
+
 def test_a_candidate_without_a_gain_gives_way_to_the_next():
     useless = Fix(Label.TO_DO, "Add a PDB", changes=(Change("changes", "budget=shop/web"),))
     [fix] = try_for_loss(ROOMY, outage("web", useless, replica("web")))
