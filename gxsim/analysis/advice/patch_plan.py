@@ -16,6 +16,7 @@ from gxsim.analysis.advice.whole_plan import PlanChecker, WholePlan, join_steps,
 from gxsim.analysis.base.change import WITH
 from gxsim.analysis.base.fix_locations import find_fix_location
 from gxsim.analysis.base.fix_table import Effort, Fix, TreatedRisk, list_measured_objects
+from gxsim.analysis.base.step_names import name_supply
 from gxsim.analysis.migration.files import InputObjects
 from gxsim.analysis.remediation.changes import format_changes, list_changes
 from gxsim.analysis.remediation.fixes import (
@@ -99,8 +100,13 @@ def plan_fixes(case: Case, fixes: Sequence[Fix], checker: PlanChecker | None, na
             measured=MeasuredTrial(shorthands, after),
             importance=before.judge.importance,
         )
-    named = tuple(item if item.fixes[0] in safe else writer.with_own_patches(item) for item in whole.steps)
-    return FixPlan(replace(whole, steps=named, patch_trade_offs=patched.trade_offs), plan)
+    named = []
+    for item in whole.steps:
+        if item.fixes[0] in safe:  # The nodes that a patch needs are a step of the same fix.
+            named.append(replace(item, is_patch=not name_supply(item.changes[0])))
+        else:
+            named.append(writer.with_own_patches(item))
+    return FixPlan(replace(whole, steps=tuple(named), patch_trade_offs=patched.trade_offs), plan)
 
 
 def _verify(case: Case, checker: PlanChecker | None, patched: WholePlan, namespace: str, edited: Case) -> Verification:

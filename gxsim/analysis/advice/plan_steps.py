@@ -45,6 +45,8 @@ class NamedStep:
         It changes objects that a migration creates, so the input lacks them.
     patches, settings
         Those that make it and are safe once its needs are met, if ``patches/`` cannot have them without those.
+    is_patch
+        ``patches/`` or the edits of the source make it.
     """
 
     name: str
@@ -59,6 +61,7 @@ class NamedStep:
     follows_migration: bool = False
     patches: tuple[Patch, ...] = field(default=(), repr=False)
     settings: tuple[PlannedSetting, ...] = field(default=(), repr=False)
+    is_patch: bool = False
 
     @property
     def folder(self) -> str:

@@ -22,10 +22,6 @@ class OwnerPlan:
     first: WorkloadFixes | Decision
     rating: Rating
 
-    @property
-    def begins_with_decision(self) -> bool:
-        return isinstance(self.first, Decision)
-
 
 def split_by_owner(plan: PatchPlan) -> list[OwnerPlan]:
     """Return the part of *plan* for each place where a change is made or decided, most important first."""

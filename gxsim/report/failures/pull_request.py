@@ -93,7 +93,7 @@ def _write_summary(written: WrittenFixes, risks: Sequence[Risk], previews: Seque
         checks.insert(0, f"Add {list_new_nodes(plan)} first. {describe_nodes(plan)}")
     if checks:
         blocks += ["Before merging:", _list_items(checks)]
-    files = {step.name: _list_patch_files(written, whole.steps, step) for step in whole_plan.steps}
+    files = {step.name: list_patch_files(written, whole.steps, step) for step in whole_plan.steps}
     blocks += write_runbook(whole_plan, files)
     if sections := list(_write_patch_sections(whole, edits, risks, whole_plan.fixes)):
         blocks += ["## The patches, by where they are made", *sections]
@@ -115,7 +115,7 @@ def _write_patch_sections(
         yield from [f"### {escape_markdown(title)}", _tabulate([(edit, None) for edit in group])]
 
 
-def _list_patch_files(written: WrittenFixes, patched: Sequence[WorkloadFixes], step: NamedStep) -> list[str]:
+def list_patch_files(written: WrittenFixes, patched: Sequence[WorkloadFixes], step: NamedStep) -> list[str]:
     """Name the patches, values and diffs that make *step*. The workloads that are *patched* have some."""
     if (own_files := _build_own_files(step)) or step.follows_migration:
         return list(own_files)

@@ -92,12 +92,12 @@ def resolve_scope(case: Case, namespace: str) -> NamespaceScope:
         return NamespaceScope()
     if problem := unknown_namespace(namespace, case.cluster.namespaces):
         raise ScenarioError(Argument("namespace"), problem)
-    return NamespaceScope(namespace=namespace, parts=_parts(case.model))
+    return NamespaceScope(namespace=namespace, parts=map_part_namespaces(case.model))
 
 
 def is_in_scope(namespace: str, kind: str, name: str, model: Model) -> bool:
     """Return True if the object is in the scope of *namespace*. Cluster-scoped objects such as etcd always are."""
-    return not namespace or NamespaceScope(namespace=namespace, parts=_parts(model)).has(name, kind)
+    return not namespace or NamespaceScope(namespace=namespace, parts=map_part_namespaces(model)).has(name, kind)
 
 
 def unknown_namespace(namespace: str, namespaces: Collection[str]) -> str:
@@ -109,7 +109,7 @@ def unknown_namespace(namespace: str, namespaces: Collection[str]) -> str:
     return f"namespace {namespace!r} not found in the input; {hint}"
 
 
-def _parts(model: Model) -> dict[tuple[str, str], set[str]]:
+def map_part_namespaces(model: Model) -> dict[tuple[str, str], set[str]]:
     """Map the (kind, name) of each consensus group, path and channel of *model* to the namespaces that it touches."""
     parts = {
         (GROUP, group.name): {group.namespace} if group.namespace and not group.control_plane else set()
