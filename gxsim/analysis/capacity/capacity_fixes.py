@@ -9,10 +9,11 @@ from gxsim.analysis.edits.demand_growth import AddedDemand
 from gxsim.analysis.edits.replica_growth import ReplicaCap, describe_raising_maximum
 from gxsim.analysis.placement.admission_denials import describe_quota_fix
 from gxsim.model.base.table import Table
-from gxsim.util.sentences import gxsim_command
+from gxsim.util.sentences import Option, Sentence, gxsim_command
 from gxsim.util.units import listed
+lazy from gxsim.analysis.capacity.load_relief import SETTINGS, Lever, Relief
 
-MAX_CAPS = 3  # that one sentence spells out
+MAX_NAMED_RAISES = 3
 
 
 class Concern(StrEnum):
@@ -31,8 +32,7 @@ class Concern(StrEnum):
 def advise_on_pinned_outages(outages: Table | None) -> Iterator[Fix]:
     """Yield where to find the fixes for the *outages* that no node prevents."""
     if outages:
-        names = listed(list(dict.fromkeys(outages.columns["workload"])), 2)
-        text = f"Make {names} survive the failure; more nodes do not help. The command below tries fixes."
+        text = "Apply the fixes that the command below finds; more nodes do not help."
         yield Fix(Label.TO_DO, text, (Concern.PINNED_OUTAGE,), commands=(gxsim_command("survive"),))
 
 
@@ -46,9 +46,7 @@ def advise_on_stuck_pods(workloads: Collection[str]) -> Iterator[Fix]:
 def advise_on_path_outage(outages: Sequence[PathOutage]) -> Iterator[Fix]:
     """Yield where to find the fixes for the first of *outages*, which stop requests at any load."""
     for outage in outages[:1]:
-        causes = listed([str(cause) for cause in outage.causes], 2) if outage.causes else "the entry point"
-        kind = outage.failure.kind
-        text = f"Make {causes} survive a {kind} failure; more capacity does not help. The command below tries fixes."
+        text = "Apply the fixes that the command below finds; more capacity does not help."
         command = gxsim_command("lose", outage.failure.key.target)
         yield Fix(Label.TO_DO, text, (Concern.PATH_OUTAGE,), commands=(command,))
 
@@ -61,8 +59,19 @@ def advise_on_exceeded_quotas(added: AddedDemand | None) -> Iterator[Fix]:
 
 
 def advise_on_caps(caps: Sequence[ReplicaCap]) -> Iterator[Fix]:
-    """Yield the maxReplicas that a plan assumes. Beyond the first few, they share one fix."""
-    for cap in caps[:MAX_CAPS]:
-        yield Fix(Label.TO_DO, f"{describe_raising_maximum(cap.hpa)} to {cap.wanted}.", (Concern.REPLICA_CAP,))
-    if others := [f"{cap.wanted} for {cap.workload}" for cap in caps[MAX_CAPS:]]:
-        yield Fix(Label.TO_DO, f"Also raise the maximum to {listed(others, len(others))}.", (Concern.REPLICA_CAP,))
+    """Yield the maxReplicas that a plan assumes."""
+    if len(caps) == 1:
+        yield Fix(Label.TO_DO, f"{describe_raising_maximum(caps[0].hpa)} to {caps[0].wanted}.", (Concern.REPLICA_CAP,))
+    elif maxima := [f"{cap.wanted} for {cap.workload}" for cap in caps]:
+        yield Fix(Label.TO_DO, f"Raise maxReplicas to {listed(maxima, len(maxima))}.", (Concern.REPLICA_CAP,))
+
+
+def describe_raises(raises: Sequence[Relief], details: Option) -> str:
+    """Word *raises* as the object of "raise". The values of many are left to the option *details*."""
+    if len(raises) <= MAX_NAMED_RAISES:
+        if all(relief.lever is Lever.REPLICAS for relief in raises):
+            return f"the replicas {listed([f'of {relief.cause.subject} to {relief.amount}' for relief in raises])}"
+        return listed([relief.describe() for relief in raises])
+    settings = listed(list(dict.fromkeys(SETTINGS[relief.lever] for relief in raises)))
+    workloads = listed(list(dict.fromkeys(str(relief.cause.subject) for relief in raises)), 2)
+    return Sentence(f"{settings} of {workloads} to the values that ", details, " shows")

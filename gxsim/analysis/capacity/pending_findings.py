@@ -1,6 +1,6 @@
 """Put the fix for Pending pods into the form that ``try_fix`` takes, for ``headroom`` and ``size``."""
 
-from collections import Counter
+from collections import Counter, defaultdict
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace
 from typing import Any
@@ -25,6 +25,7 @@ from gxsim.analysis.remediation.remedy import Remedy
 from gxsim.analysis.runs.reschedule import reschedule_stranded_pods
 from gxsim.kube.scheduler import SchedulerProfile
 from gxsim.kube.state import ClusterState
+from gxsim.loader.node_pools.membership import name_pools
 from gxsim.loader.nodes.machine_types import machine_type_of
 from gxsim.loader.nodes.prices import format_money
 from gxsim.model.base.table import Table
@@ -138,14 +139,25 @@ def _build_candidate(proposal: Proposal, state: ClusterState) -> Fix:
 
 def describe_copies(nodes: Sequence[Node], state: ClusterState) -> Sentence:
     """Name new nodes like *nodes* and their cost: "1 node like n1 (m6i.xlarge) in zone a for 140 USD a month"."""
-    by_name, kinds = {node.name: node for node in nodes}, []
-    short_names = shorten_node_names(node.name for node in state.nodes)
-    for name, count in Counter(node.name for node in nodes).items():
-        machine_type, zone = machine_type_of(by_name[name].labels), zone_of(by_name[name])
-        traits = (f" ({machine_type})" if machine_type else "") + (f" in zone {zone}" if zone else "")
-        kinds.append(Sentence(f"{counted(count, 'node')} like ", NamedNode(short_names.get(name, name)), traits))
+    alike = defaultdict[tuple[str, str], list[Node]](list)
+    for node, pool in zip(nodes, name_pools(nodes, state.cluster), strict=True):
+        alike[pool, machine_type_of(node.labels) or node.name].append(node)
+    short_names, kinds = shorten_node_names(node.name for node in state.nodes), []
+    for copies in alike.values():
+        name, machine_type = copies[0].name, machine_type_of(copies[0].labels)
+        traits = (f" ({machine_type})" if machine_type else "") + _describe_zones(copies)
+        kinds.append(Sentence(f"{counted(len(copies), 'node')} like ", NamedNode(short_names.get(name, name)), traits))
     text = join_sentences([join_sentences(kinds[:-1], ", "), kinds[-1]], " and ")
     cost = summarise_cost(nodes)
     if cost["cost_per_month"] is None:
         return text
     return text + f" for {format_money(cost['cost_per_month'], cost['currency'])} a month"
+
+
+def _describe_zones(nodes: Sequence[Node]) -> str:
+    zones = Counter(sorted(filter(None, map(zone_of, nodes))))
+    if len(zones) < 2:
+        return "".join(f" in zone {zone}" for zone in zones)
+    if len(set(zones.values())) == 1:
+        return f" in zones {listed([*zones], len(zones))} ({max(zones.values())} each)"
+    return f" in zones {listed([f'{zone} ({count})' for zone, count in zones.items()], len(zones))}"

@@ -9,12 +9,9 @@ from gxsim.report.text.formatting import counted
 
 
 def describe_added_pods(added: AddedDemand | None) -> Iterator[str]:
-    """Yield a sentence that counts the new replicas and stand-ins, if there are any."""
-    parts = [counted(added.replicas, "replica")] if added and added.replicas else []
-    if added and added.stand_ins:
-        parts.append(f"{counted(added.stand_ins, 'pod')} as stand-ins for workloads that cannot scale out")
-    if parts:
-        yield f"Growth adds {', and '.join(parts)}."
+    """Yield a sentence that counts the pods that growth adds, if there are any."""
+    if added and (pods := added.replicas + added.stand_ins):
+        yield f"The growth adds {counted(pods, 'pod')} like today's."
 
 
 def describe_caps(caps: Sequence[ReplicaCap]) -> Iterator[str]:

@@ -1,16 +1,14 @@
 """Show how many GPUs and other devices are used, free and stranded."""
 
-from collections import defaultdict
+from collections import Counter, defaultdict
 from collections.abc import Iterable, Iterator
 from typing import NamedTuple
 
-from gxsim.analysis.placement.devices import DEVICES, count_devices, is_accelerator
+from gxsim.analysis.placement.devices import count_devices, is_accelerator
 from gxsim.kube.state import ClusterState
 from gxsim.model.base.table import Table
-from gxsim.report.text.grid import Cell, Grid, headings, row
-
-MAX_DEVICE_FACTS = 3
-COUNTS = ("allocatable", "used", "free", "stranded")
+from gxsim.report.capacity.result_grid import result_grid
+from gxsim.report.text.grid import Grid
 
 
 class DeviceTotals(NamedTuple):
@@ -39,29 +37,16 @@ def count_gpus_by_node(state: ClusterState) -> dict[int, DeviceTotals]:
     return {node: sum_devices(totals) for node, totals in by_node.items()}
 
 
-def describe_devices(devices: Table | None, when: str = "") -> Iterator[str]:
-    """Yield a sentence on each of the most numerous types in the table *devices*. *when* follows the type's name.
-
-    Types other than accelerators are left out unless some are in use.
-    """
-    by_type = defaultdict[str, list[DeviceTotals]](list)
+def describe_devices(devices: Table | None) -> Iterator[str]:
+    """Yield a sentence on each type in the table *devices* of which some are free, but cannot be used."""
+    stranded = Counter[str]()
     for entry in devices.rows() if devices else ():
-        by_type[entry["device"]].append(DeviceTotals(*(entry[name] for name in COUNTS)))
-    totals = {device: sum_devices(nodes) for device, nodes in by_type.items()}
-    shown = [device for device, total in totals.items() if total.used or is_accelerator(device)]
-    for device in sorted(shown, key=lambda device: -totals[device].allocatable)[:MAX_DEVICE_FACTS]:
-        yield f"{device}{when}: {totals[device].describe()}."
+        if is_accelerator(entry["device"]):
+            stranded[entry["device"]] += entry["stranded"]
+    for device, count in (+stranded).items():
+        yield f"{count} free {device} cannot be used, for lack of CPU or memory on the same node."
 
 
 def device_grids(devices: Table | None) -> list[Grid]:
     """Tabulate the devices of each node, if any has some."""
-    if not devices:
-        return []
-    rows = tuple(
-        row(
-            *(str(entry[name]) for name in ("node", "device", "allocatable", "used", "free")),
-            Cell(str(entry["stranded"]), "warn" if entry["stranded"] else ""),
-        )
-        for entry in devices.rows()
-    )
-    return [Grid(name=DEVICES.name, title="Devices", columns=headings(DEVICES, "node", "device", *COUNTS), rows=rows)]
+    return [result_grid(devices, "Devices", "node", "device", *DeviceTotals._fields)] if devices else []

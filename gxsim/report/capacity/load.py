@@ -2,15 +2,12 @@
 
 import math
 from collections.abc import Iterator, Sequence
-from datetime import UTC, datetime
 
 from gxsim.analysis.base.fix_table import Fix, select_fixes
 from gxsim.analysis.base.verdict import Verdict
 from gxsim.analysis.capacity.capacity_fixes import Concern
-from gxsim.analysis.capacity.load.load_basis import Unseen, UsageSource
+from gxsim.analysis.capacity.load.load_basis import Unseen
 from gxsim.analysis.capacity.load.load_result import (
-    FACTORS,
-    LOAD,
     N_MINUS_1,
     NOW,
     ZONE_DOWN,
@@ -23,38 +20,20 @@ from gxsim.analysis.capacity.load.load_result import (
 )
 from gxsim.analysis.runs.failures import FailureKind
 from gxsim.model.k8s.node_names import with_node_noun
-from gxsim.report.capacity.extrapolation import INSIDE_RANGE
 from gxsim.report.capacity.names import join_names, join_nodes, shared_namespace
 from gxsim.report.common.answer import Essential
-from gxsim.report.common.assumed import assumed_caveats
-from gxsim.report.common.block import Block, NextStep
+from gxsim.report.common.assumed import format_assumed_value
+from gxsim.report.common.block import Block
 from gxsim.report.text.formatting import counted, listed, plural
-from gxsim.report.text.grid import Cell, Grid, Heading, row
+from gxsim.report.text.grid import Heading
 from gxsim.simulation.reasons import brief_text
 from gxsim.simulation.results.overloads import Bottleneck, Resource
-from gxsim.util.sentences import Option, Sentence, capitalise, gxsim_command
+from gxsim.util.sentences import capitalise
 from gxsim.util.units import human_cpu
 
-FAILURES = {N_MINUS_1: "a node", ZONE_DOWN: "a zone"}
+DOMAINS = {N_MINUS_1: "node", ZONE_DOWN: "zone"}
+FAILURES = {situation: f"a {domain}" for situation, domain in DOMAINS.items()}
 SITUATIONS = {NOW: "no node failing", N_MINUS_1: "a node down", ZONE_DOWN: "a zone down"}
-LIMITS = {
-    Bottleneck.CPU_LIMIT: "CPU",
-    Bottleneck.BUSY_NODES: "CPU",
-    Bottleneck.SURVIVORS: "CPU",
-    Bottleneck.MAX_REPLICAS: "an HPA's maximum",
-    Bottleneck.QUOTA: "a quota",
-    Bottleneck.ADMISSION: "admission",
-    Bottleneck.NODES: "node capacity",
-    Bottleneck.POOL_LIMIT: "a node pool",
-    Bottleneck.UNKNOWN_POOL: "node capacity",
-    Resource.PROCESSES: "processes",
-    Resource.MEMORY_LIMIT: "memory",
-    Resource.NODE_MEMORY: "memory",
-    Resource.WORKERS: "workers",
-    Resource.CONNECTION_POOL: "a connection pool",
-    Resource.MAX_CONNECTIONS: "max connections",
-    Resource.LEDGER: "the ledger",
-}
 # Values of result tables that do not explain themselves on a screen.
 BOTTLENECKS: dict[str, str] = {
     Bottleneck.BUSY_NODES: "node CPU",
@@ -83,44 +62,41 @@ def load_headline(load: LoadLimits, *, ignores_objective: bool = False) -> str:
     if load.stops_all_requests:
         return f"All requests fail now, so {subject} has no headroom for load."
     subject = f"Without that objective, {subject}" if ignores_objective else capitalise(subject)
-    now, carried = load.limits[NOW], _describe_carried(load, subject)
-    shortfalls = []
-    for situation, what in FAILURES.items():
-        limit = load.limits.get(situation)
-        if not (limit and now.factor) or (load.list_stops(situation) and not limit.factor):
+    if not load.limits[NOW].factor:
+        return f"{subject} cannot carry {load.reference}."
+    carried, shortfall = f"{subject} can carry {_describe_carried(load)}", ""
+    for situation, limit in load.limits.items():
+        if situation == NOW or shortfall or (load.list_stops(situation) and not limit.factor):
             continue
-        failure = f"another {what.removeprefix('a ')}" if load.list_stops(situation) else what
-        if limit.factor >= 1:
-            carried += f", or {format_multiple(limit.factor)} with {failure} down" if situation == N_MINUS_1 else ""
-        elif limit.factor:
-            shortfalls.append(f"With {failure} down, only {limit.factor:.0%} of {load.reference} fits.")
-        else:
-            names = join_names([str(entry.workload) for entry in limit.overloaded], 36)
-            shortfalls.append(f"With {failure} down, {names or 'it'} may carry no load at all.")
-    if now.overloaded and len(load.limits) == 1:
-        carried += f", limited by {name_limit_kind(now)}"
-    return " ".join([f"{carried}.", *shortfalls])
+        failure = f"a different {DOMAINS[situation]}" if load.list_stops(situation) else FAILURES[situation]
+        if not limit.factor:
+            shortfall = f" With {failure} down, {name_overloaded(limit) or 'it'} may stop."
+        elif limit.factor < 1:
+            shortfall = f" With {failure} down, only {limit.factor:.0%} of {load.reference} fits."
+        elif situation == N_MINUS_1:
+            exception = f" (except for {join_names(sorted(map(str, limit.stranded)), 36)})" if limit.stranded else ""
+            carried += f", or {limit.factor:g} times with {failure} down{exception}"
+    return f"{carried}.{shortfall}"
 
 
-def _describe_carried(load: LoadLimits, subject: str) -> str:
-    """Phrase the factor with all nodes up, such as "The cluster can carry at most 2 times today's load"."""
+def _describe_carried(load: LoadLimits) -> str:
+    """Phrase the factor with all nodes up and what it rests on, such as "about 2 times today's load (1.5 to 3.8)"."""
     now = load.limits[NOW]
     amount = f"{format_multiple(now.factor)} {load.reference}"
-    if not now.factor:
-        return f"{subject} cannot carry {load.reference}"
-    if now.is_lower_bound:
-        return f"{subject} reaches no known limit at {amount}"
-    if now.has_unknown_processes:
-        qualifier = "perhaps only " if load.is_tight else "about "
+    if load.assumption:
+        amount += f" ({format_assumed_value(load.assumption)})"
     elif load.range:
-        qualifier = "about "
-    elif load.basis.is_upper_bound:
-        qualifier = "at most "
-    elif now.factor < 1:
-        qualifier = "only "
-    else:
-        qualifier = "about " if load.assumption else ""
-    return f"{subject} can carry {qualifier}{amount}"
+        amount += f" (likely {load.range.describe(' to ')})"
+    if now.is_lower_bound:
+        return f"over {amount}"
+    if load.basis.is_upper_bound and not (load.range or now.has_unknown_processes):
+        return f"at most {amount}"
+    return f"about {amount}"
+
+
+def name_overloaded(limit: LoadLimit) -> str:
+    """List the workloads that set *limit*."""
+    return join_names([str(entry.workload) for entry in limit.overloaded], 36)
 
 
 def describe_outages(load: LoadLimits) -> str:
@@ -160,17 +136,12 @@ def _name_causes(outage: PathOutage) -> str:
     return listed([name.removeprefix(f"{namespace}/") for name in names], 2)
 
 
-def name_limit_kind(limit: LoadLimit) -> str:
-    """Name what sets *limit* in a word or two, such as "CPU"."""
-    return LIMITS[limit.overloaded[0].bottleneck] if limit.overloaded else ""
-
-
 def describe_situation(situation: str, limit: LoadLimit) -> str:
     """Name the nodes that are down in *situation*, for a table."""
     if situation == NOW:
         return "none fails"
     if limit.failure is None:
-        return f"any {FAILURES[situation].removeprefix('a ')} down"
+        return f"any {DOMAINS[situation]} down"
     is_zone = limit.failure.kind is FailureKind.ZONE
     return f"zone {limit.failure.name} down" if is_zone else f"{join_nodes([limit.failure.name], 22)} down"
 
@@ -179,60 +150,24 @@ def bottleneck_cells(limit: LoadLimit) -> tuple[str, str]:
     """Return the workloads that set *limit*, and what limits the worst one."""
     if not limit.overloaded:
         return "–", "–"
-    names = dict.fromkeys(str(entry.workload) for entry in limit.overloaded)
-    return join_names(list(names), 40), name_bottleneck(limit.overloaded[0].bottleneck)
-
-
-def load_grid(load: LoadLimits) -> Grid:
-    """Tabulate the largest factor of each situation."""
-    rows = tuple(
-        row(
-            describe_situation(situation, limit),
-            Cell(format_factor(limit), "bad" if limit.factor < 1 else ""),
-            *bottleneck_cells(limit),
-        )
-        for situation, limit in load.limits.items()
-    )
-    columns = (Heading("Nodes"), Heading("Load that fits", numeric=True, keep_if_constant=True), *bottleneck_headings())
-    return Grid(name=LOAD.name, title="Largest load", columns=columns, rows=rows)
+    return name_overloaded(limit), name_bottleneck(limit.overloaded[0].bottleneck)
 
 
 def bottleneck_headings() -> tuple[Heading, Heading]:
     return Heading("First overloaded", keep_if_constant=True), Heading("Limited by", keep_if_constant=True)
 
 
-def describe_recovery(load: LoadLimits) -> Iterator[str]:
-    """Yield the higher load that is carried after a failure, once its pods run elsewhere."""
-    recovered = [(name, limit.recovered) for name, limit in load.limits.items() if limit.recovered]
-    if factors := [f"{format_multiple(limit.factor)} with {FAILURES[name]} down" for name, limit in recovered]:
-        yield f"Once the failed pods are replaced, the load that fits rises to {listed(factors)}."
-
-
-def describe_interruptions(load: LoadLimits) -> Iterator[str]:
-    """Yield the workloads that the smallest failure leaves without a pod, which the factors do not show."""
-    for name, what in FAILURES.items():
-        if name in load.limits and (interrupted := sorted(map(str, load.limits[name].interrupted))):
-            names = counted(len(interrupted), "workload") if interrupted[2:] else listed(interrupted)
-            outages = f"At any load, {names} can go down if {what} fails; "
-            yield Sentence(outages, gxsim_command("survive"), " ranks such outages.")
-            return
-
-
-def format_coverage(share: float) -> str:
-    """Format *share* as a percentage, rounded down so that 100% means all."""
-    return f"{math.floor(100 * share + 1e-9)}%"
-
-
 def describe_coverage(load: LoadLimits) -> str:
-    """Say where the usage is from, how much of the requested CPU it covers, and at which time it was taken."""
-    if load.basis.source is UsageSource.NONE:
-        return "This rests on the Model's request rates alone; no usage is known."
-    busy = ""
-    if load.busy_unix_s is not None:
-        moment = datetime.fromtimestamp(load.busy_unix_s, UTC)
-        busy = f". Today's load is that of a busy time, {moment:%Y-%m-%d %H:%M} UTC"
-    usage = f"{load.basis.source.capitalize()} usage covers {format_coverage(load.coverage)} of the requested CPU"
-    return f"{usage}, so other pods may reach a limit sooner{busy}." if load.coverage < 1 else f"{usage}{busy}."
+    """Say how much of the requested CPU belongs to pods whose usage is unknown."""
+    if load.coverage >= 1:
+        return "The usage of all pods is known."
+    share = format_uncovered(load.coverage)
+    return f"Pods with {share} of the CPU requests have no metrics, and may reach a limit sooner."
+
+
+def format_uncovered(coverage: float) -> str:
+    """Format the share that *coverage* leaves out, rounded up so that 0% means nothing."""
+    return f"{math.ceil(100 * (1 - coverage) - 1e-9)}%"
 
 
 def describe_unseen_limits(load: LoadLimits) -> Iterator[str]:
@@ -240,21 +175,10 @@ def describe_unseen_limits(load: LoadLimits) -> Iterator[str]:
     steps = join_names(load.basis.unknown_steps, 30)
     nouns = {
         Unseen.MEMORY_GROWTH: "memory",
-        Unseen.STATIONS: f"worker threads in {steps}" if steps else "worker threads",
+        Unseen.STATIONS: f"worker threads ({steps})" if steps else "worker threads",
     }
     if names := list(dict.fromkeys(nouns.get(limit, str(limit)) for limit in load.basis.unseen)):
-        resources = listed(names, 6, conjunction="or")
-        yield f"The real limit may be lower: the input does not show at what load {resources} would run out."
-
-
-def list_load_assumptions(load: LoadLimits) -> Iterator[str]:
-    """Yield the assumed usage or rate, and how uncertain an extrapolated factor is. They belong under ``Assumed``."""
-    yield from assumed_caveats(load.assumption)
-    if extent := load.range:
-        extrapolated = f"Usage is extrapolated from a lower load, so the figure {extent.estimate:g}"
-        yield f"{extrapolated} could be anywhere from {extent.describe(' to ')}."
-        if extent.includes(1.0):
-            yield Essential(INSIDE_RANGE)
+        yield f"{capitalise(listed(names, 6, conjunction='or'))} may run out at a lower load."
 
 
 def list_load_gaps(load: LoadLimits) -> Iterator[str]:
@@ -267,11 +191,6 @@ def list_load_gaps(load: LoadLimits) -> Iterator[str]:
             names = join_names(stranded, 44)
             yield f"The load that fits with {what} down ignores {names}, whose pods cannot move to another node."
             break
-    node, zone = load.limits.get(N_MINUS_1), load.limits.get(ZONE_DOWN)
-    if node and zone and zone.factor > node.factor and not zone.stranded:
-        yield Essential(
-            "The load that fits with a zone down is higher than with a node down, but ignores what is then down."
-        )
     if contested := [SITUATIONS[name] for name, limit in load.limits.items() if limit.is_contested]:
         situations = "" if len(contested) == len(load.limits) else f" with {listed(contested, conjunction='or')}"
         yield f"The load that fits{situations} depends on where new pods land; the lowest result is shown."
@@ -290,10 +209,11 @@ def path_outage_block(load: LoadLimits, fixes: Sequence[Fix]) -> Block | None:
         effect, causes = _describe_effect(outage), [str(cause) for cause in outage.causes]
         why = f"Requests need {listed(causes, 3)}, which then {plural(len(causes), 'stays', 'stay')} down."
         if outage.reason:
-            why += f" {causes[0] if causes[1:] else 'It'} does not recover: {brief_text(outage.reason)}."
-    others = [_name_failure(other) for other in load.outages[1:] if other.situation == outage.situation]
-    if others:
-        why += f" The failure of {listed(others, 3, conjunction='or')} also stops requests."
+            why += f" {'The first' if causes[1:] else 'It'} does not recover: {brief_text(outage.reason)}."
+    alike = [other for other in load.outages[1:] if other.situation == outage.situation]
+    if others := [_name_failure(other) for other in alike]:
+        share = "all" if all(other.is_total for other in alike) else "some"
+        why += f" The failure of {listed(others, 3, conjunction='or')} stops {share} requests too."
     title = f"{subject}: its failure {effect} until repair, at any load"
     return Block(title=title, why=why, fixes=select_fixes(fixes, [Concern.PATH_OUTAGE]))
 
@@ -303,33 +223,6 @@ def describe_undecided_objectives(load: LoadLimits) -> Iterator[str]:
     for limit in load.objectives:
         if limit.today.verdict is Verdict.UNKNOWN:
             yield Essential(f"{limit.objective.text} is undecided: {limit.today.describe()}.")
-
-
-def overload_step(load: LoadLimits) -> NextStep | None:
-    """Return the command that simulates the lowest limit. An outage or a missed objective has its own in a block."""
-    lowest = min(load.limits.values(), key=lambda limit: limit.factor)
-    if not lowest.overloaded or load.down_paths or load.list_stops(N_MINUS_1):
-        return None
-    above = next(factor for factor in FACTORS if factor > max(1.05 * lowest.factor, 0.99) or factor == FACTORS[-1])
-    name = load.scope.workload or load.scope.namespace
-    options = () if above == 1 else (Option("--load", f"{name}={above:g}x".removeprefix("=")),)
-    if lowest.failure:
-        return NextStep("Simulate the lowest limit", gxsim_command("lose", lowest.failure.key.target, *options))
-    if lowest.overloaded[0].bottleneck is Resource.LEDGER:
-        return NextStep("See what limits the ledger", gxsim_command("ledger"))
-    if lowest.overloaded[0].bottleneck in (Resource.WORKERS, Resource.CONNECTION_POOL, Resource.MAX_CONNECTIONS):
-        return NextStep("See how latency rises with the load", gxsim_command("paths", Option("--sweep")))
-    return NextStep("Simulate a load just above the limit", gxsim_command("whatif", *options)) if options else None
-
-
-def describe_overload(overload: LoadOverload | None) -> Iterator[str]:
-    """Yield a sentence on the *overload* of a sizing plan, if there is one."""
-    if overload:
-        names = join_names([str(entry.workload) for entry in overload.workloads], 36)
-        when = ""
-        if overload.failure:
-            when = " with a zone down" if overload.failure.kind is FailureKind.ZONE else " after a node failure"
-        yield f"This load overloads {names}{when} (bottleneck: {name_bottleneck(overload.workloads[0].bottleneck)})."
 
 
 def describe_shortfall(overload: LoadOverload | None) -> Iterator[str]:

@@ -5,14 +5,12 @@ from dataclasses import replace
 
 from gxsim.analysis.base.fix_table import Fix, select_fixes
 from gxsim.analysis.capacity.capacity_fixes import Concern
-from gxsim.analysis.capacity.pinned_outages import PINNED_OUTAGES
 from gxsim.model.base.table import Table
 from gxsim.report.capacity.names import join_names
-from gxsim.report.common.answer import Answer, Essential
-from gxsim.report.common.block import Block
+from gxsim.report.capacity.result_grid import result_grid
+from gxsim.report.common.answer import Answer
+from gxsim.report.common.block import Block, Foot
 from gxsim.report.text.formatting import plural
-from gxsim.report.text.grid import Grid, Heading, row
-from gxsim.util.sentences import gxsim_command
 
 
 def with_pinned_outages(answer: Answer, outages: Table | None, *, is_asked: bool, fixes: Sequence[Fix] = ()) -> Answer:
@@ -21,11 +19,11 @@ def with_pinned_outages(answer: Answer, outages: Table | None, *, is_asked: bool
         return answer
     names = join_names(list(outages.columns["workload"]), 44)
     details = answer.details
-    answer = replace(answer, details=lambda: [*details(), _outage_grid(outages)])
+    grid = result_grid(outages, "Down until repair", "workload", "failure", "why")
+    answer = replace(answer, details=lambda: [*details(), grid])
     if not is_asked:
-        outage = f"A failure can take down {names} until repair, however many nodes there are; "
-        sentence = Essential(outage, gxsim_command("survive"), " ranks such outages.")
-        return replace(answer, foot=replace(answer.foot, checked=[*answer.foot.checked, sentence]))
+        outage = f"With any number of nodes, a failure can take down {names} until repair."
+        return replace(answer, foot=answer.foot + Foot(findings=[outage]))
     first = next(outages.rows())
     block = Block(
         title=f"{names}: {plural(len(outages), 'stays', 'stay')} down after a failure, however many nodes there are",
@@ -34,9 +32,3 @@ def with_pinned_outages(answer: Answer, outages: Table | None, *, is_asked: bool
     )
     headline = answer.headline + f" No number of nodes keeps {names} up in a failure."
     return replace(answer, headline=headline, blocks=[*answer.blocks, block])
-
-
-def _outage_grid(outages: Table) -> Grid:
-    rows = tuple(row(outage["workload"], outage["failure"], outage["why"]) for outage in outages.rows())
-    columns = tuple(Heading(title, keep_if_constant=True) for title in ("Workload", "Goes down with", "Why"))
-    return Grid(name=PINNED_OUTAGES.name, title="Down until repair", columns=columns, rows=rows)

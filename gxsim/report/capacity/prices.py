@@ -7,14 +7,13 @@ from gxsim.report.text.formatting import listed
 from gxsim.util.sentences import Option, Sentence
 from gxsim.util.units import counted, plural
 
-MAX_TARGETS = 4
-
 
 def describe_missing_prices(prices: PriceBasis) -> Iterator[str]:
     """Yield why nodes have no total cost, each reason with its fix."""
-    if prices.unpriced:
+    for target in prices.unpriced[:1]:
         nodes = f"{counted(prices.unpriced_nodes, 'node')} {plural(prices.unpriced_nodes, 'has', 'have')}"
-        yield f"The cost of the cluster is unknown, because {nodes} no price. " + _describe_price_fix(prices)
+        option = build_price_option(target, "0.20", prices)
+        yield Sentence(f"Costs are unknown, because {nodes} no hourly price. To give one, add ", option)
     if prices.has_unpriced_shape:
         yield Sentence("The new nodes have no price. Add it to ", Option("--shape"), " per hour, as in price=0.20USD.")
     if len(prices.currencies) > 1:
@@ -25,10 +24,3 @@ def describe_missing_prices(prices: PriceBasis) -> Iterator[str]:
 def describe_list_prices(dates: Sequence[str], regions: Sequence[str]) -> str:
     where = f" in {listed(regions)}" if regions else ""
     return f"Prices are on-demand{where} as of {listed(dates)}, without disks and traffic."
-
-
-def _describe_price_fix(prices: PriceBasis) -> str:
-    """Give the option for the commonest nodes without a price, and name the rest."""
-    first, *others = prices.unpriced
-    rest = f" (likewise for {listed([f'node/{target}' for target in others], MAX_TARGETS)})." if others else ""
-    return Sentence("Set your hourly price: ", build_price_option(first, "0.20", prices), rest)

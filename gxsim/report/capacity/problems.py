@@ -30,7 +30,6 @@ from gxsim.util.units import human_bytes, human_cpu
 
 MAX_NAMES_LENGTH = 44
 VOLUME_PLACES = {Constraint.VOLUME_NODE_AFFINITY, Constraint.VOLUME_ZONE}
-MAX_CAPS = 3
 
 
 class CapacityProblem(NamedTuple):
@@ -41,7 +40,6 @@ class CapacityProblem(NamedTuple):
     title: str
     why: str
     lead: str = ""
-    breaks: str = ""
 
 
 def build_blocks(problems: Iterable[CapacityProblem], fixes: Sequence[Fix]) -> list[Block]:
@@ -50,7 +48,6 @@ def build_blocks(problems: Iterable[CapacityProblem], fixes: Sequence[Fix]) -> l
         Block(
             title=problem.title,
             why=problem.why,
-            breaks=problem.breaks,
             fixes=select_fixes(fixes, problem.keys),
             tone=verdict_tone(problem.harm) if problem.harm > Verdict.OK else "",
         )
@@ -127,13 +124,13 @@ def list_growth_problems(added: AddedDemand | None, caps: Sequence[ReplicaCap]) 
             f"Growth exceeds the {plural(len(added.quotas), 'quota', 'quotas')} {quotas}.",
         )
     if caps:
-        needs = [f"{cap.workload} needs {cap.wanted} replicas, but stops at {cap.hpa.max_replicas}." for cap in caps]
+        need = next(describe_caps(caps))
         yield CapacityProblem(
             (Concern.REPLICA_CAP,),
             Verdict.AT_RISK,
             f"{join_names([str(cap.workload) for cap in caps], MAX_NAMES_LENGTH)}: the HPA allows too few replicas",
-            " ".join([*needs[:MAX_CAPS], "The figures assume that you raise the maximum."]),
-            next(describe_caps(caps)),
+            f"{need} The figures assume that you raise maxReplicas.",
+            need,
         )
 
 

@@ -27,8 +27,7 @@ def describe_kept_reserves(check: ReserveCheck) -> Iterator[str]:
 
 
 def describe_hidden_pool(level: ReserveLevel) -> str:
-    """Name a pool that misses a bound on the whole cluster, and the reserve that would bind it."""
+    """Name a pool that misses a bound which the whole cluster keeps."""
     reserve, resource = level.reserve, "CPU" if level.resource == CPU else "memory"
-    by_pool = f"{reserve.measure}(*) {reserve.comparison} {reserve.value:g}"
     fullness = f"{level.percent:.0f}% of its {resource} requested"
-    return f"The average hides pool {level.pool_name}, with {fullness}. Expect {by_pool} to bound each pool."
+    return f"The cluster as a whole keeps {reserve.text}, but pool {level.pool_name} has {fullness}."

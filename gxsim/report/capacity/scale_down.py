@@ -22,6 +22,7 @@ TONES: dict[str, Tone] = {
     ScaleDownAction.KEEP: "",
 }
 AUTOSCALER_NAMES = {"karpenter": "Karpenter"}
+CHANGES = (ScaleDownAction.REMOVE, ScaleDownAction.REPLACE)
 
 
 def scale_down_headline(scale_down: Table) -> str:
@@ -30,15 +31,10 @@ def scale_down_headline(scale_down: Table) -> str:
     names = {AUTOSCALER_NAMES.get(node["autoscaler"], node["autoscaler"]) for node in nodes}
     subject = names.pop() if len(names) == 1 else "The autoscalers"
     counts = {action: sum(node["action"] == action for node in nodes) for action in ScaleDownAction}
-    verbs = [
-        f"{action} {counts[action]}" for action in (ScaleDownAction.REMOVE, ScaleDownAction.REPLACE) if counts[action]
-    ]
-    unknown = counts[ScaleDownAction.UNKNOWN]
-    if not verbs:
-        doubt = f"may remove or replace {unknown}" if unknown else "would remove none"
-        return f"{subject} {doubt} of {counted(len(nodes), 'node')}."
-    doubt = f", and maybe {unknown} more" if unknown else ""
-    return f"{subject} would {listed(verbs)} of {counted(len(nodes), 'node')}{doubt}."
+    outcomes = [f"{action} {counts[action]}" for action in CHANGES if counts[action]]
+    total = f"of the {counted(len(nodes), 'node')} in autoscaled pools"
+    doubt = f" The outcome for {unknown} is unknown." if (unknown := counts[ScaleDownAction.UNKNOWN]) else ""
+    return f"{subject} would {listed(outcomes) if outcomes else 'remove none'} {total}.{doubt}"
 
 
 def scale_down_grid(scale_down: Table) -> Grid:
@@ -74,13 +70,6 @@ def _with_workloads(node: Row) -> str:
     return f"{node['why']} ({join_names(node['workloads'].split(', '), 28)})" if node["workloads"] else str(node["why"])
 
 
-def describe_scale_down(scale_down: Table) -> Iterator[str]:
-    """Yield how to see the effect of the first removal that moves pods."""
-    leaving = (node for node in scale_down.rows() if node["action"] == ScaleDownAction.REMOVE and node["to_move"])
-    if node := next(leaving, None):
-        yield f"See what a removal interrupts with --remove-node {node['node']}."
-
-
 def describe_settled_cost(scale_down: Table, cost: Table, baseline: Table | None = None) -> list[str]:
     """Give the nodes and the cost that are left after the scale-down. For *baseline*, see ``settled_cost_lines``."""
     may_be_lower = ScaleDownAction.UNKNOWN in scale_down.columns["action"]
@@ -93,7 +82,7 @@ def describe_keeping_pods(scale_down: Table) -> Iterator[str]:
     if kept:
         workloads = _rank_by_frequency(name for node in kept for name in node["workloads"].split(", "))
         causes = listed(_rank_by_frequency(node["causes"] for node in kept), 2)
-        yield f"Pods of {join_names(workloads, 36)} keep {counted(len(kept), 'node')} ({causes}; see -v)."
+        yield f"Pods of {join_names(workloads, 36)} keep {counted(len(kept), 'node')} from scale-down ({causes})."
 
 
 def _rank_by_frequency(names: Iterable[str]) -> list[str]:

@@ -4,12 +4,12 @@ from collections import defaultdict
 from collections.abc import Iterator, Mapping
 from typing import Any
 
-from gxsim.analysis.placement.storage_supply import CEPH, LOCAL, LONGHORN, STORAGE_SUPPLY
+from gxsim.analysis.placement.storage_supply import CEPH, LOCAL, LONGHORN
 from gxsim.analysis.placement.totals import CapacityTotals
+from gxsim.report.capacity.result_grid import result_grid
 from gxsim.report.common.unknown import UNKNOWN_CELL
-from gxsim.report.text.grid import Cell, Grid, Heading, heading, row
+from gxsim.report.text.grid import Cell, Grid, Heading, row
 from gxsim.simulation.storage.replica_disks import GIB
-from gxsim.util.sentences import Option, Sentence
 from gxsim.util.units import counted, human_bytes, listed
 
 Row = Mapping[str, Any]
@@ -26,20 +26,9 @@ def describe_storage(capacity: CapacityTotals) -> Iterator[str]:
     """Yield sentences on the largest classes whose supply is known. Classes with the same figures share one."""
     classes = defaultdict[str, list[str]](list)
     for entry in list_measured_classes(capacity):
-        share = entry["scheduled_bytes"] / entry["size_bytes"] if entry["size_bytes"] else 1.0
-        classes[f"{share:.0%} allocated, and the largest new volume is {_format_largest(entry)}"].append(
-            entry["storage_class"]
-        )
-    for figures, names in list(classes.items())[:MAX_DESCRIBED_CLASSES]:
-        yield f"Storage for {listed(names, 2)} is {figures}."
-
-
-def describe_requests(capacity: CapacityTotals) -> Iterator[str]:
-    """Yield a sentence on the storage that all PVCs request, if there are any and their sizes are known."""
-    sizes = [entry["requests_storage_bytes"] for entry in capacity.storage_requests.typed_rows()]
-    if sizes and None not in sizes:
-        total = f"PVCs request {human_bytes(sum(sizes))}; "
-        yield Sentence(total, Option("-v"), f" shows them by {capacity.grouping.noun}.")
+        classes[_format_largest(entry)].append(entry["storage_class"])
+    for size, names in list(classes.items())[:MAX_DESCRIBED_CLASSES]:
+        yield f"The largest new volume of class {listed(names, 2)} that fits is {size}."
 
 
 def storage_grids(capacity: CapacityTotals) -> list[Grid]:
@@ -76,13 +65,7 @@ def storage_requests_grid(capacity: CapacityTotals) -> Grid:
 
 def supply_grid(capacity: CapacityTotals) -> Grid:
     """Tabulate each Longhorn disk, Ceph pool and node with local volumes."""
-    amounts = [column.name for column in STORAGE_SUPPLY.columns if column.name.endswith("_bytes")]
-    rows = tuple(
-        row(entry["system"], entry["node"] or "–", entry["name"] or "–", *(_size_cell(entry[name]) for name in amounts))
-        for entry in capacity.storage_supply.typed_rows()
-    )
-    columns = tuple(map(heading, STORAGE_SUPPLY.columns))
-    return Grid(name=STORAGE_SUPPLY.name, title="Storage supply", columns=columns, rows=rows)
+    return result_grid(capacity.storage_supply, "Storage supply", *capacity.storage_supply.columns)
 
 
 def _request_headings() -> list[Heading]:

@@ -29,7 +29,6 @@ from gxsim.report.common.cost import SPOT_ON_DEMAND
 from gxsim.report.text.formatting import counted, listed, plural
 from gxsim.report.text.grid import Cell, Grid, Heading
 from gxsim.report.text.name_lists import current_name_lists
-from gxsim.util.sentences import Option, Sentence, gxsim_command
 from gxsim.util.units import human_bytes, human_cpu
 
 Row = Mapping[str, Any]
@@ -42,8 +41,7 @@ COSTS = ("cost_per_month", "idle_cost_per_month")
 MAX_SCREEN_GROUPS = 8  # of pods; the others share a row
 MAX_NAMED_GROUPS = 3
 # In a narrower terminal, these columns may give way.
-WIDTH_FOR_COST, WIDTH_FOR_USAGE, WIDTH_FOR_CAPACITY, WIDTH_FOR_IDLE_COST = 95, 90, 110, 120
-ADJUSTED_POOLS = "Requested shares include Pending pods, and exclude the free capacity of unschedulable nodes."
+WIDTH_FOR_COST, WIDTH_FOR_IDLE_COST = 95, 120
 
 
 def totals_answer(result: CapacityTotals) -> Answer:
@@ -53,11 +51,10 @@ def totals_answer(result: CapacityTotals) -> Answer:
     prices = result.prices
     assumed = [describe_list_prices(prices.list_dates, prices.list_regions)] if prices.list_dates else []
     assumed += [SPOT_ON_DEMAND] if prices.spot else []
-    checked = [*([ADJUSTED_POOLS] if has_adjusted_pools(result) else ()), *explain_totals(result)]
     return Answer(
         headline=totals_headline(result),
         table=totals_grid(result, MAX_NOTEBOOK_GROUPS),
-        foot=Foot(checked=checked, assumed=assumed, not_checked=list(describe_missing_prices(prices))),
+        foot=Foot(assumed=assumed, not_checked=list(describe_missing_prices(prices))) + explain_totals(result),
         details=lambda: storage_grids(result),
         document=dict,
         beginning=result.beginning,
@@ -121,32 +118,14 @@ def describe_idle_cost(result: CapacityTotals) -> str:
     return f"The nodes cost {_format_cost(total)} a month, of which {share:.0%} pays for idle capacity."
 
 
-def explain_totals(result: CapacityTotals) -> Iterator[str]:
-    """Yield what a reader needs in order to check the figures of ``totals_grid``."""
-    groups = list_groups(result)
-    if not groups:
-        return
-    total = sum_rows(groups, TOTAL)
+def explain_totals(result: CapacityTotals) -> Foot:
+    """Say how pods are charged, and how many of them lack usage."""
+    total, assumed, not_checked = sum_rows(list_groups(result), TOTAL), [], []
     if total["cost_per_month"] and not result.grouping.is_of_nodes:
-        yield "Each pod is charged for what it requests, or for what it uses if that is more."
-        if total["unused_cost_per_month"]:
-            command = gxsim_command("size", Option("--usage"))
-            yield Sentence("To see how much lower requests would really save, run ", command)
-    if 0 < total["pods_without_usage"] < total["pods"]:
-        yield f"Usage leaves out {total['pods_without_usage']} of {total['pods']} pods, for which it is unknown."
-
-
-def has_adjusted_pools(result: CapacityTotals) -> bool:
-    """Return True if ``totals_by_pool`` differs from the plain sums, because of Pending pods or unusable nodes."""
-    pools = {pool["pool"]: pool for pool in result.totals_by_pool.rows()}
-    for group in list_groups(result) if result.grouping == Grouping() else ():
-        pool = pools[group["group"]]
-        for amount, _ in AMOUNTS.values():
-            if pool[f"requested_{amount}"] != group[f"requests_{amount}"]:
-                return True
-            if pool[f"allocatable_{amount}"] != group[f"allocatable_{amount}"]:
-                return True
-    return False
+        assumed.append("Each pod is charged for what it requests, or for what it uses if that is more.")
+    if 0 < (total["pods_without_usage"] or 0) < (total["pods"] or 0):
+        not_checked.append(f"The usage of {total['pods_without_usage']} of {total['pods']} pods is unknown.")
+    return Foot(assumed=assumed, not_checked=not_checked)
 
 
 def list_groups(result: CapacityTotals) -> list[Row]:
@@ -208,6 +187,8 @@ def totals_grid(result: CapacityTotals, max_groups: int = MAX_SCREEN_GROUPS) -> 
     is_long = len(entries) > max_groups + 2  # A terminal may cut its last rows.
     entries = [*absent, *entries] if is_long else [*entries, *absent]
 
+    if grouping == Grouping() and not result.sort_by:
+        return _pools_grid(result, entries)
     if grouping.is_of_nodes:
         columns = list(_list_node_columns(result, entries))
     else:
@@ -220,38 +201,58 @@ def totals_grid(result: CapacityTotals, max_groups: int = MAX_SCREEN_GROUPS) -> 
     return replace(grid, min_rows=len(entries)) if absent and not is_long else grid
 
 
+def _pools_grid(result: CapacityTotals, entries: Sequence[Row]) -> Grid:
+    """Give each resource of each pool a row. The pool's nodes and cost are in its first."""
+    pools = {pool["pool"]: pool for pool in result.totals_by_pool.rows()}
+    lines = []
+    for entry in entries:
+        gpus = [name for name in _list_gpus(entry) if entry["group"] in pools and entry[f"allocatable_{name}"]]
+        lines += [(entry, resource) for resource in (*AMOUNTS, *gpus)]
+    groups, counts, requested, after_failure, used = [], [], [], list[str | Cell](), list[str | Cell]()
+    for entry, resource in lines:
+        pool, is_first = pools.get(entry["group"]), resource == "cpu"
+        groups.append(entry if is_first else {**entry, **dict.fromkeys(COSTS)})
+        count = counted(entry["pods"], "pod") if entry["nodes"] is None else str(entry["nodes"])
+        counts.append(count if is_first else "")
+        requested.append(_describe_requests(entry, resource, pool))
+        after_failure.append(_percent_cell(pool[f"{resource}_n1_percent"]) if pool and resource in AMOUNTS else "")
+        used.append(_share_cell(entry, "usage", AMOUNTS[resource][0]) if resource in AMOUNTS else "")
+    columns: list[GridColumn] = [("Nodes", counts), (Heading("Requested", keep_if_constant=True), requested)]
+    columns.append(("Requested if a node fails", after_failure))
+    columns += [("Used", used)] if _has_values(entries, "usage_cpu_milli") else []
+    columns += list(_list_cost_columns(groups, is_of_nodes=True))[:1]
+    return build_group_grid(TOTALS.name, title_of(result.grouping), result.grouping, groups, columns)
+
+
+def _describe_requests(entry: Row, resource: str, pool: Row | None) -> str:
+    """Say how much of a *resource* the pods of *entry* request, as in "79% of 70.6 CPU"."""
+    if resource not in AMOUNTS:
+        return f"{entry[f'requests_{resource}']} of {entry[f'allocatable_{resource}']} {resource}"
+    amount, label = AMOUNTS[resource][0], resource_label(resource)
+    if pool is None:
+        return f"{_format_share(amount, entry[f'requests_{amount}'], entry[f'allocatable_{amount}'])} {label}"
+    remark = ", with Pending pods" if pool[f"requested_{amount}"] > entry[f"requests_{amount}"] else ""
+    return f"{_format_share(amount, pool[f'requested_{amount}'], pool[f'allocatable_{amount}'])} {label}{remark}"
+
+
+def _format_share(amount: str, requested: int, allocatable: int | None) -> str:
+    if not allocatable:
+        return format_number(amount, requested)
+    return f"{requested / allocatable:.0%} of {format_number(amount, allocatable)}"
+
+
 def _list_node_columns(result: CapacityTotals, entries: Sequence[Row]) -> Iterator[GridColumn]:
     """Yield the capacity of groups of nodes, and the shares of it that are requested and used."""
-    is_by_pool = result.grouping == Grouping()
-    pools = {pool["pool"]: pool for pool in result.totals_by_pool.rows()} if is_by_pool else {}
     count = "pods" if result.grouping.kind is GroupKind.NODE else "nodes"
     yield count.capitalize(), [format_number(count, entry[count]) for entry in entries]
     if count == "nodes" and any(map(_is_absent, entries)):
         yield "Pods", [str(entry["pods"]) for entry in entries]
-    for resource, (amount, to_text) in AMOUNTS.items():
+    for resource, (amount, _) in AMOUNTS.items():
         title = "CPU" if resource == "cpu" else "Memory"
-        capacities, requested, after_failure = [], list[Cell](), list[str | Cell]()
-        for entry in entries:
-            allocatable, pool = entry[f"allocatable_{amount}"], pools.get(entry["group"])
-            if not allocatable:
-                capacities.append("")
-                requested.append(Cell(format_number(amount, entry[f"requests_{amount}"])))
-                after_failure.append("")
-                continue
-            capacities.append(f"{round(allocatable / 1000, 1):g}" if resource == "cpu" else to_text(allocatable))
-            requested.append(
-                _percent_cell(pool[f"{resource}_percent"]) if pool else _share_cell(entry, "requests", amount)
-            )
-            after_failure.append(_percent_cell(pool[f"{resource}_n1_percent"]) if pool else "")
-        yield _optional("CPU cores" if resource == "cpu" else "Memory size", WIDTH_FOR_CAPACITY), capacities
+        requested = [_format_share(amount, row[f"requests_{amount}"], row[f"allocatable_{amount}"]) for row in entries]
         yield f"{title} requested", requested
-        if pools:
-            yield f"{title} requested if a node fails", after_failure
         if _has_values(entries, f"usage_{amount}"):
-            yield (
-                _optional(f"{title} used", WIDTH_FOR_USAGE),
-                [_share_cell(entry, "usage", amount) for entry in entries],
-            )
+            yield f"{title} used", [_share_cell(entry, "usage", amount) for entry in entries]
 
 
 def _optional(title: str, min_terminal_width: int) -> Heading:
@@ -279,9 +280,13 @@ def _format_share_of_nodes(result: CapacityTotals, entry: Row, amount: str) -> s
     return f"{entry[f'requests_{amount}'] / allocatable:.0%}" if allocatable else ""
 
 
+def _list_gpus(entry: Row) -> list[str]:
+    names = (name.removeprefix("requests_") for name in entry if name.startswith("requests_"))
+    return list(filter(ACCELERATOR.fullmatch, names))
+
+
 def _list_gpu_columns(entries: Sequence[Row]) -> Iterator[GridColumn]:
-    names = [name.removeprefix("requests_") for name in entries[0] if name.startswith("requests_")] if entries else []
-    if not (gpus := list(filter(ACCELERATOR.fullmatch, names))):
+    if not (entries and (gpus := _list_gpus(entries[0]))):
         return
     cells = []
     for entry in entries:
@@ -337,5 +342,5 @@ def _share_cell(entry: Row, measure: str, amount: str) -> Cell:
 
 def _percent_cell(percent: float | None) -> Cell:
     if percent is None:
-        return Cell("none left", "warn")
+        return Cell("no node left", "warn")
     return Cell(f"{percent:.0f}%", "bad" if percent > 100 else "")

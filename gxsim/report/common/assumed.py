@@ -19,7 +19,7 @@ def assumed_caveats(assumption: Assumption | None) -> list[str]:
     if assumption is None:
         return []
     subject = f" for {assumption.subject}" if assumption.subject else ""
-    value, option = _format_value(assumption) + subject, set_in_model(assumption.assignment)
+    value, option = format_assumed_value(assumption) + subject, set_in_model(assumption.assignment)
     sources = [Detail(f'The source of {value} is "{assumption.source}".')] if assumption.source else []
     return [Sentence(f"The load is {value}. To change it: ", option), *sources]
 
@@ -31,7 +31,8 @@ def describe_assumed(value: str, field: str, source: str, quantity: str = "load"
     return [f"The {quantity} is {value}. To correct this, set {field} in {A_MODEL}.", *sources]
 
 
-def _format_value(assumption: Assumption) -> str:
+def format_assumed_value(assumption: Assumption) -> str:
+    """Format the value of *assumption* with its unit, such as "700m CPU per pod"."""
     value = assumption.value
     match assumption.quantity:
         case AssumedUnit.CPU_MILLI:

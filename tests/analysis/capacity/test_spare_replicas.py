@@ -76,9 +76,5 @@ def test_forecast_keeps_its_count_and_gives_the_smaller_one(zones, nodes, expect
     assert (demand.plan.budget.nodes, demand.redundancy_saving) == (nodes, expected)
 
 
-@pytest.mark.parametrize(
-    ("planned", "nodes", "parts"), [(3, 1, ("2 of the 3", "1 node is enough")), (1, 0, ("is optional",))]
-)
-def test_the_sentence_has_the_smaller_count(planned, nodes, parts):
-    sentence = describe_redundancy_saving(RedundancySaving(("data/store",), planned, nodes))
-    assert all(part in sentence for part in parts)
+def test_the_sentence_counts_the_optional_nodes():
+    assert "2 of 3 new nodes" in describe_redundancy_saving(RedundancySaving(("data/store",), 3, 1))

@@ -91,7 +91,7 @@ def test_pending_pods_have_a_row_that_costs_nothing(tmp_path, by):
 def test_there_is_no_total_cost_without_comparable_prices(tmp_path, price, back):
     cluster = build_cluster(tmp_path, big_price=price)
     assert by_group(cluster.capacity("namespace"))["(idle)"]["cost_per_month"] is None
-    costs = [list(row.values())[-2] for row in grid_rows(render(cluster.capacity().answer).table)]
+    costs = [list(row.values())[-1] for row in grid_rows(render(cluster.capacity().answer).table)[::2]]
     assert costs[1:] == [back, ""]
 
 
@@ -116,8 +116,8 @@ def test_the_answer_names_the_dearest_groups_and_explains_their_cost(tmp_path):
     assert pods == {"data": "1", "ops": "1", "shop": "1", "(idle)": "", "total": "3"}
     unpriced = build_cluster(tmp_path, big_price=None)
     replies = (cluster.capacity("namespace"), cluster.capacity("pool"), unpriced.capacity("namespace"))
-    checked = [" ".join(render(reply.answer).foot.checked) for reply in replies]
-    assert ["Each pod is charged" in text for text in checked] == [True, False, False]
+    assumed = [" ".join(render(reply.answer).foot.assumed) for reply in replies]
+    assert ["Each pod is charged" in text for text in assumed] == [True, False, False]
 
 
 def test_a_label_that_only_pending_pods_have_names_no_group(tmp_path):
@@ -128,14 +128,14 @@ def test_a_label_that_only_pending_pods_have_names_no_group(tmp_path):
 
 def test_a_single_group_has_no_total(tmp_path):
     answer = render(build_cluster(tmp_path).remove("small").capacity().answer)
-    assert [row["Pool"] for row in grid_rows(answer.table)] == ["back"]
+    assert [row["Pool"] for row in grid_rows(answer.table)[::2]] == ["back"]
 
 
 @pytest.mark.slow
 def test_headroom_shows_the_totals_and_a_node_label_wins(tmp_path):
     cluster = build_cluster(tmp_path)
     default, by_namespace = cluster.headroom(), cluster.headroom(by="namespace")
-    assert [row["Pool"] for row in grid_rows(render(default.answer).grids[-1])] == ["front", "back", "total"]
+    assert [row["Pool"] for row in grid_rows(render(default.answer).grids[-1])[::2]] == ["front", "back", "total"]
     assert by_group(by_namespace) == by_group(cluster.capacity("namespace"))
     assert by_namespace.verdict is default.verdict
     assert list(by_group(cluster.headroom(by="workload", namespace="shop"))) == ["shop/web"]

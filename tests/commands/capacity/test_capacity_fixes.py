@@ -9,7 +9,7 @@ from gxsim.analysis.base.verdict import Verdict
 from gxsim.analysis.edits.revisions import apply_changes
 from gxsim.commands.report.render import render
 from tests.support import builders as b
-from tests.support.answers import screen, unwrapped
+from tests.support.answers import next_words, screen, unwrapped
 
 pytestmark = pytest.mark.slow
 
@@ -48,10 +48,9 @@ def test_a_cluster_with_a_spare_node_gets_no_new_one(ask):
 
 def test_nodes_that_can_go_only_after_a_fix_are_not_offered_as_one():
     result = gxsim.size(big_pod_on_the_only_big_node())
-    addition, removal = list_fixes(result.fixes)
-    assert (addition.label, removal.label, removal.changes) == (Label.FIX, Label.TO_DO, ())
-    assert [option.value for option in removal.commands[0].options] == ["node=n0"]
-    assert [block.fixes for block in render(result).blocks] == [(addition,), (removal,)]
+    [addition] = list_fixes(result.fixes)
+    assert [block.fixes for block in render(result).blocks] == [(addition,)]
+    assert next_words(result) == ["size", "--with", "node=n0"]
 
 
 def test_a_removal_leaves_enough_nodes():
@@ -100,7 +99,6 @@ def test_the_table_names_a_node_as_the_screen_does(ask):
     assert fix.text in unwrapped(screen(result))
 
 
-@pytest.mark.parametrize(("name", "is_short"), [("gx", True), ("gx/busy-shop", False)])
-def test_a_raise_says_if_the_load_still_does_not_fit(name, is_short):
-    [fix] = with_label(gxsim.headroom(name), Label.FIX)
-    assert (fix.findings[0].after > 100, "still too little" in fix.text) == (is_short, is_short)
+def test_a_raise_reaches_the_load_even_if_that_takes_several_rounds():
+    [fix] = with_label(gxsim.headroom("gx"), Label.FIX)
+    assert fix.findings[0].after <= 100 < fix.findings[0].before

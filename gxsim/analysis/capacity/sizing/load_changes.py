@@ -2,17 +2,23 @@
 
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
+from fractions import Fraction
 from itertools import chain
 
-from gxsim.analysis.base.change import format_options
-from gxsim.analysis.capacity.changes import change_quota, merge_changes
+from gxsim.analysis.base.change import Change, format_options
+from gxsim.analysis.capacity.changes import apply_at_once, change_quota, merge_changes
 from gxsim.analysis.capacity.load.load_result import LoadOverload
-from gxsim.analysis.capacity.load_relief import Lever, Relief
+from gxsim.analysis.capacity.load_relief import Lever, Relief, is_tied_to_node, list_active_pods
 from gxsim.analysis.remediation.proposal import Proposal
 from gxsim.analysis.remediation.propose import propose_for_unrelieved_overload
 from gxsim.kube.apiserver.pod_requests import Quantities
+from gxsim.kube.controllers.admission.admission import Admission
+from gxsim.kube.state import ClusterState
+from gxsim.loader.case import Case
 from gxsim.model.base.table import Column, Table, TableSchema
+from gxsim.util.units import Quantity
 
+UNLIMITED = Quantity(Fraction(10**15))
 LOAD_CHANGES = TableSchema(
     "load_changes",
     "With --load: what to raise besides nodes, so that the load is carried",
@@ -84,3 +90,28 @@ def _build_row(relief: Relief) -> dict[str, object]:
         "failure": relief.failure,
         "options": format_options(relief.changes),
     }
+
+
+def apply_raises(case: Case, state: ClusterState, raises: Sequence[Relief]) -> Case:
+    """Return *case* after *raises*. Resized workloads start again from no pods, because a rollout on full nodes stalls.
+
+    Those whose pods in *state* are tied to their nodes have room there, and are rolled out.
+    """
+    pods, stops, starts = list_active_pods(state), list[Change](), list[Change]()
+    for relief in raises:
+        workload = relief.cause.workload
+        if workload and relief.container and not any(is_tied_to_node(state, pod) for pod in pods[workload.full_key]):
+            stops.append(Change("scale", f"{relief.target}=0"))
+            starts.append(Change("scale", f"{relief.target}={workload.replicas}"))
+    resizes = [change for relief in raises if relief.container for change in relief.changes]
+    scales = [change for relief in raises if not relief.container for change in relief.changes]
+    return apply_at_once(apply_at_once(case, [*resizes, *stops]), [*starts, *scales])
+
+
+def lift_quotas(case: Case, state: ClusterState) -> Case:
+    """Return *case*, whose pods are those of *state*, with quotas that hold nothing back."""
+    lifted = list[Change]()
+    for namespace, quotas in Admission(state).quotas.items():
+        for name, quota in quotas.items():
+            lifted += change_quota(f"{namespace}/{name}", dict.fromkeys(quota.hard, UNLIMITED))
+    return apply_at_once(case, lifted)

@@ -10,6 +10,7 @@ from gxsim.commands.capacity.explain.explain_failure import CAUSES, ExplainedFai
 from gxsim.commands.capacity.explain.fixes import NO_NODE, NOT_SERVING
 from gxsim.commands.capacity.explain.stranded_pods import NODE_NOT_READY, NOT_SCHEDULED, TERMINATING
 from gxsim.model.base.notes import ABOUT_OUTAGES
+from gxsim.model.k8s.node_names import shorten_node_names
 from gxsim.report.capacity.names import join_names, join_nodes
 from gxsim.report.common.answer import Answer
 from gxsim.report.common.block import Block, Foot
@@ -41,17 +42,14 @@ def explain_answer(result: Explained | ExplainedFailure) -> Answer:
 
 def _scheduling_answer(result: Explained) -> Answer:
     nodes = sorted(result.nodes.rows(), key=lambda node: (not node["fits"], -(node["total"] or 0)))
-    fitting = [node for node in nodes if node["fits"]]
     plugins = list(result.nodes.columns)[len(EXPLAIN.columns) - 1 :]
-    checked = [*_scheduling_facts(result, fitting, plugins), *describe_pool_response(result.new_nodes, None)]
-    checked += [] if any(NO_NODE in fix.subjects for fix in list_fixes(result.fixes)) else _list_refusals(result)
     return Answer(
         verdict=result.verdict,
         status="" if result.runs_on else "PENDING",
         headline=_scheduling_headline(result, nodes),
         table=_decision_grid(nodes, plugins),
         blocks=list(_build_pod_blocks(result)),
-        foot=Foot(checked=checked),
+        foot=Foot(checked=[*describe_pool_response(result.new_nodes, None)]),
         details=lambda: [_scores_grid(nodes, plugins), *pool_grids(result.new_nodes, result.pool_refusals)],
         list_tables=lambda: result.tables,
         document=lambda: tables_document("ExplainResult", result.tables.values(), pod=result.pod, chosen=result.chosen),
@@ -79,7 +77,10 @@ def _scheduling_headline(result: Explained, nodes: Sequence[Row]) -> str:
     conjunction = "but"
     if result.unready_reason:
         verb, conjunction = _describe_unready(result), "and"
-    current = f"{result.pod} {verb} on {result.runs_on}"
+    names = shorten_node_names(filter(None, [result.runs_on, result.chosen]))
+    current = f"{result.pod} {verb} on {names[result.runs_on]}"
+    if result.chosen not in ("", result.runs_on):
+        return f"{current}. If it restarts, the scheduler would choose {names[result.chosen]}."
     again = "would need a new node to restart" if result.new_nodes else "would not fit again"
     return f"{current}." if result.chosen else f"{current}, {conjunction} {again}."
 
@@ -90,45 +91,22 @@ def _build_pod_blocks(result: Explained) -> Iterator[Block]:
     if repairs := select_fixes(fixes, [NOT_SERVING]):
         why = describe_reason(result.unready_cause) if result.unready_cause else "The snapshot shows no cause."
         yield Block(title=f"{result.pod}: {_describe_unready(result)}", why=why, fixes=repairs)
-    if unblocking := select_fixes(fixes, [NO_NODE]):
+    if refusals := join_sentences(_list_refusals(result)):
         title = f"{result.pod}: {'would stay Pending if it restarts' if result.runs_on else 'stays Pending'}"
         if result.new_nodes:
             title = f"Other replicas of {result.pod}: stay Pending"
-        yield Block(title=title, why=join_sentences(_list_refusals(result)), fixes=unblocking)
+        yield Block(title=title, why=refusals, fixes=select_fixes(fixes, [NO_NODE]))
 
 
 def _list_refusals(result: Explained) -> Iterator[str]:
     """Yield the scheduler's message if no node fits, and why pools add no node for the pod or for other replicas."""
     if not result.chosen:
         yield f"The scheduler reports: {result.message}"
-    if not result.pool_refusals:
-        return
-    first = next(iter(result.pool_refusals.rows()))
-    subject = f"{counted(first['pods'], 'other pod' if result.new_nodes else 'pod')} of {first['workload']}"
-    yield describe_refusal(subject, first["pods"], first["why"], is_unknown=first["is_unknown"])
-    if result.new_nodes:
-        return
-    reasons = [*dict.fromkeys(result.pool_refusals.columns["why"])]
-    yield from (f"{reason[0].upper()}{reason[1:]}." for reason in reasons[1:MAX_POOLS])
-    if len(reasons) > MAX_POOLS:
-        yield f"{counted(len(reasons) - MAX_POOLS, 'other pool')} cannot add one either."
-
-
-def _scheduling_facts(result: Explained, fitting: Sequence[Row], plugins: Sequence[str]) -> Iterator[str]:
-    """Yield which node the scheduler would choose, and then its lead over the runner-up or any tie.
-
-    *fitting* are the nodes that pass the filters, best score first. *plugins* are the names of the score plugins.
-    """
-    if result.chosen:
-        yield f"The scheduler would choose {result.chosen} now."
-    if len(fitting) < 2:
-        return
-    best, runner_up = fitting[:2]
-    if (ties := sum(node["total"] == best["total"] for node in fitting)) > 1:
-        yield f"{ties} nodes have the top score. kube-scheduler picks one of them at random."
-        return
-    lead = counted(best["total"] - runner_up["total"], "point")
-    yield f"It leads {runner_up['node']} by {lead}, mostly from {_score_differences(best, runner_up, plugins)}."
+    if refusals := result.pool_refusals:
+        first = next(refusals.rows())
+        subject = f"{counted(first['pods'], 'other pod' if result.new_nodes else 'pod')} of {first['workload']}"
+        reasons = "; ".join([*dict.fromkeys(refusals.columns["why"])][: 1 if result.new_nodes else MAX_POOLS])
+        yield describe_refusal(subject, first["pods"], reasons, is_unknown=first["is_unknown"])
 
 
 def _score_differences(node: Row, other: Row, plugins: Sequence[str]) -> str:
@@ -146,17 +124,13 @@ def _decision_grid(nodes: Sequence[Row], plugins: Sequence[str]) -> Grid:
     groups = defaultdict(list)
     for node in nodes:
         if node["fits"]:
-            reason = _score_differences(node, nodes[0], plugins) or "top score"
+            differences = _score_differences(node, nodes[0], plugins)
+            reason = f"against the best: {differences}" if differences else "best score"
             groups[str(node["total"]), Cell(reason)].append(node["node"])
         else:
-            groups["–", Cell(node["reasons"], "bad")].append(node["node"])
-    title = "Points against the best node, or rejection" if nodes and nodes[0]["fits"] else "Why it rejects the pod"
+            groups["rejected", Cell(node["reasons"], "bad")].append(node["node"])
     rows = tuple(row(join_nodes(names, 32), score, reason) for (score, reason), names in groups.items())
-    columns = (
-        Heading("Node"),
-        Heading("Score", numeric=True),
-        Heading(title),
-    )
+    columns = (Heading("Node"), Heading("Score", numeric=True), Heading("Why"))
     return Grid(name=EXPLAIN.name, title="Nodes", columns=columns, rows=rows)
 
 

@@ -45,6 +45,7 @@ from gxsim.model.k8s.names import is_in_namespace
 from gxsim.simulation.reasons import brief_text
 from gxsim.util.sentences import Command, NamedNode, Option, Sentence, gxsim_command
 from gxsim.util.units import counted, listed
+lazy from gxsim.commands.capacity.headroom.load_findings import build_load_finding, falls_short, refer_to_size
 
 MAX_NAMES = 3
 Shape = Mapping[str, Any]
@@ -70,7 +71,7 @@ def find_fixes(result: Headroom, question: HeadroomQuestion) -> list[Fix]:
         *advise_on_exceeded_quotas(result.added),
         *advise_on_caps(result.added.caps if result.added else ()),
         *advise_on_moves(result.pending_fix.moves if result.pending_fix else None, Concern.PENDING_NOW),
-        *([] if result.has_unknown_nodes else _try_fixes(result, question)),
+        *([] if result.has_unknown_nodes else _replace_short_raise(result, _try_fixes(result, question))),
         *advise_on_stuck_pods(PendingCounts.of(result.stuck).by_workload if result.stuck else ()),
         *_advise_on_control_plane(result),
         *_advise_on_counts(result),
@@ -94,6 +95,16 @@ def _try_fixes(result: Headroom, question: HeadroomQuestion) -> list[Fix]:
     if is_independent and len(state.pod_names) > MAX_QUICK_PODS:  # This spares the rollout of all fixes together.
         return [*try_fix(replace(trial, checks_cluster=False), of_pods, budget), *try_fix(trial, others, budget)]
     return try_fix(trial, [*of_pods, *others], budget)
+
+
+def _replace_short_raise(result: Headroom, fixes: Sequence[Fix]) -> Iterator[Fix]:
+    """Yield *fixes*, but leave it to ``size`` if a raise does not reach the present load."""
+    for fix in fixes:
+        if result.load and result.first_limit and fix.subjects == (HeadroomConcern.LOAD_LIMIT,) and falls_short(fix):
+            referral = refer_to_size(result.load, result.first_limit)
+            yield _to_do(HeadroomConcern.LOAD_LIMIT, f"{referral.text}.", *referral.commands)
+        else:
+            yield fix
 
 
 def _read_reply(result: Headroom) -> TrialReply:
@@ -131,8 +142,6 @@ def _list_findings(result: Headroom, question: HeadroomQuestion) -> Iterator[Tri
         candidates = list(_propose_nodes(result, question))
         yield _build_count_finding(HeadroomConcern.CAPACITY, situation, candidates)
     if result.load and result.first_limit:
-        from gxsim.commands.capacity.headroom.load_findings import build_load_finding  # start-up time
-
         yield build_load_finding(result.load, result.first_limit, question.placed)
 
 

@@ -550,6 +550,7 @@ def compute_headroom(
         is_of_tenant=isinstance(increment, Tenant),
         p95=p95,
         is_default_pod=isinstance(increment, PodIncrement) and bool(increment.size),
+        pod_size=increment.size.removeprefix("of ") if isinstance(increment, PodIncrement) else "",
         is_limited_by_disk=worst[VOLUMES, "now"].capacity.is_short_of(state.resources[STORAGE], state.node_exists),
         pending_pods=tabulate_pending([PendingCounts.of(pending), *unplaced]),
         waiting=pending._replace(pods=waiting) if waiting else None,

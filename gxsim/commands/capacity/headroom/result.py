@@ -229,6 +229,7 @@ class Headroom(CommandResult):
     load_coverage: float = 0.0
     tight_quotas: Table | None = None
     is_default_pod: bool = False
+    pod_size: str = ""  # of the default pod, such as "1 CPU and 1Gi"
     is_limited_by_disk: bool = False  # Otherwise the count by volumes is that of free pod slots, or the like.
     has_unknown_nodes: bool = False  # The copies select a label that no node shape has.
     pods_without_requests: int = 0

@@ -12,8 +12,7 @@ MAX_NODES = 8
 def advise_on_moves(emptied: Sequence[str], *, are_steered: bool) -> Iterator[Fix]:
     """Yield the instructions for moves that leave the *emptied* nodes permanently."""
     sentences = [f"Cordon {listed(emptied, MAX_NODES)}."] if emptied else []
-    sentences.append("Evict the pods in the order of their steps.")
-    sentences.append("Wait for each replacement to be Ready and the old pod to go.")
+    sentences.append("Evict the pods in this order, each once the previous one is replaced and gone.")
     if are_steered:
-        sentences.append("During each move, cordon all nodes except its target; the scheduler prefers others.")
+        sentences.append("During each move, cordon all nodes except its target.")
     yield Fix(Label.TO_DO, " ".join(sentences), (MOVES,))

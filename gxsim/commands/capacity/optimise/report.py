@@ -9,19 +9,19 @@ import msgspec
 
 from gxsim.analysis.base.fix_table import list_finding_fixes
 from gxsim.analysis.binpacking.layout import LOAD, NODES, PENDING_PODS
-from gxsim.commands.capacity.optimise.optimise import GOALS_TABLE, NODE_LOADS, PLANNED_MOVES, STAYING, Optimised
-from gxsim.commands.capacity.optimise.simulate_moves import DISRUPTED
+from gxsim.commands.capacity.optimise.optimise import GOALS_TABLE, PLANNED_MOVES, Optimised
 from gxsim.loader.nodes.prices import format_money
 from gxsim.model.base.notes import ABOUT_OUTAGES
 from gxsim.model.k8s.node_names import needs_node_noun
 from gxsim.report.capacity.names import join_names, join_nodes, shared_namespace, title_with_namespace
-from gxsim.report.common.answer import Answer, Essential
+from gxsim.report.capacity.result_grid import result_grid
+from gxsim.report.common.answer import Answer, Detail, Essential
 from gxsim.report.common.block import Block, Foot, NextStep
 from gxsim.report.common.document import tables_document
 from gxsim.report.common.scheduler_reasons import overuse_sentences
 from gxsim.report.text.formatting import approximate_duration, counted, plural
 from gxsim.report.text.grid import Grid, Heading, headings, row
-from gxsim.util.sentences import Option, Sentence, gxsim_command
+from gxsim.util.sentences import Option, gxsim_command
 
 Row = Mapping[str, Any]
 METRICS = {NODES: "nodes in use", PENDING_PODS: "Pending pods", LOAD: "% requested on the fullest node"}
@@ -39,14 +39,11 @@ def optimise_answer(result: Optimised) -> Answer:
         verdict=result.verdict,
         headline=bound or _headline(result, goal),
         bound=bound,
-        table=_moves_grid(result) if len(result.planned_moves) else _goals_grid(result),
+        table=_moves_grid(result),
         blocks=[_build_block(result, goal, risks)] if list_finding_fixes(result.fixes) else (),
         foot=Foot(
-            checked=[
-                *([] if list_finding_fixes(result.fixes) else map(Essential, risks)),
-                *_patch_facts(result, goal),
-                _optimality(result, goal),
-            ],
+            findings=[] if list_finding_fixes(result.fixes) else risks,
+            checked=[*_describe_patches(result, goal), *_describe_optimality(result, goal)],
             assumed=list(_list_assumptions(result)),
             not_checked=list(_list_gaps(result)),
             next_step=_suggest_goal(better_goals[0]) if better_goals else None,
@@ -78,8 +75,11 @@ def _headline(result: Optimised, goal: Row) -> str:
     if result.goal == PENDING_PODS:
         return f"{now - reached} of {counted(now, 'Pending pod')} would fit{moves}." if now else "No pod is Pending."
     if result.goal == LOAD:
-        no_gain = f"No moves were found that lower that{reservation}." if reservation else "No move lowers that."
-        gain = f"That falls to {reached}%{moves}." if reached < now else no_gain
+        gain = (
+            f"That falls to {reached}%{moves}."
+            if reached < now
+            else f"No moves were found that lower that{reservation}."
+        )
         return f"Pods request {now}% of the fullest node. {gain}"
     emptied = [node for node in result.node_loads.rows() if node["is_emptied"]]
     if not emptied:
@@ -98,17 +98,14 @@ def _format_value(value: int | None, goal: str) -> str:
     return f"{value}{'' if goal == LOAD else ' '}{METRICS[goal]}"
 
 
-def _optimality(result: Optimised, goal: Row) -> str:
-    """Say how long the moves take, and whether a better placement for *goal* exists."""
-    duration = f"The moves take {approximate_duration(result.took_s)}. " if goal["moves"] else ""
+def _describe_optimality(result: Optimised, goal: Row) -> Iterator[str]:
+    """Yield how long the moves take, and whether a better placement for *goal* exists."""
+    if goal["moves"]:
+        yield f"The moves take {approximate_duration(result.took_s)}."
     if goal["reached"] == goal["bound"]:
-        return f"{duration}The search proved that no placement is better."
-    if result.keeps_failure_capacity and goal["best"] == goal["reached"]:
-        return f"{duration}The better placements that were found leave more pods Pending if a node fails."
-    if goal["best"] == goal["reached"]:
-        bound = _format_value(goal["bound"], result.goal)
-        return f"{duration}No better placement was found, and none gets below {bound}."
-    return f"{duration}Moving all pods at once could reach {_format_value(goal['best'], result.goal)}."
+        yield "No placement is better."
+    elif goal["best"] < goal["reached"]:
+        yield f"Moving all pods at once could reach {_format_value(goal['best'], result.goal)}."
 
 
 def _risks(result: Optimised) -> Iterator[str]:
@@ -128,6 +125,8 @@ def _risks(result: Optimised) -> Iterator[str]:
     yield from overuse_sentences(result.overuse)
     if result.patches and result.patches.gaps_s:
         yield _downtime("During the rollout of the patches", dict(result.patches.gaps_s))
+    if result.patches and result.patches.patches and result.patches.confine:
+        yield "The patches pin pods to their nodes, even after a node failure."
 
 
 def _downtime(when: str, downtimes_s: Mapping[str, float]) -> str:
@@ -141,25 +140,16 @@ def _downtime(when: str, downtimes_s: Mapping[str, float]) -> str:
     return f"{when}, {names} {plural(len(downtimes_s), 'goes', 'go')} down {duration}."
 
 
-def _patch_facts(result: Optimised, goal: Row) -> Iterator[str]:
-    """Yield what node affinity patches achieve for *goal* instead of moves, or why there are none.
-
-    Yield nothing if no search for patches was made.
-    """
+def _describe_patches(result: Optimised, goal: Row) -> Iterator[str]:
+    """Yield what node affinity patches achieve for *goal* instead of moves, if they were asked for."""
     if (patches := result.patches) is None:
         return
     if patches.patches:
         count = f"{len(patches.patches)} node affinity {plural(len(patches.patches), 'patch', 'patches')}"
         reached = f"{_format_value(patches.figure, result.goal)} instead of {goal['now']}"
         yield Essential(f"With {count} instead of moves, the result is {reached}.")
-        if patches.confine:
-            yield Essential("The patches pin pods to their nodes, even after a node failure.")
-    elif goal["best"] >= goal["now"]:
-        yield "No patches: no better placement was found."
-    elif patches.figure is None:
-        yield "No patches: those that were tried stall a rollout or leave pods Pending."
     else:
-        yield "No patches: those that were tried do not improve the placement."
+        yield Essential("No patches were found that safely improve the placement.")
 
 
 def _build_block(result: Optimised, goal: Row, risks: Sequence[str]) -> Block:
@@ -189,10 +179,9 @@ def _suggest_goal(goal: str) -> NextStep:
 
 def _list_assumptions(result: Optimised) -> Iterator[str]:
     if len(result.staying):
-        pods = f"{counted(len(result.staying), 'pod')} cannot be moved; "
-        yield Sentence(pods, Option("-v"), " says why.")
+        yield f"The plan leaves {counted(len(result.staying), 'pod')} in place that cannot be moved safely."
     if result.has_affinity:
-        yield "Pods stay beside those that their affinity requires."
+        yield Detail("Pods stay beside those that their affinity requires.")
     if result.has_spread_over_nodes and result.goal == NODES:
         yield "An emptied node counts as a topology spread domain until it is deleted."
 
@@ -202,7 +191,7 @@ def _list_gaps(result: Optimised) -> Iterator[str]:
     if simulated < len(result.planned_moves):
         yield f"Only the first {simulated} moves were simulated, so later ones may cause downtime."
     if any(goal["best"] > goal["bound"] and not goal["covers_rules"] for goal in result.goals.rows()):
-        yield "The lower bound ignores some pod affinity and spread rules, so it may be out of reach."
+        yield Detail("The lower bound ignores some pod affinity and spread rules, so it may be out of reach.")
 
 
 def _goals_grid(result: Optimised) -> Grid:
@@ -235,25 +224,8 @@ def _moves_grid(result: Optimised) -> Grid:
 
 
 def _details(result: Optimised) -> Iterator[Grid]:
-    if len(result.planned_moves):
-        yield _goals_grid(result)
-    names = ("kind", "name", "ready", "fewest_ready")
-    rows = tuple(
-        row(
-            *(str(entry[name]) for name in names),
-            approximate_duration(entry["without_s"], "permanent"),
-        )
-        for entry in result.disrupted.rows()
-    )
-    yield Grid(name=DISRUPTED.name, title="Disruptions", columns=headings(DISRUPTED, *names, "without_s"), rows=rows)
+    yield _goals_grid(result)
+    yield result_grid(result.disrupted, "Disruptions", "kind", "name", "ready", "fewest_ready", "without_s")
     shares = ("cpu_percent", "new_cpu_percent", "memory_percent", "new_memory_percent")
-    rows = tuple(
-        row(node["node"], "yes" if node["is_emptied"] else "", *(f"{node[name]:.0f}%" for name in shares))
-        for node in result.node_loads.rows()
-    )
-    columns = headings(NODE_LOADS, "node", "is_emptied", *shares)
-    yield Grid(name=NODE_LOADS.name, title="Requests per node", columns=columns, rows=rows)
-    rows = tuple(row(pod["pod"], pod["node"] or "–", pod["why"]) for pod in result.staying.rows())
-    yield Grid(
-        name=STAYING.name, title="Pods that cannot be moved", columns=headings(STAYING, "pod", "node", "why"), rows=rows
-    )
+    yield result_grid(result.node_loads, "Requests per node", "node", "is_emptied", *shares)
+    yield result_grid(result.staying, "Pods that cannot be moved", "pod", "node", "why")

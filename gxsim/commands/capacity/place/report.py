@@ -4,11 +4,9 @@ from collections import Counter, defaultdict
 from collections.abc import Callable, Container, Iterator, Mapping, Sequence
 from dataclasses import replace
 from functools import partial
-from operator import itemgetter
 from typing import Any
 
 from gxsim.analysis.base.fix_table import Fix, list_finding_fixes, select_fixes
-from gxsim.analysis.inputs.input_summary import REJECTED_PODS
 from gxsim.analysis.placement.devices import build_device_table
 from gxsim.analysis.placement.inventory import CLUSTER_TABLES
 from gxsim.analysis.placement.job_fit import JobFit, describe_job_fit
@@ -16,14 +14,16 @@ from gxsim.analysis.placement.place import NODE_REQUESTS, PODS_PLACED, Placed
 from gxsim.analysis.placement.placement_fixes import PlacementProblem
 from gxsim.kube.state import NO_OWNER
 from gxsim.model.k8s.names import is_in_namespace, namespace_in
+from gxsim.model.k8s.node_names import shorten_node_names
 from gxsim.report.capacity.devices import describe_devices, device_grids
 from gxsim.report.capacity.names import first_that_fits, join_names, join_nodes, shared_namespace, title_with_namespace
 from gxsim.report.capacity.rejections import describe_rejection
+from gxsim.report.capacity.result_grid import result_grid
 from gxsim.report.common.answer import Answer
 from gxsim.report.common.block import Block, Foot
 from gxsim.report.common.document import tables_document
 from gxsim.report.common.scheduler_reasons import short_refusal
-from gxsim.report.text.formatting import counted, listed, percent, plural
+from gxsim.report.text.formatting import counted, listed, plural
 from gxsim.report.text.grid import Cell, Grid, Heading, headings, row
 from gxsim.util.units import human_bytes, human_cpu
 
@@ -42,9 +42,8 @@ def place_answer(
     jobs = [counted(count, kind) for kind, count in placed.unplaced(namespace).items()]
     devices, job_fits = build_device_table(placed.state), placed.find_oversized_jobs(namespace)
     headline = f"{'; '.join(problems)}." if problems else _all_placed(pods, namespace)
-    checked = [*_fullest_node(placed), *describe_devices(devices)]
     if job_fits and not problems:
-        headline, checked = f"Job {job_fits[0].job.key}: {describe_job_fit(job_fits[0])}.", [headline, *checked]
+        headline = f"Job {job_fits[0].job.key}: {describe_job_fit(job_fits[0])}."
     assumed = []
     if has_scheduler_config and any(pod.node_name for pod in placed.state.cluster.pods):
         assumed.append("Running pods stay on their nodes. The scheduler configuration places only new pods.")
@@ -56,10 +55,10 @@ def place_answer(
         headline=headline,
         blocks=list(_build_blocks(placed, pods, rejected, job_fits, list_finding_fixes(fixes))) if has_problems else (),
         table=_workloads_grid(pods, _with_top_owners(placed, rejected), changed),
-        foot=Foot(checked=checked, assumed=assumed, not_checked=not_checked),
+        foot=Foot(findings=[*describe_devices(devices)], assumed=assumed, not_checked=not_checked),
         details=lambda: [
             _pods_grid(placed),
-            _rejected_grid(placed),
+            result_grid(placed.refused(), "Rejected by admission", "workload", "missing", "why"),
             _node_requests_grid(placed),
             *device_grids(devices),
         ],
@@ -124,7 +123,8 @@ def _workloads_grid(pods: Rows, rejected: Rows, changed: Container[str]) -> Grid
     for (_, cause), counts in unplaced.items():
         rows.append(row(_name_workloads(list(counts), namespace), str(counts.total()), Cell(cause, "bad")))
     for name, hosts in sorted(nodes.items(), key=lambda entry: entry[0] not in changed):
-        rows.append(row(_name_workloads([name], namespace), str(len(hosts)), join_nodes(sorted(hosts), 46)))
+        short_names = sorted(shorten_node_names(hosts).values())
+        rows.append(row(_name_workloads([name], namespace), str(len(hosts)), join_nodes(short_names, 46)))
     columns = (Heading(title_with_namespace("Workload", namespace)), Heading("Pods", numeric=True), Heading("Nodes"))
     return Grid(name="placement", title="Workloads", columns=columns, rows=tuple(rows))
 
@@ -134,19 +134,6 @@ def _name_workloads(keys: Sequence[str], shared: str) -> str:
     if shared or len(keys) == 1:
         return join_names(keys, NAMES_WIDTH, shared)
     return first_that_fits(", ".join(keys), f"{len(keys)} workloads in {namespace_in(keys[0])}", max_length=NAMES_WIDTH)
-
-
-def _fullest_node(placed: Placed) -> Iterator[str]:
-    """Yield a sentence on the node with the highest share of allocatable CPU or memory requested, if there is one."""
-    shares = [
-        (node[f"requests_{amount}"] / node[f"allocatable_{amount}"], node["node"], resource)
-        for node in placed.nodes().rows()
-        for resource, amount in (("CPU", "cpu_milli"), ("memory", "memory_bytes"))
-        if node[f"allocatable_{amount}"] and node[f"requests_{amount}"]
-    ]
-    if shares:
-        share, node, resource = max(shares, key=itemgetter(0))
-        yield f"The fullest node is {node}, where pods request {percent(100 * share)} of the {resource}."
 
 
 def _build_blocks(
@@ -195,16 +182,6 @@ def _node_cell(pod: Row) -> Cell:
     if not pod["node"]:
         return Cell(f"Pending: {pod['why']}", "bad")
     return Cell(f"{pod['node']} (Terminating)" if pod["terminating"] else pod["node"])
-
-
-def _rejected_grid(placed: Placed) -> Grid:
-    """Tabulate the workloads whose pods admission rejects."""
-    rows = tuple(
-        row(workload["workload"], Cell(str(workload["missing"]), "bad"), workload["why"])
-        for workload in placed.refused().rows()
-    )
-    columns = headings(REJECTED_PODS, "workload", "missing", "why")
-    return Grid(name=REJECTED_PODS.name, title="Rejected by admission", columns=columns, rows=rows)
 
 
 def _node_requests_grid(placed: Placed) -> Grid:

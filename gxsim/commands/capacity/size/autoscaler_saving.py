@@ -1,7 +1,6 @@
 """Weigh the nodes that ``size`` would remove by hand against the scale-down that ``whatif`` predicts."""
 
 from gxsim.analysis.base.fix_table import Fix, Label
-from gxsim.analysis.capacity.sizing.idle_table import IdlePart
 from gxsim.analysis.capacity.sizing.result import REMOVED, Sizing
 from gxsim.analysis.placement.cost import compute_saving, summarise_cost
 from gxsim.analysis.placement.place import place_case
@@ -20,14 +19,7 @@ def advise_on_scale_down(result: Sizing) -> Fix | None:
         return None
     nodes = case.cluster.nodes
     pool_of = dict(zip((node.name for node in nodes), name_pools(nodes, case.cluster), strict=True))
-    if result.lacks_n_minus_1:
-        parts = result.idle.rows() if result.idle else ()
-        planned = [entry for entry in parts if entry["part"] == IdlePart.WITHHELD and entry["nodes"]]
-    else:
-        planned = [{**entry, "pool": pool_of[entry["shape"]]} for entry in result.rows_of(REMOVED)]
-    if not planned:
-        return None
-
+    planned = [{**entry, "pool": pool_of[entry["shape"]]} for entry in result.rows_of(REMOVED)]
     settled = predict_remaining_nodes(place_case(case))
     staying = {node.name for node in settled}
     shrinking_pools = {pool for name, pool in pool_of.items() if name not in staying}
@@ -43,8 +35,8 @@ def advise_on_scale_down(result: Sizing) -> Fix | None:
     if not saves_more:
         return None
     text = (
-        f"Remove no node by hand: the autoscaler's own scale-down saves more ({saving}). It keeps no capacity for a "
-        "failure, so size again afterwards."
+        f"Remove no node by hand: the autoscaler's own scale-down saves more ({saving}). Unlike this plan, it "
+        "keeps no capacity for a failure."
     )
-    subjects = (SizeConcern.LATER_REMOVAL if result.lacks_n_minus_1 else SizeConcern.REMOVAL, SizeConcern.SCALE_DOWN)
+    subjects = (SizeConcern.REMOVAL, SizeConcern.SCALE_DOWN)
     return Fix(Label.TO_DO, text, subjects, commands=() if result.requests else (gxsim_command("whatif"),))

@@ -8,7 +8,6 @@ class SizeConcern(StrEnum):
 
     ADDITION = "nodes to add"
     REMOVAL = "nodes to remove"
-    LATER_REMOVAL = "nodes to remove after a fix"
     SCALE_DOWN = "scale-down by an autoscaler"
     LARGE_PODS = "large pods"
     NO_FIT = "no fit"

@@ -10,9 +10,8 @@ from gxsim.analysis.base.change import Change
 from gxsim.analysis.base.fix_table import Fix, Label, Measure, MeasuredFinding
 from gxsim.analysis.base.result import tables_by_name
 from gxsim.analysis.base.short_node_names import shorten_nodes_in_fixes
-from gxsim.analysis.capacity.capacity_fixes import Concern
+from gxsim.analysis.capacity.capacity_fixes import Concern, describe_raises
 from gxsim.analysis.capacity.changes import scale_to_recorded_peak
-from gxsim.analysis.capacity.load_relief import SETTINGS
 from gxsim.analysis.capacity.pending_findings import (
     MAX_QUICK_PODS,
     adds_only_nodes,
@@ -22,9 +21,8 @@ from gxsim.analysis.capacity.pending_findings import (
     list_pending_findings,
     measure_pending_again,
 )
-from gxsim.analysis.capacity.sizing.idle_table import IdlePart
 from gxsim.analysis.capacity.sizing.load_changes import LOAD_CHANGES, LoadChanges
-from gxsim.analysis.capacity.sizing.result import MIXES, REMOVED, SCHEDULED, Sizing
+from gxsim.analysis.capacity.sizing.result import MIXES, REMOVED, SCHEDULED, Rows, Sizing
 from gxsim.analysis.edits.edits import list_changes
 from gxsim.analysis.edits.revisions import Revision
 from gxsim.analysis.inputs.gap_needs import list_gap_needs
@@ -44,13 +42,12 @@ from gxsim.commands.capacity.size.resilience_table import (
     describe_mix,
     describe_priced_mix,
     format_monthly_cost,
+    is_mix_brief,
     list_new_nodes,
 )
 from gxsim.loader.case import Case
 from gxsim.util.sentences import NamedNode, Option, Sentence, gxsim_command, join_sentences
-from gxsim.util.units import counted, listed
 
-MAX_NAMED_NODES, MAX_NAMED_RAISES = 6, 3
 ADDED_NODES = Measure(MIXES.name, "nodes", (("plan", SCHEDULED),))
 
 
@@ -65,15 +62,14 @@ class SizeQuestion:
 def find_fixes(result: Sizing, question: SizeQuestion) -> list[Fix]:
     """Return all rows of the table ``fixes`` for the *result* of *question*."""
     fixes = [*advise_on_obstacles(result), *list_first_steps(result)]
-    scale_down = advise_on_scale_down(result)
     if result.lacks_n_minus_1:
         fixes += _advise_on_node_failure(result, question)
-        fixes += [scale_down] if scale_down else _advise_on_later_removal(result, fixes)
     elif result.load_changes and result.load_changes.raises:
         fixes += _advise_on_load(result, result.load_changes, question)
     elif result.rows_of(SCHEDULED) or result.replaced_pool:
         fixes += _advise_on_addition(result, question)
     if result.rows_of(REMOVED):
+        scale_down = advise_on_scale_down(result)
         fixes += [scale_down] if scale_down else [*list_steps_before_removal(result), _advise_on_removal(result)]
     fixes += [*advise_on_large_pods(result), *advise_on_prices(result), *list_gap_needs(result.beginning)]
     return fixes if result.state is None else shorten_nodes_in_fixes(fixes, result.state)
@@ -88,20 +84,24 @@ def _advise_on_addition(result: Sizing, question: SizeQuestion) -> Iterator[Fix]
         yield Fix(Label.TO_DO, _describe_replacement(result), subjects)
         return
     if not result.present:
-        yield Fix(Label.TO_DO, f"Create {describe_priced_mix(added)}.", subjects)
+        yield Fix(Label.TO_DO, "Create " + _describe_nodes(added) + ".", subjects)
         return
     cheaper = [*advise_on_moves(result.moves, SizeConcern.ADDITION), *_try_setting(result, question)]
     yield from cheaper
-    changes, verb = list_new_nodes(added), "Otherwise, add" if cheaper else "Add"
+    changes, action = list_new_nodes(added), ("Otherwise, add " if cheaper else "Add ") + _describe_nodes(added)
     is_doubtful = result.depends_on_order or result.overload or (result.verification and result.verification.added)
     if is_doubtful or result.rests_on_other_changes or any(fix.label is Label.FIX for fix in cheaper):
-        yield Fix(Label.TO_DO, f"{verb} {describe_priced_mix(added)}.", subjects, changes=changes)
+        yield Fix(Label.TO_DO, action + ".", subjects, changes=changes)
         return
     measured = MeasuredFinding(ADDED_NODES, max(entry["nodes"] for entry in added), 0)
-    pods = "the pods of the workers" if result.control_plane_workloads else "all pods"
-    gain = f"then {pods} fit, also after that failure" if any(result.survive) else f"then {pods} fit"
-    text = f"{verb} {describe_priced_mix(added)} ({'then no more nodes are needed' if result.unplaceable else gain})."
+    text = action + (" (then no more nodes are needed)." if result.unplaceable else " (then the pods fit).")
     yield Fix(Label.FIX, text, subjects, changes=changes, findings=(measured,))
+
+
+def _describe_nodes(added: Rows) -> str:
+    if is_mix_brief(added):
+        return describe_priced_mix(added)
+    return Sentence(f"the {sum(entry['nodes'] for entry in added)} nodes in ", Option("--table", MIXES.name))
 
 
 def _describe_replacement(result: Sizing) -> str:
@@ -168,30 +168,10 @@ def _advise_on_node_failure(result: Sizing, question: SizeQuestion) -> Iterator[
     yield from try_fix(trial, findings, choose_budget(state))
 
 
-def _advise_on_later_removal(result: Sizing, fixes: Sequence[Fix]) -> list[Fix]:
-    """Return how to find the nodes that can go after the tried fix for a node failure, which takes a second search."""
-    tried = [fix for fix in fixes if fix.label is Label.FIX and Concern.NODE_FAILURE in fix.subjects]
-    if not (tried and result.pending_fix and result.pending_fix.is_complete):
-        return []
-    if result.depends_on_order or not result.idle:
-        return []
-    if not any(entry["part"] == IdlePart.WITHHELD and entry["nodes"] for entry in result.idle.rows()):
-        return []
-    options = (Option(change.flag, change.value) for change in tried[0].changes)
-    text = "Make the fix above first. Then run the command below, which names the nodes and checks that they can go."
-    command = gxsim_command("size", *options, *result.options)
-    return [Fix(Label.TO_DO, text, (SizeConcern.LATER_REMOVAL,), commands=(command,))]
-
-
 def _advise_on_load(result: Sizing, load: LoadChanges, question: SizeQuestion) -> list[Fix]:
     """Try the nodes, quotas and raises together, because the search has made them one after another."""
     added = result.rows_of(SCHEDULED)
-    if len(load.raises) > MAX_NAMED_RAISES:
-        settings = listed(list(dict.fromkeys(SETTINGS[relief.lever] for relief in load.raises)))
-        workloads = counted(len({relief.cause.subject for relief in load.raises}), "workload")
-        raises = Sentence(f"{settings} of {workloads} to the values in ", Option("--table", LOAD_CHANGES.name))
-    else:
-        raises = Sentence(listed([relief.describe() for relief in load.raises]))
+    raises = describe_raises(load.raises, Option("--table", LOAD_CHANGES.name))
     steps = [f"{'Add' if result.present else 'Create'} {describe_priced_mix(added)}"] if added else []
     steps += [f"Raise {describe_quota_limits(load.quotas)}"] if load.quotas else []
     text = join_sentences([*steps, ("Then raise " if steps else "Raise ") + raises], ". ")
@@ -224,7 +204,7 @@ def _advise_on_removal(result: Sizing) -> Fix:
     removed, verification = result.rows_of(REMOVED), result.verification
     names = [entry["shape"] for entry in removed]
     nodes = Sentence(f"the {len(names)} nodes in ", Option("--table", MIXES.name))
-    if len(names) <= MAX_NAMED_NODES:
+    if is_mix_brief(removed):
         nodes = join_sentences([join_sentences(map(NamedNode, names[:-1]), ", "), NamedNode(names[-1])], " and ")
     text = "Drain and remove " + nodes + (", one at a time" if names[1:] else "")
     changes, subjects = tuple(Change("remove_node", name) for name in names), (SizeConcern.REMOVAL,)

@@ -1,16 +1,13 @@
 """Size a cluster for a changed load: raise what binds, choose nodes for the new pods, and measure again."""
 
 from collections import defaultdict
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Mapping
 from dataclasses import replace
 from fractions import Fraction
 
-from gxsim.analysis.base.change import Change
 from gxsim.analysis.binpacking.kinds import FailureTolerance
 from gxsim.analysis.capacity.changes import (
     ChangedInput,
-    apply_at_once,
-    change_quota,
     with_waiting_ordinals,
 )
 from gxsim.analysis.capacity.load.load_placement import LoadPlacer
@@ -20,10 +17,8 @@ from gxsim.analysis.capacity.load_relief import (
     Lever,
     LoadReliever,
     Relief,
-    is_tied_to_node,
-    list_active_pods,
 )
-from gxsim.analysis.capacity.sizing.load_changes import LoadChanges
+from gxsim.analysis.capacity.sizing.load_changes import LoadChanges, apply_raises, lift_quotas
 from gxsim.analysis.capacity.sizing.result import REMOVED, Sizing
 from gxsim.analysis.inputs.rollout_run import find_unfinished_rollouts
 from gxsim.analysis.placement.place import place_case
@@ -37,8 +32,6 @@ from gxsim.kube.demand.workloads import get_demand
 from gxsim.kube.state import ClusterState
 from gxsim.loader.case import Case
 from gxsim.util.units import Quantity
-
-UNLIMITED = Quantity(Fraction(10**15))
 
 
 def size_for_load(
@@ -71,7 +64,7 @@ def size_for_load(
         reliefs += [relief for relief in found if relief.lever is Lever.DECIDE]
         if not raises or answer.is_interrupted:
             break
-        case = _apply_raises(_lift_quotas(case, limits) if answer is first else case, state, raises)
+        case = apply_raises(lift_quotas(case, first.state) if answer is first else case, state, raises)
         changed = replace(changed, case=with_waiting_ordinals(case))
         resized = solve(changed)
         if not (resized.passed and resized.state) or len(find_unfinished_rollouts(resized.state)) > unfinished:
@@ -97,28 +90,6 @@ def qualify_for_load(answer: Sizing, case: Case, suite: Suite) -> Sizing:
     removed = [row["shape"] for row in answer.rows_of(REMOVED)]
     notes = list(notes_on_objectives(answer.planned or case, removed, suite))
     return replace(answer, beginning=answer.beginning.with_notes(notes))
-
-
-def _apply_raises(case: Case, state: ClusterState, raises: Sequence[Relief]) -> Case:
-    """Return *case* after *raises*. Resized workloads start again from no pods, because a rollout on full nodes stalls.
-
-    Those whose pods in *state* are tied to their nodes have room there, and are rolled out.
-    """
-    pods, stops, starts = list_active_pods(state), list[Change](), list[Change]()
-    for relief in raises:
-        workload = relief.cause.workload
-        if workload and relief.container and not any(is_tied_to_node(state, pod) for pod in pods[workload.full_key]):
-            stops.append(Change("scale", f"{relief.target}=0"))
-            starts.append(Change("scale", f"{relief.target}={workload.replicas}"))
-    resizes = [change for relief in raises if relief.container for change in relief.changes]
-    scales = [change for relief in raises if not relief.container for change in relief.changes]
-    return apply_at_once(apply_at_once(case, [*resizes, *stops]), [*starts, *scales])
-
-
-def _lift_quotas(case: Case, limits: Mapping[str, Quantities]) -> Case:
-    """Return *case* with quotas that hold nothing back. *limits* are their present ones."""
-    lifted = [change_quota(key, dict.fromkeys(hard, UNLIMITED)) for key, hard in limits.items()]
-    return apply_at_once(case, [change for changes in lifted for change in changes])
 
 
 def _find_exceeded_quotas(state: ClusterState, limits: Mapping[str, Quantities]) -> dict[str, Quantities]:

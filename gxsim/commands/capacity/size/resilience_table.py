@@ -23,6 +23,7 @@ LEVELS = {
     "node=2": FailureTolerance(2),
     "zone": FailureTolerance(zone=True),
 }
+MAX_NAMED_NODES, MAX_NAMED_SHAPES = 6, 3
 RESILIENCE = TableSchema(
     "resilience",
     "With --resilience: the cheapest nodes that survive each failure; empty where none were found",
@@ -61,12 +62,24 @@ def format_mix(rows: Rows) -> str:
 
 
 def describe_mix(rows: Rows) -> str:
-    """Name the nodes in *rows* of the ``mixes`` table. If they share a zone, it needs no count."""
-    zones = {entry["zone"] for entry in rows}
-    if len(zones) != 1 or not any(zones):
+    """Name the nodes in *rows* of the ``mixes`` table. Zones that get equally many share one count."""
+    zones = Counter[str]()
+    for entry in rows:
+        zones[entry["zone"]] += entry["nodes"]
+    if "" in zones or len(set(zones.values())) != 1:
         return format_mix(rows)
-    nodes = format_mix([{**entry, "zone": ""} for entry in rows])
-    return f"{nodes} in zone {zones.pop()}"
+    nodes, (first, *others) = format_mix([{**entry, "zone": ""} for entry in rows]), sorted(zones)
+    if not others:
+        return f"{nodes} in zone {first}"
+    return f"{nodes} ({zones[first]} each in zones {listed(sorted(zones), len(zones))})"
+
+
+def is_mix_brief(rows: Rows) -> bool:
+    """Return True if a sentence can name all nodes in *rows* of the ``mixes`` table. Otherwise a table does."""
+    if all(entry["plan"] == REMOVED for entry in rows):
+        return len(rows) <= MAX_NAMED_NODES
+    shapes, zones = ({entry[name] for entry in rows} for name in ("shape", "zone"))
+    return len(shapes) == 1 or (len(zones) == 1 and len(shapes) <= MAX_NAMED_SHAPES)
 
 
 def describe_priced_mix(rows: Rows) -> str:

@@ -20,7 +20,7 @@ from gxsim.analysis.utilisation.over_time import find_overloads
 from gxsim.model.base.notes import GapReason
 from gxsim.simulation.results.overloads import Bottleneck
 from tests.support import node_pools, sampling
-from tests.support.answers import assert_fits_screen, assert_transcript, screen
+from tests.support.answers import assert_fits_screen, assert_transcript, next_words, screen
 from tests.support.builders import hpa, live, resource, snapshot, write_list
 from tests.support.cases.load import NODES, cpu_hpa, load_cluster, web
 
@@ -119,7 +119,7 @@ def test_workloads_without_a_surviving_pod_are_named(tmp_path):
     result = gxsim.headroom(load_cluster(tmp_path, *objects))
     interrupted = {name: sorted(map(str, limit.interrupted)) for name, limit in result.load.limits.items()}
     assert interrupted == {NOW: [], N_MINUS_1: ["shop/cart"], ZONE_DOWN: ["shop/api", "shop/cart"]}
-    assert "shop/cart can go down" in screen(result)
+    assert next_words(result) == ["survive"]
 
 
 @pytest.mark.slow

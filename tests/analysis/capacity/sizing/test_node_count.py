@@ -38,7 +38,8 @@ def test_the_rows_lead_from_the_arithmetic_to_the_plan():
     assert read_counts(result) == {"requests": 2.5, "daemon_sets": 0.36, "packing": 1.14, "failure": 1}
     assert sum(result.node_count.columns["cost_per_month"]) == pytest.approx(5 * 292)
     assert describe_node_count(result) == (
-        "The cluster then has 5 nodes: 2.5 for CPU requests, 0.4 for DaemonSets, 1.1 for gaps and 1 for a node failure."
+        "It takes 5 nodes in all: 2.5 for CPU requests, 0.4 for DaemonSets, 1.1 for gaps too small for a pod and 1 for "
+        "a node failure."
     )
 
 

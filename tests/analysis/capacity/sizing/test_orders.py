@@ -96,7 +96,7 @@ def test_plain_size_says_that_only_some_orders_survive_a_node_failure():
     assert (result.verdict, result.passed, len(result.mixes)) == (Verdict.AT_RISK, True, 0)
     [shortage] = result.tables["order_shortages"].rows()
     text = screen(result)
-    assert f"happens in {shortage['orders_affected']} of {MAX_RUNS} orders" in unwrapped(text)
+    assert f"Pending in {shortage['orders_affected']} of {MAX_RUNS} orders" in unwrapped(text)
     assert_fits_screen(text)
 
 

@@ -1,9 +1,12 @@
-"""The raise that ``headroom`` proposes for the first limit on load, and what it says that the raise gains."""
+"""The raise that ``headroom`` proposes for the first limit on load, and whether the raise is enough."""
+
+from dataclasses import replace
 
 import pytest
 
 import gxsim
-from gxsim.commands.capacity.headroom.load_findings import build_load_finding
+from gxsim.analysis.base.fix_table import MeasuredFinding
+from gxsim.commands.capacity.headroom.load_findings import build_load_finding, falls_short
 from tests.support import builders as b
 
 
@@ -23,6 +26,7 @@ def test_the_workload_at_its_limit_is_raised_before_size_is_suggested(finding):
     assert (referral.changes, referral.commands[0].arguments) == ((), ("size",))
 
 
-@pytest.mark.parametrize(("percent", "is_too_little"), [(80.0, False), (100.0, False), (125.0, True)])
-def test_a_raise_is_too_little_only_if_the_load_still_exceeds_the_limit(finding, percent, is_too_little):
-    assert ("too little" in finding.describe_gain(150.0, percent)) == is_too_little
+@pytest.mark.parametrize(("percent", "is_short"), [(80.0, False), (100.0, False), (125.0, True)])
+def test_a_raise_falls_short_only_if_the_load_still_exceeds_the_limit(finding, percent, is_short):
+    measured = MeasuredFinding(finding.measures[0], 150.0, percent)
+    assert falls_short(replace(finding.candidates[0], findings=(measured,))) == is_short

@@ -9,6 +9,7 @@ from gxsim.analysis.buying.replaced_pool import find_replaced_nodes
 from gxsim.analysis.capacity.sizing.problem import SizingProblem
 from gxsim.cli import app as cli
 from gxsim.commands.capacity.size.report.screen import size_answer
+from gxsim.commands.report.render import render
 from gxsim.errors import ScenarioError
 from tests.support import builders as b
 from tests.support.answers import advice, foot_of, next_words, screen
@@ -51,7 +52,7 @@ def test_new_nodes_take_the_labels_and_taints_of_the_pool(two_pools):
     assert (kept.name, new.labels["role"], [taint.key for taint in new.taints]) == ("web-0", "db", ["db"])
     assert read_costs(result) == {"before": (4, 292), "added": (1, 109.5), "removed": (3, 219), "after": (2, 182.5)}
     assert result.verdict is Verdict.OK
-    assert "110 EUR less" in screen(result)
+    assert "a month instead of" in render(result).headline
 
 
 @pytest.mark.slow
@@ -139,7 +140,6 @@ def test_a_replacement_without_spare_capacity_leads_to_one_with_it(write, option
 def test_a_shape_without_a_price_has_no_comparison(two_pools):
     foot = size_answer(gxsim.size(two_pools, "cpu=8,memory=32Gi", replace_pool="db")).foot
     assert any(sentence.startswith("The new nodes have no price") for sentence in foot.not_checked)
-    assert not any("a month today" in sentence for sentence in foot.checked)
 
 
 def test_only_workloads_that_can_run_in_the_pool_are_sized(two_pools):

@@ -2,23 +2,17 @@
 
 from collections.abc import Iterator
 
-from gxsim.analysis.capacity.load.load_basis import UsageSource
-from gxsim.analysis.edits.percentile_requests import P95
-from gxsim.analysis.placement.blocker_labels import resource_label
 from gxsim.analysis.placement.resource_measures import USAGE, VOLUMES
-from gxsim.commands.capacity.headroom.fits import FitCount, Fits
-from gxsim.commands.capacity.headroom.pool_limits import Bound
+from gxsim.commands.capacity.headroom.pool_limits import Bound, PoolHeadroom
 from gxsim.commands.capacity.headroom.report.headroom import limit_text
-from gxsim.commands.capacity.headroom.result import POOL_LIMITS, PREEMPTION, QUOTA, Headroom
-from gxsim.loader.node_pools.membership import WORKERS
-from gxsim.model.k8s.metrics import MIN_P95_SAMPLES
-from gxsim.report.capacity.load import format_coverage
+from gxsim.commands.capacity.headroom.result import POOL_LIMITS, QUOTA, Headroom
+from gxsim.report.capacity.load import format_uncovered
 from gxsim.report.common.answer import Essential
+from gxsim.report.common.block import Foot
 from gxsim.report.text.formatting import counted, plural
-from gxsim.util.sentences import NamedNode, Option, Sentence
+from gxsim.util.sentences import Option, Sentence
 
 FULL_SHARE = 0.9  # of a resource that is requested; chosen
-MAX_LIMIT = Option("--max-limit")
 
 
 def is_full(result: Headroom) -> bool:
@@ -33,142 +27,64 @@ def is_full(result: Headroom) -> bool:
 
 def describe_counts(result: Headroom) -> str:
     """Say how many copies fit now, and what a node failure or a new node changes."""
-    fits = result.main_fits
+    fits, (singular, several) = result.main_fits, result.nouns
     if result.has_unknown_nodes:
-        return f"It is unknown how many {result.nouns[1]} fit."
-    if result.p95 is not None and result.fits_by(USAGE) is None:
-        return f"Headroom by usage is unknown: no pod usage was measured. By requests, {_count_by_requests(result)}."
-    if result.may_grow and result.p95 is None:
-        return _describe_with_pools(result, fits)
-    now = _count_phrase(result, fits.now)
-    if is_full(result):
-        requested = result.requested
-        nodes = "worker" if requested.pool == WORKERS else requested.pool
-        resource = f"{nodes} {resource_label(requested.resource)}".strip()
-        link = "but" if fits.now.count else "and"
-        return f"{requested.share:.0%} of {resource} is requested. {now}, {link} a node failure leaves pods Pending."
+        return f"It is unknown how many {several} fit."
+    count = str(fits.now).capitalize() if fits.now.count else "No"
+    now = f"{count} more {plural(fits.now.count, f'{singular} fits', f'{several} fit')}"
+    if result.p95 is not None:
+        now += f" by {_name_measure(result)}"
+    elif result.may_grow and (pools := result.at_pool_limits):
+        return f"{now} now, and {_count_with_new_nodes(pools)} with new nodes."
     if not fits.now.count:
-        limit = f", limited by {limit_text(fits.now).rstrip('.')}" if limit_text(fits.now) else ""
-        return f"{now}{limit}."
-    if fits.pending and fits.n_minus_1 and fits.n_minus_1.count and not fits.fatal_failure:
-        pending = counted(fits.pending, "pod")
-        return f"{now}, or {fits.n_minus_1} with one node down. A node failure already leaves {pending} Pending."
-    if fits.pending:
+        return f"{now}."
+    if fits.fatal_failure or fits.n_minus_1 is None:
+        return f"{now} while no node fails."
+    if fits.pending and not result.stranded:  # by usage, for which no block speaks
         return f"{now}, but a node failure leaves {counted(fits.pending, 'pod')} Pending."
-    if fits.fatal_failure:
-        return Sentence(f"{now}, but none if ", NamedNode(fits.fatal_failure["worst_loss"]), " fails.")
-    if fits.n_minus_1 is None:
-        return f"{now}, but the cluster has only one node."
     return f"{now}, or {fits.n_minus_1} with one node down."
 
 
-def _describe_with_pools(result: Headroom, fits: Fits) -> str:
-    pools = result.at_pool_limits
-    assert pools is not None
-    ends = {
-        Bound.EXACT: f"{pools.fits} with new nodes",
-        Bound.SEARCH_LIMIT: f"at least {pools.fits} with new nodes",
-        Bound.UNLIMITED: "any number with new nodes",
-        Bound.UNKNOWN: f"at least {pools.fits} with new nodes"
-        if pools.new_nodes
-        else "an unknown number with new nodes",
-    }
-    return f"{_count_phrase(result, fits.now)} now, and {ends[pools.bound]}."
-
-
-def _count_phrase(result: Headroom, capacity: FitCount) -> str:
-    """Phrase *capacity* as the start of a sentence, such as "12 more pods fit" or "No more copies fit by usage"."""
-    singular, several = result.nouns
-    count = str(capacity).capitalize() if capacity.count else "No"
-    measure = f" by {_name_usage(result, 'usage')}" if result.p95 is not None else ""
-    return f"{count} more {plural(capacity.count, f'{singular} fits', f'{several} fit')}{measure}"
-
-
-def _name_usage(result: Headroom, measured: str) -> str:
-    """Return "assumed usage" or "partly assumed usage", or else the words for *measured* usage."""
-    source = result.load.basis.source if result.load else UsageSource.NONE
-    if source is UsageSource.NONE and result.beginning and result.beginning.assumed.has_usage:
-        source = UsageSource.ASSUMED
-    return f"{source} usage" if source in (UsageSource.ASSUMED, UsageSource.MIXED) else measured
-
-
-def _count_by_requests(result: Headroom) -> str:
-    fits = result.by_requests
-    now = f"{fits.now} more {plural(fits.now.count, f'{result.nouns[0]} fits', f'{result.nouns[1]} fit')}"
-    return now if fits.n_minus_1 is None else f"{now}, or {fits.n_minus_1} with one node down"
-
-
-def _fit_phrase(capacity: FitCount) -> str:
-    return f"{capacity} {'fits' if capacity.count < 2 else 'fit'}"
-
-
-def _summarise(fits: Fits) -> str:
-    """Phrase the headroom as in "12 fit, or 4 with one node down"."""
-    now = _fit_phrase(fits.now)
-    return now if fits.n_minus_1 is None else f"{now}, or {fits.n_minus_1} with one node down"
-
-
-def qualify_counts(result: Headroom) -> Iterator[str]:
-    """Yield what limits the counts, and the counts under other conditions. They belong under ``Checked``."""
-    fits = result.main_fits
-    if result.has_unknown_nodes:
-        return
-    if result.at_pool_limits and (result.may_grow or not fits.now.is_quota):
-        yield _describe_pool_limit(result)
-    if result.may_grow and result.p95 is None and fits.n_minus_1 and fits.now.count and not result.is_about_load:
-        yield f"With one node down and no new one, {_fit_phrase(fits.n_minus_1)}."
-    elif fits.fatal_failure and fits.n_minus_1:
-        yield f"After a node failure that leaves scheduling intact, {_fit_phrase(fits.n_minus_1)}."
-    if fits.now.is_lower_bound:
-        yield Sentence("The count stopped at its limit. Raise ", MAX_LIMIT, " to count further.")
-    elif fits.now.count and limit_text(fits.now):
-        is_plain = result.is_default_pod and result.p95 is None and not (result.load or result.may_grow)
-        if fits.now.is_quota or is_plain:
-            yield f"The number of new pods that fit is limited by {limit_text(fits.now)}."
-    if (count := fits.pending_with_pinned) > fits.pending:
-        if fits.pending:
-            yield f"Counting the pods that cannot leave their node, a node failure leaves up to {count} Pending."
-        else:
-            yield f"Up to {counted(count, 'pod')} cannot leave a failed node, whatever the capacity."
-    yield from _describe_other_measures(result, fits)
-
-
-def _describe_pool_limit(result: Headroom) -> str:
-    """Say how many nodes the pools add for the copies, and what stops them."""
-    pools = result.at_pool_limits
-    assert pools is not None
-    why = next(str(row["binds"]) for row in result.main_rows if row["situation"] == POOL_LIMITS)
+def _count_with_new_nodes(pools: PoolHeadroom) -> str:
+    if pools.bound is Bound.EXACT:
+        return str(pools.fits)
     if pools.bound is Bound.UNLIMITED:
-        return "Autoscalers add nodes for more pods, and only the cloud's quotas limit their number."
-    if pools.bound is Bound.UNKNOWN:
-        return f"More pods may fit on new nodes: {why}."
-    if pools.bound is Bound.SEARCH_LIMIT:
-        return Sentence("The count with new nodes stopped at its limit. Raise ", MAX_LIMIT, " to count further.")
-    if pools.fits <= result.by_requests.now.count:
-        return f"No autoscaler adds a node for more pods: {why}."
-    measure = " by requests" if result.p95 else ""
-    return f"Autoscalers can add {counted(pools.new_nodes, 'new node')}, so that {pools.fits} fit{measure}; then {why}."
+        return "any number"
+    return f"at least {pools.fits}" if pools.new_nodes else "an unknown number"
 
 
-def _describe_other_measures(result: Headroom, fits: Fits) -> Iterator[str]:
-    """Yield a sentence wherever usage, disk space, preemption or p95 requests qualify the count by requests."""
-    for measure, label in ((USAGE, _name_usage(result, "actual usage")), (VOLUMES, "disk space")):
-        if (other := result.fits_by(measure)) and 0 < other.now.count < fits.now.count:
-            yield f"By {label}, only {_summarise(other)}."
-    preempting = result.fits_by(PREEMPTION)
-    if preempting and result.p95 is None and _summarise(preempting) != _summarise(fits):
-        yield f"By preempting lower-priority pods, {_summarise(preempting)}."
-    if (at_p95 := result.fits_by(P95)) and at_p95.pending:
-        pending = counted(at_p95.pending, "pod")
-        yield f"With requests at the 95th percentile of usage, the worst node failure would leave {pending} Pending."
+def _name_measure(result: Headroom) -> str:
+    """Name what ``--usage`` counts by, which is the requests if no usage is known."""
+    if result.fits_by(USAGE) is None:
+        return "requests"
+    return "assumed usage" if result.beginning and result.beginning.assumed.has_usage else "usage"
 
 
-def list_count_gaps(result: Headroom) -> Iterator[str]:
-    """Yield the usage and the failures that the counts leave out. They belong under ``Not checked``."""
+def qualify_counts(result: Headroom) -> Foot:
+    """Say what stops the count, and which usage and failures it leaves out."""
+    if result.has_unknown_nodes:
+        return Foot()
+    fits, checked, findings, more = result.main_fits, [], [], []
+    pools = result.at_pool_limits
+    if pools and pools.bound in (Bound.EXACT, Bound.UNKNOWN) and not (result.is_about_load or fits.now.is_quota):
+        why = next(str(row["binds"]) for row in result.main_rows if row["situation"] == POOL_LIMITS)
+        checked.append(f"Autoscalers can add {counted(pools.new_nodes, 'node')}; then {why}.")
+    if fits.now.is_lower_bound or (pools and pools.bound is Bound.SEARCH_LIMIT):
+        more.append(Sentence("Raise ", Option("--max-limit"), " to count further."))
+    elif limit_text(fits.now) and not result.is_about_load:
+        checked.append(f"The number of new pods is limited by {limit_text(fits.now).rstrip('.')}.")
+    for measure, label in ((USAGE, "usage"), (VOLUMES, "disk space")):
+        other = None if result.is_about_load else result.fits_by(measure)
+        if other and 0 < other.now.count < fits.now.count:
+            findings.append(f"Counted by {label} instead of requests, the number of new pods is only {other.now}.")
+    return Foot(findings=findings, checked=checked, not_checked=[*_list_gaps(result)], more=more)
+
+
+def _list_gaps(result: Headroom) -> Iterator[str]:
     usage = result.usage
     if result.load_coverage and not result.load:
-        covered = f"Usage covers only {format_coverage(result.load_coverage)} of the requested CPU"
-        yield Sentence(f"{covered}, so the largest load is left out. ", Option("--usage"), " shows it.")
+        share = format_uncovered(result.load_coverage)
+        yield f"The load that fits is unknown, because pods with {share} of the CPU requests have no metrics."
     if usage.is_unknown and (count := result.pods_without_requests):
         pods = f"{count} of {counted(usage.pods, 'pod')} {plural(count, 'has', 'have')}"
         yield f"{pods} no requests, so actual usage may be higher."
@@ -176,16 +92,11 @@ def list_count_gaps(result: Headroom) -> Iterator[str]:
         if usage.is_partial:
             yield f"Usage is known for {usage.known} of {usage.pods} pods; the others count by requests."
         if any(row["counting"] == QUOTA for row in result.main_rows):
-            yield "Headroom by usage ignores quotas, so fewer pods may be admitted."
-        if result.p95.is_unknown:
-            yield f"The 95th percentile of usage needs at least {MIN_P95_SAMPLES} samples, such as from Prometheus."
-        elif result.p95.is_partial:
-            yield f"The 95th percentile of usage is known for {result.p95.known} of {result.p95.pods} pods."
+            yield "The count by usage ignores quotas, so fewer pods may be admitted."
     for row in result.main_rows:
-        if (row["counting"], row["situation"]) != ("requests", "n-1"):
+        if (row["counting"], row["situation"]) != ("requests", "n-1") or row["fits"] == 0:
             continue
-        if (checked := row["losses_asked"] + row["losses_bounded"]) < row["losses"] and row["fits"] != 0:
-            yield Essential(f"Only {checked} of {row['losses']} node failures were checked, so fewer pods may fit.")
-        if row["losses_bounded"] and row["bound_fits"] < row["fits"]:
-            simulated = f"{row['losses_asked']} node failures were simulated"
-            yield f"{simulated}. After any other, at least {row['bound_fits']} more pods fit."
+        is_covered = row["losses_asked"] + row["losses_bounded"] >= row["losses"]
+        if not is_covered or (row["losses_bounded"] and row["bound_fits"] < row["fits"]):
+            simulated = f"{row['losses_asked']} of {row['losses']} node failures"
+            yield Essential(f"Only {simulated} were simulated, so fewer pods may fit after another.")

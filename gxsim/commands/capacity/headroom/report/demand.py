@@ -38,7 +38,7 @@ def demand_answer(result: DemandSummary) -> Answer:
         table=_demand_grid(result, levels),
         blocks=list(_list_rejection_blocks(result)),
         foot=Foot(
-            checked=[*_describe_devices(result.workloads), *_describe_node_count(result.workloads)],
+            findings=[*_describe_devices(result.workloads), *_describe_node_count(result.workloads)],
             not_checked=list(_describe_missing_requests(result.workloads)),
         ),
         list_tables=lambda: result.tables,
@@ -84,14 +84,10 @@ def _list_rejection_blocks(result: DemandSummary) -> Iterator[Block]:
 
 
 def _describe_devices(demands: Sequence[RequestedPods]) -> Iterator[str]:
-    now, at_max, peak = (sum_demands(demands, level).requests for level in DemandLevel)
+    now, _, peak = (sum_demands(demands, level).requests for level in DemandLevel)
     for device in sorted(filter(is_extended, +peak)):
-        fact = f"Pods also request {now[device]} {device}"
-        if at_max[device] > now[device]:
-            fact += f", {at_max[device]} with HPAs at maxReplicas"
-        if peak[device] > at_max[device]:
-            fact += f", and {peak[device]} with rollouts and Jobs"
-        yield Essential(f"{fact}.")
+        later = f", and {peak[device]} at peak" if peak[device] > now[device] else ""
+        yield f"Pods also request {now[device]} {device}{later}."
 
 
 def _describe_node_count(demands: Sequence[RequestedPods]) -> Iterator[str]:
@@ -102,7 +98,7 @@ def _describe_node_count(demands: Sequence[RequestedPods]) -> Iterator[str]:
     widest = max(spread, key=lambda demand: demand.pods[DemandLevel.HPA_MAX])
     now, at_max = widest.pods[DemandLevel.NOW], widest.pods[DemandLevel.HPA_MAX]
     later = f", and {at_max} at its HPA's maximum" if at_max > now else ""
-    yield Essential(f"{widest.key} allows one pod per node, so it needs {counted(now, 'node')}{later}.")
+    yield f"{widest.key} allows one pod per node, so it needs {counted(now, 'node')}{later}."
 
 
 def _describe_missing_requests(demands: Sequence[RequestedPods]) -> Iterator[str]:

@@ -1,18 +1,18 @@
 """The tables of ``gxsim headroom``."""
 
 from collections.abc import Mapping
+from dataclasses import replace
 from typing import Any
 
-from gxsim.analysis.capacity.peak import AUTOSCALERS
-from gxsim.analysis.capacity.pending_pods import PENDING_PODS
 from gxsim.analysis.capacity.requests.request_advice import RAISE, REQUESTS_AND_USAGE, reference_usage
 from gxsim.analysis.edits.percentile_requests import P95
 from gxsim.analysis.placement.resource_measures import VOLUMES
 from gxsim.commands.capacity.headroom.fits import FitCount, read_fit_count, stops_scheduling
-from gxsim.commands.capacity.headroom.result import DOMAINS, FREE_ON_NODES, FREE_PREFIXES, Headroom
+from gxsim.commands.capacity.headroom.result import FREE_ON_NODES, FREE_PREFIXES, PREEMPTION, QUOTA, Headroom
 from gxsim.commands.capacity.headroom.shapes import SHAPES, SMALLEST
 from gxsim.loader.nodes.prices import format_money
 from gxsim.report.capacity.names import join_nodes
+from gxsim.report.capacity.result_grid import result_grid
 from gxsim.report.common.scheduler_reasons import short_limits, violation_labels
 from gxsim.report.common.unknown import UNKNOWN_CELL, disk_cell
 from gxsim.report.text.grid import Cell, Grid, Heading, Tone, heading, headings, row
@@ -25,7 +25,15 @@ SITUATIONS = {
     "n-1": "1 node down",
     "n-2": "2 nodes down",
 }
-MEASURES = {"requests": "Requests", "usage": "Usage", P95: "At p95", "limits": "Limits", "volumes": "Disk"}
+MEASURES = {
+    "requests": "By requests",
+    "usage": "By usage",
+    P95: "By p95 usage",
+    "limits": "By limits",
+    "volumes": "By disk",
+    QUOTA: "By quota",
+    PREEMPTION: "By preempting",
+}
 
 
 def limit_text(capacity: FitCount) -> str:
@@ -58,7 +66,7 @@ def situations_grid(result: Headroom) -> Grid:
     fits = {(fit["situation"], fit["counting"]): fit for fit in result.fits.typed_rows()}
     measures = {
         measure: title
-        for measure, title in (MEASURES | {"quota": "Quota"}).items()
+        for measure, title in MEASURES.items()
         if ("now", measure) in fits and fits["now", measure]["fits"] is not None
     }
     if not result.is_limited_by_disk:
@@ -70,29 +78,19 @@ def situations_grid(result: Headroom) -> Grid:
         if capacity := read_fit_count(fit):
             counts = (_count_cell(fits.get((situation, measure))) for measure in measures)
             pending = Cell(str(fit["pending"]), "bad" if fit["pending"] else "")
-            rows.append(row(title, *counts, pending, limit_text(capacity) or "–", _name_worst_failure(capacity)))
+            rows.append(row(title, *counts, pending, limit_text(capacity) or "–", capacity.failed_nodes or "–"))
         if stops_scheduling(fit):
             cause = "control plane down" if fit["losses_of_control_plane"] else "webhook down"
             rows.append(row(title, *(Cell("0", "bad") for _ in measures), "–", cause, fit["worst_loss"]))
     columns = (
-        Heading("Situation"),
-        *(Heading(_title_count(measure, title), True, keep_if_constant=True) for measure, title in measures.items()),
-        Heading("Pending pods", numeric=True),
+        Heading("More pods that fit"),
+        *(Heading(title, True, keep_if_constant=True) for title in measures.values()),
+        Heading("Pending", numeric=True),
         Heading("Limited by"),
         Heading("Worst failure", min_terminal_width=110 if result.p95 else 0),
     )
-    legend = "At peak, HPAs are at maxReplicas, all Deployments roll out and all Jobs run."
     title = f"Additional {result.nouns[1]} that fit"
-    return Grid(name="headroom", title=title, legend=legend, columns=columns, rows=tuple(rows))
-
-
-def _name_worst_failure(capacity: FitCount) -> str:
-    return "all are alike" if capacity.failed_nodes == "any" else capacity.failed_nodes or "–"
-
-
-def _title_count(measure: str, title: str) -> str:
-    """Title a column of copies, which a bare "Disk" would not seem to be."""
-    return "More that fit if requests were p95 usage" if measure == P95 else f"More that fit by {title.lower()}"
+    return Grid(name="headroom", title=title, columns=columns, rows=tuple(rows))
 
 
 def _count_cell(fit: Row | None) -> Cell:
@@ -142,28 +140,6 @@ def _free_cell(node: Row, measure: str, *, is_usable: bool) -> Cell:
     return Cell(f"{human_cpu(cpu_milli)} CPU, {human_bytes(memory_bytes)}" if is_usable or tone else "–", tone)
 
 
-def pending_grid(result: Headroom) -> Grid:
-    """Tabulate the Pending pods, now and after each node failure."""
-    pending = result.pending_pods.rows()
-    rows = tuple(row(entry["failure"] or "none", entry["workload"], str(entry["pods"])) for entry in pending)
-    columns = (Heading("Failed node"), *headings(PENDING_PODS, "workload", "pods"))
-    return Grid(name=PENDING_PODS.name, title="Pending pods", columns=columns, rows=rows)
-
-
-def hpa_grid(result: Headroom) -> Grid:
-    """Tabulate how far each HPA can scale when all scale up at once."""
-    rows = tuple(
-        row(
-            *(str(hpa[name]) for name in ("autoscaler", "workload", "replicas", "max_replicas")),
-            Cell(str(hpa["fit"]), "bad" if hpa["fit"] < hpa["max_replicas"] else ""),
-            hpa["limited_by"] or "–",
-        )
-        for hpa in result.autoscalers.rows()
-    )
-    columns = headings(AUTOSCALERS, "autoscaler", "workload", "replicas", "max_replicas", "fit", "limited_by")
-    return Grid(name=AUTOSCALERS.name, title="HPAs at peak", columns=columns, rows=rows)
-
-
 def requests_grid(result: Headroom) -> Grid:
     """Tabulate the workloads whose requests are far from their usage."""
     rows = tuple(
@@ -198,18 +174,11 @@ def _advice_cell(workload: Row) -> Cell:
 
 def domains_grid(result: Headroom) -> Grid:
     """Tabulate the free capacity of each topology domain."""
-    rows = tuple(
-        row(
-            *(str(domain[name]) for name in ("value", "nodes", "pods")),
-            human_cpu(domain["free_cpu_milli"]),
-            human_bytes(domain["free_memory_bytes"]),
-        )
-        for domain in result.domains.rows()
+    grid = result_grid(
+        result.domains, "Topology domains", "value", "nodes", "pods", "free_cpu_milli", "free_memory_bytes"
     )
     label = next(iter(result.domains.columns["label"]), "")
-    amounts = headings(DOMAINS, "nodes", "pods", "free_cpu_milli", "free_memory_bytes")
-    columns = (Heading(f"Domain ({label})"), *amounts)
-    return Grid(name=DOMAINS.name, title="Topology domains", columns=columns, rows=rows)
+    return replace(grid, columns=(Heading(f"Domain ({label})"), *grid.columns[1:]))
 
 
 def shapes_grid(result: Headroom) -> Grid:

@@ -13,29 +13,26 @@ from gxsim.analysis.capacity.load.load_result import (
     ZONE_DOWN,
     FullAt,
     LimitRow,
-    LoadLimit,
     LoadLimits,
-    format_multiple,
 )
 from gxsim.commands.capacity.headroom.result import FirstLimit, Headroom
-from gxsim.kube.demand.containers import find_main_container, long_running_containers
+from gxsim.kube.demand.containers import long_running_containers
 from gxsim.model.k8s.pod import Container
-from gxsim.report.capacity.load import format_factor, name_bottleneck
+from gxsim.report.capacity.load import DOMAINS, bottleneck_cells, format_factor, name_overloaded
 from gxsim.report.capacity.names import join_names, shared_namespace
-from gxsim.report.text.grid import Cell, Grid, Heading, row
+from gxsim.report.text.grid import Cell, Grid, Heading, Wrapping, row
 from gxsim.simulation.results.overloads import Basis, Bottleneck, Resource, Shortage
 from gxsim.util.sentences import join_sentences
-from gxsim.util.units import human_cpu
+from gxsim.util.units import counted, human_cpu
 
 if TYPE_CHECKING:
     from gxsim.analysis.latency.highest_load import ObjectiveLimit
 
 TITLES = {
     NOW: "Load that fits",
-    N_MINUS_1: "Load that fits if a node fails",
-    ZONE_DOWN: "Load that fits if a zone fails",
+    N_MINUS_1: "If a node fails",
+    ZONE_DOWN: "If a zone fails",
 }
-SITUATIONS = {NOW: "no node fails", N_MINUS_1: "worst node down", ZONE_DOWN: "worst zone down"}
 NAMES = {
     Resource.CPU_LIMIT: "CPU limits of {objects}",
     Resource.NODE_CPU: "node CPU for {objects}",
@@ -99,64 +96,64 @@ def name_limit(limit: LimitRow) -> str:
 def explain_limit(load: LoadLimits, first: FirstLimit, throttled: Container | None) -> str:
     """Say how much of the *first* limit is used now, and why no more pods help. *throttled* has that CPU limit."""
     limit, cause = first.limit, first.limit.overloaded[0].cause
-    resource = RESOURCES[cause.resource].format(place=cause.place)
-    user = str(cause.subject) if first.workloads[1:] else "it"
+    user, resource = f"a pod of {cause.subject}" if first.workloads[1:] else "a pod", RESOURCES[cause.resource]
     if throttled and cause.workload:
         resource = f"its limit of {human_cpu(throttled.limits['cpu'])} CPU"
-        user = f"a pod of {user}" if first.workloads[1:] else "a pod"
-        if container := name_container(first, throttled):
-            user = f"{container} in {user}" if first.workloads[1:] else container
-    same = (row for row in load.rows if any(other[:2] == cause[:2] for other in row.causes))
-    entry = next(same, None)
-    if entry and math.isfinite(entry.used):
-        sentences = [f"At {load.reference}, {user} uses {format_used(entry)} of {resource} if no node fails."]
-    else:
-        sentences = [f"At that load, {user} runs out of {resource}."]
-    sentences.append("Some pods get more load than others." if cause.has_hot_pods else "")
-    sentences.append(OBSTACLES.get(cause.bottleneck, ""))
+        user = f"container {throttled.name} of {user}" if long_running_containers(cause.workload.template)[1:] else user
+    entry = next((row for row in load.rows if any(other[:2] == cause[:2] for other in row.causes)), None)
+    usage = f"uses {format_used(entry)} of" if entry else "runs out of"
+    when = f"At {load.reference} with all nodes up" if entry else "At that load"
+    sentences = [f"{when}, {user} {usage} {resource.format(place=cause.place)}.", OBSTACLES.get(cause.bottleneck, "")]
+    if cause.has_hot_pods:
+        sentences.append("Some pods get more load than others.")
     if limit.has_unknown_processes:
         sentences.append("gxsim assumes one process per pod; with more, the limit is higher.")
     return join_sentences(sentences)
 
 
-def name_container(first: FirstLimit, throttled: Container | None) -> str:
-    """Name the *throttled* container of the *first* limit, such as "the sidecar metrics". Empty if it runs alone."""
-    workload = first.limit.overloaded[0].cause.workload
-    if not (throttled and workload and long_running_containers(workload.template)[1:]):
-        return ""
-    is_main = throttled.name == find_main_container(workload.template).name
-    return f"the {'container' if is_main else 'sidecar'} {throttled.name}"
-
-
 def summary_grid(result: Headroom, load: LoadLimits) -> Grid:
-    """Tabulate the load and the further pods that fit in each situation."""
-    fits, rows = result.by_requests, []
-    counts = {NOW: str(fits.now), N_MINUS_1: "none" if fits.fatal_failure else str(fits.n_minus_1 or "none")}
+    """Tabulate the load and the further pods that fit in each situation. Each cell says what it leaves out."""
+    rows = []
     for situation, limit in load.limits.items():
-        cause = limit.overloaded[0].cause if limit.overloaded else None
-        rows.append(
-            row(
-                SITUATIONS[situation],
-                Cell(_format_load(limit, load), "bad" if limit.factor < 1 else ""),
-                name_bottleneck(cause.limited_by) if cause else "–",
-                counts.get(situation, "not counted"),
-            )
-        )
-    columns = (
-        Heading("Situation"),
-        Heading("Load that fits", keep_if_constant=True),
-        Heading("Limited by", keep_if_constant=True),
-        Heading("More pods that fit", numeric=True, keep_if_constant=True),
-    )
+        name = "no node fails"
+        if situation != NOW:
+            name = f"worst {'other ' if load.list_stops(situation) and limit.factor else ''}{DOMAINS[situation]} down"
+        carried = Cell(_describe_load(load, situation), "bad" if limit.factor < 1 else "")
+        rows.append(row(name, carried, bottleneck_cells(limit)[1], _describe_pods(result, situation)))
+    titles = ("Situation", "Load that fits", "Limited by", f"More pods ({result.pod_size})")
+    columns = tuple(Heading(title, keep_if_constant=True, wrapping=Wrapping.WORDS) for title in titles)
     return Grid(name=LOAD.name, title="What fits", columns=columns, rows=tuple(rows), min_rows=len(rows))
 
 
-def _format_load(limit: LoadLimit, load: LoadLimits) -> str:
-    bound = "at least " if limit.is_lower_bound else ""
-    if limit.factor:
-        return f"{bound}{format_multiple(limit.factor)} {load.reference}"
-    names = join_names([str(entry.workload) for entry in limit.overloaded], MAX_NAME_LENGTH)
-    return f"none for {names}" if names else "none"
+def list_stopped_workloads(load: LoadLimits, situation: str) -> list[str]:
+    """List the workloads that the factor of *situation* leaves out, because they serve no load after that failure."""
+    limit, node = load.limits[situation], load.limits.get(N_MINUS_1)
+    stopped = set(limit.stranded)
+    if situation == ZONE_DOWN and node and limit.factor > node.factor:  # A zone failure includes that of the node.
+        stopped.update(entry.workload for entry in node.overloaded)
+    return sorted(map(str, stopped))
+
+
+def _describe_load(load: LoadLimits, situation: str) -> str:
+    limit = load.limits[situation]
+    if not limit.factor:
+        return f"none for {name_overloaded(limit)}" if limit.overloaded else "none"
+    text = _factor_cell(FullAt(limit.factor, limit.is_lower_bound)).text
+    if stopped := list_stopped_workloads(load, situation):
+        text = f"none for {counted(len(stopped), 'workload') if stopped[1:] else stopped[0]}; {text} for the rest"
+    return f"{text} until pods are replaced" if limit.factor < 1 <= limit.sustained.factor else text
+
+
+def _describe_pods(result: Headroom, situation: str) -> str:
+    fits = result.by_requests
+    if situation == ZONE_DOWN:
+        return "not counted"
+    if situation == NOW:
+        quota = next(result.tight_quotas.rows(), None) if result.tight_quotas else None
+        return f"{fits.now}; {quota['more_pods']} in {quota['namespace']} (quota)" if quota else str(fits.now)
+    if fits.fatal_failure or not fits.n_minus_1:
+        return "none"
+    return f"{fits.n_minus_1}, beside {fits.pending} Pending" if fits.pending else str(fits.n_minus_1)
 
 
 def name_cause(cause: Shortage) -> str:
@@ -174,8 +171,9 @@ def format_used(limit: LimitRow) -> str:
 
 def _factor_cell(full_at: FullAt) -> Cell:
     """Format the multiple of today's load that fills a limit."""
-    text = f"{'over ' if full_at.is_lower_bound else ''}{full_at.factor:g} times" if full_at.factor else "none"
-    return Cell(text, "bad" if full_at.factor < 1 else "")
+    if full_at.factor < 1:
+        return Cell(f"{full_at.factor:.0%}" if full_at.factor else "none", "bad")
+    return Cell(f"{'over ' if full_at.is_lower_bound else ''}{full_at.factor:g} times")
 
 
 def _place_objectives(load: LoadLimits, limits: Sequence[LimitRow]) -> Iterator[tuple[int, ObjectiveLimit]]:

@@ -1,22 +1,19 @@
 """List what ``headroom`` has found that needs an action."""
 
 from collections.abc import Iterator
-from typing import Any
 
 from gxsim.analysis.base.fix_table import Fix, select_fixes
 from gxsim.analysis.base.verdict import Verdict
 from gxsim.analysis.capacity.capacity_fixes import Concern
 from gxsim.analysis.capacity.load.load_result import N_MINUS_1, NOW, LoadLimits, format_multiple
-from gxsim.analysis.capacity.pending_pods import name_workload
 from gxsim.analysis.placement.memory_pressure import describe_overrun
 from gxsim.analysis.placement.resource_measures import USAGE, VOLUMES
 from gxsim.commands.capacity.headroom.report.headroom import limit_text
-from gxsim.commands.capacity.headroom.report.limits import describe_objective, explain_limit, name_container
+from gxsim.commands.capacity.headroom.report.limits import describe_objective, explain_limit
 from gxsim.commands.capacity.headroom.result import FirstLimit, Headroom, HeadroomConcern
-from gxsim.commands.capacity.headroom.shapes import SMALLEST
 from gxsim.model.k8s.names import is_in_namespace
-from gxsim.report.capacity.load import describe_outages, name_limit_kind, path_outage_block
-from gxsim.report.capacity.names import join_names, join_nodes
+from gxsim.report.capacity.load import DOMAINS, describe_outages, path_outage_block
+from gxsim.report.capacity.names import join_names
 from gxsim.report.capacity.problems import (
     MAX_NAMES_LENGTH,
     CapacityProblem,
@@ -26,9 +23,9 @@ from gxsim.report.capacity.problems import (
     name_pending,
     title_pending,
 )
-from gxsim.report.common.scheduler_reasons import short_limits
+from gxsim.report.capacity.spare_replicas import describe_redundancy_saving
 from gxsim.report.text.formatting import counted, listed, plural
-from gxsim.util.sentences import NamedNode, Sentence
+from gxsim.util.sentences import NamedNode, Sentence, join_sentences
 
 
 def list_problems(result: Headroom, fixes: list[Fix]) -> list[CapacityProblem]:
@@ -58,35 +55,29 @@ def _list_control_plane_problems(result: Headroom) -> Iterator[CapacityProblem]:
 
 
 def _list_pending(result: Headroom) -> Iterator[CapacityProblem]:
-    """Yield the pods that are Pending now, and those that a node failure leaves Pending."""
-    harm = Verdict.WARNING if result.may_grow else Verdict.AT_RISK
-    if waiting := result.waiting:
-        lead = f"No node has capacity for {counted(len(waiting.pods), 'Pending pod')}."
-        why, keys = explain_pending(waiting), (Concern.PENDING_NOW, Concern.NODE_FAILURE)
+    """Yield the pods that are Pending now, or else those that a node failure leaves Pending."""
+    if pending := result.waiting or result.stranded:
+        pods, why = counted(len(pending.pods), "pod"), [explain_pending(pending)]
+        failures = set(filter(None, result.pending_pods.columns["failure"])) - {pending.lost}
+        if failures:
+            nodes = counted(len(failures), "other node" if pending.lost else "node")
+            why.append(f"The failure of {'any of ' if len(failures) > 1 else ''}{nodes} also leaves pods Pending.")
         if result.may_grow and not result.pending_fix:
-            why += " An autoscaler may still add one."
-        if result.stranded:
-            why += f" A node failure can leave {counted(len(result.stranded.pods), 'more pod')} Pending."
-        yield CapacityProblem(keys, harm, title_pending(waiting), why, lead)
-    elif stranded := result.stranded:
-        why, failures = explain_pending(stranded), set(filter(None, result.pending_pods.columns["failure"]))
-        named = {name_workload(stranded.state, pod) for pod in stranded.pods}
-        fixed = result.pending_fix.workloads if result.pending_fix else frozenset()
-        may_get_node = result.may_grow and named.isdisjoint(fixed)
-        why += " An autoscaler may then add a node." if may_get_node else ""
-        if others := len(failures) - 1:
-            why += f" The failure of {counted(others, 'other node')} also leaves pods Pending"
-            further = [row["workload"] for row in result.pending_pods.rows() if row["failure"]]
-            further = sorted((name for name in further if name not in named), key=lambda name: name not in fixed)
-            why += f", such as those of {further[0]}." if further else "."
-        lead = f"A node failure can leave {counted(len(stranded.pods), 'pod')} Pending"
-        lead += " unless an autoscaler adds a node." if may_get_node else "."
-        is_in_counts = not (result.is_about_load or result.may_grow)
-        yield CapacityProblem((Concern.NODE_FAILURE,), harm, title_pending(stranded), why, "" if is_in_counts else lead)
+            why.append("An autoscaler may add a node.")
+        if result.redundancy_saving:
+            why.append(describe_redundancy_saving(result.redundancy_saving))
+        yield CapacityProblem(
+            (Concern.NODE_FAILURE,) if pending.lost else (Concern.PENDING_NOW, Concern.NODE_FAILURE),
+            Verdict.WARNING if result.may_grow else Verdict.AT_RISK,
+            title_pending(pending),
+            join_sentences(why),
+            f"A node failure can leave {pods} Pending." if pending.lost else f"No node has capacity for {pods}.",
+        )
     if stuck := result.stuck:
         pods = f"{counted(len(stuck.pods), 'pod')} of {name_pending(stuck)} {plural(len(stuck.pods), 'is', 'are')}"
-        why = f"{explain_pending(stuck)} One more node like today's would not help."
-        yield CapacityProblem((Concern.STUCK_PODS,), Verdict.WARNING, title_pending(stuck), why, f"{pods} Pending now.")
+        why = [explain_pending(stuck), "One more node like today's would not help."]
+        title, lead = title_pending(stuck), f"{pods} Pending now."
+        yield CapacityProblem((Concern.STUCK_PODS,), Verdict.WARNING, title, join_sentences(why), lead)
 
 
 def _list_count_problems(result: Headroom) -> Iterator[CapacityProblem]:
@@ -96,7 +87,7 @@ def _list_count_problems(result: Headroom) -> Iterator[CapacityProblem]:
         cause = "the control plane" if failure["losses_of_control_plane"] else "an admission webhook"
         node = NamedNode(failure["worst_loss"])
         title: str = Sentence("Node ", node, ": no new pod can start if it fails")
-        lead = Sentence("No new pod can start if ", node, " fails.") if is_about_load or result.may_grow else ""
+        lead = Sentence("No new pod can start if ", node, " fails.")
         yield CapacityProblem((HeadroomConcern.FATAL_FAILURE,), Verdict.AT_RISK, title, f"It takes down {cause}.", lead)
     if fits.now.is_quota and not fits.now.count:
         why = f"It has too little left of {fits.now.quota_resources}."
@@ -107,18 +98,16 @@ def _list_count_problems(result: Headroom) -> Iterator[CapacityProblem]:
         resource = {USAGE: "actual usage", VOLUMES: "disk space"}[measure]
         by_measure = result.fits_by(measure)
         limit = limit_text(by_measure.now) if by_measure else ""
-        why = f"The scheduler counts only requests, so it would place more. The nodes lack {limit or 'capacity'}."
+        why = f"The nodes lack {limit or 'capacity'}. The scheduler counts only requests, so it would place more."
         yield CapacityProblem(
             (measure,), Verdict.WARNING, f"The nodes: full by {resource}", why, f"By {resource}, no more fit."
         )
     if hpas := result.capped_hpas:
-        rows = [row for row in result.autoscalers.rows() if row["autoscaler"] in hpas]
-        first = rows[0]
-        why = f"If all HPAs scale up at once, only {first['fit']} of the {first['max_replicas']} replicas of "
-        why += f"{first['workload']} can start."
-        preempted = [name for name in result.preempted_at_maxima if is_in_namespace(name, result.namespace)]
-        if preempted:
-            why += f" HPAs then preempt pods of {join_names(preempted, MAX_NAMES_LENGTH)}, which stay Pending."
+        first = next(row for row in result.autoscalers.rows() if row["autoscaler"] in hpas)
+        replicas = f"{first['fit']} of the {first['max_replicas']} replicas of {first['workload']}"
+        why = f"If all HPAs scale up at once, only {replicas} can start."
+        if preempted := [name for name in result.preempted_at_maxima if is_in_namespace(name, result.namespace)]:
+            why += f" They then preempt pods of {join_names(preempted, MAX_NAMES_LENGTH)}, which stay Pending."
         title = f"{plural(len(hpas), 'HPA', 'HPAs')} {join_names(hpas, MAX_NAMES_LENGTH)}: cannot reach maxReplicas"
         lead = f"{counted(len(hpas), 'HPA')} cannot reach maxReplicas on today's nodes."
         yield CapacityProblem((HeadroomConcern.CAPPED_HPAS,), Verdict.WARNING, title, why, lead)
@@ -140,15 +129,7 @@ def _describe_capacity(result: Headroom) -> CapacityProblem:
     else:
         harm, lead = Verdict.WARNING, "With one node down, no more pods fit."
         title = f"The nodes: no capacity for another {result.nouns[0]} if one of them fails"
-    if select := [shape for shape in _list_offered(result) if shape["blocked"]]:
-        why += f" {select[-1]['blocked']} does not fit a node like {select[-1]['like']}"
-        why += f" ({short_limits(select[-1]['blocked_by'])})."
-    return CapacityProblem((HeadroomConcern.CAPACITY,), harm, title, why.strip(), lead if result.is_about_load else "")
-
-
-def _list_offered(result: Headroom) -> list[dict[str, Any]]:
-    """Return the rows of ``shapes`` for real nodes, unless only this would have to compute them."""
-    return [] if result.shapes.is_deferred else [row for row in result.shapes.typed_rows() if row["like"] != SMALLEST]
+    return CapacityProblem((HeadroomConcern.CAPACITY,), harm, title, why, lead if result.is_about_load else "")
 
 
 def _list_usage_problems(result: Headroom) -> Iterator[CapacityProblem]:
@@ -156,13 +137,13 @@ def _list_usage_problems(result: Headroom) -> Iterator[CapacityProblem]:
         node, share = NamedNode(nodes[0].node), f"uses {nodes[0].share:.0%} of its memory"
         cause = describe_overrun(nodes[0].overrun)
         why = f"{cause if nodes[0].overrun else cause.capitalize()}. The kubelet evicts pods if memory runs out."
-        if others := [full.node for full in nodes[1:]]:
-            why += f" {join_nodes(others, 40)} {plural(len(others), 'is', 'are')} nearly full too."
+        why += f" {len(nodes)} nodes are nearly full." if nodes[1:] else ""
         title, lead = Sentence("Node ", node, f": {share}"), Sentence("Node ", node, f" {share}.")
         yield CapacityProblem((HeadroomConcern.FULL_NODE,), Verdict.WARNING, title, why, lead)
     if result.p95 is not None and result.fits_by(USAGE) is None:
         why = "The input holds no measured usage of pods."
-        yield CapacityProblem((HeadroomConcern.NO_USAGE,), Verdict.UNKNOWN, "Usage: unknown", why)
+        lead = "Headroom by usage is unknown."
+        yield CapacityProblem((HeadroomConcern.NO_USAGE,), Verdict.UNKNOWN, "Usage: unknown", why, lead)
     why = "The scheduler counts requests, not usage. Low requests crowd the nodes, and high ones keep them idle."
     yield CapacityProblem((HeadroomConcern.REQUESTS,), Verdict.OK, "Resource requests: far from what the pods use", why)
 
@@ -189,8 +170,7 @@ def _list_load_problems(result: Headroom, load: LoadLimits) -> Iterator[Capacity
         yield CapacityProblem((Concern.PATH_OUTAGE,), min(harm, most), block.title, block.why, describe_outages(load))
     if first := result.first_limit:
         why = explain_limit(load, first, result.throttled)
-        title = _title_limit(load, first, name_container(first, result.throttled))
-        yield CapacityProblem((HeadroomConcern.LOAD_LIMIT,), _judge_limit(load, first), title, why)
+        yield CapacityProblem((HeadroomConcern.LOAD_LIMIT,), _judge_limit(load, first), _title_limit(load, first), why)
 
 
 def _judge_limit(load: LoadLimits, first: FirstLimit) -> Verdict:
@@ -201,16 +181,13 @@ def _judge_limit(load: LoadLimits, first: FirstLimit) -> Verdict:
     return Verdict.AT_RISK if first.situation == N_MINUS_1 and first.limit.sustained.is_exceeded else Verdict.WARNING
 
 
-def _title_limit(load: LoadLimits, first: FirstLimit, container: str) -> str:
+def _title_limit(load: LoadLimits, first: FirstLimit) -> str:
     limit, subject = first.limit, join_names(first.workloads, MAX_NAMES_LENGTH)
-    outcome = f"{container} reaches its CPU limit" if container else f"limited by {name_limit_kind(limit)}"
-    outcome += f" at {format_multiple(limit.factor)} {load.reference}"
+    title = f"{subject}: reaches its limit at {format_multiple(limit.factor)} {load.reference}"
     if limit.factor < 1:
-        outcome = f"{'may be ' if limit.has_unknown_processes else ''}overloaded at {load.reference}"
+        title = f"{subject}: {'may be ' if limit.has_unknown_processes else ''}overloaded at {load.reference}"
     if first.situation == NOW:
-        return f"{subject}: {outcome}"
-    kind = "node" if first.situation == N_MINUS_1 else "zone"
-    if limit.failure is None:
-        return f"{subject}: {outcome} if a {kind} fails"
-    failed = NamedNode(limit.failure.name) if kind == "node" else f"zone {limit.failure.name}"
-    return Sentence(f"{subject}: {outcome} if ", failed, " fails")
+        return title
+    if limit.failure is None or first.situation != N_MINUS_1:
+        return f"{title} if a {DOMAINS[first.situation]} fails"
+    return Sentence(f"{title} if ", NamedNode(limit.failure.name), " fails")

@@ -12,31 +12,33 @@ from gxsim.loader.nodes.prices import PRICE, format_money
 from gxsim.model.base.input_limits import LIMIT_FACTOR, OPTION
 from gxsim.model.base.notes import ABOUT_SERVICES
 from gxsim.model.k8s.node_pool import Scaler
-from gxsim.report.common.answer import Answer, Essential
+from gxsim.report.capacity.result_grid import result_grid
+from gxsim.report.common.answer import Answer
 from gxsim.report.common.block import Block, Foot
 from gxsim.report.common.cost import SPOT_ON_DEMAND
 from gxsim.report.common.document import tables_document
 from gxsim.report.failures.impacts import full_title
 from gxsim.report.text.formatting import listed
 from gxsim.report.text.grid import Grid, Heading, headings, row
-from gxsim.simulation.results.replay import LIMITS, REPLICA_ERRORS
-from gxsim.util.sentences import Code, Sentence, as_sentence
+from gxsim.simulation.results.replay import LIMITS
+from gxsim.util.sentences import Code, Option, Sentence, as_sentence
 from gxsim.util.units import counted, human_duration, plural
 
 
 def replay_answer(result: Replay) -> Answer:
     """Report whether the cluster held, and what it cost."""
     unknowns, limits = list(_describe_unknowns(result)), _limits_grid(result)
-    caveats = _price_foot(result).sentences
+    caveats, errors = _price_foot(result).sentences, result.tables["replica_errors"]
     return Answer(
         verdict=result.verdict,
         headline=f"{_describe_outcome(result)} {_describe_cost(result)}",
         table=limits if limits.rows else None,
         blocks=list(_build_blocks(result)),
-        foot=Foot(checked=list(_describe_totals(result)), not_checked=[*map(Essential, unknowns)])
-        + _price_foot(result),
+        foot=Foot(not_checked=unknowns) + _describe_totals(result) + _price_foot(result),
         details=lambda: [
-            grid for grid in (_impacts_grid(result), _errors_grid(result), _gaps_grid(result)) if grid.rows
+            _impacts_grid(result),
+            result_grid(errors, "Recorded and simulated replicas", *errors.columns),
+            result_grid(result.tables["usage_gaps"], "Gaps in the usage", "workload", "time", "duration_s"),
         ],
         list_tables=lambda: result.tables,
         document=lambda: tables_document(
@@ -51,22 +53,10 @@ def replay_answer(result: Replay) -> Answer:
 
 def _describe_outcome(result: Replay) -> str:
     """Describe the worst impact, or else say that there is none."""
-    harmful = [impact for impact in result.impacts if impact.verdict is not Verdict.OK]
-    if not harmful:
-        return (
-            "No outage or lasting overload is found."
-            if result.verdict is Verdict.UNKNOWN
-            else "No outage or lasting overload."
-        )
-    worst = max(harmful, key=lambda impact: impact.verdict)
-    name, length = full_title(worst), human_duration(worst.observed_s or worst.downtime_s or 0.0)
-    if worst.effect is Effect.OVERLOADED:
-        return f"{name} is overloaded for {length}."
-    if worst.effect is Effect.OUT_OF_MEMORY:
-        return f"{name} runs out of memory."
-    if worst.effect is Effect.PENDING:
-        return f"Pods of {name} are Pending for up to {length}."
-    return f"{name} {'is' if worst.effect is Effect.DOWN else 'may be'} down for {length} in all."
+    worst = max(result.impacts, key=lambda impact: impact.verdict, default=None)
+    if worst is None or worst.verdict is Verdict.OK:
+        return "No outage or lasting overload was found."
+    return f"{full_title(worst)}: {_describe_effect(worst)}."
 
 
 def _describe_cost(result: Replay) -> str:
@@ -117,26 +107,23 @@ def _explain_impact(impact: Impact, result: Replay) -> str:
     return as_sentence(str(impact.reason).rstrip(".") or "the replay recorded no cause")
 
 
-def _describe_totals(result: Replay) -> Iterator[str]:
+def _describe_totals(result: Replay) -> Foot:
     totals = result.totals
-    if failed := [verdict for verdict in result.verdicts if not verdict.holds]:
-        texts = [f"{verdict.expectation.text} (observed: {verdict.observed_text})" for verdict in failed]
-        yield Essential(f"These expectations fail: {listed(texts, 2)}.")
+    failed = [verdict for verdict in result.verdicts if not verdict.holds]
     nodes = counted(totals["max_nodes"], "node")
     if totals["min_nodes"] < totals["max_nodes"]:
         nodes = f"{totals['min_nodes']} to {nodes}"
     evictions = f", and its autoscalers evict {counted(totals['evictions'], 'pod')}" if totals["evictions"] else ""
-    yield f"The cluster has {nodes}{evictions}."
-    overload, pending = totals["overload_minutes"], totals["pending_minutes"]
-    yield " ".join(
-        [
-            f"Some workload is overloaded for {_minutes(overload)} in all." if overload else "Nothing is overloaded.",
-            f"Pods are Pending for {_minutes(pending)} in all." if pending else "No pod is Pending.",
-        ]
-    )
+    checked = [f"The cluster has {nodes}{evictions}."]
     if errors := list(result.tables["replica_errors"].rows()):
         mean_error, recorded = (sum(error[name] for error in errors) for name in ("mean_error", "recorded"))
-        yield f"The usage shows {recorded:.1f} replicas on average, and the simulation is off by {mean_error:.1f}."
+        checked.append(
+            f"The simulation differs by {mean_error:.1f} from the {recorded:.1f} recorded replicas on average."
+        )
+    findings = [
+        f"The expectation {entry.expectation.text} fails (observed: {entry.observed_text})." for entry in failed
+    ]
+    return Foot(findings=findings, checked=checked)
 
 
 def _describe_unknowns(result: Replay) -> Iterator[str]:
@@ -161,8 +148,8 @@ def _describe_unknowns(result: Replay) -> Iterator[str]:
 
 def _price_foot(result: Replay) -> Foot:
     if result.totals["cost"] is None:
-        unknown = "The cost is unknown. Give each node a price in one currency, with the annotation "
-        return Foot(not_checked=[Sentence(unknown, Code(PRICE), ".")])
+        option = Option("--set", f"node/*:metadata.annotations[{PRICE}]=0.20USD")
+        return Foot(not_checked=[Sentence("Costs are unknown. To give all nodes one hourly price, add ", option)])
     return Foot(assumed=[SPOT_ON_DEMAND] if result.has_spot_nodes else [])
 
 
@@ -193,18 +180,3 @@ def _impacts_grid(result: Replay) -> Grid:
     )
     columns = Heading("Object"), Heading("Downtime", numeric=True), Heading("Why")
     return Grid(name="impacts", title="Outages", columns=columns, rows=rows)
-
-
-def _errors_grid(result: Replay) -> Grid:
-    names = ("recorded", "simulated", "mean_error", "max_error")
-    errors = result.tables["replica_errors"].rows()
-    rows = tuple(row(error["workload"], *(f"{error[name]:g}" for name in names)) for error in errors)
-    columns = headings(REPLICA_ERRORS, "workload", *names)
-    return Grid(name="replica_errors", title="Recorded and simulated replicas", columns=columns, rows=rows)
-
-
-def _gaps_grid(result: Replay) -> Grid:
-    gaps = result.tables["usage_gaps"].rows()
-    rows = tuple(row(gap["workload"], gap["time"], human_duration(gap["duration_s"])) for gap in gaps)
-    columns = Heading("Workload"), Heading("From (UTC)"), Heading("Length", numeric=True)
-    return Grid(name="usage_gaps", title="Gaps in the usage", columns=columns, rows=rows)

@@ -1,26 +1,24 @@
 """Say why idle capacity stays, and why an autoscaler keeps a node that can go."""
 
-from collections import defaultdict
 from collections.abc import Iterator, Mapping, Sequence
+from itertools import islice
 from typing import Any, NamedTuple
 
 from gxsim.analysis.capacity.sizing.idle_table import IDLE_PARTS, IdlePart
 from gxsim.analysis.capacity.sizing.result import Sizing
-from gxsim.loader.nodes.prices import format_money
 from gxsim.model.base.table import Table
 from gxsim.report.capacity.names import join_names, join_nodes
 from gxsim.report.capacity.scale_down import AUTOSCALER_NAMES
-from gxsim.report.common.answer import Essential
-from gxsim.report.text.formatting import counted, listed, plural
+from gxsim.report.text.formatting import listed
 from gxsim.report.text.grid import Grid, Heading, row
 
 Row = Mapping[str, Any]
 PART_NAMES = {
     IdlePart.REMOVABLE: "removable now",
     IdlePart.WITHHELD: "removable after a fix",
-    IdlePart.FAILOVER: "kept in case a {failure} fails",
+    IdlePart.FAILOVER: "needed if a {failure} fails",
     IdlePart.PINNED: "on nodes whose pods cannot move safely",
-    IdlePart.STRANDED: "left over, but frees no whole node",
+    IdlePart.STRANDED: "scattered over nodes that must stay",
 }
 MAX_POOLS = 3  # in a cell
 
@@ -72,13 +70,12 @@ def idle_grid(result: Sizing, idle: Table) -> Grid:
     for part, entries in group_by_part(idle).items():
         pools = [f"{entry['pool']} ({unit.format(entry[unit.column])})" for entry in entries]
         where = listed(pools, MAX_POOLS) if entries[1:] else entries[0]["pool"]
-        rows.append([name_part(part, result), unit.format(unit.sum(entries)), where])
-    if rows[1:]:
-        rows.append(["total", unit.format(unit.sum(list(idle.rows()))), ""])
+        why = f": {entries[0]['why']}" if part is IdlePart.WITHHELD and not result.lacks_n_minus_1 else ""
+        rows.append([name_part(part, result) + why, unit.format(unit.sum(entries)), where])
     amount = f"Cost ({unit.currency}/month)" if unit.currency else "Cost per month"
     columns = [
         Heading("Idle capacity with the new requests" if result.requests else "Idle capacity"),
-        Heading(amount if unit.is_money else "Amount (nodes)", numeric=True),
+        Heading(amount if unit.is_money else "Size (in nodes)", numeric=True),
         Heading("In which pools"),
     ]
     width = len(columns) if has_pools else len(columns) - 1
@@ -91,42 +88,9 @@ def idle_grid(result: Sizing, idle: Table) -> Grid:
     )
 
 
-class WithheldNodes(NamedTuple):
-    """In words, the ``nodes`` that can be removed after a fix, their ``pools`` and ``cost``, and ``why`` not now."""
-
-    nodes: str
-    pools: str
-    cost: str
-    why: str
-
-    @classmethod
-    def of(cls, idle: Table | None) -> WithheldNodes | None:
-        if not (idle and (entries := group_by_part(idle).get(IdlePart.WITHHELD))):
-            return None
-        unit, names = IdleUnit.of(idle), [entry["pool"] for entry in entries]
-        return cls(
-            counted(sum(entry["nodes"] for entry in entries), "node"),
-            f"{plural(len(names), 'pool', 'pools')} {listed(names, MAX_POOLS)}",
-            f"{format_money(unit.sum(entries), unit.currency)} a month" if unit.is_money else "",
-            entries[0]["why"],
-        )
-
-
-def describe_withheld(idle: Table) -> Iterator[str]:
-    """Yield what keeps the nodes that can be removed after a fix."""
-    if withheld := WithheldNodes.of(idle):
-        cost = f" ({withheld.cost})" if withheld.cost else ""
-        yield Essential(f"About {withheld.nodes} of {withheld.pools} could be removed{cost}, but {withheld.why}.")
-
-
 def describe_kept_nodes(kept: Table) -> Iterator[str]:
-    """Yield why autoscalers keep the nodes of *kept*."""
-    groups = defaultdict[tuple[str, str], list[Row]](list)
-    for node in kept.rows():
-        groups[node["autoscaler"], node["causes"]].append(node)
-    for (autoscaler, _), nodes in groups.items():
-        workloads = [name for node in nodes for name in node["workloads"].split(", ") if name]
-        names = join_nodes([node["node"] for node in nodes], 30)
-        why = nodes[0]["why"] + (f" ({join_names(workloads, 36)})" if workloads else "")
-        subject = AUTOSCALER_NAMES.get(autoscaler, autoscaler)
-        yield f"{subject} has stricter rules, and will not remove {names} for you: {why}."
+    """Yield why an autoscaler keeps the first of the nodes in *kept*."""
+    for node in islice(kept.rows(), 1):
+        workloads = f" ({join_names(node['workloads'].split(', '), 36)})" if node["workloads"] else ""
+        subject = AUTOSCALER_NAMES.get(node["autoscaler"], node["autoscaler"])
+        yield f"{subject} will not remove {join_nodes([node['node']], 30)} for you: {node['why']}{workloads}."

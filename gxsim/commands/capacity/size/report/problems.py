@@ -5,6 +5,7 @@ from collections.abc import Iterator, Sequence
 from gxsim.analysis.base.fix_table import Fix, select_fixes
 from gxsim.analysis.base.verdict import Verdict
 from gxsim.analysis.capacity.capacity_fixes import Concern
+from gxsim.analysis.capacity.sizing.orders import OrderShortage
 from gxsim.analysis.capacity.sizing.result import REMOVED, SCHEDULED, Sizing
 from gxsim.analysis.capacity.sizing.verification import list_new_overloads
 from gxsim.commands.capacity.size.concerns import SizeConcern
@@ -15,17 +16,15 @@ from gxsim.commands.capacity.size.report.headline import (
     describe_no_fit,
     is_left_to_autoscaler,
 )
-from gxsim.commands.capacity.size.report.idle import WithheldNodes, describe_kept_nodes
+from gxsim.commands.capacity.size.report.idle import describe_kept_nodes
 from gxsim.commands.capacity.size.report.node_count import describe_node_count
-from gxsim.commands.capacity.size.report.orders import describe_unsafe_plan, explain_orders
-from gxsim.commands.capacity.size.report.size_changes import NO_USAGE
 from gxsim.commands.capacity.size.report.verification import (
     describe_new_overloads,
     describe_other_harm,
-    describe_problems,
+    describe_problem,
 )
 from gxsim.report.capacity.large_pods import EVEN_GAPS, describe_large_pods, title_large_pods
-from gxsim.report.capacity.load import describe_overload, describe_shortfall, name_bottleneck
+from gxsim.report.capacity.load import describe_shortfall, name_bottleneck
 from gxsim.report.capacity.names import join_names
 from gxsim.report.capacity.problems import (
     MAX_NAMES_LENGTH,
@@ -36,6 +35,7 @@ from gxsim.report.capacity.problems import (
     title_pending,
 )
 from gxsim.report.capacity.rejections import describe_rejection
+from gxsim.report.capacity.spare_replicas import describe_redundancy_saving
 from gxsim.report.common.scheduler_reasons import overuse_sentences
 from gxsim.report.text.formatting import counted, listed, plural
 from gxsim.util.sentences import join_sentences
@@ -94,47 +94,48 @@ def _describe_not_replaced(result: Sizing, harm: Verdict) -> CapacityProblem:
 
 def _list_plan_problems(result: Sizing) -> Iterator[CapacityProblem]:
     """Yield the harm that remains with the recommended nodes."""
-    if result.order_check and result.depends_on_order and not result.is_enough:
-        yield _describe_order(result)._replace(lead=describe_unsafe_plan(result.order_check))
+    if result.depends_on_order and not result.is_enough:
+        yield _describe_order(result)
     if result.is_overloaded_for_lack_of_nodes:
         pass  # The block on the node failure covers it.
     elif overload := result.overload:
-        lead = next(describe_overload(overload))
-        outcome = "overloaded at this load" if result.lacks_n_minus_1 else "overloaded even with this plan"
-        title = f"{_name([str(entry.workload) for entry in overload.workloads])}: {outcome}"
-        why = f"The load is limited by {name_bottleneck(overload.workloads[0].bottleneck)}."
-        yield CapacityProblem(
-            (SizeConcern.OVERLOAD,), Verdict.AT_RISK, title, join_sentences([why, *describe_shortfall(overload)]), lead
-        )
+        names = _name([str(entry.workload) for entry in overload.workloads])
+        when = f" after a {overload.failure.kind} failure" if overload.failure else ""
+        why = [
+            f"The load is limited by {name_bottleneck(overload.workloads[0].bottleneck)}.",
+            *describe_shortfall(overload),
+        ]
+        title, lead = f"{names}: overloaded at this load{when}", f"This load overloads {names}{when}."
+        yield CapacityProblem((SizeConcern.OVERLOAD,), Verdict.AT_RISK, title, join_sentences(why), lead)
     elif result.load_changes and (decisions := result.load_changes.decisions):
         title = f"{_name([str(relief.cause.subject) for relief in decisions])}: more replicas or nodes do not help"
-        why = f"This load is limited by {name_bottleneck(decisions[0].cause.limited_by)}."
-        yield CapacityProblem((SizeConcern.OVERLOAD,), Verdict.WARNING, title, why)
+        limit = f"This load is limited by {name_bottleneck(decisions[0].cause.limited_by)}."
+        yield CapacityProblem((SizeConcern.OVERLOAD,), Verdict.WARNING, title, limit)
     if (verification := result.verification) is None:
         return
     keys = (SizeConcern.VERIFICATION,)
     if overloads := [] if result.overload or result.is_enough else list_new_overloads(verification):
-        why = join_sentences(["The pods use more CPU than they request.", *describe_other_harm(verification)])
-        yield CapacityProblem(
-            keys,
-            Verdict.AT_RISK,
-            "The plan: too little CPU for the usage",
-            why,
-            describe_new_overloads(result, overloads),
-        )
-    elif sentences := list(describe_problems(verification)):
+        why = ["The pods use more CPU than they request.", *describe_other_harm(verification)]
+        title, lead = "The plan: too little CPU for the usage", describe_new_overloads(result, overloads)
+        yield CapacityProblem(keys, Verdict.AT_RISK, title, join_sentences(why), lead)
+    elif problem := describe_problem(verification):
         outcome = "is not known to be safe" if verification.verdict is Verdict.UNKNOWN else "is not safe"
-        yield CapacityProblem(
-            keys, verification.verdict, f"The plan: {outcome}", join_sentences(sentences), sentences[0]
-        )
+        yield CapacityProblem(keys, verification.verdict, f"The plan: {outcome}", problem, problem)
 
 
 def _describe_order(result: Sizing) -> CapacityProblem:
     assert result.order_check is not None
-    title = f"{_name(result.order_check.workloads)}: can stay Pending after a failure"
+    names = _name(result.order_check.workloads)
+    lead = "" if result.is_enough else f"Even with this plan, a failure can leave {names} Pending."
+    why = _explain_order(result.order_check.recommended.shortages[0])
     return CapacityProblem(
-        (SizeConcern.ORDER,), Verdict.AT_RISK, title, join_sentences(explain_orders(result.order_check))
+        (SizeConcern.ORDER,), Verdict.AT_RISK, f"{names}: can stay Pending after a failure", why, lead
     )
+
+
+def _explain_order(shortage: OrderShortage) -> str:
+    share = f"{shortage.orders_affected} of {shortage.orders} orders in which the pods may reach the scheduler"
+    return f"Losing {shortage.failure} leaves {shortage.workload} Pending in {share}."
 
 
 def _list_missing_input(result: Sizing) -> Iterator[CapacityProblem]:
@@ -145,8 +146,8 @@ def _list_missing_input(result: Sizing) -> Iterator[CapacityProblem]:
             (SizeConcern.CURRENCIES,), Verdict.UNKNOWN, "The shapes: prices cannot be compared", why, lead
         )
     if result.lacks_usage:
-        why = "The input holds no measured usage of pods."
-        yield CapacityProblem((SizeConcern.USAGE,), Verdict.UNKNOWN, "Requests: cannot be right-sized", why, NO_USAGE)
+        why, lead = "The input holds no measured usage of pods.", "Requests cannot be right-sized without usage."
+        yield CapacityProblem((SizeConcern.USAGE,), Verdict.UNKNOWN, "Requests: cannot be right-sized", why, lead)
 
 
 def list_steps(result: Sizing, fixes: Sequence[Fix]) -> Iterator[CapacityProblem]:
@@ -154,7 +155,9 @@ def list_steps(result: Sizing, fixes: Sequence[Fix]) -> Iterator[CapacityProblem
     if result.requests:
         title = f"{_name(list(result.requests.columns['workload']))}: requests differ from usage"
         why = "The table below has new requests that match the usage."
-        why += " The plan for nodes holds only with them." if result.plans_nodes else ""
+        if (old := result.with_old_requests) and old.state and not old.lacks_n_minus_1:
+            nodes = counted(result.planned_nodes, "node")
+            why += f" The cluster needs {nodes} with them, and {old.planned_nodes} without."
         yield CapacityProblem((SizeConcern.REQUESTS,), Verdict.OK, title, why)
     if not result.plans_nodes:
         return
@@ -162,12 +165,6 @@ def list_steps(result: Sizing, fixes: Sequence[Fix]) -> Iterator[CapacityProblem
         yield _describe_no_fit(result)
     elif result.lacks_n_minus_1 and result.shortage:
         yield _describe_node_failure(result)
-        if select_fixes(fixes, [SizeConcern.LATER_REMOVAL]) and (withheld := WithheldNodes.of(result.idle)):
-            title = f"{withheld.pools[0].upper()}{withheld.pools[1:]}: about {withheld.nodes} too many"
-            why = "The other nodes can hold all pods"
-            if not is_left_to_autoscaler(fixes):
-                why += ", but no node should go while a failure leaves pods Pending"
-            yield CapacityProblem((SizeConcern.LATER_REMOVAL,), Verdict.OK, title, f"{why}.")
     elif result.load_changes and (raises := result.load_changes.raises):
         title = f"{_name([str(relief.cause.subject) for relief in raises])}: too little capacity for this load"
         limits = listed(list(dict.fromkeys(name_bottleneck(relief.cause.limited_by) for relief in raises)))
@@ -213,29 +210,27 @@ def _describe_node_failure(result: Sizing) -> CapacityProblem:
     assert shortage is not None
     why = [explain_pending(shortage)]
     if result.waits_for_new_node:
-        why.append("The wait lasts only until a node pool starts a new node.")
+        why.append("That lasts until a node pool adds a node.")
     if result.order_check and result.depends_on_order:
-        why += explain_orders(result.order_check)
+        why.append(_explain_order(result.order_check.recommended.shortages[0]))
     why += describe_shortfall(result.overload) if result.is_overloaded_for_lack_of_nodes else ()
-    if shortage.pinned:
-        why.append(f"That node also has {counted(shortage.pinned, 'pod')} that cannot move, not even to a new node.")
     return CapacityProblem((Concern.NODE_FAILURE,), Verdict.AT_RISK, title_pending(shortage), join_sentences(why))
 
 
 def _describe_addition(result: Sizing) -> CapacityProblem:
-    added = result.rows_of(SCHEDULED)
-    if result.replaced_pool:
-        title = f"Pool {result.replaced_pool}: needs {count_nodes(added, 'new node')} {describe_goal(result)}"
-    elif result.present:
-        title = f"The cluster: needs {count_nodes(added, 'more node')} {describe_goal(result)}"
-    else:
-        title = f"A new cluster: needs {count_nodes(added)} {describe_goal(result)}"
+    subject = f"Pool {result.replaced_pool}" if result.replaced_pool else "The cluster"
+    title = f"{subject}: needs {count_nodes(result.rows_of(SCHEDULED), 'new node')} {describe_goal(result)}"
     why = [describe_node_count(result)]
-    if result.order_check and not result.depends_on_order:
-        why += explain_orders(result.order_check)
-    return CapacityProblem(
-        (SizeConcern.ADDITION,), Verdict.AT_RISK if result.needs_nodes else Verdict.OK, title, join_sentences(why)
-    )
+    if result.order_check and result.order_check.smaller and not result.depends_on_order:
+        why.append(f"Fewer are not enough. {_explain_order(result.order_check.smaller.shortages[0])}")
+    if result.redundancy_saving:
+        why.append(describe_redundancy_saving(result.redundancy_saving))
+    elif result.spare_nodes:
+        why.append(
+            f"You can skip {counted(result.spare_nodes, 'node')} if pods may wait for the autoscaler after a failure."
+        )
+    harm = Verdict.AT_RISK if result.needs_nodes else Verdict.OK
+    return CapacityProblem((SizeConcern.ADDITION,), harm, title, join_sentences(why))
 
 
 def _describe_large_pods(result: Sizing) -> CapacityProblem:

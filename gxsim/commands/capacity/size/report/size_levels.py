@@ -2,22 +2,22 @@
 
 import math
 from collections.abc import Mapping
+from dataclasses import replace
 from typing import Any
 
 from gxsim.analysis.capacity.sizing.limit import LOSS, RESERVE, RESOURCE, SizeLimit, surviving_nodes
 from gxsim.analysis.capacity.sizing.result import REMOVED, Sizing
 from gxsim.analysis.placement.blocker_labels import constraint_label, resource_label
 from gxsim.commands.capacity.size.resilience_table import RESILIENCE
-from gxsim.commands.capacity.size.shape_plans import SHAPE_PLANS
 from gxsim.loader.nodes.prices import format_money
 from gxsim.model.base.table import Table
 from gxsim.report.capacity.names import join_nodes
+from gxsim.report.capacity.result_grid import result_grid
 from gxsim.report.common.scheduler_reasons import short_refusal
 from gxsim.report.text.grid import Cell, Grid, Heading, headings, row
 from gxsim.util.units import counted
 
 Level = Mapping[str, Any]
-PROOFS = {True: "yes", False: "no", None: "–"}
 FAILURES = {"none": "no failure", "node": "1 node down", "node=2": "2 nodes down", "zone": "1 zone down"}
 
 
@@ -39,45 +39,21 @@ def resilience_grid(result: Sizing) -> Grid:
     for level in result.resilience.rows():
         failure = FAILURES[level["survive"]]
         if level["nodes"] is None:
-            rows.append(row(failure, "–", "–", "–", Cell(explain_unreachable(result, level), "bad"), "–", "–"))
-            continue
-        limit, cost = result.levels[level["survive"]].limit, format_money(level["cost_per_month"], level["currency"])
-        proof = PROOFS[level["proven"]]
-        plan = describe_plan(result, level)
-        rows.append(
-            row(
-                failure,
-                str(level["nodes"]),
-                cost,
-                format_cost_change(level),
-                plan,
-                limit_label(limit) if limit else "–",
-                proof,
+            rows.append(row(failure, "–", "–", "–", Cell(explain_unreachable(result, level), "bad")))
+        else:
+            cost = format_money(level["cost_per_month"], level["currency"])
+            rows.append(
+                row(failure, str(level["nodes"]), cost, format_cost_change(level), describe_plan(result, level))
             )
-        )
-    columns = (
-        *headings(RESILIENCE, "survive", "nodes", "cost_per_month", "cost_added_per_month", "mix"),
-        Heading("Limited by", min_terminal_width=110),
-        Heading("Proven cheapest"),
-    )
+    columns = headings(RESILIENCE, "survive", "nodes", "cost_per_month", "cost_added_per_month", "mix")
     return Grid(name=RESILIENCE.name, title="Cost of resilience", columns=columns, rows=tuple(rows))
 
 
 def shape_plans_grid(plans: Table) -> Grid:
     """Tabulate the nodes and the cost with each shape alone."""
-    rows = []
-    for plan in plans.rows():
-        nodes = "–" if plan["nodes"] is None else str(plan["nodes"])
-        cost = "–" if plan["nodes"] is None else format_money(plan["cost_per_month"], plan["currency"])
-        proof = PROOFS[plan["proven"]]
-        rows.append(row(plan["shape"], nodes, cost, proof, Cell(plan["why_not"], "bad") if plan["why_not"] else "–"))
-    columns = (
-        Heading("With only this shape"),
-        *headings(SHAPE_PLANS, "nodes", "cost_per_month"),
-        Heading("Proven minimum"),
-        Heading("Problem"),
-    )
-    return Grid(name=SHAPE_PLANS.name, title="Each shape alone", columns=columns, rows=tuple(rows))
+    problems = ["why_not"] if any(plans.columns["why_not"]) else []
+    grid = result_grid(plans, "Each shape alone", "shape", "nodes", "cost_per_month", *problems)
+    return replace(grid, columns=(Heading("With only this shape"), *grid.columns[1:]))
 
 
 def format_cost_change(level: Level) -> str:
@@ -96,6 +72,8 @@ def describe_plan(result: Sizing, level: Level) -> str:
     else:
         nodes = [node["shape"] for node in sizing.rows_of(REMOVED)]
         plan = f"remove {join_nodes(nodes, 36)}" if nodes else "keep the nodes"
+    if any(sizing.survive) and not sizing.is_loss_asked:
+        return f"{plan} (keeps a spare node)"
     pinned = sizing.waiting_pods if sizing.is_loss_asked else []
     return f"{plan} ({counted(len(pinned), 'pod')} cannot move)" if pinned else plan
 

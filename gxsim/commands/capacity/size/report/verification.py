@@ -17,10 +17,8 @@ from gxsim.analysis.capacity.sizing.verification import (
 from gxsim.analysis.outage.effects import Effect
 from gxsim.analysis.targets.judge import Status
 from gxsim.report.capacity.names import join_names
-from gxsim.report.common.answer import Essential
 from gxsim.report.common.assumed import mark_assumed
 from gxsim.simulation.reasons import brief_text
-from gxsim.util.sentences import Sentence, gxsim_command
 from gxsim.util.units import counted
 
 OCCASIONS = {
@@ -47,40 +45,28 @@ def find_assumption(result: Sizing) -> Assumption | None:
     return result.beginning.assumed.find_for_shortage(shortage_of(overloads[0])) if overloads else None
 
 
-def describe_other_harm(verification: SavingVerification | None) -> Iterator[str]:
+def describe_other_harm(verification: SavingVerification) -> Iterator[str]:
     """Yield a sentence on the worst violation that a plan adds besides overloads, with its cause."""
-    violations = verification.new_violations if verification else ()
-    others = [violation for violation in violations if violation.impact.effect is not Effect.OVERLOADED]
+    others = [
+        violation for violation in verification.new_violations if violation.impact.effect is not Effect.OVERLOADED
+    ]
     for violation in others[:1]:
         cause = brief_text(violation.impact.reason)
-        yield Essential(f"Also, {violation}: {cause}." if cause else f"Also, {violation}.")
+        yield f"Also, {violation}: {cause}." if cause else f"Also, {violation}."
 
 
-def describe_problems(verification: SavingVerification | None) -> Iterator[str]:
-    """Yield why the plan is at risk, or not known to be safe."""
-    if verification is None:
-        return
+def describe_problem(verification: SavingVerification) -> str:
+    """Say why the plan is at risk, or not known to be safe. The text is empty if it is safe."""
     if verification.added:
-        yield f"With this plan, {verification.added}."
-        yield from _describe_other_effects(verification.new_violations)
-    elif error := verification.checks[-1].error:
-        yield "The plan is not verified, because it cannot be simulated."
-        yield Essential(error)
-    elif names := verification.names_with(Status.VIOLATED):
-        yield f"The recovery target of {join_names(names, 36)} is missed already."
-    elif verification.doubtful:
-        yield f"The plan is not verified: {_describe_doubt(verification.doubtful[0])}."
-    elif names := verification.names_with(Status.UNDECIDED):
-        yield f"The recovery target of {join_names(names, 36)} is undecided."
-
-
-def _describe_other_effects(violations: Sequence[SavingViolation]) -> Iterator[str]:
-    """Yield a sentence on the worst of *violations* that has another effect than the first, and count its like."""
-    others = [violation for violation in violations if violation.impact.effect is not violations[0].impact.effect]
-    if others:
-        alike = {violation.impact.object for violation in others if violation.impact.effect is others[0].impact.effect}
-        more = f" ({len(alike) - 1} more like it)" if len(alike) > 1 else ""
-        yield f"Also, {others[0]}{more}."
+        return f"With this plan, {verification.added}."
+    if error := verification.checks[-1].error:
+        return f"The plan cannot be simulated: {error.rstrip('.')}."
+    if names := verification.names_with(Status.VIOLATED):
+        return f"The recovery target of {join_names(names, 36)} is missed already."
+    if verification.doubtful:
+        return f"The plan is not verified: {_describe_doubt(verification.doubtful[0])}."
+    names = verification.names_with(Status.UNDECIDED)
+    return f"The recovery target of {join_names(names, 36)} is undecided." if names else ""
 
 
 def _describe_doubt(check: Check) -> str:
@@ -97,15 +83,9 @@ def _describe_doubt(check: Check) -> str:
 
 
 def describe_verification(verification: SavingVerification | None) -> Iterator[str]:
-    """Yield what was checked, and whether anything fails that also fails today."""
+    """Yield what was simulated without new harm."""
     if verification is None or verification.added or verification.checks[-1].error:
         return
-    names = sorted({violation.impact.name for check in verification.checks for violation in check.violations})
-    allowance = " beyond the targets" if verification.has_targets else ""
-    harm = f"{'new ' if names else ''}outage or overload{allowance}"
-    yield f"With this plan, simulating {verification.scope} showed no {harm}."
+    yield f"Simulating {verification.scope} with this plan showed no new outage or overload."
     if verification.has_targets and verification.verdict is Verdict.OK:
         yield "All recovery targets hold."
-    if names:
-        known = f"With or without this plan, a failure can disrupt {join_names(names, 36)}; "
-        yield Sentence(known, gxsim_command("survive"), " ranks such outages.")

@@ -5,15 +5,13 @@ from collections.abc import Iterator, Mapping
 from typing import Any
 
 from gxsim.analysis.comparison.placement_diff import Difference
-from gxsim.analysis.edits.rollouts import UNREADY_ROLLOUTS
 from gxsim.commands.changes.whatif.emptying import EMPTYING
-from gxsim.commands.changes.whatif.result import FIGURES_BY_CHANGE, STEPS, WhatIf
+from gxsim.commands.changes.whatif.result import FIGURES_BY_CHANGE, WhatIf
 from gxsim.model.spec.placement_metrics import FIGURE_KEYS, HIGHER, LOWER, METRICS
 from gxsim.report.capacity.placement import change_tone
-from gxsim.report.common.answer import Essential
 from gxsim.report.text.formatting import approximate_duration, counted, listed, plural
 from gxsim.report.text.grid import Cell, Grid, Heading, headings, row
-from gxsim.util.sentences import Option
+from gxsim.util.sentences import Option, Sentence
 
 MAX_STEPS = 4  # that get a column each
 EMPTYING_OBSTACLES = {
@@ -31,7 +29,7 @@ def in_other_namespaces(difference: Difference, namespace: str) -> Iterator[str]
     if harmed := [
         name for name, side in sides.items() if side.fails or len(side.preempted) or len(side.drain_obstacles)
     ]:
-        yield Essential(f"The change also harms {listed(harmed)}. Omit ", Option("-n"), " to see how.")
+        yield Sentence(f"The change also harms {listed(harmed)}. Omit ", Option("-n"), " to see how.")
 
 
 def moves_phrase(difference: Difference) -> str:
@@ -42,16 +40,6 @@ def moves_phrase(difference: Difference) -> str:
         counts[verbs if move["new"] else ("is deleted", "are deleted")] += move["pods"]
     parts = [f"{counted(count, 'pod')} {plural(count, *verbs)}" for verbs, count in counts.items()]
     return listed(parts) if parts else "no pod moves"
-
-
-def unready_grid(difference: Difference) -> Grid:
-    """Tabulate the workloads whose new pods do not become Ready, with the full message."""
-    rows = tuple(
-        row(rollout["workload"], str(rollout["unready"]), rollout["why"])
-        for rollout in difference.unready_rollouts.rows()
-    )
-    columns = headings(UNREADY_ROLLOUTS, "workload", "unready", "why")
-    return Grid(name=UNREADY_ROLLOUTS.name, title="Pods that do not become Ready", columns=columns, rows=rows)
 
 
 def effects_grid(difference: Difference) -> Grid:
@@ -115,20 +103,6 @@ def _value_cell(value: float | None, before: float | None, better: str) -> Cell:
     return Cell(text, change_tone(value - before if better == HIGHER else before - value))
 
 
-def steps_grid(result: WhatIf) -> Grid:
-    """Tabulate how many pods each change moves, creates, deletes and leaves Pending."""
-    rows = tuple(
-        row(
-            f"{number}. {step['change']}",
-            *(str(step[name]) for name in ("moved", "new", "gone")),
-            Cell(str(step["newly_pending"]), "bad" if step["newly_pending"] else ""),
-        )
-        for number, step in enumerate(result.steps.rows(), 1)
-    )
-    columns = headings(STEPS, "change", "moved", "new", "gone", "newly_pending")
-    return Grid(name=STEPS.name, title="Steps", columns=columns, rows=rows)
-
-
 def emptying_grid(result: WhatIf) -> Grid:
     """Tabulate whether the pods of each node fit on the others, nodes that can be emptied first."""
     nodes = sorted(result.emptying.rows(), key=lambda node: (not node["together"], not node["can"]))
@@ -137,7 +111,8 @@ def emptying_grid(result: WhatIf) -> Grid:
         for node in nodes
     )
     columns = (
-        *headings(EMPTYING, "node", "to_move"),
+        *headings(EMPTYING, "node"),
+        Heading("Pods", numeric=True),
         Heading("Can be emptied", keep_if_constant=True),
         Heading("Pods in the way"),
     )
@@ -157,5 +132,5 @@ def _obstacles(node: Mapping[str, Any]) -> Iterator[str]:
     yield from (f"{node[name]} {label}" for name, label in EMPTYING_OBSTACLES.items() if node[name])
     if node["out_of_memory"]:
         yield f"{node['out_of_memory']} would run out of memory"
-    if node["keep_autoscaler"]:
+    if node["can"] and node["keep_autoscaler"]:
         yield f"no scale-down: {node['keep_autoscaler']}"

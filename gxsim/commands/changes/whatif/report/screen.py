@@ -12,9 +12,9 @@ from gxsim.analysis.comparison.placement_diff import Difference
 from gxsim.analysis.outage.user_harms import has_modelled_outage
 from gxsim.analysis.runs.races import Outcome, race_objects, races_in_namespace
 from gxsim.analysis.targets.stakes import Urgency
-from gxsim.commands.changes.diff.report.cause_blocks import list_cause_blocks
+from gxsim.commands.changes.diff.report.cause_blocks import CauseBlock, list_cause_blocks
 from gxsim.commands.changes.diff.result import DiffResult
-from gxsim.commands.changes.review.findings import ERROR, FINDINGS, NOT_READY, WARNING
+from gxsim.commands.changes.review.findings import ERROR, FINDINGS, NOT_READY, WARNING, Finding
 from gxsim.commands.changes.review.report.findings import (
     LEVELS,
     count_severities,
@@ -34,32 +34,28 @@ from gxsim.commands.changes.whatif.report.changes import (
     in_other_namespaces,
     metrics_grid,
     moves_phrase,
-    steps_grid,
-    unready_grid,
 )
 from gxsim.commands.changes.whatif.report.risks import ChangeRisk, ChangeRisks, is_harm, loses_data
 from gxsim.commands.changes.whatif.result import WhatIf
 from gxsim.commands.changes.whatif.user_outages import find_change_harms
 from gxsim.model.base.notes import UNKNOWN
 from gxsim.model.base.table import Table
-from gxsim.model.k8s.names import name_in
 from gxsim.model.spec.placement_metrics import FIGURE_KEYS
 from gxsim.report.capacity.names import MAX_TWO_LINES, first_that_fits, join_names
 from gxsim.report.capacity.placement import moves_grids, totals_by_node_grid
+from gxsim.report.capacity.result_grid import result_grid
 from gxsim.report.capacity.scale_down import (
     describe_drift,
     describe_keeping_pods,
-    describe_scale_down,
     describe_settled_cost,
     drift_grids,
     scale_down_grid,
     scale_down_headline,
 )
-from gxsim.report.common.answer import Answer, Detail, Essential
+from gxsim.report.common.answer import Answer, Essential
 from gxsim.report.common.block import Block, Foot, NextStep
-from gxsim.report.common.cost import cost_lines
+from gxsim.report.common.cost import SPOT_ON_DEMAND, cost_lines
 from gxsim.report.common.document import tables_document
-from gxsim.report.common.scheduler_reasons import short_refusal
 from gxsim.report.common.short_node_names import with_short_node_names
 from gxsim.report.failures.arrange_risks import merge_risks
 from gxsim.report.failures.headlines import describe_outage
@@ -107,10 +103,7 @@ def whatif_answer(result: WhatIf, namespace: str = "", *, with_fixes: bool = Tru
             answer,
             headline=scale_down_headline(result.scale_down),
             table=scale_down_grid(result.scale_down),
-            foot=Foot(
-                checked=describe_settled_cost(result.scale_down, result.cost),
-                more=[*describe_scale_down(result.scale_down), NO_CHANGE_HINT],
-            ),
+            foot=_sort_cost_facts(describe_settled_cost(result.scale_down, result.cost)) + Foot(more=[NO_CHANGE_HINT]),
             details=lambda: [emptying_grid(result)],
         )
     if not len(result.steps):
@@ -124,22 +117,23 @@ def whatif_answer(result: WhatIf, namespace: str = "", *, with_fixes: bool = Tru
     has_errors = any(finding.severity == ERROR for finding in review.all_findings)
     risks = ChangeRisks(result, review).list_risks() if has_errors else []
     arranged, table = merge_risks(item.risk for item in risks), None
+    causes = [] if risks else _list_harmful_causes(review)
     if not risks and review.all_findings:
-        table = _summary_grid(review)
+        explained = {finding.key for cause in causes for finding in cause.findings}
+        table = _summary_grid(finding for finding in review.all_findings if finding.key not in explained)
     elif not risks:
         table = next(iter(moves_grids(difference.moves.rows())), None)
-    rules = [finding.rule for finding in review.all_findings]
-    checked = [
+    findings = [
         *(in_other_namespaces(result.difference, namespace) if namespace else ()),
-        *race_facts(races),
-        *(() if risks else _cause_facts(difference)),
-        *describe_drift(difference.drifted_nodes),
-        *describe_pool_response(difference.new_nodes, difference.pool_refusals, with_price=False),
+        *describe_pool_response(None, difference.pool_refusals),
         *(() if risks else _describe_brief_outages(difference)),
         *_describe_held(difference),
+    ]
+    checked = [
+        *race_facts(races),
+        *describe_drift(difference.drifted_nodes),
+        *describe_pool_response(difference.new_nodes, None, with_price=False),
         *describe_objectives(review.objectives),
-        *_cost_facts(result),
-        *(map(Detail, _capacity_facts(result, ())) if risks else _capacity_facts(result, rules)),
         *idle_exceptions(review.exceptions, is_change=True),
         *name_suites(result.suite),
     ]
@@ -151,34 +145,33 @@ def whatif_answer(result: WhatIf, namespace: str = "", *, with_fixes: bool = Tru
         status="UNSAFE" if verdict.is_error and verdict is not Verdict.DATA_LOSS else "",
         headline=with_accepted_risks(_headline(result, review, difference, namespace, risks), review.all_findings),
         risks=arranged,
-        blocks=[
-            *(() if risks else _list_warning_blocks(review)),
-            *race_blocks,
-        ],
+        blocks=[*(cause.block for cause in causes), *race_blocks],
         table=table,
         foot=Foot(
+            findings=findings,
             checked=checked,
             assumed=[*_removal_caveats(result, verdict), *_pool_caveats(result, review)],
             not_checked=[*describe_unchecked(review.unjudged, review.lacking, review.unmeasured_limits), *unprobed],
             more=list(_count_warnings(review)) if risks else [],
             next_step=_choose_next_step(review, difference),
-        ),
+        )
+        + _sort_cost_facts(_cost_facts(result))
+        + (Foot() if risks else _describe_capacity(result, [finding.rule for finding in review.all_findings])),
         details=lambda: [
             *race_grids(races),
             *drift_grids(difference.drifted_nodes),
             *pool_grids(difference.new_nodes, difference.pool_refusals),
-            *([scale_down_grid(result.scale_down)] if result.scale_down else ()),
             *_details(result, review),
         ],
     )
     return with_short_node_names(answer, result.before.state)
 
 
-def _list_warning_blocks(review: DiffResult) -> list[Block]:
+def _list_harmful_causes(review: DiffResult) -> list[CauseBlock]:
     """Return the blocks for those warnings of *review* that are more than a cost or a reminder."""
     if not any(map(is_harm, review.all_findings)):
         return []
-    return [cause.block for cause in list_cause_blocks(review) if any(map(is_harm, cause.findings))]
+    return [cause for cause in list_cause_blocks(review) if any(map(is_harm, cause.findings))]
 
 
 def _list_race_blocks(result: WhatIf, races: Table) -> list[Block]:
@@ -325,10 +318,10 @@ def _services_phrase(services: Sequence[str]) -> str:
     return join_names(services, 40) if len(services) == 1 else counted(len(services), "Service")
 
 
-def _summary_grid(review: DiffResult) -> Grid:
+def _summary_grid(all_findings: Iterable[Finding]) -> Grid:
     """Tabulate the findings, worst first. Many of the same rule and effect share the row of the worst."""
     groups = defaultdict(list)
-    for finding in review.all_findings:
+    for finding in all_findings:
         groups[finding.severity, finding.rule, finding.verdict].append(finding)
     rows = []
     for (severity, *_), findings in groups.items():
@@ -340,6 +333,13 @@ def _summary_grid(review: DiffResult) -> Grid:
     return Grid(name=FINDINGS.name, title="Findings", columns=columns, rows=tuple(rows))
 
 
+def _sort_cost_facts(facts: Sequence[str]) -> Foot:
+    return Foot(
+        checked=[fact for fact in facts if fact != SPOT_ON_DEMAND],
+        assumed=[SPOT_ON_DEMAND] if SPOT_ON_DEMAND in facts else [],
+    )
+
+
 def _cost_facts(result: WhatIf) -> list[str]:
     """Give the cost right after the change, and once the autoscalers have scaled down if it affects that."""
     facts = cost_lines(result.difference.cost, unknown=False)
@@ -347,15 +347,6 @@ def _cost_facts(result: WhatIf) -> list[str]:
         facts += describe_settled_cost(result.scale_down, result.cost, result.baseline_cost)
         facts += describe_keeping_pods(result.scale_down)
     return list(dict.fromkeys(facts))
-
-
-def _cause_facts(difference: Difference) -> Iterator[str]:
-    """Yield the message behind the first rejected object, or else the first unready workload."""
-    if update := next(difference.refused_updates.rows(), None):
-        yield f"The API server answers: {update['why']}"
-    elif rollout := next((rollout for rollout in difference.unready_rollouts.typed_rows() if rollout["why"]), None):
-        why = short_refusal(rollout["why"], all_nodes=False).rstrip(".")
-        yield f"Pods of {name_in(str(rollout['workload']))} do not become Ready: {why}."
 
 
 def _describe_brief_outages(difference: Difference) -> Iterator[str]:
@@ -366,30 +357,32 @@ def _describe_brief_outages(difference: Difference) -> Iterator[str]:
         temporary.sort(key=lambda outage: -outage["none_s"])
         names = join_names([outage["service"] for outage in temporary], 58)
         times = approximate_range([outage["none_s"] for outage in temporary])
-        yield Essential(f"The change takes down {names} for {times}.")
+        yield f"The change takes down {names} for {times}."
 
 
 def _describe_held(difference: Difference) -> Iterator[str]:
     if held := difference.held_rollouts.columns["workload"]:
-        yield Essential(f"{join_names(held, 50)} {plural(len(held), 'does', 'do')} not roll out to all pods.")
+        yield f"{join_names(held, 50)} {plural(len(held), 'does', 'do')} not roll out to all pods."
 
 
-def _capacity_facts(result: WhatIf, rules: Sequence[str]) -> Iterator[str]:
-    """Yield the changes of capacity that no finding of the shown *rules* reports, such as improvements."""
+def _describe_capacity(result: WhatIf, rules: Sequence[str]) -> Foot:
+    """Give the changes of capacity that no finding of the shown *rules* reports, such as improvements."""
     if any(node.has_unknown_size for node in result.before.case.cluster.nodes):
-        return
-    survival = result.difference.survival.columns
+        return Foot()
+    survival, foot = result.difference.survival.columns, Foot()
     old, new = (max(filter(None, survival[f"{side}_pending"]), default=0) for side in ("old", "new"))
     if old > new or (old < new and "capacity" not in rules):
-        yield f"Afterwards, the worst node failure leaves {counted(new, 'pod')} Pending (before the change: {old})."
+        pending = f"Afterwards, the worst node failure leaves {counted(new, 'pod')} Pending (before the change: {old})."
+        foot = Foot(findings=[pending]) if new else Foot(checked=[pending])
     metrics = {metric["figure"]: metric for metric in result.figures.rows()}
     now, n_minus_1 = (metrics[FIGURE_KEYS[name]] for name in ("headroom", "headroom_n1"))
     before, after = ([now[step], n_minus_1[step]] for step in (result.names[0], result.names[-1]))
     if before != after and None not in (*before, *after) and "headroom" not in rules:
-        yield (
-            f"The headroom goes from {before[0]:.0f} to {after[0]:.0f} more pods of median size, "
-            f"and with one node down from {before[1]:.0f} to {after[1]:.0f}."
+        counts = f"{before[0]:.0f} to {after[0]:.0f} more pods of median size"
+        foot += Foot(
+            checked=[f"Headroom goes from {counts}, and with one node down from {before[1]:.0f} to {after[1]:.0f}."]
         )
+    return foot
 
 
 def _choose_next_step(review: DiffResult, difference: Difference) -> NextStep | None:
@@ -424,8 +417,11 @@ def _details(result: WhatIf, review: DiffResult) -> Iterator[Grid]:
         yield findings_grid(review.all_findings, review.fixes)
         yield from moves_grids(result.difference.moves.rows())
     if len(result.steps) > 1:
-        yield steps_grid(result)
-    yield from (effects_grid(result.difference), unready_grid(result.difference), metrics_grid(result))
+        yield result_grid(result.steps, "Steps", "change", "moved", "new", "gone", "newly_pending")
+    unready = result_grid(
+        result.difference.unready_rollouts, "Pods that do not become Ready", "workload", "unready", "why"
+    )
+    yield from (effects_grid(result.difference), unready, metrics_grid(result))
     yield from (totals_by_node_grid(result.difference), emptying_grid(result))
     if result.scale_down:
         yield scale_down_grid(result.scale_down)

@@ -11,7 +11,7 @@ from gxsim.commands.capacity.headroom.report.headroom import nodes_grid, situati
 from gxsim.commands.capacity.headroom.result import HeadroomConcern
 from gxsim.commands.report.render import render
 from tests.support import builders
-from tests.support.answers import advice, assert_fits_screen, assert_transcript, grid_rows, screen
+from tests.support.answers import advice, assert_fits_screen, assert_transcript, grid_rows, next_words, screen
 from tests.support.cases.capacity import (
     FOUR,
     constrained_deployment,
@@ -48,7 +48,7 @@ def test_tainted_control_plane_nodes_do_not_count_as_capacity(tmp_path):
     tainted = builders.node("cp", control_plane=True) | {"spec": {"taints": [{"key": "cp", "effect": "NoSchedule"}]}}
     result = gxsim.headroom(cluster(tmp_path, 6, tainted, nodes=2))
     assert result.requested == ("cpu", 0.75, "workers")
-    assert [row["Pool"] for row in grid_rows(render(result).table)] == ["workers", "control-plane", "total"]
+    assert [row["Pool"] for row in grid_rows(render(result).table)][::2] == ["workers", "control-plane", "total"]
     assert result.candidate_nodes == {"node-0", "node-1"}
 
 
@@ -58,7 +58,8 @@ def test_the_count_at_n_minus_1_stays_in_the_headline_beside_pending_pods(tmp_pa
     path = builders.write_list(tmp_path / "cluster.json", builders.snapshot(*nodes, *pods))
     podspec = builders.write_list(tmp_path / "pod.json", [builders.pod("shop/new", cpu="1")])
     headline = render(gxsim.headroom(path, podspec=podspec)).headline
-    assert headline.endswith("fit, or 4 with one node down. A node failure already leaves 1 pod Pending.")
+    assert headline.startswith("A node failure can leave 1 pod Pending.")
+    assert headline.endswith("fit, or 4 with one node down.")
 
 
 @pytest.mark.parametrize(("disk", "has_column"), [("0", False), ("10Gi", True)])
@@ -73,7 +74,7 @@ def test_disk_is_shown_only_where_it_is_known_and_limits(tmp_path, disk, has_col
     pod["spec"]["containers"][0]["resources"] = {"requests": {"cpu": "1", "ephemeral-storage": disk}}
     podspec = builders.write_list(tmp_path / "pod.json", [pod])
     result = gxsim.headroom(builders.write_list(tmp_path / "cluster.json", objects), podspec=podspec)
-    assert ("More that fit by disk" in grid_rows(situations_grid(result))[0]) == has_column
+    assert ("By disk" in grid_rows(situations_grid(result))[0]) == has_column
     assert [row["Free disk"] for row in grid_rows(nodes_grid(result))] == ["unknown", "100Gi"]
 
 
@@ -122,7 +123,7 @@ def test_no_node_is_advised_for_pinned_pods(tmp_path):
     result = gxsim.headroom(cluster(tmp_path, 2, pinned))
     answer = render(result)
     assert (result.movable_pending["requests"], answer.verdict, advice(answer)) == (0, Verdict.OK, [])
-    assert "Up to 1 pod cannot leave a failed node" in " ".join(answer.foot.checked)
+    assert next_words(answer) == ["survive"]
 
 
 @pytest.mark.slow
@@ -134,11 +135,6 @@ def test_a_node_that_only_restarts_a_spare_replica_is_marked(tmp_path, replicas,
     assert (saving and (saving.workloads, saving.nodes)) == ((("shop/web",), 0) if is_spare else None)
 
 
-@pytest.mark.parametrize(("replicas", "link"), [(11, "but"), (12, "and")])
-def test_a_full_cluster_contrasts_a_failure_only_with_pods_that_fit(tmp_path, replicas, link):
-    assert f", {link} a node failure" in render(gxsim.headroom(cluster(tmp_path, replicas))).headline
-
-
 @pytest.mark.slow
 def test_an_objective_that_allows_less_load_than_the_cpu_leads():
     traces, suite = ROOT / "docs" / "example-traces", builders.document("Suite", "slo", expect=["p99(all) < 600ms"])
@@ -147,7 +143,9 @@ def test_an_objective_that_allows_less_load_than_the_cpu_leads():
 
 
 @pytest.mark.slow
-def test_quotas_are_no_rows_among_the_limits_on_load():
-    answer = render(gxsim.headroom("gx"))
-    assert not any("pod" in row["Load that fits"] for row in grid_rows(answer.table))
-    assert any("quota of limits.cpu" in sentence for sentence in answer.foot.checked)
+def test_a_figure_has_its_exceptions_in_its_cell():
+    answer = render(gxsim.headroom("gx"), with_fixes=False)
+    (_, now, _, pods), (_, node_down, *_) = ([cell.text for cell in cells] for cells in answer.table.rows)
+    assert (now, pods) == ("1.42 times", "83; 4 in backend-mainnet (quota)")
+    assert node_down.startswith("none for 12 workloads; 71% for the rest")
+    assert_fits_screen(screen(answer))

@@ -6,8 +6,10 @@ import pytest
 
 import gxsim
 from gxsim.analysis.capacity.sizing.result import REMOVED, SCHEDULED
+from gxsim.analysis.utilisation.extrapolation import find_capacity_range
 from gxsim.commands.capacity.size.report.foot import build_foot
 from tests.support import builders as b
+from tests.support.answers import count_foot_lines, foot_of, screen
 
 NODES = [b.node(name, cpu=cpu) for name, cpu in zip("abc", "842", strict=True)]
 
@@ -29,35 +31,26 @@ def test_a_drain_is_suggested_only_for_the_cluster_as_it_is(saving):
 
 
 @pytest.mark.parametrize(
-    ("share", "keeps_room", "claim"),
-    [
-        (1.0, False, "that is proven"),
-        (0.75, False, "a better one may exist"),
-        (1.0, True, "a better one may exist"),
-        (0.0, False, "a better one may exist"),
-    ],
+    ("share", "keeps_room", "is_proven"), [(1.0, False, True), (0.75, False, False), (1.0, True, False)]
 )
-def test_a_bound_that_reserves_capacity_says_nothing_about_the_optimum(purchase, share, keeps_room, claim):
-    result = replace(purchase, bound=share * purchase.cost_of(SCHEDULED), keeps_room=keeps_room)
-    assert claim in " ".join(build_foot(result).checked)
+def test_a_bound_that_reserves_capacity_says_nothing_about_the_optimum(purchase, share, keeps_room, is_proven):
+    foot = build_foot(replace(purchase, bound=share * purchase.cost_of(SCHEDULED), keeps_room=keeps_room))
+    assert (bool(foot.checked), any("may exist" in gap for gap in foot.not_checked)) == (is_proven, not is_proven)
 
 
 @pytest.mark.parametrize(
-    ("fields", "caveat"),
-    [
-        ({"is_interrupted": True}, "interrupted"),
-        ({"spare_nodes": 1}, "you need to add no node"),
-        ({"replaced_nodes": 3}, "keep no capacity for a failure"),
-        ({"replaced_pool": "jobs"}, "other pools keep their nodes"),
-        ({"grown": (8, 16)}, "from 8 to 16"),
-        ({"load_factors": (3.0, 2.0)}, "2 times today's load, instead of 3"),
-        ({"load_factors": (2.0, 2.0)}, "2 times today's load, as it does now"),
-        ({"load_factors": (3.0, 2.0), "is_changed": True}, "2 times this load, instead of 3"),
-    ],
+    ("fields", "findings"),
+    [({}, 0), ({"replaced_nodes": 3}, 1), ({"load_factors": (3.0, 2.0)}, 1), ({"load_factors": (2.0, 2.0)}, 0)],
 )
-def test_a_caveat_is_given_only_where_it_applies(purchase, fields, caveat):
-    def has_caveat(result):
-        foot = build_foot(result)
-        return caveat in " ".join([*foot.checked, *foot.assumed, *foot.not_checked])
+def test_a_drawback_of_the_plan_is_a_finding_and_no_check(purchase, fields, findings):
+    foot = build_foot(replace(purchase, **fields))
+    assert (len(foot.findings), foot.checked) == (findings, build_foot(purchase).checked)
 
-    assert (has_caveat(purchase), has_caveat(replace(purchase, **fields))) == (False, True)
+
+def test_the_foot_has_at_most_eight_lines_however_many_caveats_apply(purchase):
+    doubtful = replace(
+        purchase, is_interrupted=True, replaced_nodes=3, bound=0.0, load_range=find_capacity_range(5.0, 1.0)
+    )
+    text = screen(doubtful)
+    assert count_foot_lines(text) <= 8 < count_foot_lines(screen(doubtful, verbose=True))
+    assert "interrupted" in foot_of(text)["Not checked"]
