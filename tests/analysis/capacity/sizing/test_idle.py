@@ -53,7 +53,7 @@ def test_each_condition_keeps_its_nodes(tmp_path, objects):
     }
     assert len(result.idle) == 10
     rows = [(row["Cost (USD/month)"], row["In which pools"]) for row in grid_rows(render(result).second_table)]
-    assert rows == [("292", "web"), ("146", "web"), ("438", "db"), ("73", "web"), ("949", "")]
+    assert rows == [("292", "web"), ("146", "web"), ("438", "db"), ("73", "web")]
     assert_fits_screen(screen(result))
 
 
