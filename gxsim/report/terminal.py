@@ -32,7 +32,7 @@ MAX_NOTES_LINES = 60
 
 
 class _Allowance(NamedTuple):
-    """The most *blocks* on a default screen, and the most lines of each table.
+    """The most *blocks* on a default screen, and the most lines of each table and of the foot.
 
     The blocks after the first *full_blocks* are abridged.
     """
@@ -40,6 +40,7 @@ class _Allowance(NamedTuple):
     blocks: int
     table_lines: int
     full_blocks: int | None = None
+    foot_lines: int = MAX_FOOT_LINES
 
 
 # Sentences are never cut. A screen that is too long tries the next of these, and so leaves whole facts to -v.
@@ -50,10 +51,10 @@ ALLOWANCES = (
     _Allowance(4, 10, full_blocks=1),
     _Allowance(4, 10, full_blocks=0),
     _Allowance(4, 8, full_blocks=0),
-    _Allowance(4, 6, full_blocks=0),
+    _Allowance(4, 6, full_blocks=0, foot_lines=6),
     _Allowance(3, 10),
     _Allowance(3, 10, full_blocks=0),
-    _Allowance(3, 6, full_blocks=0),
+    _Allowance(3, 6, full_blocks=0, foot_lines=6),
     _Allowance(2, 8, full_blocks=0),
     _Allowance(2, 5, full_blocks=0),
     _Allowance(1, 5, full_blocks=0),
@@ -99,9 +100,8 @@ def _default_screen(answer: Answer, screen: Screen) -> list[list[Line]]:
     pointers, shows_all = Pointers(answer, is_verbose=False), _shows_all_rows(screen)
     for allowance in ALLOWANCES:
         max_blocks = None if shows_all else allowance.blocks
-        outline = _build_outline(
-            answer, screen, max_blocks, MAX_FOOT_LINES - screen.reserved_lines, allowance.full_blocks
-        )
+        foot_lines = min(allowance.foot_lines, MAX_FOOT_LINES - screen.reserved_lines)
+        outline = _build_outline(answer, screen, max_blocks, foot_lines, allowance.full_blocks)
         max_lines = None if shows_all else allowance.table_lines
         others = [_table_lines(grid, screen, None, max_lines) for grid in _list_others(outline)]
         tables = [_table_lines(grid, screen, pointers, max_lines) for grid in answer.grids]

@@ -59,9 +59,7 @@ def draft_fix(proposal: Proposal, cluster: Cluster, places: Sequence[FixLocation
     assumes += (f"for {step.name}, {text}" if step.name else text for step in steps for text in step.conditions)
     if known:
         workloads.update((workload.key for workload in known.workloads), known.new_workloads)
-        opening = "This is a migration:" if known.entry.is_migration else "This setting has a downside:"
-        conditions += [f"{opening} {known.entry.downside}"] if known.entry.downside else []
-        conditions += known.remarks
+        conditions += [known.entry.downside, *known.remarks]
         assumes += (f"for {known.target}, {condition}" for condition in known.conditions)
     conditions.append(proposal.remains)
     terms = TrialTerms(

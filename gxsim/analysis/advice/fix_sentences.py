@@ -7,7 +7,7 @@ from math import inf
 
 from gxsim.analysis.advice.candidate import HIGHER_IS_BETTER, TrialFinding, as_full_sentence
 from gxsim.analysis.base.change import Change
-from gxsim.analysis.base.fix_table import Fix, Label, Measure, MeasuredFinding
+from gxsim.analysis.base.fix_table import Effort, Fix, Label, Measure, MeasuredFinding
 from gxsim.analysis.base.step_names import list_setting_changes
 from gxsim.analysis.edits.edits import list_changes
 from gxsim.analysis.placement.admission_denials import describe_quota_limits
@@ -23,8 +23,10 @@ from gxsim.analysis.remediation.fixes import (
 )
 from gxsim.analysis.remediation.proposal import count_nodes
 from gxsim.kube.apiserver.pod_requests import Quantities
+from gxsim.kube.node_pools.candidates import instance_type
+from gxsim.model.k8s.node import Node, zone_of
 from gxsim.util.sentences import NamedNode, Sentence, join_sentences
-from gxsim.util.units import approximate_duration, listed
+from gxsim.util.units import approximate_duration, counted, listed
 
 MAX_NAMES = 3
 
@@ -64,34 +66,31 @@ def name_field(change: Change) -> str:
     return change.value.rpartition("=")[0] if change.option in ("set", "scale") else ""
 
 
-def describe_tried(attempt: Attempt, earlier: Sequence[Attempt]) -> Fix:
-    """Return the fix for *attempt*, which has passed. The fixes *earlier* come before it on the screen."""
+def describe_tried(attempt: Attempt, earlier: Sequence[Attempt], nodes: Sequence[Node]) -> Fix:
+    """Return the fix for *attempt*, which has passed in a cluster with *nodes*. The fixes *earlier* precede it."""
     candidate, finding = attempt.candidate, attempt.findings[0]
     least_gains = {ended: _find_least_gain(values) for ended, values in attempt.measured.items()}
     if finding.describe_shared_gain and len(least_gains) > 1:
         gain = finding.describe_shared_gain(least_gains)
     else:
         gain = describe_gains(least_gains, attempt.partial_gains)
-    sentences: list[str] = []
     adds_own_nodes = any(map(find_copied_node, candidate.changes))
-    is_shared = any(_collect_new_nodes(attempt) & _collect_new_nodes(other) for other in earlier)
-    if attempt.nodes and not adds_own_nodes:
-        pronoun = "them" if attempt.nodes[1:] else "it"
-        ending = f" first, unless an earlier fix has added {pronoun}" if is_shared else " first"
-        sentences.append("Add " + _describe_nodes(attempt.nodes) + ending)
-    if attempt.quotas:
-        sentences.append(f"{'Then' if sentences else 'First'} raise {describe_quota_limits(attempt.quotas)}")
-    action = join_sentences(map(as_full_sentence, [*sentences, candidate.text]))
-    sentences += [_with_remark(candidate.text, gain), *candidate.conditions]
+    before, after = list[str](), list[str]()
     if attempt.nodes and adds_own_nodes:
-        total = len(list(filter(find_copied_node, attempt.changes)))
-        sentences.append(f"These steps need {total} new nodes in all, so also add " + _describe_nodes(attempt.nodes))
-    if is_shared and (adds_own_nodes or not attempt.nodes):
-        sentences.append("The nodes that an earlier fix adds count towards these")
+        after.append("Also add " + describe_copies(attempt.nodes, nodes))
+    elif attempt.nodes:
+        before.append("Add " + describe_copies(attempt.nodes, nodes) + " first")
+    if attempt.quotas and candidate.effort is Effort.MIGRATION:  # its step has the limits
+        after.append("Raise the ResourceQuota first")
+    elif attempt.quotas:
+        before.append(f"{'Then' if before else 'First'} raise {describe_quota_limits(attempt.quotas)}")
+    if any(_collect_new_nodes(attempt) & _collect_new_nodes(other) for other in earlier):
+        after.append("The nodes of an earlier fix count too")
     limits = [f"It does not help {listed(attempt.not_helped, MAX_NAMES)}"] if attempt.not_helped else []
-    sentences += limits
+    sentences = [*before, _with_remark(candidate.text, gain), *candidate.conditions, *after, *limits]
     if adds_own_nodes and list_setting_changes(candidate.changes, candidate.stages):
         limits.append("The nodes are those that an earlier step adds")
+    action = join_sentences(map(as_full_sentence, [*before, candidate.text, *after]))
     instruction = join_sentences(map(as_full_sentence, [candidate.text, *candidate.conditions, *limits]))
     measured = tuple(item for items in attempt.measured.values() for item in items)
     fix = _build_fix(Label.FIX, sentences, candidate, attempt.measured, attempt.changes, measured)
@@ -131,8 +130,9 @@ def _collect_new_nodes(attempt: Attempt) -> set[str]:
 def describe_untried(candidate: Fix, findings: Sequence[TrialFinding], why: str = "") -> Fix:
     """Return *candidate* without a gain. *why* is the clause that says what kept it from being tried."""
     remark = ""
-    if candidate.terms.obstacle:
-        remark = f"{NOT_SIMULATED}, because {candidate.terms.obstacle}"
+    if obstacle := candidate.terms.obstacle:
+        remark = NOT_SIMULATED
+        candidate = replace(candidate, note=join_sentences([candidate.note, f"It is {remark}, because {obstacle}."]))
     elif candidate.changes:
         remark = NOT_SIMULATED + why
     sentences = [
@@ -185,8 +185,16 @@ def _build_fix(
     )
 
 
-def _describe_nodes(likes: Sequence[str]) -> Sentence:
-    *others, last = (Sentence(f"{count_nodes(count)} like ", NamedNode(like)) for like, count in Counter(likes).items())
+def describe_copies(likes: Sequence[str], nodes: Sequence[Node]) -> Sentence:
+    """Word a copy of each of the *nodes* that *likes* names, as one purchase if every zone gets the same."""
+    counts, by_name = Counter(likes), {node.name: node for node in nodes}
+    copied = [by_name[like] for like in likes if like in by_name]
+    types, by_zone = set(map(instance_type, copied)), Counter(map(zone_of, copied))
+    is_even = len(by_zone) > 1 and by_zone.keys() == set(map(zone_of, nodes)) and len(set(by_zone.values())) == 1
+    if is_even and len(types) == 1 and all(types) and len(copied) == len(likes):
+        count = len(likes) // len(by_zone)
+        return Sentence(f"{counted(count, f'{types.pop()} node')} in each zone")
+    *others, last = (Sentence(f"{count_nodes(count)} like ", NamedNode(like)) for like, count in counts.items())
     return join_sentences([join_sentences(others, ", "), last], " and ")
 
 

@@ -22,7 +22,8 @@ from gxsim.analysis.targets.proposals import OpenFinding, propose_exceptions
 from gxsim.analysis.targets.unknown_starts import UnknownStart
 from gxsim.analysis.targets.unseen import NO_ENDPOINT
 from gxsim.loader.render.unrendered import UnrenderedCause
-from gxsim.model.base.notes import A_MODEL, Gap, GapReason
+from gxsim.model.base.model_options import CORRECT_GRAPH
+from gxsim.model.base.notes import Gap, GapReason
 from gxsim.model.base.object_ref import ObjectRef
 from gxsim.model.base.table import Table
 from gxsim.model.k8s.snapshot_header import FORBIDDEN
@@ -30,7 +31,7 @@ from gxsim.util.sentences import Option, Sentence
 from gxsim.util.units import listed
 
 MAX_NAMED = 2
-DECLARE_DEPENDENCIES = f"Declare or reject each possible dependency under needs in {A_MODEL}, or add an exception."
+DECLARE_DEPENDENCIES = Sentence("Confirm or delete each possible dependency. ", CORRECT_GRAPH, ".")
 
 
 class DependencyNeed(NamedTuple):
@@ -131,7 +132,7 @@ def group_start_needs(assessment: Assessment) -> dict[UnknownStart, Fix]:
     if not assessment.applications_with(Status.VIOLATED):
         for judgement in assessment.unknown_starts.values():
             if judgement.fails and (start := judgement.unknown_start):
-                return {start: build_need(f"{start.fix}.")}
+                return {start: build_need(start.fix)}
     return {}
 
 

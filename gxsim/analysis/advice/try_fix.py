@@ -87,7 +87,7 @@ def try_fix(question: Question, findings: Sequence[TrialFinding], budget: TrialB
 
 def explain_budget(*, can_advise: bool) -> str:
     """Return the clause that follows "not simulated" if the budget has ended."""
-    return Sentence(" without ", Option("--advise")) if can_advise else ", to keep this answer quick"
+    return Sentence(" without ", Option("--advise")) if can_advise else ""
 
 
 def choose_budget(run_work: int, rollouts: int = MAX_ROLLOUTS) -> TrialBudget:
@@ -356,7 +356,8 @@ class _Search:
                 left.setdefault((queue[0], self._untried.get(finding, "")), []).append(finding)
         for finding, queue in self._queues.items():
             if attempt := attempts.get(finding):
-                yield describe_tried(attempt, self._accepted[: self._accepted.index(attempt)])
+                earlier = self._accepted[: self._accepted.index(attempt)]
+                yield describe_tried(attempt, earlier, self._question.case.cluster.nodes)
                 continue
             if finding in self._rejected:
                 candidate, objection = self._rejected[finding]

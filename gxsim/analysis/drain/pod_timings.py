@@ -17,11 +17,13 @@ from gxsim.analysis.runs.runner import SimulationStart
 from gxsim.analysis.runs.work_budget import WorkBudget
 from gxsim.kube.kubelet.pod_timing import ObservedStartup, ObservedStartups, PodLifecycles
 from gxsim.kube.state import NO_OWNER, ClusterState, pod_top_owner, pod_workload_key, top_owner
+from gxsim.model.base.model_options import ADD_START_TIME, ADD_STOP_TIME
 from gxsim.model.base.notes import ASSUMED, Note
 from gxsim.model.catalogue.custom_resources import SLOWEST_TIMES, SlowestTimes
 from gxsim.model.k8s.control_plane import Kubelet, PodTiming
 from gxsim.model.k8s.pod import PodTemplate
 from gxsim.model.spec.model import Model
+from gxsim.util.sentences import Sentence
 from gxsim.util.units import human_duration, listed
 
 STOP = "stop_s"  # the only PodTiming range that is not part of start-up
@@ -88,14 +90,14 @@ class ExtremeTimings:
                 category=ASSUMED,
                 subject=f"stop time of {listed(self.stopping, 3)}",
                 value=f"{human_duration(Kubelet().stop_s)} to the whole grace period",
-                reason="set podTimings.stop in a Model file",
+                reason=Sentence("to give it, add ", ADD_STOP_TIME),
             )
         if self.starting:
             yield Note(
                 category=ASSUMED,
                 subject=f"start time of {listed(self.starting, 3)}",
                 value="immediate to the limit of the probes",
-                reason="set podTimings.ready in a Model file",
+                reason=Sentence("to give it, add ", ADD_START_TIME),
             )
         if self.sampled:
             reason = "each run samples the ranges in podTimings; both ends are simulated too"

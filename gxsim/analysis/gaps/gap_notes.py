@@ -177,7 +177,7 @@ def _ordering_notes(state: ClusterState) -> Iterator[Note]:
             assumed.append(store.name)
     if assumed:
         subject = f"{listed(assumed, 2)} are one Raft group{' each' if len(assumed) > 1 else ''}"
-        reason = "list other groups under consensusGroups in a Model file"
+        reason = "gxsim expects one group per namespace"
         code = NoteCode.ASSUMED_RAFT_GROUP
         yield Note(category=ASSUMED, subject=subject, reason=reason, about=ABOUT_SERVICES, first=True, code=code)
 

@@ -5,7 +5,7 @@ from collections.abc import Callable, Collection, Iterable, Sequence
 from gxsim.analysis.base.fix_table import Fix, build_need
 from gxsim.analysis.inputs.gap_texts import TEXTS
 from gxsim.analysis.inputs.input_summary import InputSummary
-from gxsim.model.base.notes import A_MODEL, Gap, GapReason, NoteCode
+from gxsim.model.base.notes import Gap, GapReason, NoteCode
 from gxsim.model.k8s.export_command import EXPORTED_KINDS, LIST_PDBS, NEEDED_WITH
 from gxsim.util.sentences import Code, Option, Sentence, format_sentence, gxsim_command, with_full_stop
 from gxsim.util.units import listed
@@ -54,7 +54,6 @@ def fill_gap_text(
         "objects": join_names([ref.with_kind for ref in gap.objects], MAX_OBJECTS),
         "names": join_names([str(ref) for ref in gap.objects], MAX_OBJECTS),
         "cause": gap.cause,
-        "a_model": A_MODEL,
         "detail": _describe_first_note(gap, beginning),
         "exclusion": f"add {gap.cause}" if gap.cause else f"accept {gap.reason.value} in a Suite.",
     }

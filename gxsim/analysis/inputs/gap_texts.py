@@ -2,8 +2,9 @@
 
 from typing import NamedTuple
 
+from gxsim.model.base.model_options import ADD_GROUP, ADD_PROCESSES, ADD_QUOTA, ADD_REPLICAS
 from gxsim.model.base.notes import GapReason
-from gxsim.util.sentences import Code, Command, Option, Sentence, gxsim_command
+from gxsim.util.sentences import Code, Command, Option, Sentence, gxsim_command, set_in_model
 
 ADD_USAGE = Sentence(
     "Run ",
@@ -69,15 +70,15 @@ TEXTS = {
     ),
     GapReason.UNKNOWN_QUORUM: GapText(
         "{objects} may need a quorum, and would have no majority of its pods up.",
-        "If it needs a quorum, spread its pods, and list it under consensusGroups in {a_model}.",
+        Sentence("If it needs a quorum, spread its pods, and declare it: ", ADD_GROUP),
     ),
     GapReason.UNKNOWN_CONSENSUS: GapText(
         "The quorum of {objects} is undecided: there are signs of {cause}.",
-        "If the orderers use Raft, list each group under consensusGroups in {a_model}.",
+        Sentence("If the orderers use Raft, declare each group: ", ADD_GROUP),
     ),
     GapReason.SPLIT_DATA: GapText(
         "The replicas behind {cause} do not appear to share their data.",
-        "If they replicate, set replicas under stores in {a_model}. Otherwise select one pod.",
+        Sentence("Select one pod. If they do replicate, declare that instead: ", ADD_REPLICAS),
     ),
     GapReason.DEVICE_CLAIMS: GapText(
         "The devices of {objects} are not simulated: {cause}.",
@@ -230,7 +231,7 @@ TEXTS = {
     ),
     GapReason.UNKNOWN_PEER_PORT: GapText(
         "Network policies allow only some ports between the members of {cause}, whose peer port is unknown.",
-        "Set peerPort under consensusGroups in {a_model}.",
+        Sentence("Give the port: ", set_in_model("consensusGroups[NAME].peerPort=PORT")),
     ),
     GapReason.UNKNOWN_DEPENDENCIES: GapText(
         "The change closes connections of {names}, whose dependencies are unknown.",
@@ -242,7 +243,7 @@ TEXTS = {
     ),
     GapReason.UNREAD_QUOTA: GapText(
         "The quota of etcd {names} cannot be read, and may be reached first.",
-        "Add the object that sets --quota-backend-bytes, or set quota under stores in {a_model}.",
+        Sentence("Add the object that sets --quota-backend-bytes, or give the quota: ", ADD_QUOTA),
     ),
     GapReason.UNREAD_DISKS: GapText(
         "It is unknown how full the disks are: {cause}.",
@@ -256,7 +257,7 @@ TEXTS = {
     ),
     GapReason.UNKNOWN_PROCESSES: GapText(
         "{names} may run out of CPU: a process uses one core, and their number is unknown.",
-        "Set the processes in {a_model}: software: [{{name: NAME, images: [IMAGE], processes: N}}]",
+        Sentence("Give the processes: ", ADD_PROCESSES),
     ),
     GapReason.UNREADY_PODS: GapText(
         "The status of {objects} reports no ready pod, and the input lacks the pods.",
@@ -266,7 +267,12 @@ TEXTS = {
     GapReason.UNSTARTED_PODS: GapText("New pods of {objects} do not start: {cause}.", ASK_WHATIF),
     GapReason.UNKNOWN_CONTROL_PLANE: GapText(
         "{names} may run the control plane, whose location is unknown.",
-        "List the control-plane nodes under controlPlane.servers in {a_model}, or set controlPlane.serversOutside.",
+        Sentence(
+            "Name its nodes with ",
+            set_in_model("controlPlane.servers=[NODE]"),
+            ", or count those outside the cluster with ",
+            set_in_model("controlPlane.serversOutside=3"),
+        ),
     ),
     GapReason.SKIPPED_FAILURES: GapText(
         "The failure of {names} is neither simulated nor proven harmless.",
@@ -287,7 +293,7 @@ TEXTS = {
     ),
     GapReason.REMOVED_ENTRY_NODE: GapText(
         "Users whose entry point is {names} are locked out, unless DNS sends them elsewhere.",
-        "Move these users to another node first, and set their new edge in the Model.",
+        Sentence("Move these users to another node first, and add ", set_in_model("populations[NAME].edge=NODE")),
     ),
     GapReason.ASSUMED_NODE: GapText(
         "The input has no nodes, so it is arbitrary which pods run on {names}.",

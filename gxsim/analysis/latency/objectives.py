@@ -303,7 +303,7 @@ class ObjectiveMeter:
         if limited & steps:
             return _describe_missing_usage(limited & steps)
         if unproven & steps:
-            return f"the workers of {listed(sorted(unproven & steps), 2)} are unknown; set servers in a Model"
+            return f"the workers of {listed(sorted(unproven & steps), 2)} are unknown"
         return ""
 
     def find_unmeasured(self, result: ObjectiveResult) -> str:

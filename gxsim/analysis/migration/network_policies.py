@@ -12,6 +12,7 @@ from gxsim.analysis.migration.old_store import OldStore
 from gxsim.model.base.object_ref import ObjectRef
 from gxsim.model.catalogue.new_stores.base import NewStore
 from gxsim.model.k8s.network_policy import EGRESS, INGRESS, NAMESPACED, NetworkPolicy, PodSelection, PolicyRule
+from gxsim.model.k8s.replacement import REPLACES
 from gxsim.util.nested_fields import list_at, mapping_at
 
 KIND = "NetworkPolicy"
@@ -77,7 +78,9 @@ class MigrationPolicies:
                         rules[side].append(rule)
         if isolated:
             own = {side: rules[side] for side in PEERS if side in isolated}
-            yield _build_policy(self._old.namespace, self._name, _select(self._new.selector), own)
+            added = _build_policy(self._old.namespace, self._name, _select(self._new.selector), own)
+            added["metadata"]["annotations"] = {REPLACES: self._old.primary.name}  # so it may precede its pods
+            yield added
 
     def _build_for_copy(self) -> Iterator[Object]:
         """Yield the policy that lets the new pods read the old data."""

@@ -4,11 +4,9 @@ from gxsim.analysis.remediation.decisions import Grounds
 from gxsim.analysis.remediation.fixes import ObjectionCode
 from gxsim.analysis.remediation.remedy import Remedy
 
-_REPLICATE = "Run {name} with replication and failover"
-# More members often change the pod template, for example in a list of peers.
-_BACK_UP_AND_REPLICATE = "Back up {name}, because a restart erases the data. Then add replication and failover"
+_STAYS_SINGLE = Remedy.SINGLE_INSTANCE.action
+_BACK_UP = "Back up {name}, because a restart erases the data. Then plan for this downtime"
 _MOVE_DATA = "Move the data of {name} to a database or object store, then run 2 replicas"
-_ACCEPT = "Accept the downtime of {name}, or replace it with software that supports 2 replicas"
 _IF_SAFE = "Run 2 replicas of {name} if two pods can share the work"
 _TUNE_OWNER = "Accept the downtime of {name}, unless a setting of {object} shortens it. A direct edit would be reverted"
 _DEPLOYMENT = "Run {name} from a Deployment"
@@ -19,22 +17,22 @@ ACTIONS = {
         "The pods belong to {object}, which would revert a direct edit"
     ),
     ObjectionCode.ADDON_MANAGED: "Ask for 2 replicas of {name} in the add-on's settings at the cluster's provider",
-    ObjectionCode.ONE_MEMBER: "Let the clients of {name} use the other members too",
+    ObjectionCode.ONE_MEMBER: Remedy.OTHER_MEMBERS.action,
     ObjectionCode.PINNED: "Widen the nodeSelector or node affinity of {name}, or add another node that matches",
     ObjectionCode.BARE_POD: _DEPLOYMENT,
     ObjectionCode.STATIC_POD: "Put the manifest of the static pod {name} on a second node",
     ObjectionCode.VOLUMES_TOGETHER: "Recreate one pod of {name} and its PVC elsewhere, once the others have its data",
     ObjectionCode.MEMBERS_TOGETHER: "Keep {name} apart from the other members of its quorum, or add members",
     ObjectionCode.ONE_PRIMARY: "Set up a failover for {name}, so that another pod takes over from the primary",
-    ObjectionCode.SINGLE_OPERATOR: _ACCEPT,
+    ObjectionCode.SINGLE_OPERATOR: _STAYS_SINGLE,
     ObjectionCode.DEVELOPMENT_MODE: "Run {name} in production mode with a shared database, then run 2 replicas",
     ObjectionCode.EMBEDDED_DATABASE: (
         "Move the data of {name} from {object} to a shared database. Then run 2 replicas if the software supports that"
     ),
-    ObjectionCode.MAY_BE_STORE: _REPLICATE,
-    ObjectionCode.SEPARATE_STATE: _REPLICATE,
+    ObjectionCode.MAY_BE_STORE: _STAYS_SINGLE,
+    ObjectionCode.SEPARATE_STATE: _STAYS_SINGLE,
     ObjectionCode.SHARDED: "Give each shard of {name} a standby",
-    ObjectionCode.RUNS_ONCE: _ACCEPT,
+    ObjectionCode.RUNS_ONCE: _STAYS_SINGLE,
     ObjectionCode.SHARED_VOLUME: _MOVE_DATA,
     ObjectionCode.SINGLE_NODE_VOLUME: "Give each pod of {name} its own PVC, or use a ReadWriteMany volume",
     ObjectionCode.EMPTY_DIR: _MOVE_DATA,
@@ -70,8 +68,8 @@ def choose_action(grounds: Grounds) -> str:
         if code in objects:
             if code is ObjectionCode.OPERATOR_OWNED and grounds.has_replicas:
                 return _TUNE_OWNER.replace("{object}", objects[code])
-            if action == _REPLICATE and ObjectionCode.EMPTY_DIR in objects:
-                return _BACK_UP_AND_REPLICATE
+            if action == _STAYS_SINGLE and ObjectionCode.EMPTY_DIR in objects:
+                return _BACK_UP
             return action.replace("{object}", objects[code])
     return Remedy.REDESIGN.action
 

@@ -59,6 +59,7 @@ from gxsim.kube.scheduler import Framework
 from gxsim.kube.state import PENDING, ClusterState, pod_workload_key
 from gxsim.loader.case import Case
 from gxsim.loader.scenario.targets import ObjectTarget
+from gxsim.model.base.model_options import ADD_MIRROR
 from gxsim.model.base.object_ref import ObjectRef
 from gxsim.model.catalogue.lookup import is_withdrawn_image
 from gxsim.model.k8s.fit_error import CAPACITY_CONSTRAINTS
@@ -76,6 +77,7 @@ from gxsim.simulation.raft.control_plane_roles import control_plane_roles
 from gxsim.simulation.reasons import ReasonCode, list_reasons
 from gxsim.simulation.results.health import is_policy
 from gxsim.simulation.storage.rpo_rto import Copy
+from gxsim.util.sentences import Sentence
 from gxsim.util.units import human_duration, listed
 
 
@@ -106,7 +108,7 @@ class Choice(NamedTuple):
     weakness: Weakness | None = None
 
 
-MIRROR_HINT = "If your nodes pull it from a mirror, list it under mirroredImages in a Model"
+MIRROR_HINT = Sentence("If your nodes pull it from a mirror, add ", ADD_MIRROR)
 FAILOVER_DELAY = "role.failover.delay"  # the field of a profile
 BY_WEAKNESS = {
     Weakness.BACKUP_ON_DISK: Remedy.OFF_DISK_BACKUP,

@@ -14,7 +14,7 @@ from gxsim.kube.state.ownership import owners_with_key
 from gxsim.model.base.object_ref import ObjectRef
 from gxsim.simulation.dependencies.graph import SERVICE
 from gxsim.simulation.reasons import Reason, ReasonCode, list_reasons
-from gxsim.util.sentences import kubectl_command
+from gxsim.util.sentences import Sentence, gxsim_command, kubectl_command
 from gxsim.util.units import human_duration
 
 ACTIONS = {
@@ -37,7 +37,7 @@ ACTIONS = {
     Effect.NO_PODS: "correct the selector of Service {name}, or deploy the pods that it selects",
 }
 LOCAL_POLICY_CODES = (ReasonCode.NO_ELIGIBLE_ENDPOINT, ReasonCode.ANNOUNCED_WITHOUT_ENDPOINT)
-DESCRIBE_PATHS = "describe populations and paths in a Model, and add dataPlane: [traffic] to the Scenario"
+DESCRIBE_PATHS = Sentence("simulate the requests with ", gxsim_command("paths"), ", which infers their paths")
 
 
 def _describe_repair(reason: Reason) -> str:

@@ -3,7 +3,6 @@
 from collections import Counter
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field, replace
-from string import Formatter
 from typing import TYPE_CHECKING, NamedTuple
 
 from gxsim.analysis.base.change import Change
@@ -25,7 +24,7 @@ from gxsim.model.base.table import TypedCell
 from gxsim.model.k8s.cluster import Cluster
 from gxsim.model.k8s.names import name_in, namespace_in
 from gxsim.model.k8s.node_pool import NodePool
-from gxsim.util.sentences import Command, NamedNode, Part, Sentence, join_sentences, list_parts
+from gxsim.util.sentences import Command, NamedNode, Part, Sentence, format_sentence, join_sentences, list_parts
 
 if TYPE_CHECKING:
     from gxsim.analysis.placement.required_quotas import RequiredQuotas
@@ -178,10 +177,7 @@ class Proposal(TypedCell):
             values["action"] = action.replace("{name}", self.name)
         if node and not isinstance(node, Sentence):
             values["node"] = NamedNode(node)
-        parts: list[Part] = []
-        for text, key, _, _ in Formatter().parse(template):
-            parts += [text, values[key]] if key else [text]
-        return Sentence(*parts)
+        return format_sentence(template, values)
 
     @property
     def cause(self) -> str:

@@ -76,6 +76,7 @@ from gxsim.analysis.remediation.safety import (
 )
 from gxsim.analysis.remediation.scheduling import STAYS_ATTACHED, propose_for_confinement, propose_for_unschedulable
 from gxsim.analysis.remediation.second_replica import is_assumed_stateless, needs_confirmation
+from gxsim.analysis.remediation.shared_service import list_equivalent_members
 from gxsim.analysis.remediation.usable_nodes import (
     find_tolerated_nodes,
     find_usable_nodes,
@@ -84,7 +85,6 @@ from gxsim.analysis.remediation.usable_nodes import (
 from gxsim.analysis.runs.reschedule import rescheduling_blocker
 from gxsim.analysis.state.unready_pods import find_reported_pod
 from gxsim.kube.controllers.disruption.pdb import WITHOUT_SCALE, pdbs_for_labels, uses_controller_scale
-from gxsim.kube.datastores.resolution import index_declared_stores
 from gxsim.kube.demand.containers import find_memory_peaks
 from gxsim.kube.state import (
     NO_OWNER,
@@ -108,7 +108,7 @@ from gxsim.model.spec.model import Model, find_usage
 from gxsim.simulation.dependencies.single_points import SinglePoints
 from gxsim.simulation.reasons import ReasonCode
 from gxsim.simulation.results.overloads import Bottleneck, Resource, Shortage
-from gxsim.util.sentences import Sentence, kubectl_command
+from gxsim.util.sentences import Aside, Sentence, kubectl_command
 from gxsim.util.units import human_duration, listed
 
 THROTTLED_SHARE = 0.25  # assumed: below this share of its CPU limit, the work itself may be what is slow
@@ -236,7 +236,7 @@ def lacks_third_zone(state: ClusterState) -> bool:
 def propose_dns_checks(population: str, model: Model) -> Proposal:
     """Return the fix for the users of *population*, whom public DNS keeps sending to a failed node."""
     fixes = (Shorthand(Remedy.DNS_HEALTH_CHECKS, size=DNS_CHECK_INTERVAL_S),) if model.dns else ()
-    remains = f"Then set dns.checkInterval: {DNS_CHECK_INTERVAL_S}s in your Model file"
+    remains = Aside(f"Then add dns: {{checkInterval: {DNS_CHECK_INTERVAL_S}s}} to your Model")
     return Proposal(Remedy.DNS_HEALTH_CHECKS, population, fixes=fixes, remains=remains)
 
 
@@ -343,7 +343,7 @@ def _add_redundancy(cause: TooFewPods, state: ClusterState, model: Model) -> Pro
     if len(cause.pods) == 1 and workload.replicas > 1 and not is_scaled_to_one(cause, workload, state):
         return _explain_only_pod(state, name, row)
     if workload.replicas < 2 and (hazards := list_single_pod_objections(state, model, pod, is_quorum=cause.is_quorum)):
-        return _with_other_members(_decision(state, name, workload, *hazards), workload, state, model)
+        return _with_other_members(_decision(state, name, workload, *hazards), workload, state)
     if objection := find_redundancy_obstacle(cause, workload, state, model):
         return _decision(state, name, workload, objection)
     gets_node = cause.gets_node or _can_spread_to_new_node(state, workload, is_zonal=cause.is_zonal)
@@ -426,13 +426,14 @@ def _explain_only_pod(state: ClusterState, name: str, row: int) -> Proposal:
     return Proposal(Remedy.REPAIR_PODS, name)
 
 
-def _with_other_members(proposal: Proposal, workload: Workload, state: ClusterState, model: Model) -> Proposal:
-    """Name the members that the clients of *workload* could use, if that is the *proposal*."""
+def _with_other_members(proposal: Proposal, workload: Workload, state: ClusterState) -> Proposal:
+    """Name the members that the clients of *workload* could use, if that is the *proposal*.
+
+    To hold the same data is not enough: a Fabric peer of another organisation has it too.
+    """
     if not proposal.has_objection(ObjectionCode.ONE_MEMBER):
         return proposal
-    stores = index_declared_stores(state, model)
-    own = workload.namespace, workload.name
-    others = sorted(key[1] for key, store in stores.items() if store == stores[own] and key != own)
+    others = sorted(member.name for member in list_equivalent_members(workload, state.cluster)[1:])
     return replace(proposal, remains=f"They can use {listed(others, 3)}") if others else proposal
 
 

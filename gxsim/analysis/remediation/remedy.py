@@ -3,6 +3,9 @@
 from enum import Enum, unique
 from typing import NamedTuple
 
+from gxsim.model.base.model_options import ADD_POOL, ADD_PROCESSES, ADD_REPLICAS, CORRECT_GRAPH
+from gxsim.util.sentences import Sentence
+
 
 class Facts(NamedTuple):
     """The properties of a remedy, other than its text.
@@ -106,10 +109,7 @@ class Remedy(Enum):
     SCALE_FOR_DRAIN = "Change {name}: {settings}, and back after the drain"
     SCALE_FOR_DRAIN_IF_STATELESS = "If {name} is stateless, change {settings}, and back after the drain"
     RELAX_PDB = "Relax the PDB of {name} during the drain, and plan for the downtime that the eviction may cause"
-    SWITCHOVER = (
-        "Switch over {controller} to another pod, such as {pod}: the PDB protects the pod with this role; "
-        "some operators switch over once the node is cordoned"
-    )
+    SWITCHOVER = "Switch over {controller} to another pod, such as {pod}: the PDB protects the pod with this role"
     # Data
     OWN_PVC = "Give each pod of {name} its own PVC, or use a ReadWriteMany volume"
     OFF_DISK_BACKUP = "Store the backups of {name} off the disk that holds the data", Facts(option="off-node-backup")
@@ -139,7 +139,7 @@ class Remedy(Enum):
         Facts(is_elsewhere=True),
     )
     FASTER_CHECKS = (
-        "Shorten the load balancer's health checks, and describe them in the Model's edges",
+        "Shorten the load balancer's health checks",
         Facts(kind="FASTER_REROUTING", is_elsewhere=True),
     )
     LOWER_TTL = (
@@ -147,7 +147,7 @@ class Remedy(Enum):
         Facts(kind="FASTER_REROUTING", is_elsewhere=True),
     )
     SHORTER_TTL = (
-        "Lower the TTL of the DNS record {record} from {current} to {new}, also in the Model's dns.ttl",
+        "Lower the TTL of the DNS record {record} from {current} to {new}",
         Facts(is_elsewhere=True),
     )
     CLUSTER_POLICY = "Set externalTrafficPolicy: Cluster in Service {name}"
@@ -163,11 +163,10 @@ class Remedy(Enum):
     SELECTOR = "Give Service {name} a selector, so that failed pods leave its endpoints", Facts(kind="UNKNOWN")
     DETECTING_PROBE = "Give the pods behind {name} a readiness probe that detects this failure", Facts(kind="UNKNOWN")
     RETRIES = (
-        "Have clients retry failed connections, and only then set errorShare: 100% in the Suite. "
-        "A lower node-monitor-grace-period shortens the errors, but can mark busy nodes NotReady",
+        "Have clients retry failed connections, and only then set errorShare: 100% in the Suite",
         Facts(is_elsewhere=True),
     )
-    OTHER_MEMBERS = "Let the clients of {name} use the other members"
+    OTHER_MEMBERS = "Let the clients of {name} fail over to an equivalent member"
     SHARED_SERVICE = (
         "Create Service {service} over {members}, and point the clients of {name} at it",
         Facts(option="shared-service", kind="OTHER_MEMBERS", is_elsewhere=True),
@@ -188,8 +187,8 @@ class Remedy(Enum):
     THROUGH_PROVIDER = "Change {name} in the add-on's settings at the cluster's provider"
     CONTROLLER = "Run {name} from a Deployment"
     REPLICA_IF_SAFE = "Add a replica to {name} if it can run as two pods"
-    SINGLE_INSTANCE = "Redesign {name} so that it can run as two pods, or accept its downtime"
-    REDESIGN = "Redesign {name} so that it survives this failure, or accept its downtime", Facts(is_elsewhere=True)
+    SINGLE_INSTANCE = "Plan for this downtime. gxsim knows no safe way to run a second replica of {name}"
+    REDESIGN = "Plan for this downtime. gxsim knows no change of {name} that prevents it", Facts(is_elsewhere=True)
     ACCEPT = "Have the clients of {name} retry for that long, or accept the downtime", Facts(is_elsewhere=True)
     # Nodes
     NODE = "Add a node", Facts(is_elsewhere=True)
@@ -248,20 +247,23 @@ class Remedy(Enum):
     RESTORE = "Restore {name} from its backup", Facts(is_elsewhere=True)
     # Missing input
     UNKNOWN_POOL = (
-        "Add the limits and node shapes of the node pools to a Model",
+        Sentence("Give the limit and node shape of each pool: ", ADD_POOL),
         Facts(kind="UNKNOWN", asks_for_input=True),
     )
     DECLARE_COPIES = (
-        "Declare the backups and replicas of {name} in a Model",
+        Sentence("If {name} has copies on other nodes, declare them: ", ADD_REPLICAS),
         Facts(is_elsewhere=True, asks_for_input=True),
     )
     DECLARE_VOLUME = "Add the PV of {name} with -f", Facts(is_elsewhere=True, asks_for_input=True)
     DECLARE_FAILOVER = (
-        "Declare the failover settings of {name} in a Model",
+        "Declare the failover settings of {name}",
         Facts(is_elsewhere=True, asks_for_input=True),
     )
-    DECLARE_START = "Declare the start time of {name} in a Model", Facts(is_elsewhere=True, asks_for_input=True)
-    DECLARE_DEPENDENCY = "Declare what needs {name} in a Model", Facts(is_elsewhere=True, asks_for_input=True)
+    DECLARE_START = "Declare the start time of {name}", Facts(is_elsewhere=True, asks_for_input=True)
+    DECLARE_DEPENDENCY = (
+        Sentence("Confirm or delete what needs {name}. ", CORRECT_GRAPH),
+        Facts(is_elsewhere=True, asks_for_input=True),
+    )
     UNKNOWN = (
         "Read the events and logs of the pods of {name} with kubectl describe and kubectl logs",
         Facts(is_elsewhere=True),
@@ -457,7 +459,7 @@ class Remedy(Enum):
     )
     CPU_LIMIT = "Raise the CPU limit of {name}, or reduce its work", "it is at that limit"
     PROCESSES = "Give {name} more processes, or raise GOMAXPROCS", "each process uses one core, whatever the CPU limit"
-    UNKNOWN_PROCESSES = "Set the number of processes of {name} under software in a Model", Facts(asks_for_input=True)
+    UNKNOWN_PROCESSES = Sentence("Give the processes of {name}: ", ADD_PROCESSES), Facts(asks_for_input=True)
     HOT_PODS = "Balance the requests of {name}, or raise its CPU limit", "some pods reach that limit while others idle"
     CPU_REQUEST = "Raise the CPU request of {name}", "it uses more than it requests, and its nodes have none idle"
     OUTGROWN_NODE = "Move other pods off the node of {name}, which it outgrows, or use a larger node"

@@ -78,8 +78,7 @@ def plan_shared_service(member: Workload, cluster: Cluster, graph: Graph) -> Sha
         return None
     neighbours = [workload for workload in cluster.workloads if workload.namespace == member.namespace]
     alike = [item for item in neighbours if item.kind != "ReplicaSet" and _read_group(item, rule, cluster)]
-    members = [member, *(item for item in alike if item is not member and _read_group(item, rule, cluster) == group)]
-    members = [workload for workload in members if workload.replicas]
+    members = [workload for workload in list_equivalent_members(member, cluster) if workload.replicas]
     selector = _find_selector(members, neighbours)
     if not (members[1:] and selector):
         return None
@@ -97,6 +96,19 @@ def plan_shared_service(member: Workload, cluster: Cluster, graph: Graph) -> Sha
     clients = frozenset(client for by_client in callers.values() for client in by_client)
     stage = _build_stage(member, members, name, rule, [*files, *patches], cluster)
     return SharedService(name, members, clients, rule, stage)
+
+
+def list_equivalent_members(member: Workload, cluster: Cluster) -> list[Workload]:
+    """Return *member*, and then those that the catalogue lets its clients use instead."""
+    software = find_software(member.template, cluster.software)
+    rule = software.any_member if software else None
+    if rule is None or not (group := _read_group(member, rule, cluster)):
+        return [member]
+    neighbours = (
+        item for item in cluster.workloads if item.namespace == member.namespace and item.kind != "ReplicaSet"
+    )
+    others = (item for item in neighbours if item.full_key != member.full_key)
+    return [member, *(item for item in others if _read_group(item, rule, cluster) == group)]
 
 
 def _read_group(workload: Workload, rule: AnyMember, cluster: Cluster) -> str:

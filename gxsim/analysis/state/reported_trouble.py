@@ -11,6 +11,7 @@ from gxsim.model.k8s.cluster import ADMITTING_KINDS, CONFIGURING_KINDS, PLACING_
 from gxsim.model.k8s.pod import Pod
 from gxsim.model.k8s.status_reports import API_SERVICE, CLUSTER_OPERATOR, StatusReport, Trouble
 from gxsim.simulation.reasons import Reason, ReasonCode
+from gxsim.util.sentences import Command, Sentence, kubectl_command
 from gxsim.util.units import human_duration
 
 SETTLES_WITHIN_S = STUCK_TERMINATING_S  # a younger condition may belong to a rollout that is under way
@@ -110,8 +111,9 @@ def explain_report(state: ClusterState, report: StatusReport) -> Reason:
 def describe_next_step(report: StatusReport) -> str:
     """Say in the imperative how to get to the cause of *report*, which the input does not show."""
     if report.kind == CLUSTER_OPERATOR:
-        return f"Read the cause in its status: oc describe clusteroperator {report.name}"
+        return Sentence("Read the cause in its status: ", Command("oc", ("describe", "clusteroperator", report.name)))
     if report.kind == API_SERVICE and report.service:
         return f"Restore the API server behind Service {report.service}, or delete the APIService if it is uninstalled"
-    scope = f" -n {report.namespace}" if report.namespace else ""
-    return f"Read the cause in its events: kubectl describe {report.kind.lower()}{scope} {report.name}"
+    scope = ("-n", report.namespace) if report.namespace else ()
+    command = kubectl_command("describe", report.kind.lower(), *scope, report.name)
+    return Sentence("Read the cause in its events: ", command)

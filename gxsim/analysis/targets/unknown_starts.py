@@ -8,9 +8,10 @@ from gxsim.analysis.outage.impact_classes import ImpactClassifier
 from gxsim.analysis.targets.applications import Applications
 from gxsim.kube.kubelet.pod_timing import PodLifecycles
 from gxsim.kube.kubelet.start_evidence import StartEvidence, find_start_evidence
-from gxsim.model.base.notes import A_MODEL
+from gxsim.model.base.model_options import ADD_START_TIME
 from gxsim.model.base.object_ref import ObjectRef
 from gxsim.simulation.dependencies.graph import Vertex
+from gxsim.util.sentences import Sentence
 
 # These last until a pod responds, so any start time adds to them.
 OUTAGES = (Effect.DOWN, Effect.DOWN_AS_PLACED, Effect.MAY_GO_DOWN, Effect.AT_RISK)
@@ -29,8 +30,8 @@ class UnknownStart(NamedTuple):
     @property
     def fix(self) -> str:
         if self.is_unprobed:
-            return f"Add a readiness probe to {self.workload}, or set its podTimings.ready in {A_MODEL}"
-        return f"Use a snapshot in which {self.workload} runs, or set its podTimings.ready in {A_MODEL}"
+            return Sentence(f"Add a readiness probe to {self.workload}, or give its start time: ", ADD_START_TIME)
+        return Sentence(f"Use a snapshot in which {self.workload} runs, or give its start time: ", ADD_START_TIME)
 
 
 class UnknownStarts:

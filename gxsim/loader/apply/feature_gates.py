@@ -19,13 +19,15 @@ from gxsim.model.base.notes import NO_EFFECT, Note, NoteCode
 from gxsim.model.k8s.cluster import Cluster, Workload
 from gxsim.model.k8s.pod import PodTemplate
 from gxsim.model.spec.model import Model
+from gxsim.util.sentences import set_in_model
 
 MAX_UNAVAILABLE_REASON = (
-    "rollingUpdate.maxUnavailable needs a feature gate that is assumed off; set "
-    "controlPlane.maxUnavailableStatefulSet in a Model"
+    "rollingUpdate.maxUnavailable needs a feature gate that is assumed off; if it is on, add "
+    f"{set_in_model('controlPlane.maxUnavailableStatefulSet=true')}"
 )
 POD_LEVEL_REASON = (
-    "pod-level resources need a feature gate that is assumed off; set controlPlane.podLevelResources in a Model"
+    "pod-level resources need a feature gate that is assumed off; if it is on, add "
+    f"{set_in_model('controlPlane.podLevelResources=true')}"
 )
 
 

@@ -4,6 +4,7 @@ import copy
 import re
 from collections.abc import Sequence
 from fnmatch import fnmatchcase
+from functools import reduce
 from typing import Any
 
 from gxsim.loader.files.documents import Document
@@ -50,6 +51,11 @@ def find_fields(document: Document, steps: FieldPath) -> list[Path]:
             for key in _resolve_step(document, parent, field, subscript, path, is_last=position == len(steps)):
                 matches.append(((*path, key), _child(parent, key)))
     return [path for path, _ in matches]
+
+
+def read_field(document: Document, path: Path) -> Any:
+    """Return the value at one of the paths that ``find_fields`` returns, or an empty mapping if it is not set."""
+    return reduce(_child, path, document.value)
 
 
 def _with_value_at(parent: Any, path: Path, value: Any) -> Any:

@@ -12,7 +12,7 @@ from gxsim.loader.files.fields import describe_unknown_field
 from gxsim.loader.files.files import nearest_file
 from gxsim.loader.files.reader import read_one
 from gxsim.loader.render.options import MODEL_PREFIX
-from gxsim.loader.scenario.field_paths import REMOVED, FieldPath, find_fields, parse_field_path, with_field
+from gxsim.loader.scenario.field_paths import REMOVED, FieldPath, find_fields, parse_field_path, read_field, with_field
 from gxsim.loader.scenario.inputs import InputDocuments
 from gxsim.loader.scenario.kinds import API_VERSION, attribute_errors_to, check_header, read_kind
 from gxsim.loader.scenario.strategic_patch import PatchedDocument, apply_patch
@@ -23,6 +23,7 @@ from gxsim.model.spec.model import Model
 from gxsim.util.units import counted, listed
 
 EXTENDS = ("spec", "extends")
+APPENDS = "+"  # before the = of an assignment
 MAX_LAYERS = 100
 
 
@@ -136,17 +137,30 @@ def with_assignments(document: Document | None, assignments: Sequence[str], inpu
             raise ScenarioError(Argument("set", assignment), error.problem) from None
         if value is REMOVED and (problem := describe_unknown_field(Model, paths[0][1:])):
             raise ScenarioError(Argument("set", assignment), problem)
+        field, _, text = assignment.removeprefix(MODEL_PREFIX).partition("=")
+        if field.endswith(APPENDS):
+            value = [*_read_list(document, paths, assignment), value]
         source = Document(None, f"--set {assignment}")
         places = {path: (source, path) for path in paths if value is not REMOVED}
         changed = document
         for path in paths:
             changed = changed.with_value(_with_assignment_as_source(changed.value, path))
         document = PatchedDocument(with_field(changed, steps, value).value, document, {(): (document, ()), **places})
-        field, _, text = assignment.removeprefix(MODEL_PREFIX).partition("=")
-        reason = f"set to {text}" + (f" in {counted(len(paths), 'place')}" if len(paths) > 1 else "")
-        inputs.notes.append(Note(category=ASSUMED, subject=f"{field} of the Model", reason=reason))
+        reason = f"{'extended by' if field.endswith(APPENDS) else 'set to'} {text}"
+        reason += f" in {counted(len(paths), 'place')}" if len(paths) > 1 else ""
+        inputs.notes.append(
+            Note(category=ASSUMED, subject=f"{field.removesuffix(APPENDS)} of the Model", reason=reason)
+        )
     _reject_invalid_values(document, assignments)
     return document
+
+
+def _read_list(document: Document, paths: Sequence[KeyPath], assignment: str) -> list[Any]:
+    """Return the entries of the one list that *assignment* appends to. Raises ScenarioError."""
+    entries = read_field(document, paths[0]) or []
+    if paths[1:] or not isinstance(entries, list):
+        raise ScenarioError(Argument("set", assignment), "in a Model, += appends to one list; use = for other fields")
+    return entries
 
 
 def _with_assignment_as_source(parent: Any, path: KeyPath, depth: int = 0) -> Any:
@@ -184,11 +198,11 @@ def _reject_invalid_values(document: Document, assignments: Sequence[str]) -> No
 
 
 def _parse_assignment(assignment: str) -> tuple[FieldPath, Any]:
-    """Parse ``model:PATH=VALUE``. The value is YAML, and ``null`` removes the field."""
+    """Parse ``model:PATH=VALUE`` or ``+=``. The value is YAML, and ``null`` removes the field."""
     from gxsim.loader.files.yaml_values import YamlError, yaml_documents  # start-up time
 
     path, _, text = assignment.removeprefix(MODEL_PREFIX).partition("=")
-    steps = list(parse_field_path(path.strip().removeprefix("spec.")))
+    steps = list(parse_field_path(path.strip().removesuffix(APPENDS).removeprefix("spec.")))
     if not steps or not text.strip():
         example = "model:kubelet.start=10s"
         raise ScenarioError(Argument("set", assignment), f"expected model:PATH=VALUE, for example {example}")

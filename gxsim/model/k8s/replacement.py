@@ -2,7 +2,7 @@
 
 from dataclasses import dataclass
 
-# On a workload, its pods or its custom resource, or on a Service: names in its namespace, between commas.
+# On a workload, its pods, custom resource or NetworkPolicy, or on a Service: names in its namespace, between commas.
 REPLACES = "gxsim/replaces"
 
 

@@ -277,10 +277,8 @@ def _uncertainties(beginning: InputSummary, about: Collection[str]) -> Foot:
     for note in beginning.notes:
         if ABOUT_DELAYS in about and note.about == ABOUT_DELAYS:
             foot += _summarise_notes(note.category, [note])
-    unknown, workloads = beginning.unknown_needs
-    if unknown:
-        share = f"{unknown} of {counted(workloads, 'workload')}"
-        foot += Foot(not_checked=[f"Dependencies of {share} are unknown, so more may go down."])
+    if unknown := beginning.unknown_needs[0]:
+        foot += Foot(not_checked=[f"Dependencies of {counted(unknown, 'workload')} are unknown, so more may go down."])
     return foot
 
 

@@ -32,7 +32,7 @@ def list_foot_paragraphs(changed: Sequence[str], foot: Foot) -> list[tuple[str, 
 def shorten_foot(foot: Foot, changed: Sequence[str], max_lines: int, with_pointers: Callable[[Foot], Foot]) -> Foot:
     """Keep the sentences of *foot* that fit *max_lines*, together with the lines on what was *changed*.
 
-    All that are ``Essential`` stay, even at the cost of the next step. Then the labels take turns, caveats first.
+    All that are ``Essential`` stay. The next step gives way to them and to the first gap. Then the labels take turns.
     *with_pointers* adds to a choice the sentences that point to the rest.
     """
 
@@ -42,7 +42,7 @@ def shorten_foot(foot: Foot, changed: Sequence[str], max_lines: int, with_pointe
 
     foot = foot.select(lambda sentence: not isinstance(sentence, Detail))
     chosen = {*foot.findings, *(sentence for sentence in foot.sentences if isinstance(sentence, Essential))}
-    if not fits(foot.select(chosen.__contains__)):
+    if not fits(foot.select({*chosen, *foot.not_checked[:1]}.__contains__)):
         foot = replace(foot, next_step=None)
     for turn in zip_longest(foot.not_checked, foot.assumed, foot.checked, foot.more):
         for sentence in filter(None, turn):

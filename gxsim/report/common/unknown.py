@@ -4,10 +4,12 @@ from collections.abc import Iterable
 
 from gxsim.kube.state import ClusterState
 from gxsim.kube.state.usage import UsageCoverage
-from gxsim.model.base.notes import A_MODEL, UNKNOWN
+from gxsim.model.base.model_options import ADD_GROUP
+from gxsim.model.base.notes import UNKNOWN
 from gxsim.model.k8s.metrics import TAKE_USAGE
 from gxsim.report.text.formatting import listed
 from gxsim.report.text.grid import Cell
+from gxsim.util.sentences import Sentence
 from gxsim.util.units import counted, human_bytes
 
 UNKNOWN_CELL = Cell(UNKNOWN, "quiet")
@@ -21,9 +23,8 @@ def usage_note(coverage: UsageCoverage, others: str) -> str:
 
     *others* completes the clause "the others …", as "count as idle" does.
     """
-    remedy = f"{TAKE_USAGE}, or set usage in {A_MODEL}"
     if coverage.is_unknown:
-        return f"Usage is unknown: {remedy}."
+        return f"Usage is unknown: {TAKE_USAGE}."
     if coverage.is_partial:
         return f"Usage is known for {coverage.known} of {counted(coverage.pods, 'pod')}; the others {others}."
     return ""
@@ -39,9 +40,8 @@ def disk_cell(size_bytes: int | None) -> Cell:
 def groups_note(groups: Iterable[str]) -> str:
     """Say which consensus *groups* were checked, and how to add others."""
     names = list(dict.fromkeys(groups))
-    if not names:
-        return f"No consensus group is known. Name them under consensusGroups in {A_MODEL}."
-    return f"Quorum is checked for {listed(names, MAX_GROUPS)}. Name other groups under consensusGroups in {A_MODEL}."
+    checked = f"Quorum is checked for {listed(names, MAX_GROUPS)}" if names else "No consensus group is known"
+    return Sentence(f"{checked}. To add a group: ", ADD_GROUP)
 
 
 def lacks_volumes(state: ClusterState) -> bool:

@@ -21,7 +21,7 @@ from gxsim.analysis.targets.stakes import rank_applications
 from gxsim.loader.scenario.kinds import bundled_name
 from gxsim.model.base.object_ref import ObjectRef
 from gxsim.model.spec.suite import UNAVAILABLE, Disruption, is_target
-from gxsim.report.common.answer import Answer, Essential
+from gxsim.report.common.answer import Answer
 from gxsim.report.common.block import Block, Foot
 from gxsim.report.common.gaps import with_input_blocks
 from gxsim.report.common.risk import Risk, split_risks
@@ -392,8 +392,10 @@ def with_accepted_risks(sentence: str, assessment: Assessment) -> str:
 
 def with_suite_notes(answer: Answer, assessment: Assessment) -> Answer:
     """Add to *answer* which suites judge it, what they leave out, and what would decide the undecided targets."""
+    suites = list(map(_name_suite, assessment.judge.suite.names)) if assessment.judge.suite.files else []
     foot = Foot(
-        checked=[*_describe_suites(assessment)],
+        findings=[*_describe_idle_exceptions(assessment)],
+        checked=[f"Targets and exceptions come from {', '.join(suites)}."] if suites else [],
         not_checked=[*describe_backoffs(assessment), *_list_unjudged(assessment)],
     )
     blocks = [*build_start_blocks(assessment, answer.risks), *_build_dependency_blocks(assessment)]
@@ -405,14 +407,10 @@ def _name_suite(path: str) -> str:
     return bundled_name(path) or (PurePath(path).name if PurePath(path).is_absolute() else path)
 
 
-def _describe_suites(assessment: Assessment) -> Iterator[str]:
+def _describe_idle_exceptions(assessment: Assessment) -> Iterator[str]:
     suite = assessment.judge.suite
-    if suite.files:
-        names = list(map(_name_suite, suite.names))
-        expired = [row["object"] for row in assessment.judge.exceptions.table().rows() if row["state"] == EXPIRED]
-        remark = f" Exceptions have expired for {listed(expired, 2)}." if expired else ""
-        sentence = f"{plural(len(names), 'Suite', 'Suites')}: {', '.join(names)}.{remark}"
-        yield Essential(sentence) if expired else sentence
+    if expired := [row["object"] for row in assessment.judge.exceptions.table().rows() if row["state"] == EXPIRED]:
+        yield f"Exceptions have expired for {listed(expired, 2)}."
     if suite.exceptions and assessment.fails and (unmatched := assessment.judge.unmatched_exceptions()):
         yield f"Exceptions that match no object: {listed([*dict.fromkeys(item.object for item in unmatched)], 2)}."
 
@@ -463,7 +461,7 @@ def with_assessment(answer: Answer, assessment: Assessment | None) -> Answer:
     judged = replace(
         answer,
         headline=with_accepted_risks(join_sentences(sentences), assessment),
-        foot=Foot(checked=[*_status_facts(assessment, answer.risks)]) + answer.foot,
+        foot=Foot(findings=[*_status_facts(assessment, answer.risks)]) + answer.foot,
         details=lambda: [
             applications_grid(assessment),
             unseen_grid(assessment),

@@ -6,7 +6,7 @@ from collections.abc import Iterator, Sequence
 from gxsim.analysis.outage.effects import StoreLoss
 from gxsim.analysis.outage.impact import Impact
 from gxsim.model.k8s.names import name_in
-from gxsim.report.common.answer import Essential
+from gxsim.report.common.answer import Detail
 from gxsim.report.text.formatting import duration, listed, plural
 from gxsim.simulation.reasons import brief_text
 from gxsim.simulation.storage.rpo_rto import Copy
@@ -52,7 +52,7 @@ def disk_loss_facts(impacts: Sequence[Impact], condition: str) -> Iterator[str]:
     fact = f"{condition}, {listed(names, 3)} {plural(len(names), 'loses', 'lose')} {loss}{cause}."
     recovery = impacts[0].payload_as(StoreLoss).recovery
     is_lost = recovery.copy in (Copy.NONE, Copy.UNDECLARED) or loses_recent_writes(recovery)
-    yield Essential(fact) if is_lost else fact
+    yield fact if is_lost else Detail(fact)
 
 
 def name_holder(impact: Impact) -> str:

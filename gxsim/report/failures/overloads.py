@@ -12,7 +12,6 @@ from gxsim.model.k8s.metrics import LoadFactors
 from gxsim.report.common.assumed import mark_assumed
 from gxsim.report.failures.impacts import describe_entry_points
 from gxsim.report.text.formatting import approximate_duration, counted, listed, plural
-from gxsim.simulation.reasons import brief_text
 from gxsim.util.sentences import capitalise
 
 
@@ -60,24 +59,11 @@ def overload_clause(impacts: Iterable[Impact], permanent: str, beginning: InputS
     return mark_assumed(clause, find_overload_assumption(worst, beginning))
 
 
-def _leading_overloads(impacts: Sequence[Impact]) -> list[Impact]:
-    """Return the overloads of workloads among *impacts*, unless an outage matters more. Then their rows suffice."""
-    if any(impact.verdict >= Verdict.OUTAGE for impact in impacts):
-        return []
-    return [impact for impact in impacts if impact.effect is Effect.OVERLOADED and not is_route(impact)]
-
-
-def overload_facts(impacts: Sequence[Impact]) -> Iterator[str]:
-    """Yield a sentence with the numbers of the worst overload, and one on those that are there all along."""
-    overloads = _leading_overloads(impacts)
-    if worst := next((impact for impact in overloads if impact.is_overload), None):
-        yield f"{worst.name}: {brief_text(worst.reason)}."
-    yield from overloaded_already_facts(impacts)
-
-
 def overloaded_already_facts(impacts: Sequence[Impact]) -> Iterator[str]:
-    """Yield a sentence on the overloads that are there all along."""
-    if names := [impact.name for impact in _leading_overloads(impacts) if impact.is_preexisting]:
+    """Yield a sentence on the overloads that are there all along, unless an outage matters more."""
+    overloads = (impact for impact in impacts if impact.effect is Effect.OVERLOADED and not is_route(impact))
+    names = [impact.name for impact in overloads if impact.is_preexisting]
+    if names and not any(impact.verdict >= Verdict.OUTAGE for impact in impacts):
         yield f"{listed(names, 2)} {plural(len(names), 'is', 'are')} overloaded even if no node fails."
 
 

@@ -50,7 +50,7 @@ def describe_patches(plan: PatchPlan) -> str:
     if not keys:
         return "None of it is safe to apply as a patch."
     names = list(dict.fromkeys(_short_name(plan, key) for key in keys))
-    return f"The patches hold what is safe to apply: the changes for {list_whole_names(names, MAX_NAMES_WIDTH)}."
+    return f"Safe to apply as patches: the changes for {list_whole_names(names, MAX_NAMES_WIDTH)}."
 
 
 def describe_priorities(plan: PatchPlan) -> Iterator[str]:

@@ -29,14 +29,12 @@ def race_facts(races: Table, *, is_worst_shown: bool = True) -> Iterator[str]:
     if not outages:
         return
     first, names = outages[0], list(dict.fromkeys(race["object"] for race in outages))
-    share = f"{first['runs_affected']} of {first['runs']}"
-    if not is_worst_shown:
-        subject = join_names(names, 56) if names[1:] else f"{names[0]} {first['outcome']} in {share} orders"
-        yield f"May go down, depending on scheduling order: {subject}."
-    elif names[1:]:
+    if names[1:]:
         yield Essential(f"In other scheduling orders, {join_names(names, 56)} can go down or stay down.")
     else:
-        yield Essential(f"In {share} scheduling orders, {names[0]} {first['outcome']}.")
+        yield Essential(
+            f"In {first['runs_affected']} of {first['runs']} scheduling orders, {names[0]} {first['outcome']}."
+        )
 
 
 def race_caveats(races: Table) -> Iterator[str]:

@@ -66,7 +66,7 @@ def with_store_notes(answer: Answer, impacts: Iterable[Impact], assessment: Asse
             title, why = f"{pauses.store}: may not fail over", _describe_problem(pauses, question)
             blocks.append(Block(title=title, why=why, fixes=[needs[pauses.store]]))
     requirements = list(_describe_requirements(assessment)) if assessment else []
-    foot = Foot(checked=requirements[:MAX_NAMED]) + answer.foot + Foot(assumed=[*_list_caveats(impacts, assessment)])
+    foot = Foot(findings=requirements[:MAX_NAMED]) + answer.foot + Foot(assumed=[*_list_caveats(impacts, assessment)])
     return with_input_blocks(replace(answer, headline=headline, foot=foot), blocks)
 
 
@@ -98,19 +98,8 @@ def _by_store(impacts: Iterable[Impact]) -> list[Pauses]:
 
 
 def _describe_problem(pauses: Pauses, question: OpenQuestion) -> str:
-    store = f"{pauses.product} {pauses.store}"
-    match question.doubt:
-        case FailoverDoubt.CHOSEN_ELSEWHERE:
-            return f"{store} may be down with any member: {question.setting.doubt}."
-        case FailoverDoubt.COPIES_NOT_SET:
-            return f"{store} may be down with any member: its pods do not show whether the shards have replicas."
-        case FailoverDoubt.NO_PROMOTER:
-            return f"{store} may be down with any member: nothing is known to promote a replica."
-        case FailoverDoubt.COPIES_TOGETHER:
-            return f"{store} loses several members at once, which may hold the copies of the same data."
-        case FailoverDoubt.SEALED:
-            return f"{store} may stay sealed after a restart: the input does not show whether anything unseals it."
-    return f"{store} may be down with any member: its settings are not in the input, or cannot be read."
+    cause = CAUSES[question.doubt].format(doubt=question.setting.doubt)
+    return f"{pauses.product} {pauses.store} may go down: {cause}."
 
 
 def _list_caveats(impacts: Sequence[Impact], assessment: Assessment | None) -> Iterator[str]:

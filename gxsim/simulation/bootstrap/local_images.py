@@ -59,7 +59,7 @@ class LocalImageCheck:
             if count := sum(not self.images.is_known(state, node, image) for node in range(len(state.nodes))):
                 reason = (
                     f"cannot be pulled; assumed missing on {counted(count, 'node')} where status.images is empty or "
-                    f"truncated at {MAX_LISTED_IMAGES} (set localImages in a Model)"
+                    f"truncated at {MAX_LISTED_IMAGES}"
                 )
                 state.notes.append(Note(category=ASSUMED, subject=f"Image {image}", reason=reason))
 

@@ -17,7 +17,7 @@ from gxsim.kube.datastores.replication import CLIENT_PORTS, is_exporter, is_stan
 from gxsim.kube.datastores.resolution import index_declared_stores
 from gxsim.kube.state import NO_OWNER, PENDING, ClusterState, pod_top_owner
 from gxsim.kube.state.selection import long_running_services
-from gxsim.model.base.notes import A_MODEL
+from gxsim.model.base.model_options import ADD_REPLICAS
 from gxsim.model.k8s.cluster import Service, ServicePort
 from gxsim.model.k8s.pod import PodTemplate
 from gxsim.model.spec.dependencies import ANSWER, TELEMETRY
@@ -26,6 +26,7 @@ from gxsim.model.spec.storage import STANDBY_LABEL, Store
 from gxsim.simulation.dependencies.graph import SERVICE, Dependency, Graph, Vertex, service_vertex
 from gxsim.simulation.dependencies.quorum_stores import detect_quorum_store
 from gxsim.simulation.dependencies.workloads import POD
+from gxsim.util.sentences import Sentence
 from gxsim.util.units import listed
 
 NUMBERS = dict(enumerate(("one", "two", "three", "four", "five", "six", "seven", "eight", "nine"), 1))
@@ -99,7 +100,7 @@ class SeparateDatabases:
         if self.is_stated:
             return "Select a single pod, or set up replication"
         names = listed([workload.key for workload in self.workloads], MAX_LISTED_NAMES)
-        return f"No replication is configured in {names}. If they do replicate, set replicas under stores in {A_MODEL}"
+        return Sentence(f"No replication is configured in {names}. If they do replicate, add ", ADD_REPLICAS)
 
     @property
     def sentences(self) -> str:

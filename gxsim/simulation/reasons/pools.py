@@ -2,9 +2,11 @@
 
 from collections.abc import Iterable
 
+from gxsim.model.base.model_options import ADD_POOL
 from gxsim.model.k8s.node_pool import CLUSTER_LIMIT_FLAGS, NODE_COUNT, PoolRefusal, RefusalCause
 from gxsim.simulation.reasons.catalogue import ReasonCode
 from gxsim.simulation.reasons.reason import Reason
+from gxsim.util.sentences import Sentence, format_sentence
 from gxsim.util.units import counted, human_bytes, human_cpu
 
 # In order of relevance: first the pools that might take the pod, and last those that never could.
@@ -32,9 +34,9 @@ REMEDIES = {
     RefusalCause.AT_CLUSTER_LIMIT: "Raise cluster-autoscaler's limit on the whole cluster",
     RefusalCause.AUTOSCALER_DOWN: "Run 2 replicas of the autoscaler, on nodes that it does not manage",
     RefusalCause.UNKNOWN_LIMIT: (
-        "Run gxsim snapshot with full read access, or set the limit of {pool} under nodePools in a Model"
+        Sentence("Run gxsim snapshot with full read access, or give the limit of {pool}: ", ADD_POOL)
     ),
-    RefusalCause.UNKNOWN_SHAPE: "List the node shapes of {pool} under nodePools in a Model",
+    RefusalCause.UNKNOWN_SHAPE: Sentence("Give the node shapes of {pool}: ", ADD_POOL),
     RefusalCause.UNKNOWN_ZONE: "Split node group {pool} into one group per zone",
 }
 
@@ -51,7 +53,8 @@ def refusal_reason(refusal: PoolRefusal) -> Reason:
 def refusal_remedy(refusal: PoolRefusal) -> str:
     """Return what to do about *refusal*, or "" if there is no standard fix."""
     needed = (format_limit(limit.resource, limit.raise_for(1)) for limit in refusal.pool_limits if limit.is_reached)
-    return REMEDIES.get(refusal.cause, "").format(pool=refusal.pool.partition("/")[0], needed=" and ".join(needed))
+    fields = {"pool": refusal.pool.partition("/")[0], "needed": " and ".join(needed)}
+    return format_sentence(REMEDIES.get(refusal.cause, ""), fields)
 
 
 def decisive_refusal(refusals: Iterable[PoolRefusal]) -> PoolRefusal | None:

@@ -9,6 +9,7 @@ from gxsim.kube.state import NO_OWNER, ClusterState, Event, top_owner
 from gxsim.kube.state.ownership import owners_of_kind
 from gxsim.kube.state.timeline import Timeline
 from gxsim.kube.state.workloads import Jobs
+from gxsim.model.base.model_options import ADD_RUN_TIME
 from gxsim.model.base.table import Column, TableSchema
 from gxsim.model.spec.model import Model
 from gxsim.simulation.results.job_pods import JobPods
@@ -113,7 +114,7 @@ def describe_assumed_run_times(run_s: Mapping[str, float | None]) -> str:
         if time_s is not None:
             names[time_s].append(name)
     parts = [f"of {listed(names[time_s], 3)} run for {human_duration(time_s)}" for time_s in names]
-    return f"pods {listed(parts, 3)} (set podTimings in a Model)" if parts else ""
+    return f"pods {listed(parts, 3)} (to change that, add {ADD_RUN_TIME})" if parts else ""
 
 
 def has_failed(job: dict[str, Any]) -> bool:

@@ -405,7 +405,7 @@ def _admit_requests(plan: JoinedPlan, trials: Sequence[Trial]) -> Iterator[Trial
 def _explain_needed_nodes(plan: JoinedPlan, risks: Sequence[FurtherRisk]) -> str:
     """Say why a saving on nodes would contradict *plan* or the advice on its *risks*; empty if it would not."""
     if any(change.option == "add_node" or find_copied_node(change) for change in plan.changes):
-        return "the plan adds nodes; ask again once it is carried out"
+        return "the plan adds nodes"
     for risk in risks:
         if risk.goal == OVERLOAD and all(fix.label is not Label.FIX for fix in risk.fixes):
             return f"{risk.object} needs more capacity first"

@@ -81,7 +81,7 @@ def advise_answer(result: Improvements, *, out_options: Sequence[Option] | None 
         blocks=blocks,
         table=_change_grid([gain for gain in gains if not _is_in_block(gain, in_blocks)]),
         foot=Foot(
-            checked=list(_list_checks(result, fixes)),
+            findings=list(_list_findings(result, fixes)),
             assumed=list(_list_assumptions(result)),
             not_checked=list(_list_gaps(result)),
             more=list(_list_options(result)),
@@ -222,21 +222,14 @@ def _target(gain: Row) -> str:
     return name_in(gain["workload"] or gain["object"]) or "nodes"
 
 
-def _list_checks(result: Improvements, fixes: Sequence[Fix]) -> Iterator[str]:
-    yield from map(Essential, _describe_drawbacks(result.drawbacks))
+def _list_findings(result: Improvements, fixes: Sequence[Fix]) -> Iterator[str]:
+    yield from _describe_drawbacks(result.drawbacks)
     for shape, why in result.rejected_shapes.items():
-        yield Essential(f"Nodes of the shape {shape} are not advised: {why}.")
+        yield f"Nodes of the shape {shape} are not advised: {why}."
     if (unfixed := _outages_without_fix(result, fixes)) and any(fix.label is Label.FIX for fix in fixes):
         yield f"No change that was tried prevents the outage of {listed(unfixed, 2)}."
-    if result.background and result.outages:
-        yield f"Failures only pause the background work of {listed(sorted(map(name_in, result.background)), 2)}."
     if result.is_by_usage and result.too_low:
-        names = listed(result.too_low, 2)
-        yield Sentence(
-            f"Usage exceeds the requests of {names}; ",
-            gxsim_command("headroom", Option("--usage")),
-            " says by how much.",
-        )
+        yield f"Usage exceeds the requests of {listed(result.too_low, 2)}."
 
 
 def _describe_drawbacks(drawbacks: Table) -> Iterator[str]:
@@ -274,15 +267,7 @@ def _list_gaps(result: Improvements) -> Iterator[str]:
 
 
 def _list_options(result: Improvements) -> Iterator[str]:
-    if not result.usage.known:
-        yield Sentence(
-            "To right-size requests, add ",
-            Option("--usage"),
-            ". It needs a day of measured usage, which ",
-            Option("--prometheus"),
-            " can supply.",
-        )
-    elif not result.is_by_usage:
+    if result.usage.known and not result.is_by_usage:
         yield Sentence("Add ", Option("--usage"), " to right-size requests.")
     if not result.shapes:
         yield Detail("Add ", Option("--shape"), " to compare other node types.")

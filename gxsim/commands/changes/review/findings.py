@@ -662,7 +662,8 @@ class Finding:
     @property
     def remediation(self) -> str:
         """Return the fix for this finding, or else the default fix of its rule."""
-        return str(self.fix) or CATALOGUE[self.rule].fix.format(name=self.object)
+        text = self.fix if isinstance(self.fix, str) else str(self.fix)  # str() would drop the parts of a Sentence
+        return text or CATALOGUE[self.rule].fix.format(name=self.object)
 
     @property
     def full_message(self) -> Reason | str:

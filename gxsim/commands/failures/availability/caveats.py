@@ -410,7 +410,7 @@ def _check_replication(single_failures: SingleFailures) -> Iterator[Caveat]:
     if unknown:
         yield Caveat(
             CaveatCode.UNKNOWN_REPLICATION,
-            f"the pods of {listed(unknown, 2)} are assumed to share all data; set stores in the Model",
+            f"the pods of {listed(unknown, 2)} are assumed to share all data",
         )
 
 

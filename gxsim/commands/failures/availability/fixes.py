@@ -21,7 +21,6 @@ from gxsim.util.units import listed
 
 MAX_PROPOSALS, MAX_NAMES = 2, 3
 DOWN_NOW, CONTROL_PLANE = "down now", "control plane"  # the subjects of fixes, besides the titles of parts
-TRIED_ELSEWHERE = Sentence(" here; ", gxsim_command("survive"), " tries fixes")  # it follows "not simulated"
 
 
 def advise_on_present_outages() -> Fix:
@@ -47,7 +46,7 @@ def advise_on_part(structure: ClusterFaultTree, part: int, tied: Sequence[str]) 
         if proposal.known:  # its action does not name the workload, and neither does the title of the block
             candidate = replace(candidate, text=f"Make {proposal.name} redundant: " + proposal.known.action)
         finding = TrialFinding((title, proposal.name), (), [candidate])
-        fixes.setdefault(proposal.name, describe_untried(candidate, [finding], TRIED_ELSEWHERE))
+        fixes.setdefault(proposal.name, describe_untried(candidate, [finding]))
         if len(fixes) == MAX_PROPOSALS:
             break
     repair = f"Shorten the time that a repair of {listed(tied, MAX_NAMES)} takes."

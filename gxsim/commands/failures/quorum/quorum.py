@@ -34,6 +34,7 @@ from gxsim.kube.datastores.resolution import find_stores
 from gxsim.kube.state import ClusterState
 from gxsim.kube.state.timeline import Timeline
 from gxsim.loader.case import Case
+from gxsim.model.base.model_options import ADD_GROUP
 from gxsim.model.base.notes import Action, GapReason
 from gxsim.model.spec.fault import FaultEffect
 from gxsim.model.spec.model import Model
@@ -110,7 +111,7 @@ def quorum(case: Input, *, seed: int | None = None, namespace: str = "", autosca
     detected = list(_detect_groups(health, initial, groups))
     undecided = [store for store in find_stores(state) if store.doubt]
     if not (groups or detected or undecided):
-        problem = "no node runs etcd, and no known store has a quorum; select other groups' pods in a Model"
+        problem = f"no node runs etcd, and no known store has a quorum; declare another group with {ADD_GROUP}"
         raise ScenarioError("model.consensusGroups", problem)
     scope = resolve_scope(case, namespace)
     scope.check_has_any(GROUP, [*(voters.group for voters in initial), *(store.name for store in undecided)])

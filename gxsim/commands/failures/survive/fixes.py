@@ -28,7 +28,7 @@ lazy from gxsim.analysis.drain.targets import judge_upgrade
 
 # The subjects of the fixes that belong to no root cause.
 ONLY_NODE, LUCK = "the only node", "luck"
-ADD_SECOND_NODE = "Add a second node. Then ask again, to see which workloads also need a second replica"
+ADD_SECOND_NODE = "Add a second node. The workloads may then need a second replica too"
 
 
 def list_survival_risks(result: Survival) -> list[RiskRecord]:

@@ -13,7 +13,7 @@ from gxsim.analysis.scenario.traffic_problems import Row
 from gxsim.fabric.caliper_fit import CaliperFit
 from gxsim.model.spec.ledger import Ledger
 from gxsim.simulation.dependencies.graph import CHANNEL, DISK, NODE
-from gxsim.util.sentences import NamedNode, Sentence, gxsim_command
+from gxsim.util.sentences import NamedNode, Sentence, gxsim_command, set_in_model
 
 RECONNECT = "Restore the connection that is cut or denied."
 CALIBRATION = "calibration"  # the subject of the fixes for a Caliper report
@@ -52,7 +52,8 @@ def _keep_calibration(fit: CaliperFit) -> Iterator[Fix]:
     """Yield the edits to the Model that make it match the measurement."""
     if fit.costs.scale:
         low, high = fit.costs.scale
-        text = f"Set costs: {{scale: [{low:g}, {high:g}]}} on {fit.channel} in the Model to keep this calibration."
+        option = set_in_model(f"ledgers[{fit.channel}].costs.scale=[{low:g}, {high:g}]")
+        text = Sentence("To keep this calibration, add ", option)
         yield Fix(Label.TO_DO, text, (CALIBRATION,))
     for conflict in fit.costs.contradictions:
         yield Fix(Label.TO_DO, f"{conflict.remedy[:1].upper()}{conflict.remedy[1:]}.", (CALIBRATION,))

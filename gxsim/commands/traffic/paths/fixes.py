@@ -9,12 +9,11 @@ from gxsim.analysis.scenario.traffic_problems import Problem, Row, table_rows
 from gxsim.commands.traffic.paths.failure_groups import FailureGroup, group_failures
 from gxsim.commands.traffic.paths.local_routing import LOCAL_SERVICES
 from gxsim.commands.traffic.paths.simulate import PathsAnswer
-from gxsim.model.base.notes import A_MODEL
 from gxsim.model.k8s.cluster import Service
 from gxsim.model.k8s.names import split_key
 from gxsim.model.k8s.pod import PodTemplate
 from gxsim.traffic.topology.routes import TrafficPlan
-from gxsim.util.sentences import Code, Command, Option, Sentence
+from gxsim.util.sentences import Command, Option, Sentence, set_in_model
 from gxsim.util.units import listed
 
 MIN_REMEDY_SHARE = 0.02  # of the failed requests, for a remedy to be listed as a fix
@@ -105,8 +104,8 @@ def _find_needs(result: PathsAnswer) -> Iterator[Fix]:
     elif traced and traced.has_many_errors:
         yield Fix(Label.NEEDS, "Use traces from a healthy period, sampled without a preference for errors.", (TRACES,))
     elif result.unproven_steps:
-        station = Code(f"stations: [{{step: {next(iter(result.unproven_steps))}, servers: N}}]")
-        yield Fix(Label.NEEDS, Sentence(f"Set the workers in {A_MODEL}: ", station), (UNKNOWN_WORKERS,))
+        station = set_in_model(f"stations+={{step: {next(iter(result.unproven_steps))}, servers: N}}")
+        yield Fix(Label.NEEDS, Sentence("Give the workers of each pod: ", station), (UNKNOWN_WORKERS,))
     if limited := result.unchecked_cpu_limits:
         usage = f"Add the CPU usage of {listed(limited, 2)} from the traced period: "
         yield Fix(Label.NEEDS, Sentence(usage, Option("-f", "usage.csv")), (UNMEASURED_CPU,))

@@ -77,12 +77,12 @@ def check_answer(checked: CheckResult, *, with_fixes: bool = True) -> Answer:
         bound=bound,
         risks=risks,
         foot=Foot(
-            checked=[
-                *_count_findings(checked, ranked, scope),
+            findings=[
                 *_describe_stalling_rollouts(checked, ranked, risks),
                 *idle_exceptions(checked.exceptions),
-                *name_suites(checked.suite),
+                *_count_findings(checked, ranked, scope),
             ],
+            checked=name_suites(checked.suite),
             assumed=assumed_caveats(_find_deciding(ranked).finding.assumption if ranked else None),
             not_checked=list(_list_gaps(checked)),
             more=more,
@@ -113,7 +113,7 @@ def _count_findings(checked: CheckResult, ranked: Sequence[FindingRisk], scope: 
     accepted = {(item.rule, item.object): item for item in checked.all_findings if item.severity == ACCEPTED}
     counts = count_severities([*(item.finding for item in ranked), *accepted.values()])
     place = scope if checked.workloads else "the cluster's own components"
-    return [f"gxsim found {counts} in {place}."] if counts else []
+    return [f"In all, gxsim found {counts} in {place}."] if counts else []
 
 
 def _list_gaps(checked: CheckResult) -> Iterator[str]:
@@ -192,7 +192,7 @@ def _describe_stalling_rollouts(
         return []
     stalls.sort(key=lambda finding: finding.rating.rank)
     names = join_names([finding.object for finding in stalls], MAX_ROLLOUT_NAMES_WIDTH)
-    return [Essential(f"The next rollout of {names} can stall.")]
+    return [f"The next rollout of {names} can stall."]
 
 
 def _detail_grids(checked: CheckResult) -> Iterator[Grid]:

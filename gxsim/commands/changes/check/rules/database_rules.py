@@ -8,10 +8,11 @@ from gxsim.commands.changes.review.base.change import ClusterView, ReviewedChang
 from gxsim.commands.changes.review.base.inspection import Inspection
 from gxsim.commands.changes.review.findings import ERROR, WARNING, Finding, parse_key
 from gxsim.loader.source_locations import ObjectField
-from gxsim.model.base.notes import A_MODEL
+from gxsim.model.base.model_options import ADD_REPLICAS
 from gxsim.simulation.dependencies.build import get_graph
 from gxsim.simulation.dependencies.graph import SERVICE
 from gxsim.simulation.dependencies.separate_databases import SeparateDatabases, find_separate_databases
+from gxsim.util.sentences import Sentence
 
 RULE = "separate-databases"
 SELECTOR_PATH = ("spec", "selector")
@@ -55,7 +56,7 @@ def _finding(databases: SeparateDatabases) -> Finding:
         problem=problem,
         fix=""
         if databases.is_stated
-        else f"Replicate the databases behind {databases.service}, or declare their replicas in {A_MODEL}",
+        else Sentence(f"Replicate the databases behind {databases.service}, or declare their replicas: ", ADD_REPLICAS),
         summary=databases.summary,
         cause=parse_key(f"{SERVICE} {databases.service}"),
         path=SELECTOR_PATH,

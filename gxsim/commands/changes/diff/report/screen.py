@@ -34,7 +34,6 @@ from gxsim.commands.changes.review.findings import (
 )
 from gxsim.commands.changes.review.report.findings import (
     MAX_HEADLINE_LENGTH,
-    count_severities,
     describe_objectives,
     findings_grid,
     format_headline,
@@ -54,7 +53,7 @@ from gxsim.model.k8s.names import namespace_in
 from gxsim.report.capacity.names import MAX_TWO_LINES, first_that_fits
 from gxsim.report.capacity.placement import moves_grids, totals_by_node_grid
 from gxsim.report.capacity.scale_down import describe_drift, drift_grids
-from gxsim.report.common.answer import Answer, Detail, Essential
+from gxsim.report.common.answer import Answer, Detail
 from gxsim.report.common.assumed import assumed_caveats
 from gxsim.report.common.block import Foot
 from gxsim.report.common.caveats import notes_grid
@@ -88,8 +87,7 @@ def diff_answer(
         review = review.with_fixes(tuple)
     is_complete = is_complete or current_name_lists().is_complete
     scoped = review.in_namespace(namespace)
-    all_causes = list_cause_blocks(scoped)
-    causes = all_causes[: None if is_complete else MAX_BLOCKS]
+    causes = list_cause_blocks(scoped)[: None if is_complete else MAX_BLOCKS]
     drift, pools = _drift(review, namespace), (scoped.new_nodes, scoped.pool_refusals)
     is_unsafe = scoped.verdict.is_error and scoped.verdict is not Verdict.DATA_LOSS
     return Answer(
@@ -98,7 +96,7 @@ def diff_answer(
         headline=with_accepted_risks(_with_second_cause(_headline(scoped, namespace), causes), scoped.all_findings),
         blocks=[cause.block for cause in causes],
         table=changes_grid(_without_findings_of(causes, scoped), is_complete=is_complete),
-        foot=_build_foot(review, scoped, drift, all_causes),
+        foot=_build_foot(review, scoped, drift),
         details=lambda: [
             *_detail_grids(scoped, drift, is_complete=is_complete),
             *drift_grids(scoped.drifted_nodes),
@@ -131,28 +129,33 @@ def _without_findings_of(causes: Sequence[CauseBlock], review: DiffResult) -> Di
     return replace(review, all_findings=tuple(item for item in review.all_findings if item.key not in shown))
 
 
-def _build_foot(
-    review: DiffResult, scoped: DiffResult, drift: dict[str, list[str]], causes: Sequence[CauseBlock]
-) -> Foot:
+def _build_foot(review: DiffResult, scoped: DiffResult, drift: dict[str, list[str]]) -> Foot:
     """Say what was simulated, and what was not. For the arguments, see ``_document``."""
-    checked = [
+    has_own_rollout = not _is_rollout_reported(scoped)
+    effects = list(_describe_rollout_effects(scoped)) if has_own_rollout else []
+    findings = [
         *_describe_other_namespaces(review, scoped),
-        _plan(scoped, causes),
-        *describe_objectives(scoped.objectives),
-        _rollout(scoped),
+        *effects,
         *(Detail("To avoid the downtime: ", fix.text) for fix in _list_restart_fixes(scoped)[:1]),
-        _side_effects(scoped),
         *describe_drift(scoped.drifted_nodes),
-        *describe_pool_response(scoped.new_nodes, scoped.pool_refusals, with_price=False),
-        *_cost(scoped),
+        *describe_pool_response(None, scoped.pool_refusals),
         *_describe_expectations(review, AS_BEFORE, "Before this change, the cluster already missed {}."),
         *idle_exceptions(review.exceptions, is_change=True),
+    ]
+    checked = [
+        _count_changes(scoped),
+        *describe_objectives(scoped.objectives),
+        _describe_smooth_rollout(scoped) if has_own_rollout and not effects else "",
+        _side_effects(scoped),
+        *describe_pool_response(scoped.new_nodes, None, with_price=False),
+        *_cost(scoped),
         *name_suites(review.suite),
     ]
     assumed = assumed_caveats(scoped.worst_finding.assumption if scoped.worst_finding else None)
     if drifted := [name for names in drift.values() for name in names]:
         assumed.append(f"The old manifests are applied, although the snapshot differs in {listed(drifted, 2)}.")
-    return Foot(checked=list(filter(None, checked)), assumed=assumed, not_checked=list(_list_gaps(review, scoped)))
+    gaps = list(_list_gaps(review, scoped))
+    return Foot(findings=findings, checked=list(filter(None, checked)), assumed=assumed, not_checked=gaps)
 
 
 def _list_restart_fixes(review: DiffResult) -> Sequence[Fix]:
@@ -250,35 +253,26 @@ def _unready_workloads(review: DiffResult) -> list[str]:
     return [str(rollout["workload"].ref) for rollout in review.unready_rollouts.typed_rows()]
 
 
-def _plan(review: DiffResult, causes: Sequence[CauseBlock]) -> str:
-    """Count the objects to add, change and remove, the findings, and the expectations that hold, as sentences."""
+def _count_changes(review: DiffResult) -> str:
+    """Count the objects to add, change and remove, and the expectations that hold, as sentences."""
     counts = Counter(change.action for change in review.object_changes)
     sentences = []
     if counts:
         actions = [f"{verb} {counted(counts[action], 'object')}" for action, verb in VERBS.items() if counts[action]]
         sentences.append(f"The change {listed(actions)}.")
-    if severities := count_severities(review.all_findings):
-        if any(cause.findings[1:] for cause in causes):  # fewer blocks than findings would seem to hide some
-            severities += f", from {counted(len(causes), 'cause')}"
-        sentences.append(f"It has {severities}." if counts else f"The change has {severities}.")
     if held := sum(verdict == HOLDS for verdict in review.expected.columns["verdict"]):
         sentences.append(f"{counted(held, 'expectation')} {plural(held, 'holds', 'hold')}.")
     return " ".join(sentences)
 
 
-def _rollout(review: DiffResult) -> str:
-    """Say what the rollout takes down, and which pods it leaves on the old template.
+def _is_rollout_reported(review: DiffResult) -> bool:
+    """Return True if a finding, a drain obstacle or the headline says what the rollout does."""
+    has_finding = any(map(_concerns_rollout, review.all_findings))
+    return has_finding or bool(len(review.drain_obstacles) or len(review.unready_rollouts))
 
-    Return "" if a finding or a drain obstacle already covers the rollout, or there is nothing to report.
-    """
-    if any(map(_concerns_rollout, review.all_findings)) or len(review.drain_obstacles):
-        return ""
-    if len(review.unready_rollouts):
-        return ""
-    if effects := list(_describe_rollout_effects(review)):
-        return Essential(" ".join(effects))
-    if review.unprobed_services:
-        return describe_unprobed(review.unprobed_services)
+
+def _describe_smooth_rollout(review: DiffResult) -> str:
+    """Say that the rollout takes nothing down, or return "" if there is none."""
     if not review.has_effect:
         return f"The rollout restarts {listed(review.replaced, MAX_NAMED)} without downtime." if review.replaced else ""
     # Beside a finding on the next rollout, "no downtime" would read as its denial.
@@ -303,6 +297,8 @@ def _describe_rollout_effects(review: DiffResult) -> Iterator[str]:
         yield f"All pods of {listed(review.stopped, 2)} stop before new ones start."
     for held in islice(review.held_rollouts.typed_rows(), MAX_NAMED):
         yield f"{held['workload'].ref} keeps old pods ({held['why']})."
+    if review.unprobed_services and not (len(review.down_services) or review.stopped):
+        yield describe_unprobed(review.unprobed_services)
 
 
 def _concerns_rollout(finding: Finding) -> bool:
@@ -337,7 +333,7 @@ def _describe_other_namespaces(review: DiffResult, scoped: DiffResult) -> Iterat
     kept = set(map(id, scoped.all_findings))
     hidden = (finding for finding in review.all_findings if finding.severity == ERROR and id(finding) not in kept)
     if namespaces := sorted({finding.namespace for finding in hidden}):
-        yield Essential(f"The change also causes errors in {listed(namespaces, MAX_NAMED)}.")
+        yield f"The change also causes errors in {listed(namespaces, MAX_NAMED)}."
 
 
 def _list_gaps(review: DiffResult, scoped: DiffResult) -> Iterator[str]:

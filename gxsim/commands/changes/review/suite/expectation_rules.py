@@ -26,12 +26,14 @@ from gxsim.commands.changes.review.suite.downtimes import NO_OUTAGE, Observation
 from gxsim.commands.changes.review.suite.expectations import ExpectationEvaluator, badness, rank_observations
 from gxsim.commands.changes.review.suite.objectives import objective_finding
 from gxsim.errors import raise_all
+from gxsim.model.base.model_options import CORRECT_GRAPH
 from gxsim.model.base.notes import NO_EFFECT, Note
 from gxsim.model.base.table import Column, Table, TableSchema
 from gxsim.model.spec.expectation import Expectation
 from gxsim.model.spec.placement_metrics import METRICS
 from gxsim.model.spec.suite import SERVICE_METRICS, UNAVAILABLE, Disruption, is_objective, is_reserve, is_target
 from gxsim.simulation.dependencies.graph import SERVICE, service_vertex
+from gxsim.util.sentences import Sentence
 from gxsim.util.units import human_duration
 
 HOLDS, BROKEN, AS_BEFORE = "holds", "broken", "as before"
@@ -273,14 +275,16 @@ def _propose_fix(
     """Return the fix for the cause of a missed target, or "" if none is known."""
     impact = judgement.impact
     if judgement.loses_data:
-        return f"Keep a recent copy of the data of {impact.name} off its node, and declare it in the Model"
+        return f"Keep a recent copy of the data of {impact.name} off its node"
     if judgement.unknown_start:
         return judgement.unknown_start.fix
     if is_route(impact) and impact.is_preexisting and impact.dependency:
         return f"Make sure that {impact.dependency} exists and serves the route, or correct the route"
     client = guess or impact
     if client.effect is Effect.AT_RISK and client.dependency:
-        return f"Shorten the outage of {client.dependency}, or declare in the Model whether {client.name} needs it"
+        return Sentence(
+            f"Shorten the outage of {client.dependency}, unless {client.name} does not need it. ", CORRECT_GRAPH
+        )
     if isinstance(impact.payload, Pauses) and impact.payload.question:
         return propose_declaration(impact.payload.store, impact.payload.question)
     if is_race(impact):

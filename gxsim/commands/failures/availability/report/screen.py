@@ -10,7 +10,7 @@ from typing import Any
 
 from gxsim.analysis.base.fix_table import list_fixes, select_fixes
 from gxsim.analysis.base.short_node_names import apply_short_names
-from gxsim.commands.failures.availability.availability import BOUNDS, EXACT, MIN_SAVING_MINUTES, Availability
+from gxsim.commands.failures.availability.availability import EXACT, MIN_SAVING_MINUTES, Availability
 from gxsim.commands.failures.availability.caveats import describe_unknown_restores
 from gxsim.commands.failures.availability.components import NODE_NOUN
 from gxsim.commands.failures.availability.fixes import CONTROL_PLANE, DOWN_NOW
@@ -27,7 +27,8 @@ from gxsim.commands.failures.availability.tables import (
     NOT_BY_ITSELF,
     RECOVERIES,
 )
-from gxsim.model.base.notes import A_MODEL, ABOUT_NODE_FAILURE, ABOUT_OUTAGES
+from gxsim.model.base.model_options import ADD_NODE_FAILURES
+from gxsim.model.base.notes import ABOUT_NODE_FAILURE, ABOUT_OUTAGES
 from gxsim.model.k8s.node_names import needs_node_noun, shorten_node_names
 from gxsim.report.common.answer import Answer, Essential
 from gxsim.report.common.block import Block, Foot, NextStep
@@ -49,7 +50,6 @@ from gxsim.util.sentences import (
     Sentence,
     as_sentence,
     capitalise,
-    gxsim_command,
     join_sentences,
     list_parts,
     parse_command,
@@ -63,7 +63,7 @@ MAX_CUT_SETS = 10  # of the overall downtime
 NAMES_WIDTH, CAUSE_WIDTH, LINE_WIDTH = 40, 29, 100
 BANDS = (99.0, 99.7, 99.9, 99.99, 99.999)  # subjects between two of these percentages can share a row
 TONES: Mapping[int, Tone] = {0: "bad", 1: "bad", 2: "bad", 3: "warn"}  # by band
-BACKGROUND_GROUP = ("background, so not counted", len(BANDS))  # as its cause and band
+BACKGROUND_GROUP = ("left out (background work)", len(BANDS))  # as its cause and band
 REDUNDANT = "simultaneous failures"  # the cause for all subjects in the best band that survive any single failure
 NOUNS = {SUBJECT_KINDS[ENTRY]: "entry point", SUBJECT_KINDS[PATH]: "request path"}
 RECOVERY = {NOT_BY_ITSELF: "manually", AFTER_REPAIR: "after repair", BEFORE_REPAIR: "before repair"}
@@ -78,7 +78,6 @@ def availability_answer(result: Availability) -> Answer:
         blocks=list(_blocks(result)),
         table=_subjects_table(result),
         foot=Foot(
-            checked=list(_list_checks(result)),
             assumed=list(_list_assumptions(result)),
             not_checked=list(_list_gaps(result)),
             next_step=_next_step(result),
@@ -121,7 +120,9 @@ def rates_caveats(result: Availability) -> list[str]:
     unmeasured = [RATE_ORIGINS[origin] for origin in ("default", "chosen") if origin in origins]
     if not unmeasured:
         return []
-    return [f"The downtimes rest on {listed(unmeasured)} failure rates. Set failureRates in {A_MODEL}."]
+    return [
+        Sentence(f"The downtimes rest on {listed(unmeasured)} failure rates. To give your own: ", ADD_NODE_FAILURES)
+    ]
 
 
 def _overall_rows(rows: Iterable[Row]) -> list[Row]:
@@ -321,12 +322,6 @@ def _explain_part(result: Availability, fix: Row) -> str:
     return why
 
 
-def _list_checks(result: Availability) -> Iterator[str]:
-    cut_sets = _overall_rows(result.cut_sets.rows())[:MAX_CAUSES]
-    if causes := [f"{_short_component(result, cut_set['parts'])} ({_share(cut_set)})" for cut_set in cut_sets]:
-        yield f"The largest {plural(len(causes), 'share', 'shares')} of the overall downtime: {listed(causes)}."
-
-
 def _manual_recoveries(result: Availability) -> list[str]:
     """List the workloads that do not recover by themselves from a node failure."""
     nodes = result.node_parts
@@ -347,9 +342,7 @@ def _list_assumptions(result: Availability) -> Iterator[str]:
     if result.lost_nodes:
         yield f"{list_whole_names(result.lost_nodes, 60)} {plural(len(result.lost_nodes), 'is', 'are')} never repaired."
     if _format_inferred_downtime(result):
-        yield Sentence(
-            "The other figures leave out the inferred dependencies, which ", gxsim_command("graph"), " lists."
-        )
+        yield "All other figures leave out the inferred dependencies."
 
 
 def _list_gaps(result: Availability) -> Iterator[str]:
@@ -362,11 +355,8 @@ def _list_gaps(result: Availability) -> Iterator[str]:
     if result.unneeded and _overall(result):
         names = list_whole_names(result.unneeded, 45)
         yield f"The overall downtime leaves out {names}, which nothing is known to need."
-    subjects = list(result.availability.rows())
-    if large := [_name(subject) for subject in subjects if subject["method"] == BOUNDS]:
-        yield f"The causes and savings of {list_whole_names(large, 55)} are approximate."
-    if large := [_name(subject) for subject in subjects if subject["method"] not in (EXACT, BOUNDS)]:
-        yield f"The causes of {list_whole_names(large, 60)} are too many to find, so a larger one may be missing."
+    if large := [_name(subject) for subject in result.availability.rows() if subject["method"] != EXACT]:
+        yield f"The causes of {list_whole_names(large, 55)} are approximate, so a larger one may be missing."
 
 
 def _top_of_each(rows: Iterable[Row], count: int) -> Iterator[Row]:

@@ -5,7 +5,6 @@ from collections.abc import Iterator, Sequence
 from gxsim.analysis.drain.fixes import DrainRecords
 from gxsim.analysis.targets.assessment import Assessment
 from gxsim.commands.failures.drain.report.drain_outages import DrainWording, Plan
-from gxsim.report.common.answer import Essential
 from gxsim.report.common.risk import Risk
 from gxsim.report.failures.event_risks import EventRisks
 from gxsim.report.text.formatting import listed
@@ -15,13 +14,8 @@ class DrainRisks(EventRisks):
     """The risks of *plan*, whose impacts are *judged*. ``all`` includes those that a recovery target allows."""
 
     def __init__(self, plan: Plan, judged: Assessment):
-        self._plan, self.wording = plan, DrainWording(plan, judged.judge)
+        self.wording = DrainWording(plan, judged.judge)
         super().__init__(DrainRecords(plan, judged), self.wording.describe)
-
-    def list_facts(self) -> Iterator[str]:
-        """Yield a warning that unblocking the drain sets off lasting harm, and the risks that need no fix."""
-        yield from describe_safeguards(self._plan, self.open)
-        yield from self.describe_settled()
 
 
 def describe_safeguards(plan: Plan, risks: Sequence[Risk]) -> Iterator[str]:
@@ -29,4 +23,4 @@ def describe_safeguards(plan: Plan, risks: Sequence[Risk]) -> Iterator[str]:
     lasting = (risk for risk in risks if risk.stake.loses_data or risk.stake.is_permanent)
     names = list(dict.fromkeys(risk.short_name for risk in lasting if not risk.stake.is_minor))
     if names and plan.is_blocked:
-        yield Essential(f"Once unblocked, the drain does lasting harm to {listed(names, 3)}, so fix that first.")
+        yield f"Once unblocked, the drain does lasting harm to {listed(names, 3)}, so fix that first."

@@ -23,7 +23,7 @@ from gxsim.commands.failures.drain.report.drain_outages import (
     outage_end,
     outage_end_of,
 )
-from gxsim.commands.failures.drain.report.risks import DrainRisks
+from gxsim.commands.failures.drain.report.risks import DrainRisks, describe_safeguards
 from gxsim.commands.failures.drain.report.table import detail_grids
 from gxsim.loader.node_pools.node_sets import NodeSetKind, describe_node_set
 from gxsim.model.base.notes import ABOUT_CONTROL_PLANE_NODES, ABOUT_OUTAGES
@@ -80,7 +80,6 @@ def drain_answer(
     """
     namespace = namespace or plan.namespace
     plan = replace(plan, namespace=namespace)
-    impacts, verdict = plan.impacts, plan.verdict
     names = _shorten(plan, plan.nodes.columns["node"])
     subject = f"Draining {names[0]}" if len(names) == 1 else f"Draining {len(names)} nodes"
     if len(names) == 2:
@@ -94,13 +93,12 @@ def drain_answer(
         risks,
         with_fixes=with_fixes,
         headline=_headline(subject, plan, risks.all),
-        checked=[
-            *race_facts(_races(plan, namespace)),
-            *overloaded_already_facts(impacts),
-            *describe_pool_response(plan.new_nodes, None if _explains_refusal(risks.all) else plan.pool_refusals),
-            *_drain_facts(plan),
+        findings=[
+            *describe_pool_response(None, None if _explains_refusal(risks.all) else plan.pool_refusals),
+            *_describe_endangered_nodes(plan),
         ],
-        document=lambda: tables_document("DrainResult", plan.tables.values(), verdict=str(verdict), **fields),
+        checked=list(_drain_facts(plan)),
+        document=lambda: tables_document("DrainResult", plan.tables.values(), verdict=str(plan.verdict), **fields),
         about=ABOUT_OUTAGES,
     )
 
@@ -114,29 +112,26 @@ def upgrade_answer(
     """Report an upgrade of all nodes. The options are those of ``drain_answer``."""
     namespace = namespace or plan.namespace
     plan = replace(plan, namespace=namespace)
-    impacts, verdict = plan.impacts, plan.verdict
     risks = _find_risks(plan)
     headline = _headline(_name_upgrade(plan), plan, risks.all)
     if sealed := [str(store.workload) for store in plan.sealed_stores if store.is_certain]:
         headline += f" Somebody must unseal each restarted pod of {listed(sealed, 2)}."
     if set(plan.nodes.columns["outcome"]) == {NOT_READY}:
         headline = "No node is Ready, so none can be drained."
-    course, quorum = list(_upgrade_course(plan)), _quorum_summary(plan)
+    stops, length, quorum = list(_describe_stops(plan)), list(_describe_upgrade_time(plan)), _quorum_summary(plan)
     fields = {name: getattr(plan, name) for name in (*RUN_FIELDS, "keeps_quorum", "surge", "away_s")}
-    fields["summary"] = [" ".join(course), headline, quorum]
+    fields["summary"] = [" ".join([*stops, *length]), headline, quorum]
     return _answer(
         plan,
         risks,
         with_fixes=with_fixes,
         headline=headline,
+        findings=stops,
         checked=[
-            *race_facts(_races(plan, namespace)),
-            *course,
-            *overloaded_already_facts(impacts),
-            *describe_pool_response(plan.new_nodes, None),
+            *length,
             *([] if plan.keeps_quorum is False else [_with_dns(quorum, plan) if len(plan.quorums) else Detail(quorum)]),
         ],
-        document=lambda: tables_document("UpgradeResult", plan.tables.values(), verdict=str(verdict), **fields),
+        document=lambda: tables_document("UpgradeResult", plan.tables.values(), verdict=str(plan.verdict), **fields),
         about=(*ABOUT_OUTAGES, ABOUT_CONTROL_PLANE_NODES),
     )
 
@@ -179,6 +174,7 @@ def _answer(
     risks: DrainRisks,
     *,
     with_fixes: bool,
+    findings: Sequence[str],
     checked: Sequence[str],
     **fields: Any,
 ) -> Answer:
@@ -193,7 +189,14 @@ def _answer(
         risks=attach_fixes(risks.open, fixes),
         blocks=list(build_event_blocks(fixes, impacts, races)),
         foot=Foot(
-            checked=[*_describe_other_namespaces(plan), *risks.list_facts(), *checked],
+            findings=[
+                *_describe_other_namespaces(plan),
+                *describe_safeguards(plan, risks.open),
+                *race_facts(races),
+                *overloaded_already_facts(impacts),
+                *findings,
+            ],
+            checked=[*checked, *risks.describe_settled(), *describe_pool_response(plan.new_nodes, None)],
             assumed=[*load_caveats(impacts, harms, plan.beginning), *_list_assumed(plan)],
             not_checked=[*_list_unchecked(plan)],
             next_step=_choose_next_step(plan),
@@ -221,7 +224,7 @@ def _describe_other_namespaces(plan: Plan) -> Iterator[str]:
     severe = plan.for_cluster().severe_impacts if plan.namespace else []
     shown = {impact.object for impact in plan.impacts}
     if names := list(dict.fromkeys(item.impact.name for item in severe if item.impact.object not in shown)):
-        yield Essential(f"Outside {plan.namespace}, the drain does severe harm to {listed(names, 3)}.")
+        yield f"Outside {plan.namespace}, the drain does severe harm to {listed(names, 3)}."
 
 
 def _races(plan: Plan, namespace: str) -> Table:
@@ -342,14 +345,17 @@ def _drain_facts(plan: DrainPlan) -> Iterator[str]:
     names = plan.nodes.columns["node"]
     if len(names) > 1:
         yield Essential(f"Drain order, with all cordoned first: {join_nodes(_shorten(plan, names), 60)}.")
-        if blocked := [node["node"] for node in plan.nodes.rows() if node["ends_s"] is None]:
-            yield f"The drain does not finish on {join_nodes(_shorten(plan, blocked), 64)}."
     if plan.helped_s is not None:
         yield f"Once unblocked, the drain takes {time_range([plan.fastest_helped_s, plan.slowest_helped_s])}."
     elif plan.fastest_duration_s is not None and not len(plan.pods):
         yield "There are no pods to evict."
     elif plan.fastest_duration_s is not None:
         yield _with_dns(f"The drain evicts {counted(len(plan.pods), 'pod')} in {_total_time(plan)}.", plan)
+
+
+def _describe_endangered_nodes(plan: DrainPlan) -> Iterator[str]:
+    if len(plan.nodes) > 1 and (blocked := [node["node"] for node in plan.nodes.rows() if node["ends_s"] is None]):
+        yield f"The drain does not finish on {join_nodes(_shorten(plan, blocked), 64)}."
     if plan.only_control_plane_node:
         node = join_nodes(_shorten(plan, [plan.only_control_plane_node]), 32)
         yield f"{node} is the only control-plane node; rebooting it stops the API server."
@@ -371,8 +377,8 @@ def _choose_next_step(plan: Plan) -> NextStep | None:
     )
 
 
-def _upgrade_course(plan: UpgradePlan) -> Iterator[str]:
-    """Yield sentences on the nodes at which the upgrade stops, and on how long it takes."""
+def _describe_stops(plan: UpgradePlan) -> Iterator[str]:
+    """Yield sentences on the nodes at which the upgrade stops."""
     nodes = [node for node in plan.nodes.rows() if node["outcome"] != NOT_READY]
     stops = [node for node in nodes if node["blocked"] or node["ends_s"] is None]
     if stops:
@@ -392,13 +398,17 @@ def _upgrade_course(plan: UpgradePlan) -> Iterator[str]:
         yield f"{forced[0]['provider']} waits {wait} for {names}, and then ignores PDBs."
     if stops[1:]:
         yield f"It would stop again at {join_nodes(_shorten(plan, [node['node'] for node in stops[1:]]), 70)}."
+
+
+def _describe_upgrade_time(plan: UpgradePlan) -> Iterator[str]:
+    nodes = [node for node in plan.nodes.rows() if node["outcome"] != NOT_READY]
     if not nodes or any(node["ends_s"] is None for node in nodes):
         return
     slowest_s = [node["slowest_ends_s"] for node in nodes]
     times_s = [max(node["fastest_ends_s"] for node in nodes), None if None in slowest_s else max(slowest_s)]
     action = "replacing" if plan.surge else "draining and rebooting"
     pace = f"{plan.surge} at a time" if plan.surge > 1 else "one at a time"
-    subject = f"Once unblocked, {action}" if stops else action.capitalize()
+    subject = f"Once unblocked, {action}" if any(node["blocked"] for node in nodes) else action.capitalize()
     yield f"{subject} {counted(len(nodes), 'node')} takes {time_range(times_s)}, {pace}."
 
 
@@ -439,10 +449,9 @@ def _list_assumed(plan: Plan) -> Iterator[str]:
         yield Sentence(
             f"Each {step} takes {duration(plan.away_s)}. For another time, add ", Option("--for", "DURATION"), "."
         )
-    if plan.assumed and plan.assessment and _has_untargeted_downtime(plan):
-        yield f"The longest times assume the slowest pod {plan.assumed}; targets are judged by the usual timings."
-    elif plan.assumed:
-        yield f"The input does not show how long pods take to {plan.assumed}, so times are ranges."
+    if plan.assumed:
+        targets = " Targets are judged by the usual times." if plan.assessment else ""
+        yield f"The input does not show how long pods take to {plan.assumed}, so times are ranges.{targets}"
 
 
 def _describe_slow_drain(plan: Plan) -> str:
@@ -452,8 +461,3 @@ def _describe_slow_drain(plan: Plan) -> str:
     ]
     drain = Sentence("the drain of ", NamedNode(late[0])) if late else "a drain"
     return Sentence("If pods take their whole grace period to stop, or start slowly, ", drain, " times out.")
-
-
-def _has_untargeted_downtime(plan: Plan) -> bool:
-    """Return True if the range of a downtime goes beyond the time that recovery targets judge."""
-    return any(impact.targeted_s is not None and impact.targeted_s < max(impact.downtimes_s) for impact in plan.impacts)

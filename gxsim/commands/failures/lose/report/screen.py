@@ -68,7 +68,7 @@ from gxsim.report.text.formatting import (
     time_range,
 )
 from gxsim.report.text.grid import Cell, Grid, Heading, row
-from gxsim.simulation.dependencies.graph import CONTROL_PLANE, SERVICE, Vertex
+from gxsim.simulation.dependencies.graph import CONTROL_PLANE, SERVICE
 from gxsim.simulation.dependencies.outages import OutageKind, find_outages
 from gxsim.simulation.reasons import brief_text
 from gxsim.simulation.results.ranges import DURATION
@@ -108,12 +108,12 @@ def lose_answer(
         risks=attach_fixes(risks.open, fixes),
         blocks=[*build_event_blocks(fixes, result.impacts, result.races), *_build_data_blocks(result, fixes)],
         foot=Foot(
+            findings=[*_list_findings(result), *_describe_baseline(result)],
             checked=[
                 *_describe_quorums(result, quorums),
                 *risks.describe_settled(),
+                *describe_pool_response(result.new_nodes, None),
                 *_describe_new_places(result),
-                *_list_checked(result),
-                *_describe_baseline(result),
             ],
             assumed=[*load_caveats(result.impacts, harms, result.beginning), *_list_assumed(result)],
             not_checked=[*_list_unchecked(result)],
@@ -255,15 +255,6 @@ def _until_recovery(result: LossAnswer) -> str:
     return "until a new node starts" if causes and causes <= set(result.on_new_nodes) else until_the_end(result)
 
 
-def _services_and_workloads(down: Sequence[Impact]) -> tuple[list[Impact], list[Impact]]:
-    """Select the Services, and the workloads without one."""
-    simulated = [(impact, impact.outage.kind) for impact in down if impact.outage and not is_route(impact)]
-    return (
-        [impact for impact, kind in simulated if kind is OutageKind.SERVICE],
-        [impact for impact, kind in simulated if kind is OutageKind.WORKLOAD],
-    )
-
-
 def _describe_length(result: LossAnswer, risk: Risk) -> str:
     """Say how long the outage of *risk* lasts, as in "for ~5m" or "until repair"."""
     impact = risk.impacts[0]
@@ -353,7 +344,7 @@ def _describe_quorums(result: LossAnswer, quorums: Sequence[KeptQuorum]) -> Iter
         yield Essential(text)
 
 
-def _list_checked(result: LossAnswer) -> Iterator[str]:
+def _list_findings(result: LossAnswer) -> Iterator[str]:
     """Yield what the blocks do not show, most important first."""
     if result.taken_down and result.outages:
         yield f"The changes take down {listed(result.taken_down, 2)} even before the failure."
@@ -364,13 +355,13 @@ def _list_checked(result: LossAnswer) -> Iterator[str]:
     if nodes := result.terminated_nodes:
         subject = plural(len(nodes), "Its pool terminates", "Their pools terminate")
         nodes = [name_node(result.state, node) for node in nodes]
-        yield Essential(
+        yield Sentence(
             f"{subject} {listed(nodes, 2)} before the failure ends. To prevent that, add ",
             Option("--no-autoscaling"),
             ".",
         )
     yield from _data_facts(result)
-    yield from describe_pool_response(result.new_nodes, result.pool_refusals)
+    yield from describe_pool_response(None, result.pool_refusals)
     down = {service["service"] for service in result.lost}
     unanswered = (webhook.name for webhook in result.state.cluster.webhooks_calling(down))
     if webhooks := list(dict.fromkeys([*result.refused_by_webhooks.columns["webhook"], *unanswered])):
@@ -383,32 +374,17 @@ def _list_checked(result: LossAnswer) -> Iterator[str]:
     if thin := list(dict.fromkeys(filter(None, result.missing_pods.columns["leaves"]))):
         yield f"Quorum: {thin[0]}."
     failovers = (impact for impact in result.impacts if impact.effect is Effect.FAILS_OVER and impact.is_certain)
-    if stores := [impact for impact in failovers if not impact.dependency]:
+    has_outage = any(impact.is_felt for impact in result.impacts) or result.control_plane_down
+    if not has_outage and (stores := [impact for impact in failovers if not impact.dependency]):
         pause = approximate_duration(max(impact.downtime_s or 0.0 for impact in stores))
         names = sorted({str(impact.payload_as(Pauses).store) for impact in stores})
         yield f"{listed(names, 2)} may pause for {pause} to elect a new leader."
-        yield from _describe_left_behind(result, stores)
     coming = (lag for lag in result.lags.rows() if lag["to_s"] is None and lag["limit_s"] > result.played_s)
     for lag in islice(sorted(coming, key=lambda lag: lag["limit_s"]), 1):
         after = approximate_duration(lag["limit_s"] - result.lost_s)
         yield f"{lag['workload']} falls behind and fails its probe after {after}."
-    down_impacts = [impact for impact in result.impacts if impact.is_felt]
-    if not down_impacts and not result.control_plane_down:
+    if not has_outage:
         yield from _connection_facts(result)
-    services, workloads = _services_and_workloads(down_impacts)
-    if len(services) > 1 and (count := len(workloads)):
-        yield Detail(f"{counted(count, 'workload')} without a Service {plural(count, 'goes', 'go')} down too.")
-
-
-def _describe_left_behind(result: LossAnswer, failovers: Sequence[Impact]) -> Iterator[str]:
-    """Yield a sentence on the Services that go down although the store behind them fails over."""
-    selecting = set[Vertex]()
-    for failover in failovers:
-        store = failover.payload_as(Pauses).store
-        selecting.update(result.health.graph.services_selecting(Vertex(store.kind, store.namespace, store.name)))
-    down = (impact for impact in result.impacts if impact.is_felt and not impact.dependency)
-    if names := [name_in(impact.name) for impact in down if impact.vertex in selecting]:
-        yield f"That does not help {listed(names, 2)}, since no selector follows the new leader."
 
 
 def _count_down_elsewhere(result: LossAnswer) -> int:
@@ -429,7 +405,7 @@ def _data_facts(result: LossAnswer) -> Iterator[str]:
         storage = "emptyDir" if all(result.empty_dirs.columns["path"]) else "no persistent volume"
         lost.append(f"{listed(workloads, 3)} ({storage})")
     if lost:
-        yield Essential(f"Data loss: {', '.join(lost)}.")
+        yield f"Data loss: {', '.join(lost)}."
     local = ["the cluster state (etcd)"] if result.cluster_state_lost else []
     on_volumes = [impact for impact in result.disk_losses if impact.payload_as(StoreLoss).recovery.members[0].claims]
     yield from disk_loss_facts(on_volumes, "If the disk is lost too")
@@ -439,7 +415,7 @@ def _data_facts(result: LossAnswer) -> Iterator[str]:
         local.append(f"hostPath data of {listed(workloads, 2)}")
     if local:
         fact = f"Stored only {failed_place(result)}: {listed(local)}."
-        yield Essential(fact) if result.cluster_state_lost else fact
+        yield fact if result.cluster_state_lost else Detail(fact)
 
 
 def _connection_facts(result: LossAnswer) -> Iterator[str]:
@@ -476,7 +452,7 @@ def _list_unchecked(result: LossAnswer) -> Iterator[str]:
         volume_gaps = (gap for gap in result.gaps if gap.reason is GapReason.UNKNOWN_VOLUME)
         yield from (Essential(describe_gap(gap, result.beginning).problem) for gap in volume_gaps)
     if result.has_unchecked_disks:
-        yield "Longhorn's disks are not in the input, so it was not checked that they can take the lost replicas."
+        yield "The input lacks Longhorn's disks, which may have no space for the lost replicas."
     if result.unknown_copies:
         yield f"The input does not show whether {listed(result.unknown_copies, 2)} has a copy on another node."
 

@@ -11,6 +11,7 @@ from gxsim.analysis.scenario.quorum_tables import QUORUM_DOMAINS, WORST_MOMENT
 from gxsim.commands.failures.quorum.report import tables as quorum
 from gxsim.commands.failures.quorum.report.blocks import Group, list_blocks
 from gxsim.commands.failures.quorum.result import QuorumAnswer
+from gxsim.model.base.model_options import ADD_GROUP
 from gxsim.model.base.notes import ABOUT_DELAYS
 from gxsim.model.base.table import Table
 from gxsim.model.k8s.node import REGION_LABELS, Node
@@ -24,7 +25,7 @@ from gxsim.report.sections.refused_connections import refusals_grid
 from gxsim.report.text.formatting import approximate_duration, counted, listed, plural
 from gxsim.report.text.grid import Cell, Grid, Heading, RowNote, row
 from gxsim.simulation.dependencies.graph import GROUP
-from gxsim.util.sentences import gxsim_command
+from gxsim.util.sentences import Sentence, gxsim_command
 from gxsim.util.units import time_of_day
 
 
@@ -202,15 +203,15 @@ def _find_next_step(result: QuorumAnswer) -> NextStep | None:
 
 
 def _build_foot(result: QuorumAnswer, groups: Sequence[Group], initial: Sequence[Group]) -> Foot:
-    checked, assumed = [], []
+    findings, assumed = [], []
     if down := [name for group in groups if group.get("time_s") for name in group["down"]]:
-        checked.append(f"Down at the worst moment of the Scenario: {join_names(down, 70)}.")
+        findings.append(f"Down at the worst moment of the Scenario: {join_names(down, 70)}.")
     if result.assumed_groups:
         names = listed(result.assumed_groups, 2)
         assumed.append(f"The members of {names} form one Raft group per namespace, with default timers.")
     if timing := quorum.timing_assumptions(result.tables):
         assumed.append(timing)
-    not_checked = ["Other groups are checked only if the Model lists them under consensusGroups."]
+    not_checked = [Sentence("gxsim may not recognise every consensus group. To add one: ", ADD_GROUP)]
     if any(group["least_commit_s"] is None and group["members"] > 1 and group["heartbeat_s"] for group in initial):
         not_checked.append(Detail("Commit latency is unknown because the Model has no network."))
-    return Foot(checked=checked, assumed=assumed, not_checked=not_checked, next_step=_find_next_step(result))
+    return Foot(findings=findings, assumed=assumed, not_checked=not_checked, next_step=_find_next_step(result))

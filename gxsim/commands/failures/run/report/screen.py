@@ -60,33 +60,33 @@ def summary_answer(summary: RunSummary, *, with_fixes: bool = True) -> Answer:
     result = summary.result
     risks = attach_fixes(summary.risks, list_fixes(result.fixes) if with_fixes else [])
     headline = summary.headline()
-    expectations = Essential(describe_expectations(result))  # they decide the exit code
-    facts = list(filter(None, [describe_faults(result), expectations]))
+    faults, expectations = describe_faults(result), describe_expectations(result)
     races = result.tables[RACES.name] if RACES.name in result.tables else RACES.table(())
-    facts = [
-        *race_facts(races, is_worst_shown=False),
-        *facts,
-        *describe_pool_response(*find_pool_tables(result.tables)),
-    ]
+    new_nodes, refusals = find_pool_tables(result.tables)
     copies = [impact for impact in summary.caused if impact.effect is Effect.COPY_LOST]
     copies.sort(key=lambda impact: impact.payload_as(StoreLoss).recovery.lost_s or 0.0, reverse=True)
-    facts = [*disk_loss_facts(copies, "Among replicated stores"), *facts]
+    findings = [
+        *([expectations] if result.failed_expectations else []),
+        *disk_loss_facts(copies, "Among replicated stores"),
+        *race_facts(races, is_worst_shown=False),
+        *describe_pool_response(None, refusals),
+    ]
+    held = [Essential(expectations)] if expectations and not result.failed_expectations else []
+    checked = [*held, *describe_pool_response(new_nodes, None)]
     answer = Answer(
         verdict=result.verdict,
-        headline=headline,
+        headline=join_sentences([headline, faults]),
         risks=risks,
         table=impact_grid(summary.other_rows),
         foot=Foot(
-            checked=[
-                *facts,
-                *(summary.event.describe_settled() if risks else ()),
-            ],
+            findings=findings,
+            checked=[*checked, *(summary.event.describe_settled() if risks else ())],
             assumed=[*describe_assumed_runs(result), *load_caveats(summary.caused, summary.harms, result.beginning)],
             not_checked=[*race_caveats(races), *_list_unchecked(result)],
             next_step=_choose_next_step(summary),
         ),
         details=lambda: [*race_grids(races), *_details(summary)],
-        document=lambda: result_document(result, headline, facts),
+        document=lambda: result_document(result, headline, [faults, *findings, *checked]),
         main_table="services",
         list_tables=lambda: result.tables,
         beginning=result.beginning,

@@ -22,8 +22,6 @@ from gxsim.report.failures.plan import (
     describe_nodes,
     describe_optional_replicas,
     describe_patches,
-    describe_priorities,
-    describe_requests,
     describe_step,
     list_new_nodes,
     plan_caveats,
@@ -42,8 +40,8 @@ def with_plan_summary(
     """
     details = answer.details
     if not whole.steps:
-        checked = [Essential("No tried fix helps, so there is no plan.")] if answer.risks else []
-        foot = Foot(checked=checked, not_checked=[*describe_left_out(whole)]) + answer.foot
+        findings = ["No tried fix helps, so there is no plan."] if answer.risks else []
+        foot = Foot(findings=[*findings, *describe_left_out(whole)]) + answer.foot
         return replace(
             answer,
             foot=replace(foot, next_step=None) if folder else foot,
@@ -54,9 +52,14 @@ def with_plan_summary(
         command = gxsim_command("survive", *options, Option("--apply", str(folder)))
         next_step = NextStep("See what remains with the whole plan", command)
     foot = Foot(
-        checked=[Essential(describe_steps(whole)), *_describe_patches(patches, whole)],
+        findings=[*_list_drawbacks(patches, whole)],
+        checked=[
+            Essential(f"The plan has {count_steps(len(whole.steps), whole.migrations)}."),
+            Essential(describe_patches(patches)),
+            describe_check(whole),
+            *map(Detail, compare_standings(patches) if patches.fixes or patches.settings else ()),
+        ],
         assumed=list(plan_caveats(patches)),
-        not_checked=[*describe_left_out(whole)],
         more=list(describe_optional_replicas(patches)),
         next_step=next_step,
     )
@@ -64,7 +67,7 @@ def with_plan_summary(
     return replace(
         answer,
         table=tabulate_standings(whole.standings) if whole.standings else None,
-        foot=foot + answer.foot,
+        foot=foot + _as_details(answer.foot),
         details=lambda: [
             _whole_plan_grid(whole),
             _patch_grid(patches),
@@ -75,20 +78,17 @@ def with_plan_summary(
     )
 
 
-def describe_steps(whole: WholePlan) -> str:
-    """Count the steps of the *whole* plan, and say how they were checked."""
-    text = f"The whole plan has {count_steps(len(whole.steps), whole.migrations)}."
-    return " ".join([text, *describe_trade_offs(whole), describe_check(whole)])
+def _as_details(foot: Foot) -> Foot:
+    """Leave to ``-v`` what *foot* says about the present cluster, since the table of the plan sums that up."""
+    return replace(foot, findings=[*map(Detail, foot.findings)], checked=[*map(Detail, foot.checked)])
 
 
-def _describe_patches(patches: PatchPlan, whole: WholePlan) -> Iterator[str]:
-    yield Essential(describe_patches(patches))
+def _list_drawbacks(patches: PatchPlan, whole: WholePlan) -> Iterator[str]:
+    yield from describe_trade_offs(whole)
+    yield from describe_patch_trade_offs(whole)
+    yield from describe_left_out(whole)
     if patches.new_nodes:
-        yield Essential(f"The patches need {list_new_nodes(patches)} first. {describe_nodes(patches)}")
-    yield from map(Essential, describe_patch_trade_offs(whole))
-    if patches.fixes or patches.settings:
-        yield from describe_priorities(patches)
-        yield from map(Detail, [*compare_standings(patches), describe_requests(patches)])
+        yield f"The patches need {list_new_nodes(patches)} first. {describe_nodes(patches)}"
 
 
 def _whole_plan_grid(whole: WholePlan) -> Grid:

@@ -73,9 +73,8 @@ from gxsim.report.failures.event_blocks import build_block, build_pending_block
 from gxsim.report.failures.impacts import background_names
 from gxsim.report.failures.luck import luck_clause
 from gxsim.report.failures.missing_nodes import describe_missing_nodes, with_missing_nodes
-from gxsim.report.failures.overloads import describe_lack, overload_facts, overloaded_names, with_load
+from gxsim.report.failures.overloads import describe_lack, overloaded_names, with_load
 from gxsim.report.failures.quorum_risks import describe_quorum_risks
-from gxsim.report.failures.races import ORDER_MATTERS
 from gxsim.report.failures.stores import name_undecided_stores, with_store_notes
 from gxsim.report.failures.unknown_starts import unknown_starts_grid
 from gxsim.report.failures.unseen import (
@@ -132,7 +131,8 @@ def survive_answer(
         risks=risks,
         table=None if risks else main_grid(result),
         foot=Foot(
-            checked=[*_list_checked(result, ranked)],
+            findings=[*_list_findings(result, ranked)],
+            checked=[] if result.runs_nothing else [*_list_checked(result, ranked)],
             assumed=[*_list_assumed(result, risks)],
             not_checked=[*_list_undecided_clients(result), *_list_unchecked(result)],
             next_step=_choose_next_step(result, options, risks),
@@ -346,44 +346,30 @@ def _reservation(result: Survival) -> str:
     return "rollouts are not judged here" if result.judge.suite.rollout_targets else ""
 
 
-def _overloads(result: Survival) -> Sequence[Impact]:
-    """Return the overloads of the worst node failure that has any, or else of the worst zone or region.
-
-    Single points of failure matter more, so there are none then.
-    """
-    if result.single_points() or result.verdict is Verdict.OK:
-        return ()
-    damages = (damage for kind in (ONE_NODE, *AREAS) for damage in result.overloading(kind))
-    return next((damage.overloads for damage in damages), result.may_overload)
-
-
-def _list_checked(result: Survival, risks: Sequence[Risk]) -> Iterator[str]:
+def _list_findings(result: Survival, risks: Sequence[Risk]) -> Iterator[str]:
+    """Yield the bad news that no block has. Beside *risks*, the lesser part of it is left to ``-v``."""
     if not result.runs_nothing:
         yield from _describe_single_points(result)
-        yield from _describe_unharmed(result)
-    yield from _describe_harmless_nodes(result)
-    yield from _describe_orders(result, risks)
-    yield from _describe_spot_outages(result)
+    if risks and result.at_risk:
+        node, services = next(iter(result.at_risk.items()))
+        yield Sentence(
+            "In other scheduling orders, losing ", NamedNode(node), f" can take down {join_names(services, 56)}."
+        )
     if warnings := _list_quorum_warnings(result, risks):
         yield describe_quorum_risks(warnings)
     named = {judgement.impact.name for risk in risks if risk.root_cause for judgement in risk.root_cause.judgements}
     unnamed = (f"{name}: {cause}." for name, cause in result.already_down.items() if name not in named)
     if risks or result.harmful():  # otherwise the table lists them
         yield from islice(unnamed, 1)
-    if result.runs_nothing:
-        return
-    if not (result.lacks_nodes or result.assessment.outcomes or result.judge.suite.relaxes):
-        yield from map(Detail if risks else str, _resilience(result))
-    yield from overload_facts(_overloads(result))
+    if not result.runs_nothing:
+        yield from map(Detail if len(risks) >= MAX_BLOCKS else Sentence, _list_lesser_findings(result))
+
+
+def _list_lesser_findings(result: Survival) -> Iterator[str]:
     if not (result.judge.suite.relaxes or result.verdict.is_error):
         yield from detection_facts(damage for damage in result.damages if damage.kind == ONE_NODE)
     if not has_assumed_nodes(result.beginning):
         yield from _unsafe_pairs(result)
-    missed = {judgement.impact.object for judgement in result.assessment.judgements if judgement.fails}
-    down = (impact for damage in result.unsafe() for impact in damage.down)
-    if paused := background_names(impact for impact in down if impact.object not in missed):
-        sentence = f"Background software that only pauses: {list_whole_names(paused, MAX_PAUSED_WIDTH)}."
-        yield Detail(sentence) if risks else sentence
     planned = result.beginning.services_with(ServiceStatus.PLANNED) if result.beginning else []
     without_pods = [
         name for name in result.failing_before.columns["service"] if name not in (*planned, *result.down_now)
@@ -394,8 +380,20 @@ def _list_checked(result: Survival, risks: Sequence[Risk]) -> Iterator[str]:
         yield Sentence(f"Pods of {listed(result.cannot_restart, 2)} cannot restart; see ", gxsim_command("check"), ".")
     if webhooks := sorted({name for names in result.matrix.columns["lost_webhooks"] for name in names}):
         yield f"Webhooks that reject new pods during some failures: {listed(webhooks, 2)}."
-    if services := sorted({name for names in result.matrix.columns["back_earlier"] for name in names}):
-        yield f"A failover to another pod would restore {listed(services, 2)} sooner."
+
+
+def _list_checked(result: Survival, risks: Sequence[Risk]) -> Iterator[str]:
+    yield from _describe_harmless_nodes(result)
+    # Beside the count of the headline, which leaves out lesser harm, this one would not add up.
+    yield from map(Detail if risks and not result.namespace else Sentence, _describe_unharmed(result))
+    is_certain = not (result.lacks_nodes or result.inconclusive_nodes or _may_miss_races(result))
+    if is_certain and result.resilient_percent == 100 and not result.assessment.outcomes:
+        yield "Every Service survives every single node failure."
+    missed = {judgement.impact.object for judgement in result.assessment.judgements if judgement.fails}
+    down = (impact for damage in result.unsafe() for impact in damage.down)
+    if paused := background_names(impact for impact in down if impact.object not in missed):
+        sentence = f"Background software that only pauses: {list_whole_names(paused, MAX_PAUSED_WIDTH)}."
+        yield Detail(sentence) if risks else sentence
 
 
 def _describe_harmless_nodes(result: Survival) -> Iterator[str]:
@@ -407,18 +405,7 @@ def _describe_harmless_nodes(result: Survival) -> Iterator[str]:
     short_names = find_short_names(result.judge.classifier.state)
     names = [short_names.get(name, name) for name in result.harmless_nodes]
     if 0 < len(names) < len(result.nodes):
-        yield Essential(f"Any one of these nodes can fail safely: {join_nodes(names, MAX_HARMLESS_WIDTH)}.")
-
-
-def _describe_orders(result: Survival, risks: Sequence[Risk]) -> Iterator[str]:
-    """Explain the shares of scheduling orders in *risks*, and name what only other orders take down."""
-    if any(risk.order_shares for risk in risks):
-        yield Essential(f"{ORDER_MATTERS} Each failure is shown in the worst one.")
-    if risks and result.at_risk:
-        node, services = next(iter(result.at_risk.items()))
-        yield Sentence(
-            "In other scheduling orders, losing ", NamedNode(node), f" can take down {join_names(services, 56)}."
-        )
+        yield (f"Any one of these nodes can fail safely: {join_nodes(names, MAX_HARMLESS_WIDTH)}.")
 
 
 def _list_quorum_warnings(result: Survival, risks: Sequence[Risk]) -> list[Impact]:
@@ -429,15 +416,6 @@ def _list_quorum_warnings(result: Survival, risks: Sequence[Risk]) -> list[Impac
         for warning in result.quorum_warnings
         if warning.name not in zonal or warning.payload_as(CriticalDomain).failure.kind is not FailureKind.ZONE
     ]
-
-
-def _describe_spot_outages(result: Survival) -> Iterator[str]:
-    """Yield a sentence on what a Spot reclaim takes down in production, apart from the stores that are risks."""
-    if not (impacts := list_other_outages(result)):
-        return
-    names = list(dict.fromkeys(impact.name for impact in impacts))
-    others = f", and {counted(len(names) - 1, 'more workload')}" if names[1:] else ""
-    yield Essential(f"{_describe_reclaim(names[0], impacts[0])}{others}.")
 
 
 def _describe_reclaim(name: str, outage: Impact) -> str:
@@ -455,11 +433,7 @@ def _list_undecided_clients(result: Survival) -> Iterator[str]:
     if not (clients and assessment.applications_with(Status.VIOLATED)):
         return
     names = list_whole_names(list(map(assessment.judge.applications.label, clients)), MAX_UNDECIDED_WIDTH)
-    doubts = (item for item in assessment.judgements if item.fails and item.application in clients)
-    if all(item.impact.effect is Effect.AT_RISK and not item.unknown_start for item in doubts):
-        yield f"The targets of {names} are undecided, because they may need what goes down. A Model can declare that."
-    else:
-        yield f"The targets of {names} are undecided until the causes above are fixed."
+    yield f"The targets of {names} are undecided until the causes above are fixed."
 
 
 def _describe_unharmed(result: Survival) -> Iterator[str]:
@@ -490,23 +464,6 @@ def _describe_single_points(result: Survival) -> Iterator[str]:
         yield as_sentence(f"{listed(parts)} {_single_points(count)}")
 
 
-def _resilience(result: Survival) -> Iterator[str]:
-    """Yield a sentence on how many Services survive every single node failure."""
-    if result.resilient_percent is not None:
-        count = len(result.resilient_services)
-        is_uncertain = result.inconclusive_nodes or _may_miss_races(result)
-        bound = "At most " if count and is_uncertain else ""
-        leftovers = set(result.failing_before.columns["service"]).difference(result.already_down)
-        total = len(result.services.keys() - leftovers)  # as lose counts them
-        if 0 < count == total and not bound:
-            yield "Every Service survives every single node failure."
-        elif count:
-            verb = plural(count, "survives", "survive")
-            yield f"{bound}{count} of {counted(total, 'Service')} {verb} every single node failure."
-        elif total:
-            yield "No Service survives every single node failure."
-
-
 def _may_miss_races(result: Survival) -> bool:
     """Return True if some scheduling order may take down more than the failures that are shown."""
     return bool(result.at_risk or result.uncompared) or result.has_untried_orders
@@ -525,6 +482,8 @@ def _unsafe_pairs(result: Survival) -> Iterator[str]:
 
 def _list_assumed(result: Survival, risks: Sequence[Risk]) -> Iterator[str]:
     yield from drift_caveats(result.drift)
+    if any(risk.order_shares for risk in risks):
+        yield Essential("Pods are scheduled in the worst of the orders that were tried.")
     # The row of an overload that has no block says itself that its load is assumed.
     has_block = any(impact.is_overload for risk in risks[:MAX_BLOCKS] for impact in risk.impacts)
     sentences = assumed_caveats(_find_assumption(result))
@@ -541,11 +500,7 @@ def _list_unchecked(result: Survival) -> Iterator[str]:
     if not result.lacks_nodes:
         yield from coverage_caveats(result)
     if result.has_untried_orders or result.uncompared:
-        yield Sentence(
-            "The limit on simulations left some scheduling orders untried; ",
-            gxsim_command("lose"),
-            " compares more for one node.",
-        )
+        yield "Some scheduling orders were not tried, so more may go down."
     if result.anyway:
         yield f"Down at times even without a failure: {listed(result.anyway, 2)}."
     if result.region_label or ZONES in result.asked or REGIONS in result.asked:

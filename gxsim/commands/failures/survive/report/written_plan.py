@@ -45,13 +45,11 @@ def with_instructions(answer: Answer, written: WrittenPlan, folder: Path) -> Ans
     """Return *answer* with the steps that put the files in *folder* to use, and with what those files lack."""
     steps = list(apply_instructions(written.change, folder))
     if written.full.has_patches and not steps:
-        steps.append(f"Review the patches in {folder / PATCHES}/. Each starts with the command that applies it.")
+        steps.append(f"Each file in {folder / PATCHES}/ starts with the command that applies it.")
     steps += setting_instructions(written.full.settings, folder)
-    if written.exceptions:
-        steps.append(f"To accept what the patches leave, review {folder / EXCEPTIONS}.")
     omissions = [*source_caveats(written.change), *describe_previews(written.change)]
     foot = Foot(
-        not_checked=[*map(Essential, omissions[:1]), *omissions[1:]],
+        findings=[*omissions[:1], *map(Detail, omissions[1:])],
         more=[*map(Essential, steps), *map(Detail, exception_instructions(written, folder))],
     )
     return replace(answer, foot=foot + answer.foot)

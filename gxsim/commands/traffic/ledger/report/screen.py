@@ -123,8 +123,9 @@ def _chaincode_blocks(result: LedgerAnswer) -> Iterator[Block]:
     for limit in result.result.tables["ledger_limit"].rows():
         if fixes := select_fixes(list_fixes(result.fixes), [limit["channel"]]):
             local = format_latency_range({end: limit[f"local_{end}"] for end in ("low_latency_s", "high_latency_s")})
+            today = format_latency_range(limit)
             why = (
-                f"Peers call the chaincode over the network. Without these round trips, mean latency would be {local}."
+                f"Peers call the chaincode over the network. Without that, mean latency would be {local}, not {today}."
             )
             yield Block(title=f"Channel {limit['channel']}: distant chaincode adds latency", why=why, fixes=fixes)
 
@@ -184,7 +185,7 @@ def _describe_capacity(result: LedgerAnswer, channel: str, *, has_rates: bool) -
     limit = channel_row(result.result, "ledger_limit", channel)
     sentences = [f"Bottleneck: {limit['cause']}."]
     if not has_rates and (latency := format_latency_range(limit)):
-        sentences.append(f"Mean commit latency of {channel} without faults: {latency}, depending on peer speed.")
+        sentences.append(Detail(f"Mean commit latency of {channel} without faults: {latency}."))
     is_saturated = any(impact.effect is Effect.SATURATED for impact in result.impacts)
     is_about_capacity = is_saturated or has_rates or not (result.impacts or result.result.case.scenario.faults)
     return sentences if is_about_capacity else [*map(Detail, sentences)]

@@ -10,7 +10,7 @@ from gxsim.commands.traffic.paths.report.serving_containers import serving_cavea
 from gxsim.commands.traffic.paths.report.traced_latency import describe_unmatched_names, trace_caveats
 from gxsim.commands.traffic.paths.simulate import MAX_P99_HORIZON_S, MAX_P99_REQUESTS, PathsAnswer
 from gxsim.model.base.notes import ASSUMED
-from gxsim.report.common.answer import Essential
+from gxsim.report.common.answer import Detail, Essential
 from gxsim.report.common.assumed import assumed_caveats
 from gxsim.report.common.block import Foot
 from gxsim.report.common.caveats import describe_planned
@@ -31,7 +31,7 @@ def describe_limits(result: PathsAnswer, failures: Sequence[FailureGroup]) -> Fo
     if result.has_untried_routing:
         more.append(Sentence("Add ", Option("--advise"), " to try externalTrafficPolicy: Local, which may be faster."))
     return Foot(
-        checked=list(_describe_sample(result)),
+        checked=[*map(Detail, _describe_sample(result))],
         assumed=list(_list_assumptions(result, failures)),
         not_checked=list(_list_omissions(result, failures)),
         more=more,

@@ -5,8 +5,6 @@ from collections import ChainMap
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
 
-import numpy as np
-
 from gxsim.analysis.base.fix_table import FIXES, list_finding_fixes, list_fixes
 from gxsim.analysis.base.verdict import Verdict
 from gxsim.analysis.latency.trace_comparison import MIN_SLOWDOWN, TraceComparison
@@ -52,7 +50,6 @@ from gxsim.commands.traffic.paths.simulate import (
 from gxsim.kube.demand.processes import find_pod_process_limit
 from gxsim.model.base.notes import ABOUT_DELAYS, ABOUT_PATHS, ABOUT_SERVICES
 from gxsim.report.capacity.extrapolation import INSIDE_RANGE
-from gxsim.report.capacity.names import join_names, shared_namespace
 from gxsim.report.common.advice import recovery_grids
 from gxsim.report.common.answer import Answer, Detail, Essential
 from gxsim.report.common.assumed import mark_assumed
@@ -85,15 +82,16 @@ def paths_answer(result: PathsAnswer, *, with_fixes: bool = True) -> Answer:
         without_fixes = ChainMap({FIXES.name: FIXES.table(())}, result.tables)  # type: ignore[arg-type]  # only read
         result = replace(result, tables=without_fixes)
     tables, failures, problems = result.tables, group_failures(result), result.problems
-    headline, findings = _summarise(result, failures, problems)
+    findings, success = _list_findings(result, failures, problems), _describe_success(result, failures)
+    has_findings = bool(findings)
+    headline = findings.pop(0) if has_findings else success
     if result.verdict is not Verdict.UNKNOWN and not result.empty_services:
         headline = mark_assumed(headline, result.assumption)
     main, *others = _main_grids(result, failures)
     risks = _list_outage_risks(result)
     checked = [
         *describe_settled_objectives(result.objectives),
-        *findings,
-        *_describe_failure_details(result, failures),
+        *([success] if success and has_findings and not result.traced else []),
         *_describe_performance(result, main),
     ]
     answer = Answer(
@@ -102,7 +100,8 @@ def paths_answer(result: PathsAnswer, *, with_fixes: bool = True) -> Answer:
         risks=risks,
         blocks=list(_list_blocks(result, failures, risks)),
         table=main,
-        foot=Foot(checked=checked) + describe_limits(result, failures),
+        foot=Foot(findings=[*findings, *_describe_failure_details(result, failures)], checked=checked)
+        + describe_limits(result, failures),
         details=lambda: [*others, problems_grid(problems), *_details(result)],
         list_tables=lambda: tables,
         document=lambda: tables_document("PathsResult", tables.values(), scenario=result.case.scenario.name),
@@ -123,8 +122,9 @@ def paths_answer(result: PathsAnswer, *, with_fixes: bool = True) -> Answer:
 
 def _with_input_blocks_only(answer: Answer, result: PathsAnswer, headline: str, checked: Sequence[str]) -> Answer:
     """Withdraw the findings of *answer*, because the simulation is in doubt."""
+    foot = replace(answer.foot, findings=(), checked=checked)
     needs = list(blocks.missing_input_blocks(result, list_finding_fixes(result.fixes)))
-    return replace(answer, headline=headline, risks=(), blocks=needs, foot=replace(answer.foot, checked=checked))
+    return replace(answer, headline=headline, risks=(), blocks=needs, foot=foot)
 
 
 def _relate_to_traces(answer: Answer, result: PathsAnswer, comparison: TraceComparison) -> Answer:
@@ -136,7 +136,7 @@ def _relate_to_traces(answer: Answer, result: PathsAnswer, comparison: TraceComp
     is_explained = not comparison.untraced_queues and not result.rests_on_processes  # by a block
     mismatch = [Essential(describe_mismatch(comparison))] if comparison.mismatch and not is_explained else []
     headline = with_traced_load(answer.headline, comparison)
-    return replace(answer, headline=headline, foot=Foot(checked=mismatch) + answer.foot)
+    return replace(answer, headline=headline, foot=Foot(findings=mismatch) + answer.foot)
 
 
 def _list_blocks(result: PathsAnswer, failures: Sequence[FailureGroup], risks: Sequence[Risk]) -> Iterator[Block]:
@@ -176,14 +176,10 @@ def _describe_performance(result: PathsAnswer, main: Grid) -> Iterator[str]:
     if result.compares_regions and main.name != REGIONS:
         yield from describe_regions(result.tables)
     yield from describe_local_overload(result.local_overload)
-    if not result.traced:
-        yield from _describe_single_pods(result)
 
 
-def _summarise(
-    result: PathsAnswer, failures: Sequence[FailureGroup], problems: Sequence[Problem]
-) -> tuple[str, list[str]]:
-    """Return the headline, and the remaining findings that have no block, worst first."""
+def _list_findings(result: PathsAnswer, failures: Sequence[FailureGroup], problems: Sequence[Problem]) -> list[str]:
+    """Return the worst finding, and then those that have no block."""
     concerns = result.concerns
     empty: list[str] = [as_sentence(f"{subject}: the Service selects no pod") for subject in result.empty_services]
     findings = [(concerns[PathConcern.EMPTY_SERVICES], text) for text in empty]
@@ -217,15 +213,18 @@ def _summarise(
     findings.sort(key=lambda finding: -finding[0])
     in_blocks = {*empty, *(problem.text for problem in problems if blocks.needs_block(problem))}
     in_blocks.add(trace_concerns.get(PathConcern.UNMEASURED_CPU, ""))
-    sentences = [text for position, (_, text) in enumerate(findings) if position == 0 or text not in in_blocks]
+    return [text for position, (_, text) in enumerate(findings) if position == 0 or text not in in_blocks]
+
+
+def _describe_success(result: PathsAnswer, failures: Sequence[FailureGroup]) -> str:
+    """Say that all requests succeed, or return "" if some fail or may queue."""
     if result.traced:
-        sentences = sentences or [describe_success(result, result.traced)]
-        return sentences[0], sentences[1:]
-    may_queue = steps or result.unproven_steps or any(problem.kind in QUEUEING_PROBLEMS for problem in problems)
-    if sent and not (failures or may_queue):
-        simulated = result.traffic.simulated_requests
-        sentences.insert(min(len(sentences), 1), f"All {simulated:,} simulated requests in {horizon} succeed.")
-    return sentences[0], sentences[1:]
+        return describe_success(result, result.traced)
+    is_queueing = any(problem.kind in QUEUEING_PROBLEMS for problem in result.problems)
+    if failures or is_queueing or result.assumed_steps_with_more_load or result.unproven_steps:
+        return ""
+    simulated, horizon = result.traffic.simulated_requests, duration(result.traffic.horizon_s)
+    return f"All {simulated:,} simulated requests in {horizon} succeed." if simulated else ""
 
 
 def _are_incidental(result: PathsAnswer, failures: Sequence[FailureGroup]) -> bool:
@@ -287,23 +286,10 @@ def _describe_latency(result: PathsAnswer) -> Iterator[str]:
     yield f"{text}."
 
 
-def _find_services_with_pods(result: PathsAnswer, count: int) -> list[str]:
-    """Return the Services on the request paths that start with exactly *count* serving pods."""
-    stops = (stop for stop in result.traffic.plan.visited_stops if stop.edge is None and not stop.is_pool)
-    return [stop.name for stop in stops if np.count_nonzero(stop.endpoints.replicas.begin_s <= 0) == count]
-
-
 def _describe_missing_pods(result: PathsAnswer) -> Iterator[str]:
-    if services := _find_services_with_pods(result, 0):
+    stops = (stop for stop in result.traffic.plan.visited_stops if stop.edge is None and not stop.is_pool)
+    if services := [stop.name for stop in stops if not (stop.endpoints.replicas.begin_s <= 0).any()]:
         yield f"No pod of {listed(services, 2)} is ready at the start."
-
-
-def _describe_single_pods(result: PathsAnswer) -> Iterator[str]:
-    """Yield a sentence on the Services on the request paths that start with one pod, if no fault is simulated."""
-    single = _find_services_with_pods(result, 1)
-    if single and not result.case.scenario.faults:
-        names = join_names(single, 60, shared_namespace(single) if len(single) > 1 else "")
-        yield f"Requests depend on a single pod at {names}."
 
 
 def _main_grids(result: PathsAnswer, failures: Sequence[FailureGroup]) -> list[Grid]:
