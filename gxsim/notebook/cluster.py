@@ -12,6 +12,7 @@ from typing import TYPE_CHECKING, Any, Unpack
 from gxsim.analysis.edits.edits import CHANGE_ORDER, Changes, list_changes
 from gxsim.analysis.edits.function_edits import call_on_objects
 from gxsim.analysis.inputs.case import Scheduler
+from gxsim.analysis.inputs.load_options import LoadOptions
 from gxsim.analysis.placement.devices import DEVICES, build_device_table
 from gxsim.analysis.placement.inventory import CLUSTER_TABLES
 from gxsim.errors import Argument, ScenarioError
@@ -146,10 +147,12 @@ def cluster(
         inputs=cases[0] if cases else tuple(map(str, sources)),
         in_memory=memory.files,
         live=LiveCluster(context, str(kubeconfig or ""), namespace) if is_live else None,
-        node_shapes=tuple(as_list(node_shapes)),
-        scheduler=str(scheduling) if isinstance(scheduling, PathLike) else scheduling,
-        variables=dict(variables or {}),
-        strict=strict,
+        loading=LoadOptions(
+            tuple(as_list(node_shapes)),
+            str(scheduling) if isinstance(scheduling, PathLike) else scheduling or None,
+            dict(variables or {}),
+            strict=strict,
+        ),
         rendering=RenderOptions(
             values=tuple(map(Path, value_files)),
             releases=tuple(as_list(release)),
@@ -578,7 +581,8 @@ class Cluster(ClusterCommands):
             return self
         text = shape if count == 1 else f"{shape},count={count}"
         if not self._revision.has_nodes:  # nothing is placed yet, so this is part of the input
-            source = replace(self._source, node_shapes=(*self._source.node_shapes, text))
+            loading = self._source.loading
+            source = replace(self._source, loading=replace(loading, node_shapes=(*loading.node_shapes, text)))
             return Cluster(source, source.load())
         return self._changed(f".add_nodes({shape!r}, {count})", "add_node", text)
 

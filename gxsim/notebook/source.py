@@ -14,6 +14,7 @@ from gxsim.analysis.edits.function_edits import EditedObjects
 from gxsim.analysis.edits.plans import list_model_fields, sets_model
 from gxsim.analysis.edits.revisions import Revision
 from gxsim.analysis.inputs.case import resolve_case
+from gxsim.analysis.inputs.load_options import LoadOptions
 from gxsim.errors import ScenarioError
 from gxsim.loader.case import Case
 from gxsim.loader.files.bundled_files import FileBundle, read_bundled, use_bundle
@@ -96,10 +97,7 @@ class ClusterRecipe:
     in_memory: tuple[MemoryFile, ...] = ()
     live: LiveCluster | None = None
     prometheus: Prometheus | None = None
-    node_shapes: tuple[str, ...] = ()
-    scheduler: str | Policy = ""
-    variables: Mapping[str, str] = field(default_factory=dict)
-    strict: bool = False
+    loading: LoadOptions = field(default_factory=LoadOptions)
     rendering: RenderOptions = field(default_factory=RenderOptions)
     steps: tuple[RecipeStep, ...] = ()
     files: FileBundle = field(default_factory=dict, repr=False, compare=False)
@@ -121,11 +119,8 @@ class ClusterRecipe:
             use_bundle(dict(self.files) if more_files else self.files, has_disk=True),
         ):
             inputs = self.inputs if isinstance(self.inputs, Case) else self._read(self.inputs, more_files)
-            scheduler = self.scheduler or None
-            case = resolve_case(
-                inputs, self.node_shapes, self.variables, scheduler, strict=self.strict, allow_unrendered=True
-            )
-        revision = Revision.first(case, strict=self.strict)
+            case = resolve_case(inputs, self.loading, allow_unrendered=True)
+        revision = Revision.first(case, strict=self.loading.strict)
         for step in self.steps:
             revision = self.apply(revision, step)
         return revision
@@ -135,7 +130,9 @@ class ClusterRecipe:
         snapshots = [self.live.file.name] if self.live else []
         usage = [self.prometheus.input] if self.prometheus else []
         with progress.step(progress.LOAD):
-            reading = read_bundled("input", Path(), partial(read_paths, [*snapshots, *inputs, *usage], self.variables))
+            reading = read_bundled(
+                "input", Path(), partial(read_paths, [*snapshots, *inputs, *usage], self.loading.variables)
+            )
             return with_more_paths(reading, more_files) if more_files else reading
 
     def apply(self, revision: Revision, step: RecipeStep) -> Revision:
@@ -144,12 +141,12 @@ class ClusterRecipe:
         Raise ScenarioError if it is invalid.
         """
         with mounted(*self.in_memory), use_bundle(step.files, has_disk=True):
-            revision = revision.apply_changes(step.cluster_changes, self.variables)
+            revision = revision.apply_changes(step.cluster_changes, self.loading.variables)
         if step.edited:
             revision = step.edited.apply_to(revision)
         if step.final_state is None:
             return revision
-        return Revision.first(step.final_state.restore(revision.checked_case), strict=self.strict)
+        return Revision.first(step.final_state.restore(revision.checked_case), strict=self.loading.strict)
 
     def list_model_fields(self, step: RecipeStep) -> list[str]:
         """Return the assignments to the Model that *step* or its Plans make. They take effect while loading."""
@@ -171,10 +168,7 @@ class ClusterRecipe:
         """The Python expression that builds this cluster."""
         keywords: dict[str, Any] = {
             **(self.live.arguments if self.live else {}),
-            "node_shapes": [*self.node_shapes],
-            "scheduler": self.scheduler,
-            "variables": dict(self.variables),
-            "strict": self.strict,
+            **self.loading.keywords,
             **self.rendering.arguments,
             **(self.prometheus.arguments if self.prometheus else {}),
         }
@@ -189,20 +183,18 @@ class ClusterRecipe:
         of one namespace, the end of a simulation, an edit by a function, or changes in another order than the CLI
         applies them.
         """
-        if isinstance(self.scheduler, Policy) or any(step.final_state or step.edited for step in self.steps):
+        if isinstance(self.loading.scheduler, Policy) or any(step.final_state or step.edited for step in self.steps):
             return ()
         order = [CHANGE_ORDER.index(change.option) for step in self.steps for change in step.cluster_changes]
         is_partial = self.live is not None and bool(self.live.namespace)
         if isinstance(self.inputs, Case) or self.in_memory or self.prometheus or is_partial or order != sorted(order):
             return ()
-        options: dict[str, Sequence[str]] = {
+        options: dict[str, Sequence[object]] = {
             "-f": self.inputs,
-            "--node-shape": self.node_shapes,
-            "--scheduler-config": [self.scheduler],
-            "--set-var": [f"{name}={value}" for name, value in self.variables.items()],
+            **self.loading.flags,
             **self.rendering.flags,
         }
         for change in (change for step in self.steps for change in step.changes):
             options[change.flag] = [*options.get(change.flag, ()), change.value]
         command = command_words([*words, *(self.live.file.options if self.live else ())], options)
-        return (*command, "--strict") if self.strict else command
+        return (*command, "--strict") if self.loading.strict else command

@@ -3,7 +3,8 @@
 import pytest
 
 import gxsim
-from gxsim.cli.common.output import case_from
+from gxsim.analysis.inputs.load_options import LoadOptions
+from gxsim.cli.common.loading import load_scenario
 from gxsim.errors import ScenarioError
 from gxsim.loader.scenario.inputs import resolve_input_path
 from tests.support import builders as b
@@ -31,5 +32,5 @@ def test_documentation_is_not_suggested_as_input(tmp_path, sibling, is_suggested
 def test_a_bundled_scenario_is_not_suggested_for_another_cluster(tmp_path, scenario, file, is_advised):
     b.write_yaml(tmp_path / "own.yaml", [b.live(b.node("a")), *b.running(b.deployment("shop/web", 1), "a")])
     with pytest.raises(ScenarioError) as error:
-        case_from(scenario, [tmp_path / file], None, None, strict=False)
+        load_scenario(scenario, [tmp_path / file], LoadOptions())
     assert hasattr(error.value, "__notes__") == is_advised

@@ -6,6 +6,7 @@ from pathlib import Path
 import pytest
 
 from gxsim.analysis.inputs.case import resolve_case
+from gxsim.analysis.inputs.load_options import LoadOptions
 from gxsim.errors import ScenarioError
 from gxsim.loader.case import Case
 from gxsim.loader.nodes.node_shape import build_nodes
@@ -155,7 +156,7 @@ def test_a_snapshot_that_lacks_its_nodes_says_how_to_get_them_or_places_its_pods
     path = written(tmp_path, POD.partition("---")[0])
     with pytest.raises(ScenarioError, match="kubectl get nodes -o json"):
         resolve_case(path)
-    case = resolve_case(path, ["cpu=4,memory=16Gi"])
+    case = resolve_case(path, LoadOptions(["cpu=4,memory=16Gi"]))
     assert [pod.node_name for pod in case.cluster.pods] == [""]
     assert any(note.reason == PLACEMENT_SIMULATED for note in case.notes)
 
@@ -168,7 +169,7 @@ def test_a_snapshot_with_the_pods_of_one_namespace_says_so(tmp_path: Path) -> No
 def test_strict_refuses_the_first_object_that_is_left_out(tmp_path: Path) -> None:
     path = written(tmp_path, DEPLOYMENT.replace("replicas: 2", "replicas: -2"))
     with pytest.raises(ScenarioError, match=r"cluster\.yaml:6: Deployment (shop/)?web: spec\.replicas"):
-        resolve_case(path, strict=True)
+        resolve_case(path, LoadOptions(strict=True))
 
 
 def test_memory_in_thousandths_of_a_byte_is_named(tmp_path: Path) -> None:

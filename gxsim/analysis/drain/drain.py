@@ -55,6 +55,7 @@ from gxsim.analysis.gaps.assumed_cluster import notes_on_chosen_nodes, notes_on_
 from gxsim.analysis.gaps.external_controllers import workloads_on_nodes
 from gxsim.analysis.inputs.case import Input, resolve_case, with_settled_hpas
 from gxsim.analysis.inputs.input_summary import SingleRun, get_summary
+from gxsim.analysis.inputs.load_options import LoadOptions
 from gxsim.analysis.inputs.missing_kinds import add_missing_kind_notes
 from gxsim.analysis.outage.impact_classes import get_classifier
 from gxsim.analysis.outage.quorum_loss import has_pending_voter
@@ -160,7 +161,7 @@ def drain(
     max_drain_s = parse_seconds("timeout_s", timeout_s)
     check_runs(runs)
     given = case
-    case = with_nodes_assumed(resolve_case(case, autoscaling=autoscaling, allow_damaged=False))
+    case = with_nodes_assumed(resolve_case(case, LoadOptions(autoscaling=autoscaling), allow_damaged=False))
     case = with_settled_hpas(case).with_seed(seed)
     if not (nodes or selector):
         raise ScenarioError("drain", "name at least one node")

@@ -5,6 +5,7 @@ from dataclasses import replace
 from pathlib import Path
 from typing import Protocol
 
+from gxsim.analysis.inputs.load_options import LoadOptions
 from gxsim.errors import ScenarioError
 from gxsim.kube.scheduler.registry import with_policy
 from gxsim.loader import case as reading
@@ -50,44 +51,40 @@ Scheduler = Document | Policy
 
 def resolve_case(
     inputs: Input | ParsedInput,
-    node_shapes: str | Sequence[str] = (),
-    variables: Mapping[str, str] | None = None,
-    scheduler: Scheduler | None = None,
+    options: LoadOptions | None = None,
     *,
-    strict: bool = False,
     former_nodes: Collection[str] = (),
     missing_nodes: MissingNodes = MissingNodes.REJECT,
     allow_all_rejected: bool = False,
     allow_unrendered: bool = False,
     allow_damaged: bool = True,
     rolls_out: bool = True,
-    autoscaling: bool = True,
 ) -> Case:
     """Load *inputs* with ``gxsim.loader.case``, then roll out the manifests that change a snapshot.
 
     A Case, or the Case of a ``gxsim.cluster``, is returned unchanged. With ``rolls_out=False`` the rollout is left to
-    the caller. With ``autoscaling=False`` the Case has no node pools. If no workload could be rendered, raise
-    ScenarioError unless *allow_unrendered* is set. A gate turns *allow_damaged* off, so that a damaged file in a dump
-    raises too.
+    the caller. If no workload could be rendered, raise ScenarioError unless *allow_unrendered* is set. A gate turns
+    *allow_damaged* off, so that a damaged file in a dump raises too.
     """
-    memory = InMemoryInputs()
+    memory, options = InMemoryInputs(), options or LoadOptions()
+    scheduler, strict = options.scheduler, options.strict
     if callable(scheduler):
         raise ScenarioError("scheduler", "got a function; pass gxsim.Policy(filter=…) or gxsim.Policy(score=…)")
     policy = scheduler if isinstance(scheduler, Policy) else None
     paths, scheduler_file = memory.to_paths(inputs), memory.to_path(scheduler)
     inputs = getattr(paths, "case", paths)
     if isinstance(inputs, Case):
-        if node_shapes or variables or scheduler or strict:
+        if options.needs_files:
             raise ScenarioError(
                 "case", "is already loaded; pass node shapes, variables and the scheduler to gxsim.load"
             )
         inputs = inputs if allow_unrendered else _require_workloads(inputs)
-        return inputs if autoscaling else without_autoscaling(inputs)
+        return inputs if options.autoscaling else without_autoscaling(inputs)
     with step(LOAD), mounted(*memory.files):
         case = reading.load_case(
             paths,
-            node_shapes,
-            variables,
+            options.node_shapes,
+            options.variables,
             None if policy else scheduler_file,
             strict=strict,
             former_nodes=former_nodes,
@@ -104,8 +101,8 @@ def resolve_case(
         if scheduler is not None:
             case = _add_note_on_fixed_pods(case, "the Policy" if policy else "the scheduler configuration")
         case = case if allow_unrendered else _require_workloads(case)
-        case = case if autoscaling else without_autoscaling(case)
-        return complete_case(case, variables or {}, strict=strict, rolls_out=rolls_out)
+        case = case if options.autoscaling else without_autoscaling(case)
+        return complete_case(case, options.variables or {}, strict=strict, rolls_out=rolls_out)
 
 
 def _diagnose(error: ScenarioError, parsed: ParsedInput, build: Callable[[ParsedInput], Case]) -> None:
@@ -313,7 +310,9 @@ def load(
         excluded=exclusions_for(as_list(exclude), path if isinstance(path, list | tuple) else [path]),
     ):
         return resolve_case(
-            path, node_shapes, variables, scheduler, strict=strict, allow_unrendered=True, autoscaling=autoscaling
+            path,
+            LoadOptions(node_shapes, scheduler, variables, strict=strict, autoscaling=autoscaling),
+            allow_unrendered=True,
         )
 
 

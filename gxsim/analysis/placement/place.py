@@ -21,6 +21,7 @@ from gxsim.analysis.inputs.input_summary import (
     rejected_pods_table,
     summarise_input,
 )
+from gxsim.analysis.inputs.load_options import LoadOptions
 from gxsim.analysis.placement.devices import build_device_table
 from gxsim.analysis.placement.job_fit import JobFit, count_parallel_pods, find_blocked_hooks, fit_jobs
 from gxsim.analysis.state.initial_state import build_initial_state, tie_breaker
@@ -114,6 +115,10 @@ class Placed(CommandResult):
         pending = np.flatnonzero(self.state.pod_active & (self.state.pod_node == PENDING)).tolist()
         rejected = self.count_rejected(namespace)
         return sum(is_in_namespace(self.state.pod_key(pod), namespace) for pod in pending) + rejected
+
+    def fails_in(self, namespace: str = "") -> bool:
+        """Return True if a pod of *namespace* waits, or a node is overfull. ``gxsim place`` then exits with 1."""
+        return bool(self.waiting_in(namespace) or self.overfull)
 
     def count_rejected(self, namespace: str = "") -> int:
         """Count the pods that admission rejects, in *namespace* if one is given."""
@@ -307,7 +312,10 @@ def place(
     [2, 2, 1]
     """
     case = resolve_case(
-        paths, [*as_list(shapes), *as_list(node_shapes)], variables, scheduler, strict=strict, autoscaling=autoscaling
+        paths,
+        LoadOptions(
+            [*as_list(shapes), *as_list(node_shapes)], scheduler, variables, strict=strict, autoscaling=autoscaling
+        ),
     )
     if not (case.cluster.nodes or case.removed.nodes):
         where = case.document.file if case.document else " ".join(case.scenario.manifests)

@@ -4,18 +4,10 @@ from typing import Annotated
 
 import typer
 
+from gxsim.analysis.inputs.load_options import LoadOptions
 from gxsim.cli.common.edits import Edits, with_edits
-from gxsim.cli.common.output import (
-    Files,
-    NoAutoscaling,
-    Scheduler,
-    Shapes,
-    Strict,
-    Usage,
-    Variables,
-    echo,
-    variables_of,
-)
+from gxsim.cli.common.loading import with_loading
+from gxsim.cli.common.output import Files, Usage, echo
 from gxsim.cli.common.output_paths import with_output_folder
 from gxsim.cli.common.view import View, with_view
 from gxsim.util.output_folder import OutputFolder
@@ -25,6 +17,7 @@ from gxsim.util.sentences import Option
 OUT_HELP = "Write the fixes to FOLDER: all as plan.yaml, and the safe ones as patches and changes of their source."
 
 
+@with_loading()
 @with_view()
 @with_edits
 @with_output_folder(OUT_HELP, FIX_FILES)
@@ -42,12 +35,8 @@ def advise(
     ] = 0,
     tries: Annotated[int, typer.Option(min=0, help="Maximum changes to try per goal (0: automatic).")] = 0,
     out: OutputFolder | None = None,
-    node_shape: Shapes = None,
-    scheduler_config: Scheduler = None,
-    set_var: Variables = None,
-    strict: Strict = False,
-    no_autoscaling: NoAutoscaling = False,
     *,
+    loading: LoadOptions,
     edits: Edits,
     view: View,
 ) -> None:
@@ -63,11 +52,8 @@ def advise(
     from gxsim.commands.changes.advise.advise import advise as rank_changes
     from gxsim.commands.changes.advise.report import advise_answer
 
-    variables = variables_of(set_var)
-    case = resolve_case(
-        filename, node_shape or (), variables, scheduler_config, strict=strict, autoscaling=not no_autoscaling
-    )
-    case = edits.made_to(case, view, variables, strict=strict)
+    case = resolve_case(filename, loading)
+    case = edits.made_to(case, view, loading)
     with previewing_findings(view):
         result = rank_changes(case, shape or (), usage=usage, namespace=view.namespace, most=most, tries=tries)
     given = {"--most": most, "--tries": tries, "-n": "" if "-n" in view.input_options else view.namespace}

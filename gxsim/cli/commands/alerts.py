@@ -5,8 +5,10 @@ from typing import TYPE_CHECKING, Annotated
 
 import typer
 
+from gxsim.analysis.inputs.load_options import LoadOptions
 from gxsim.cli.common.edits import Edits, with_edits
-from gxsim.cli.common.output import MoreFiles, NoAutoscaling, Shapes, Strict, Variables
+from gxsim.cli.common.loading import load_scenario, with_loading
+from gxsim.cli.common.output import MoreFiles
 from gxsim.cli.common.view import View, with_view
 from gxsim.util.progress import SIMULATE, step
 
@@ -17,6 +19,7 @@ if TYPE_CHECKING:
     from gxsim.report.text.junit import JUnitCase
 
 
+@with_loading(without=["scheduler_config"])
 @with_view()
 @with_edits
 def alerts(
@@ -42,11 +45,8 @@ def alerts(
     ] = None,
     junit: Annotated[Path | None, typer.Option(help="Write expectations or checks as JUnit XML.")] = None,
     seed: Annotated[int | None, typer.Option(min=0, help="Random seed; overrides that of the Scenario.")] = None,
-    node_shape: Shapes = None,
-    set_var: Variables = None,
-    strict: Strict = False,
-    no_autoscaling: NoAutoscaling = False,
     *,
+    loading: LoadOptions,
     edits: Edits,
     view: View,
 ) -> None:
@@ -55,17 +55,15 @@ def alerts(
     Without a scenario, each node, zone, workload and control-plane component fails for an hour, one at a time.
     -n limits these failures to one namespace. Exits with 1 if an alert expectation or a --test check fails.
     """
-    from gxsim.cli.common.output import case_from, variables_of
 
     if test:
-        others: dict[str, object] = {
-            "-f": filename,
-            "--matrix": matrix,
-            "--node-shape": node_shape,
-            "--set-var": set_var,
-            "--no-autoscaling": no_autoscaling,
+        others: dict[str, object] = {"-f": filename, "--matrix": matrix, "--node-shape": loading.node_shapes}
+        others |= {
+            "--set-var": loading.variables,
+            "--no-autoscaling": not loading.autoscaling,
+            "--strict": loading.strict,
         }
-        others |= {"--strict": strict, "--seed": seed is not None, "-n": view.namespace, **edits.options}
+        others |= {"--seed": seed is not None, "-n": view.namespace, **edits.options}
         if given := [name for name, value in others.items() if value]:
             raise typer.BadParameter(
                 f"{given[0]} has no effect with --test; test files name their own rules and series"
@@ -78,8 +76,8 @@ def alerts(
         raise typer.BadParameter(f"expected one scenario; use -f {more[0]} for more input, or --test for test files")
     from gxsim.commands.failures.alerts.alerts import alerts as simulate_alerts
 
-    case = case_from(scenario, filename, node_shape, set_var, strict=strict, autoscaling=not no_autoscaling)
-    case = edits.made_to(case, view, variables_of(set_var), strict=strict)
+    case = load_scenario(scenario, filename, loading)
+    case = edits.made_to(case, view, loading)
     matrix = matrix or case.document is None or not (scenario or case.scenario.faults)
     answer = simulate_alerts(
         case, matrix=matrix, seed=seed, namespace=view.namespace, prometheus_version=prometheus_version

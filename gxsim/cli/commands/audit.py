@@ -5,8 +5,10 @@ from typing import Annotated
 
 import typer
 
+from gxsim.analysis.inputs.load_options import LoadOptions
 from gxsim.cli.common.edits import Edits, with_edits
-from gxsim.cli.common.output import MoreFiles, Shapes, Strict, Variables, echo, variables_of
+from gxsim.cli.common.loading import with_loading
+from gxsim.cli.common.output import MoreFiles, echo
 from gxsim.cli.common.output_paths import with_output_folder
 from gxsim.cli.common.view import View, with_view
 from gxsim.util.output_folder import OutputFolder
@@ -14,6 +16,7 @@ from gxsim.util.output_record import REPORT_FILES
 from gxsim.util.sentences import Option
 
 
+@with_loading(without=["scheduler_config", "no_autoscaling"])
 @with_view(has_namespaces=False)
 @with_edits
 @with_output_folder("Write an HTML report and the tables.", REPORT_FILES)
@@ -42,10 +45,8 @@ def audit(
         ),
     ] = "contradicted",
     out: OutputFolder | None = None,
-    node_shape: Shapes = None,
-    set_var: Variables = None,
-    strict: Strict = False,
     *,
+    loading: LoadOptions,
     edits: Edits,
     view: View,
 ) -> None:
@@ -67,9 +68,7 @@ def audit(
         record=record or (),
         only=only or (),
         fail_on=fail_on,
-        node_shapes=node_shape or (),
-        variables=variables_of(set_var),
-        strict=strict,
+        **loading.keywords,
         **edits.given,
     )
     arguments: list[str | Option] = [str(path)] if path else []

@@ -5,18 +5,10 @@ from typing import TYPE_CHECKING, Annotated
 
 import typer
 
+from gxsim.analysis.inputs.load_options import LoadOptions
 from gxsim.cli.common.edits import Edits, with_edits
-from gxsim.cli.common.output import (
-    Files,
-    NoAutoscaling,
-    Scheduler,
-    Shapes,
-    Strict,
-    Variables,
-    echo,
-    echo_text,
-    variables_of,
-)
+from gxsim.cli.common.loading import with_loading
+from gxsim.cli.common.output import Files, echo, echo_text
 from gxsim.cli.common.output_paths import with_output_folder
 from gxsim.cli.common.view import View, with_view
 from gxsim.errors import ScenarioError
@@ -29,6 +21,7 @@ if TYPE_CHECKING:
 OUT_HELP = "Write an HTML report, the tables, and Scenarios for the top causes."
 
 
+@with_loading()
 @with_view()
 @with_edits
 @with_output_folder(OUT_HELP, (*REPORT_FILES, CUT_SETS))
@@ -43,12 +36,8 @@ def availability(
         str | None,
         typer.Option(metavar="FAILURE", help="Print the Scenario for one cut set, such as 'node a + node b'."),
     ] = None,
-    node_shape: Shapes = None,
-    scheduler_config: Scheduler = None,
-    set_var: Variables = None,
-    no_autoscaling: NoAutoscaling = False,
-    strict: Strict = False,
     *,
+    loading: LoadOptions,
     edits: Edits,
     view: View,
 ) -> None:
@@ -59,7 +48,6 @@ def availability(
     """
     from gxsim.commands.failures.availability.availability import availability as estimate
 
-    variables = variables_of(set_var)
     if scenario_of is not None:
         from gxsim.analysis.inputs.case import resolve_case
         from gxsim.commands.failures.availability.replay import scenario_for_cut_set  # start-up time
@@ -67,10 +55,8 @@ def availability(
 
         if out is not None:
             raise ScenarioError("--scenario-of", "cannot be combined with --out; redirect the output to a file instead")
-        case = resolve_case(
-            filename, node_shape or (), variables, scheduler_config, strict=strict, autoscaling=not no_autoscaling
-        )
-        case = edits.made_to(case, view, variables, strict=strict)
+        case = resolve_case(filename, loading)
+        case = edits.made_to(case, view, loading)
         echo_text(scenario_text(scenario_for_cut_set(case, scenario_of), case, Path()))
         return
     result = estimate(
@@ -78,11 +64,7 @@ def availability(
         seed=seed,
         all_cut_sets=all_cut_sets,
         namespace=view.namespace,
-        node_shapes=node_shape or (),
-        scheduler=scheduler_config,
-        variables=variables,
-        strict=strict,
-        autoscaling=not no_autoscaling,
+        **loading.keywords,
         **edits.changes(view.in_namespace),
     )
     _show(result, out, view)

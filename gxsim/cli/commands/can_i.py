@@ -4,13 +4,16 @@ from typing import Annotated
 
 import typer
 
+from gxsim.analysis.inputs.load_options import LoadOptions
 from gxsim.cli.common.edits import Edits, with_edits
-from gxsim.cli.common.output import Files, Shapes, Strict, Variables
+from gxsim.cli.common.loading import with_loading
+from gxsim.cli.common.output import Files
 from gxsim.cli.common.view import View, with_view
 
 NO, UNKNOWN = 1, 2  # exit codes
 
 
+@with_loading(without=["scheduler_config", "no_autoscaling"])
 @with_view(has_namespaces=False)
 @with_edits
 def can_i(
@@ -34,9 +37,7 @@ def can_i(
     ] = False,
     subresource: Annotated[str | None, typer.Option(help="Subresource, such as log, exec or scale.")] = None,
     list_permissions: Annotated[bool, typer.Option("--list", help="List all permissions of the --as subject.")] = False,
-    node_shape: Shapes = None,
-    set_var: Variables = None,
-    strict: Strict = False,
+    loading: LoadOptions,
     edits: Edits,
     view: View,
 ) -> None:
@@ -49,7 +50,7 @@ def can_i(
     """
     from gxsim.analysis.inputs.case import resolve_case
     from gxsim.cli.common.answers import show_answer
-    from gxsim.cli.common.output import echo, variables_of
+    from gxsim.cli.common.output import echo
     from gxsim.commands.traffic.can_i.can_i import can_i as ask
     from gxsim.commands.traffic.can_i.report import can_i_answer, input_caveats
 
@@ -57,12 +58,9 @@ def can_i(
         raise typer.BadParameter("--list requires --as or --as-group, and takes no verb or resource")
     if not list_permissions and not resource:
         raise typer.BadParameter("name a verb and a resource, such as: get secrets; or use --list --as ACCOUNT")
-    variables = variables_of(set_var)
-    case = resolve_case(
-        filename, node_shape or (), variables, strict=strict, allow_unrendered=True, rolls_out=bool(edits.flags)
-    )
+    case = resolve_case(filename, loading, allow_unrendered=True, rolls_out=bool(edits.flags))
     answer = ask(
-        edits.made_to(case, view._replace(namespace=namespace), variables, strict=strict),
+        edits.made_to(case, view._replace(namespace=namespace), loading),
         verb,
         resource,
         as_user=as_user,

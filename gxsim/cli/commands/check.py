@@ -5,9 +5,11 @@ from typing import TYPE_CHECKING
 
 import typer
 
+from gxsim.analysis.inputs.load_options import LoadOptions
 from gxsim.cli.common.edits import Edits, with_edits
 from gxsim.cli.common.finding_files import AllowUnrendered, CodeQuality, FindingFiles, Junit, Sarif, exit_code
-from gxsim.cli.common.output import FailOn, Files, NoAutoscaling, Scheduler, Shapes, Strict, Variables, echo
+from gxsim.cli.common.loading import with_loading
+from gxsim.cli.common.output import FailOn, Files, echo
 from gxsim.cli.common.output_paths import with_output_folder
 from gxsim.cli.common.targets import MaxDowntime, Suites
 from gxsim.cli.common.view import View, with_view
@@ -23,16 +25,12 @@ if TYPE_CHECKING:
 OUT_HELP = "Write the tried fixes as plan.yaml, and a Suite that accepts today's findings as exceptions.yaml.proposed."
 
 
+@with_loading()
 @with_view()
 @with_edits
 @with_output_folder(OUT_HELP, (*PLAN_FILES, EXCEPTIONS))
 def check(
     filename: Files,
-    node_shape: Shapes = None,
-    scheduler_config: Scheduler = None,
-    set_var: Variables = None,
-    strict: Strict = False,
-    no_autoscaling: NoAutoscaling = False,
     fail_on: FailOn = "error",
     allow_unrendered: AllowUnrendered = False,
     suite: Suites = None,
@@ -42,6 +40,7 @@ def check(
     code_quality: CodeQuality = None,
     out: OutputFolder | None = None,
     *,
+    loading: LoadOptions,
     edits: Edits,
     view: View,
 ) -> None:
@@ -55,17 +54,13 @@ def check(
     the releases that could not be rendered outnumber the workloads.
     """
     from gxsim.cli.common.answers import preview_findings, show_answer
-    from gxsim.cli.common.output import variables_of
     from gxsim.commands.changes.check.check import check as check_cluster
     from gxsim.commands.changes.check.check import load_for_check
     from gxsim.commands.changes.check.report.screen import check_answer
 
     files = FindingFiles(sarif, junit, code_quality)
-    variables = variables_of(set_var)
-    case = load_for_check(
-        filename, node_shape or (), variables, scheduler_config, strict=strict, autoscaling=not no_autoscaling
-    )
-    case = edits.made_to(case, view, variables, strict=strict)
+    case = load_for_check(filename, loading)
+    case = edits.made_to(case, view, loading)
     run = partial(check_cluster, case, namespace=view.namespace, fail_on=fail_on, allow_unrendered=allow_unrendered)
     checked = run(suite=suite, max_downtime=max_downtime)
     view = view.with_changes({"--suite": suite or (), "--max-downtime": [max_downtime] if max_downtime else ()})

@@ -1,15 +1,18 @@
 """``gxsim diff``: check whether a change is safe."""
 
 import gc
+from collections.abc import Sequence
 from pathlib import Path
 from typing import TYPE_CHECKING, Annotated, Any
 
 import typer
 
+from gxsim.analysis.inputs.load_options import LoadOptions
 from gxsim.cli.common.after import AFTER_HELP, AfterOptions, By, SortBy, write_changed_cluster
 from gxsim.cli.common.edits import Edits, with_edits
 from gxsim.cli.common.finding_files import AllowUnrendered, CodeQuality, FindingFiles, Junit, Sarif, exit_code
-from gxsim.cli.common.output import FailOn, MoreFiles, NoAutoscaling, Scheduler, Shapes, Strict, Variables, echo
+from gxsim.cli.common.loading import with_loading
+from gxsim.cli.common.output import FailOn, MoreFiles, echo
 from gxsim.cli.common.output_paths import with_output_folder
 from gxsim.cli.common.rendering import Exclude
 from gxsim.cli.common.targets import MaxDowntime, Suites
@@ -25,6 +28,7 @@ if TYPE_CHECKING:
 Side = Annotated[Path | None, typer.Argument(help="Manifests (file, folder or -), or a scenario.")]
 
 
+@with_loading()
 @with_view()
 @with_edits
 @with_output_folder(AFTER_HELP, (AFTER, *PLAN_FILES))
@@ -62,11 +66,6 @@ def diff(
     by: By = "",
     sort_by: SortBy = "",
     out: OutputFolder | None = None,
-    node_shape: Shapes = None,
-    scheduler_config: Scheduler = None,
-    set_var: Variables = None,
-    no_autoscaling: NoAutoscaling = False,
-    strict: Strict = False,
     fail_on: FailOn = "error",
     allow_unrendered: AllowUnrendered = False,
     suite: Suites = None,
@@ -83,6 +82,7 @@ def diff(
     ] = None,
     seed: Annotated[int | None, typer.Option(min=0, help="First seed of --runs. Default: the seed of OLD.")] = None,
     *,
+    loading: LoadOptions,
     edits: Edits,
     view: View,
 ) -> None:
@@ -99,7 +99,7 @@ def diff(
     worse.
     """
     from gxsim.cli.common.answers import show_answer
-    from gxsim.cli.common.output import use_utf8_output, variables_of
+    from gxsim.cli.common.output import use_utf8_output
     from gxsim.commands.changes.review.source.equal_documents import find_equal_documents
     from gxsim.commands.changes.review.source.render_command import RenderCommand
     from gxsim.commands.changes.review.source.sides import open_sides
@@ -122,20 +122,16 @@ def diff(
         others |= {"--max-downtime": max_downtime, "--by": by, "--sort-by": sort_by, "--out": out.path if out else None}
         if option := next(filter(others.get, others), ""):
             raise typer.BadParameter(f"--runs compares two scenarios and has no findings; leave out {option}")
-        loading = {"node_shapes": node_shape or (), "scheduler": scheduler_config, "variables": variables_of(set_var)}
-        loading |= edits.changes(view.in_namespace)
-        raise typer.Exit(
-            _print_pairs(
-                sides, fail_on, view, runs=runs, seed=seed, strict=strict, autoscaling=not no_autoscaling, **loading
-            )
-        )
+        changes = edits.changes(view.in_namespace)
+        raise typer.Exit(_print_pairs(sides, fail_on, view, runs=runs, seed=seed, **loading.keywords, **changes))
     if seed is not None:
         raise typer.BadParameter("--seed requires --runs; add --runs 24")
     # Options that add to the answer, or that may reject the input, need the cluster even if the documents are equal.
     detailed = (view.is_data, view.verbose, view.output == Format.markdown, markdown, *files)
     has_changes = bool(edits.flags or current_render_options().model_fields)
     after = AfterOptions(by, sort_by, out)
-    needs_cluster = any((*detailed, after, view.namespace, suites, max_downtime, strict, scheduler_config, has_changes))
+    needs_cluster = any((*detailed, after, view.namespace, suites, max_downtime, has_changes))
+    needs_cluster |= loading.strict or loading.scheduler is not None
     with (
         step(SIMULATE, "the change"),
         open_sides(
@@ -145,8 +141,8 @@ def diff(
             release=release or (),
             api_versions=api_versions or (),
             release_namespace=view.namespace,
-            scheduler=scheduler_config,
-            variables=variables_of(set_var),
+            scheduler=loading.scheduler,
+            variables=loading.variables,
             exclude=exclude or (),
             render=RenderCommand(render_command, render_timeout) if render_command else None,
         ) as change,
@@ -157,11 +153,8 @@ def diff(
 
             review = diff_sides(
                 change,
+                loading,
                 usage=usage,
-                node_shapes=node_shape or (),
-                scheduler=scheduler_config,
-                strict=strict,
-                autoscaling=not no_autoscaling,
                 fail_on=fail_on,
                 suite=suites,
                 max_downtime=max_downtime,
@@ -169,7 +162,7 @@ def diff(
                 changes=edits.changes(view.in_namespace),
             )
     if equal is not None:
-        _print_unchanged(equal, node_shape or [], fail_on, view)
+        _print_unchanged(equal, loading.node_shapes, fail_on, view)
         return
     from gxsim.cli.common.answers import preview_findings
     from gxsim.commands.changes.diff.report.screen import diff_answer, diff_comment
@@ -194,7 +187,7 @@ def diff(
     raise typer.Exit(exit_code(scoped.all_findings, fail_on) or int(scoped.fails))
 
 
-def _print_unchanged(equal: EqualDocuments, node_shapes: list[str], fail_on: str, view: View) -> None:
+def _print_unchanged(equal: EqualDocuments, node_shapes: Sequence[str], fail_on: str, view: View) -> None:
     """Say that the change has no effect. Raises ScenarioError for an invalid option, as the full comparison does."""
     from gxsim.cli.common.answers import show_answer
     from gxsim.commands.changes.diff.report.unchanged import unchanged_answer

@@ -4,11 +4,14 @@ from typing import Annotated
 
 import typer
 
+from gxsim.analysis.inputs.load_options import LoadOptions
 from gxsim.cli.common.edits import Edits, with_edits
-from gxsim.cli.common.output import Files, NoAutoscaling, Scheduler, Shapes, Strict, Variables
+from gxsim.cli.common.loading import with_loading
+from gxsim.cli.common.output import Files
 from gxsim.cli.common.view import View, with_view
 
 
+@with_loading()
 @with_view()
 @with_edits
 def explain(
@@ -19,12 +22,8 @@ def explain(
     filename: Files,
     node: Annotated[str, typer.Argument(help="Check only this node.")] = "",
     at: Annotated[str, typer.Option(help="Explain the state at this time of the scenario, such as 14:05 or 10m.")] = "",
-    node_shape: Shapes = None,
-    scheduler_config: Scheduler = None,
-    set_var: Variables = None,
-    no_autoscaling: NoAutoscaling = False,
-    strict: Strict = False,
     *,
+    loading: LoadOptions,
     edits: Edits,
     view: View,
 ) -> None:
@@ -37,21 +36,11 @@ def explain(
     """
     from gxsim.analysis.inputs.case import resolve_case
     from gxsim.cli.common.answers import show_answer
-    from gxsim.cli.common.output import variables_of
     from gxsim.commands.capacity.explain.explain import explain as explain_pod
-    from gxsim.commands.capacity.explain.explain_failure import ExplainedFailure
     from gxsim.commands.capacity.explain.report import explain_answer
 
-    variables = variables_of(set_var)
-    case = resolve_case(
-        filename, node_shape or (), variables, scheduler_config, strict=strict, autoscaling=not no_autoscaling
-    )
-    case = edits.made_to(case, view, variables, strict=strict)
+    case = resolve_case(filename, loading)
+    case = edits.made_to(case, view, loading)
     explained = explain_pod(case, view.in_namespace(pod), node, at=at)
     show_answer(explain_answer(explained), view)
-    fails = (
-        explained.state == "fails"
-        if isinstance(explained, ExplainedFailure)
-        else not any(explained.nodes.columns["fits"])
-    )
-    raise typer.Exit(1 if fails else 0)
+    raise typer.Exit(int(explained.fails))

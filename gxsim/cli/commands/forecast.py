@@ -5,9 +5,11 @@ from typing import Annotated
 
 import typer
 
+from gxsim.analysis.inputs.load_options import LoadOptions
 from gxsim.cli.common.capacity import PAGE_HELP, show_capacity
 from gxsim.cli.common.edits import Edits, with_edits
-from gxsim.cli.common.output import MoreFiles, NoAutoscaling, ScenarioName, Shapes, Strict, Variables
+from gxsim.cli.common.loading import load_scenario, with_loading
+from gxsim.cli.common.output import MoreFiles, ScenarioName
 from gxsim.cli.common.output_paths import with_output_folder
 from gxsim.cli.common.targets import Suites
 from gxsim.cli.common.view import View, with_view
@@ -16,6 +18,7 @@ from gxsim.util.output_record import PLAN_FILES, REPORT_FILES
 from gxsim.util.progress import SIMULATE, step
 
 
+@with_loading(without=["scheduler_config"])
 @with_view()
 @with_edits
 @with_output_folder(PAGE_HELP, (*REPORT_FILES, *PLAN_FILES))
@@ -81,11 +84,8 @@ def forecast(
         Path | None, typer.Option("--plot", help="Draw the plan, disk usage or trends to this .svg, .png or .pdf file.")
     ] = None,
     out: OutputFolder | None = None,
-    node_shape: Shapes = None,
-    set_var: Variables = None,
-    strict: Strict = False,
-    no_autoscaling: NoAutoscaling = False,
     *,
+    loading: LoadOptions,
     edits: Edits,
     view: View,
 ) -> None:
@@ -105,17 +105,16 @@ def forecast(
     from gxsim.analysis.gaps.assumed_cluster import lacks_nodes
     from gxsim.analysis.inputs.input_date import find_input_date
     from gxsim.cli.common.answers import preview_findings
-    from gxsim.cli.common.output import case_from, variables_of
     from gxsim.commands.capacity.forecast.dates import parse_start
     from gxsim.commands.capacity.forecast.forecast import forecast as run_forecast
     from gxsim.commands.capacity.forecast.question import parse_plan_question, split_dated
     from gxsim.commands.capacity.forecast.report.screen import forecast_answer
 
-    first_day, variables = parse_start(start), variables_of(set_var)
+    first_day = parse_start(start)
     undated, dated = split_dated(edits.given)
-    case = case_from(scenario, filename, node_shape, set_var, strict=strict, autoscaling=not no_autoscaling)
-    case = Edits(undated).made_to(case, view, variables, strict=strict)
-    needs_nodes = any((load, plot, suite, strict))
+    case = load_scenario(scenario, filename, loading)
+    case = Edits(undated).made_to(case, view, loading)
+    needs_nodes = any((load, plot, suite, loading.strict))
     if (growth or any(dated.values())) and lacks_nodes(case) and not needs_nodes:
         from gxsim.commands.capacity.forecast.demand import forecast_demand
         from gxsim.commands.capacity.forecast.report.demand import demand_forecast_answer
@@ -129,7 +128,7 @@ def forecast(
             purchase_prices=purchase_price or (),
             survive=survive or (),
             shapes=shape or (),
-            variables=variables,
+            variables=loading.variables,
         )
         assert question is not None
         with step(SIMULATE, "growth"):
@@ -155,7 +154,7 @@ def forecast(
             remove_node=dated["remove_node"],
             lead_time=lead_time or (),
             purchase_price=purchase_price or (),
-            variables=variables,
+            variables=loading.variables,
         )
     preview_findings(result, view)
     answer = forecast_answer(result)

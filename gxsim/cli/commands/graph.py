@@ -5,11 +5,14 @@ from typing import Annotated
 
 import typer
 
+from gxsim.analysis.inputs.load_options import LoadOptions
 from gxsim.cli.common.edits import Edits, with_edits
-from gxsim.cli.common.output import MoreFiles, ScenarioName, Shapes, Strict, Variables
+from gxsim.cli.common.loading import load_scenario, with_loading
+from gxsim.cli.common.output import MoreFiles, ScenarioName
 from gxsim.cli.common.view import Format, View, with_view
 
 
+@with_loading(without=["scheduler_config", "no_autoscaling"])
 @with_view(
     more_formats=("model", "dot", "svg"),
     formats_help="yaml and model print a Model to pass with -f; dot and svg draw the graph",
@@ -21,10 +24,8 @@ def graph(
     plot: Annotated[
         Path | None, typer.Option("--plot", help="Draw the graph to this file (.svg, .png or .pdf).")
     ] = None,
-    node_shape: Shapes = None,
-    set_var: Variables = None,
-    strict: Strict = False,
     *,
+    loading: LoadOptions,
     edits: Edits,
     view: View,
 ) -> None:
@@ -34,7 +35,7 @@ def graph(
     OpenTelemetry, Istio or Linkerd have observed. No nodes are required.
     """
     from gxsim.cli.common.answers import show_answer
-    from gxsim.cli.common.output import case_from, echo, variables_of
+    from gxsim.cli.common.output import echo
     from gxsim.commands.report.render import render
     from gxsim.commands.traffic.graph.graph import graph as build_graph
     from gxsim.commands.traffic.graph.report.model_lines import model_lines
@@ -42,8 +43,8 @@ def graph(
     from gxsim.report.charts.picture_file import picture_bytes, write_picture
     from gxsim.report.common.caveats import input_gaps
 
-    case = case_from(scenario, filename, node_shape, set_var, strict=strict)
-    case = edits.made_to(case, view, variables_of(set_var), strict=strict)
+    case = load_scenario(scenario, filename, loading)
+    case = edits.made_to(case, view, loading)
     answer = build_graph(case, namespace=view.namespace)
     output, verbose = view.output, view.verbose
     if plot is not None or output in ("dot", "svg"):

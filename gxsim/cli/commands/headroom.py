@@ -6,18 +6,12 @@ from typing import Annotated
 
 import typer
 
+from gxsim.analysis.inputs.load_options import LoadOptions
 from gxsim.cli.common.after import KEYS_HELP, SortBy
 from gxsim.cli.common.capacity import PAGE_HELP, Growth, show_capacity
 from gxsim.cli.common.edits import Edits, with_edits
-from gxsim.cli.common.output import (
-    Files,
-    NoAutoscaling,
-    Scheduler,
-    Shapes,
-    Strict,
-    Usage,
-    Variables,
-)
+from gxsim.cli.common.loading import with_loading
+from gxsim.cli.common.output import Files, Usage
 from gxsim.cli.common.output_paths import with_output_folder
 from gxsim.cli.common.targets import Objectives
 from gxsim.cli.common.view import View, with_view
@@ -26,6 +20,7 @@ from gxsim.util.output_record import PLAN_FILES, REPORT_FILES
 from gxsim.util.progress import SIMULATE, step
 
 
+@with_loading()
 @with_view()
 @with_edits
 @with_output_folder(PAGE_HELP, (*REPORT_FILES, *PLAN_FILES))
@@ -46,12 +41,8 @@ def headroom(
     usage: Usage = False,
     suite: Objectives = None,
     out: OutputFolder | None = None,
-    node_shape: Shapes = None,
-    scheduler_config: Scheduler = None,
-    set_var: Variables = None,
-    no_autoscaling: NoAutoscaling = False,
-    strict: Strict = False,
     *,
+    loading: LoadOptions,
     edits: Edits,
     view: View,
 ) -> None:
@@ -73,16 +64,12 @@ def headroom(
     from gxsim.analysis.gaps.assumed_cluster import lacks_nodes
     from gxsim.analysis.inputs.case import resolve_case
     from gxsim.cli.common.answers import preview_findings
-    from gxsim.cli.common.output import variables_of
     from gxsim.commands.capacity.headroom.headroom import headroom as find_headroom
     from gxsim.commands.capacity.headroom.report.screen import headroom_answer
 
-    variables = variables_of(set_var)
-    case = resolve_case(
-        filename, node_shape or (), variables, scheduler_config, strict=strict, autoscaling=not no_autoscaling
-    )
-    changed = edits.made_to(case, view, variables, strict=strict)
-    needs_nodes = any((podspec, workload, mix, tenant, buy, growth, by, sort_by, usage, suite, strict))
+    case = resolve_case(filename, loading)
+    changed = edits.made_to(case, view, loading)
+    needs_nodes = any((podspec, workload, mix, tenant, buy, growth, by, sort_by, usage, suite, loading.strict))
     if lacks_nodes(changed) and not needs_nodes:
         from gxsim.commands.capacity.headroom.demand import summarise_demand
         from gxsim.commands.capacity.headroom.report.demand import demand_answer
@@ -106,8 +93,8 @@ def headroom(
             ignore_quota=ignore_quota,
             usage=usage,
             suite=suite,
-            variables=variables,
-            strict=strict,
+            variables=loading.variables,
+            strict=loading.strict,
             brief=view.is_default_screen and not out,
         )
     preview_findings(result, view, buys=bool(buy))

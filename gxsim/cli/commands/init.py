@@ -5,10 +5,13 @@ from typing import Annotated
 
 import typer
 
-from gxsim.cli.common.output import MoreFiles, Scheduler, Shapes, Strict, Variables, variables_of
+from gxsim.analysis.inputs.load_options import LoadOptions
+from gxsim.cli.common.loading import with_loading
+from gxsim.cli.common.output import MoreFiles
 from gxsim.errors import ScenarioError
 
 
+@with_loading(without=["no_autoscaling"])
 def init(
     filename: MoreFiles = None,
     examples: Annotated[
@@ -18,10 +21,8 @@ def init(
         Path, typer.Option(metavar="FOLDER", help="Folder to write to, instead of the current one.", show_default=False)
     ] = Path(),
     force: Annotated[bool, typer.Option("--force", help="Overwrite existing files.")] = False,
-    node_shape: Shapes = None,
-    scheduler_config: Scheduler = None,
-    set_var: Variables = None,
-    strict: Strict = False,
+    *,
+    loading: LoadOptions,
 ) -> None:
     """Create a starter Model, Scenario and Suite for a cluster, or write out the examples.
 
@@ -42,9 +43,6 @@ def init(
         filename,
         out,
         force=force,
-        node_shapes=node_shape or (),
-        scheduler=scheduler_config,
-        variables=variables_of(set_var),
-        strict=strict,
+        **loading.keywords,
     )
     show_summary(starter_answer(starter))

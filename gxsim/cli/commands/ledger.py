@@ -5,12 +5,15 @@ from typing import Annotated
 
 import typer
 
+from gxsim.analysis.inputs.load_options import LoadOptions
 from gxsim.cli.common.edits import Edits, with_edits
-from gxsim.cli.common.output import MoreFiles, NoAutoscaling, Runs, ScenarioName, Shapes, Strict, Variables
+from gxsim.cli.common.loading import load_scenario, with_loading
+from gxsim.cli.common.output import MoreFiles, Runs, ScenarioName
 from gxsim.cli.common.view import Format, View, with_view
 from gxsim.util.progress import SIMULATE, step
 
 
+@with_loading(without=["scheduler_config"])
 @with_view()
 @with_edits
 def ledger(
@@ -45,11 +48,8 @@ def ledger(
     ] = "",
     seed: Annotated[int | None, typer.Option(min=0, help="Random seed; overrides that of the Scenario.")] = None,
     runs: Runs = 1,
-    node_shape: Shapes = None,
-    set_var: Variables = None,
-    strict: Strict = False,
-    no_autoscaling: NoAutoscaling = False,
     *,
+    loading: LoadOptions,
     edits: Edits,
     view: View,
 ) -> None:
@@ -58,13 +58,13 @@ def ledger(
     The Model must describe the channels under spec.ledgers. Capacity and mean latency are given as ranges.
     """
     from gxsim.cli.common.answers import show_answer
-    from gxsim.cli.common.output import case_from, echo, variables_of
+    from gxsim.cli.common.output import echo
     from gxsim.commands.report.render import render
     from gxsim.commands.traffic.ledger.ledger import ledger as simulate_ledger
     from gxsim.report.sections.channel_grids import latency_caveats
 
-    case = case_from(scenario, filename, node_shape, set_var, strict=strict, autoscaling=not no_autoscaling)
-    case = edits.made_to(case, view, variables_of(set_var), strict=strict)
+    case = load_scenario(scenario, filename, loading)
+    case = edits.made_to(case, view, loading)
     with step(SIMULATE, "runs" if runs > 1 else "ledger") as all_runs:
         answer = simulate_ledger(
             case,

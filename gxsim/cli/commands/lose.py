@@ -5,24 +5,14 @@ from typing import TYPE_CHECKING, Annotated
 
 import typer
 
+from gxsim.analysis.inputs.load_options import LoadOptions
 from gxsim.cli.common.advice import Advise, ConfirmedReplicas, with_confirmed_replicas
 from gxsim.cli.common.after import AfterOptions, By, SortBy
 from gxsim.cli.common.edits import Edits, with_edits
-from gxsim.cli.common.output import (
-    FailOnVerdict,
-    Files,
-    NoAutoscaling,
-    Runs,
-    Scheduler,
-    Shapes,
-    Strict,
-    Variables,
-    VerdictLevel,
-    echo,
-    variables_of,
-)
+from gxsim.cli.common.loading import with_loading
+from gxsim.cli.common.output import FailOnVerdict, Files, Runs, echo
 from gxsim.cli.common.output_paths import with_output_folder
-from gxsim.cli.common.targets import MaxDowntime, Suites, exit_code
+from gxsim.cli.common.targets import MaxDowntime, Suites
 from gxsim.cli.common.view import View, with_view
 from gxsim.util.output_folder import OutputFolder
 from gxsim.util.output_record import AFTER, FIX_FILES, REPORT_FILES
@@ -30,7 +20,6 @@ from gxsim.util.progress import SIMULATE, announce_verdict, step
 from gxsim.util.shell_command import command_words
 
 if TYPE_CHECKING:
-    from gxsim.commands.failures.lose.immediate_impact import ImmediateImpact
     from gxsim.commands.failures.lose.result import LossAnswer
 
 OUT_HELP = "Write report.html, result.json, tables, the fixes as patches, and the snapshot after.json."
@@ -41,6 +30,7 @@ TARGET_HELP = (
 )
 
 
+@with_loading()
 @with_view()
 @with_edits
 @with_output_folder(OUT_HELP, (*REPORT_FILES, *FIX_FILES, AFTER))
@@ -66,11 +56,7 @@ def lose(
     advise: Advise = None,
     by: By = "",
     sort_by: SortBy = "",
-    node_shape: Shapes = None,
-    scheduler_config: Scheduler = None,
-    set_var: Variables = None,
-    no_autoscaling: NoAutoscaling = False,
-    strict: Strict = False,
+    loading: LoadOptions,
     edits: Edits,
     view: View,
 ) -> None:
@@ -91,20 +77,11 @@ def lose(
 
     if not targets and not selector:
         raise typer.BadParameter("name a TARGET, or select nodes with -l")
-    variables = variables_of(set_var)
     after = AfterOptions(by, sort_by, out)
     needs_nodes = at or after or selector or reclaim or edits.flags
     missing_nodes = MissingNodes.REJECT if needs_nodes else MissingNodes.PLACEHOLDERS
-    case = resolve_case(
-        filename,
-        node_shape or (),
-        variables,
-        scheduler_config,
-        strict=strict,
-        missing_nodes=missing_nodes,
-        autoscaling=not no_autoscaling,
-    )
-    case = edits.made_to(case, view, variables, strict=strict)
+    case = resolve_case(filename, loading, missing_nodes=missing_nodes)
+    case = edits.made_to(case, view, loading)
     case = with_confirmed_replicas(case, confirm_replica, view.namespace)
     is_brief = view.is_default_screen and not (advise or out)
     with previewing_findings(view), step(SIMULATE, "runs" if runs > 1 else "the failure") as progress:
@@ -127,7 +104,7 @@ def lose(
         announce_verdict(lambda: result)
     if isinstance(result, ImmediateImpact):
         show_answer(render(result), view)
-        raise typer.Exit(_exit_code(result, fail_on))
+        raise typer.Exit(int(result.fails_on(fail_on)))
 
     options: dict[str, Sequence[object] | None] = {
         "-l": [selector],
@@ -151,18 +128,7 @@ def lose(
     show_answer(answer, view, reserved_lines=1 if out else 0)
     if out is not None:
         _write_report(result, out, snapshot)
-    raise typer.Exit(_exit_code(result, fail_on))
-
-
-def _exit_code(result: LossAnswer | ImmediateImpact, fail_on: VerdictLevel | None) -> int:
-    from gxsim.commands.failures.lose.result import LossAnswer
-
-    assessment = result.assessment
-    is_outage = result.is_outage and (assessment is None or assessment.has_outage)
-    # A gate that could test nothing fails, like one with an undecided target.
-    is_untested = isinstance(result, LossAnswer) and result.has_only_unread_workloads
-    misses_target = is_untested or (assessment is not None and assessment.fails)
-    return exit_code(result.verdict, fail_on, misses_target=misses_target, fails_by_default=is_outage)
+    raise typer.Exit(int(result.fails_on(fail_on)))
 
 
 def _write_report(result: LossAnswer, out: OutputFolder, snapshot: dict[str, str]) -> None:

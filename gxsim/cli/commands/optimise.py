@@ -5,11 +5,14 @@ from typing import Annotated
 
 import typer
 
+from gxsim.analysis.inputs.load_options import LoadOptions
 from gxsim.cli.common.edits import Edits, with_edits
-from gxsim.cli.common.output import Files, Scheduler, Shapes, Strict, Variables
+from gxsim.cli.common.loading import with_loading
+from gxsim.cli.common.output import Files
 from gxsim.cli.common.view import View, with_view
 
 
+@with_loading(without=["no_autoscaling"])
 @with_view()
 @with_edits
 def optimise(
@@ -20,11 +23,8 @@ def optimise(
     patches: Annotated[
         Path | None, typer.Option(metavar="FILE", help="Write the placement as node affinity patches.")
     ] = None,
-    node_shape: Shapes = None,
-    scheduler_config: Scheduler = None,
-    set_var: Variables = None,
-    strict: Strict = False,
     *,
+    loading: LoadOptions,
     edits: Edits,
     view: View,
 ) -> None:
@@ -37,14 +37,12 @@ def optimise(
     """
     from gxsim.analysis.inputs.case import resolve_case
     from gxsim.cli.common.answers import show_answer
-    from gxsim.cli.common.output import variables_of
     from gxsim.commands.capacity.optimise.optimise import optimise as optimise_placement
     from gxsim.commands.capacity.optimise.report import optimise_answer, patches_text
     from gxsim.util.atomic_write import write_file
 
-    variables = variables_of(set_var)
-    case = resolve_case(filename, node_shape or (), variables, scheduler_config, strict=strict)
-    case = edits.made_to(case, view, variables, strict=strict)
+    case = resolve_case(filename, loading)
+    case = edits.made_to(case, view, loading)
     result = optimise_placement(case, goal=goal, patches=patches is not None)
     if patches:
         write_file(patches, [patches_text(result).encode()])

@@ -5,8 +5,10 @@ from typing import Annotated
 
 import typer
 
+from gxsim.analysis.inputs.load_options import LoadOptions
 from gxsim.cli.common.edits import Edits, with_edits
-from gxsim.cli.common.output import MoreFiles, NoAutoscaling, Runs, ScenarioName, Shapes, Strict, Variables
+from gxsim.cli.common.loading import load_scenario, with_loading
+from gxsim.cli.common.output import MoreFiles, Runs, ScenarioName
 from gxsim.cli.common.targets import Objectives
 from gxsim.cli.common.view import View, with_view
 from gxsim.util.progress import SIMULATE, step
@@ -14,6 +16,7 @@ from gxsim.util.progress import SIMULATE, step
 ADVISE_HELP = "Also try local routing and check the fixes against every other failure and drain, or skip the fixes."
 
 
+@with_loading(without=["scheduler_config"])
 @with_view(more_formats=("model",), formats_help="model prints the Model to edit and pass with -f")
 @with_edits
 def paths(
@@ -36,11 +39,8 @@ def paths(
     runs: Runs = 1,
     advise: Annotated[bool | None, typer.Option(help=ADVISE_HELP, show_default=False)] = None,
     suite: Objectives = None,
-    node_shape: Shapes = None,
-    set_var: Variables = None,
-    strict: Strict = False,
-    no_autoscaling: NoAutoscaling = False,
     *,
+    loading: LoadOptions,
     edits: Edits,
     view: View,
 ) -> None:
@@ -52,7 +52,7 @@ def paths(
     """
     from gxsim.analysis.latency.request_load import complete_before_load
     from gxsim.cli.common.answers import preview_findings, show_answer
-    from gxsim.cli.common.output import case_from, echo, variables_of
+    from gxsim.cli.common.output import echo
     from gxsim.commands.report.render import render
     from gxsim.commands.traffic.paths.paths import paths as simulate_paths
     from gxsim.report.charts.picture_file import check_picture, write_picture
@@ -60,8 +60,8 @@ def paths(
 
     if plot is not None:
         check_picture(plot)
-    case = case_from(scenario, filename, node_shape, set_var, strict=strict, autoscaling=not no_autoscaling)
-    case = edits.made_to(case, view, variables_of(set_var), strict=strict)
+    case = load_scenario(scenario, filename, loading)
+    case = edits.made_to(case, view, loading)
     if view.output == "model":
         echo(*model_file_lines(complete_before_load(case, rate)))
         return

@@ -5,13 +5,16 @@ from typing import Annotated
 
 import typer
 
+from gxsim.analysis.inputs.load_options import LoadOptions
 from gxsim.cli.common.edits import Edits, with_edits
-from gxsim.cli.common.output import MoreFiles, ScenarioName, Shapes, Strict, Variables
+from gxsim.cli.common.loading import load_scenario, with_loading
+from gxsim.cli.common.output import MoreFiles, ScenarioName
 from gxsim.cli.common.view import View, with_view
 
 PARTY = "a workload, svc/NAME, a pod, node/NAME, an IP address, a CIDR or outside"
 
 
+@with_loading(without=["scheduler_config", "no_autoscaling"])
 @with_view()
 @with_edits
 def reach(
@@ -26,10 +29,8 @@ def reach(
         Path | None,
         typer.Option(metavar="FILE", help="Check a file of lines such as 'shop/web -> shop/cart on 8080 allowed'."),
     ] = None,
-    node_shape: Shapes = None,
-    set_var: Variables = None,
-    strict: Strict = False,
     *,
+    loading: LoadOptions,
     edits: Edits,
     view: View,
 ) -> None:
@@ -41,12 +42,11 @@ def reach(
     Exits with 1 if the connection is denied, an expectation fails, or the answer is unknown.
     """
     from gxsim.cli.common.answers import show_answer
-    from gxsim.cli.common.output import case_from, variables_of
     from gxsim.commands.traffic.reach.reach import reach as ask
     from gxsim.commands.traffic.reach.report import reach_answer
 
-    case = case_from(scenario, filename, node_shape, set_var, strict=strict)
-    case = edits.made_to(case, view, variables_of(set_var), strict=strict)
+    case = load_scenario(scenario, filename, loading)
+    case = edits.made_to(case, view, loading)
     answer = ask(case, source, target, port, namespace=view.namespace, expect=expect)
     show_answer(reach_answer(answer, table=view.table), view)
     raise typer.Exit(1 if answer.fails else 0)

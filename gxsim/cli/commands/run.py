@@ -8,10 +8,12 @@ from typing import TYPE_CHECKING, Annotated
 
 import typer
 
+from gxsim.analysis.inputs.load_options import LoadOptions
 from gxsim.cli.common.advice import Advise
 from gxsim.cli.common.after import AfterOptions, By, SortBy
 from gxsim.cli.common.edits import Edits, with_edits
-from gxsim.cli.common.output import MoreFiles, NoAutoscaling, Runs, ScenarioName, Shapes, Strict, Variables, echo
+from gxsim.cli.common.loading import load_scenario, with_loading
+from gxsim.cli.common.output import MoreFiles, Runs, ScenarioName, echo
 from gxsim.cli.common.output_paths import with_output_folder
 from gxsim.cli.common.view import View, with_view
 from gxsim.errors import ScenarioError
@@ -30,6 +32,7 @@ OUT_HELP += " If given, the folder also gets the plan with its patches, and the 
 REPLAY_HELP = "Follow the usage series in the input with HPAs and node autoscalers, and report cost and overload."
 
 
+@with_loading(without=["scheduler_config"])
 @with_view()
 @with_edits
 @with_output_folder(OUT_HELP, DATA_FILES)
@@ -38,11 +41,7 @@ def run(
     filename: MoreFiles = None,
     by: By = "",
     sort_by: SortBy = "",
-    node_shape: Shapes = None,
-    set_var: Variables = None,
     replay: Annotated[bool, typer.Option("--replay", help=REPLAY_HELP)] = False,
-    no_autoscaling: NoAutoscaling = False,
-    strict: Strict = False,
     out: OutputFolder | None = None,
     report: Annotated[bool, typer.Option("--report/--no-report", help="Write the page report.html.")] = True,
     openmetrics: Annotated[
@@ -56,6 +55,7 @@ def run(
     runs: Runs = 1,
     advise: Advise = None,
     *,
+    loading: LoadOptions,
     edits: Edits,
     view: View,
 ) -> None:
@@ -67,13 +67,12 @@ def run(
     Exits with 1 if an expectation fails in any run. With -n, only that namespace and cluster-wide objects count.
     """
     from gxsim.cli.common.answers import preview_findings
-    from gxsim.cli.common.output import case_from, variables_of
     from gxsim.commands.failures.run.run import run as run_scenario
     from gxsim.commands.report.run_files import run_files
     from gxsim.report.page import files
 
-    case = case_from(scenario, filename, node_shape, set_var, strict=strict, autoscaling=not no_autoscaling)
-    case = edits.made_to(case, view, variables_of(set_var), strict=strict)
+    case = load_scenario(scenario, filename, loading)
+    case = edits.made_to(case, view, loading)
     report_files = REPORT_FILES if report else DATA_FILES
     if replay or case.scenario.replay:
         others = {"--openmetrics": openmetrics, "--match": match, "--runs": runs > 1, "--advise": advise}

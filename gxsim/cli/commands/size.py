@@ -5,10 +5,12 @@ from typing import Annotated
 
 import typer
 
+from gxsim.analysis.inputs.load_options import LoadOptions
 from gxsim.cli.common.after import AfterOptions, By, SortBy
 from gxsim.cli.common.capacity import PAGE_HELP, Growth, show_capacity
 from gxsim.cli.common.edits import Edits, with_edits
-from gxsim.cli.common.output import Files, NoAutoscaling, Scheduler, Shapes, Strict, Variables
+from gxsim.cli.common.loading import with_loading
+from gxsim.cli.common.output import Files
 from gxsim.cli.common.output_paths import with_output_folder
 from gxsim.cli.common.targets import MaxDowntime, Suites
 from gxsim.cli.common.view import View, with_view
@@ -16,6 +18,7 @@ from gxsim.util.output_folder import OutputFolder
 from gxsim.util.output_record import AFTER, FIX_FILES, REPORT_FILES
 
 
+@with_loading()
 @with_view()
 @with_edits
 @with_output_folder(PAGE_HELP, (*REPORT_FILES, *FIX_FILES, AFTER))
@@ -62,12 +65,8 @@ def size(
     out: OutputFolder | None = None,
     by: By = "",
     sort_by: SortBy = "",
-    node_shape: Shapes = None,
-    scheduler_config: Scheduler = None,
-    set_var: Variables = None,
-    no_autoscaling: NoAutoscaling = False,
-    strict: Strict = False,
     *,
+    loading: LoadOptions,
     edits: Edits,
     view: View,
 ) -> None:
@@ -80,7 +79,6 @@ def size(
     Exits with 1 if no number of these nodes lets all pods run within the limits of their node pools.
     """
     from gxsim.cli.common.answers import preview_findings
-    from gxsim.cli.common.output import variables_of
     from gxsim.commands.capacity.size.report.screen import size_answer
     from gxsim.commands.capacity.size.size import size as find_size
 
@@ -100,11 +98,7 @@ def size(
         resilience=resilience or plot is not None,
         suite=suite,
         max_downtime=max_downtime,
-        node_shapes=node_shape or (),
-        scheduler=scheduler_config,
-        variables=variables_of(set_var),
-        strict=strict,
-        autoscaling=not no_autoscaling,
+        **loading.keywords,
     )
     preview_findings(result, view)
     if plot is not None:

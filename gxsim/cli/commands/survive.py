@@ -9,26 +9,13 @@ from typing import TYPE_CHECKING, Annotated
 
 import typer
 
-from gxsim.cli.common.advice import (
-    ConfirmedReplicas,
-    echo_source_instructions,
-    with_confirmed_replicas,
-)
+from gxsim.analysis.inputs.load_options import LoadOptions
+from gxsim.cli.common.advice import ConfirmedReplicas, echo_source_instructions, with_confirmed_replicas
 from gxsim.cli.common.edits import Edits, with_edits
-from gxsim.cli.common.output import (
-    FailOnVerdict,
-    MoreFiles,
-    NoAutoscaling,
-    Scheduler,
-    Shapes,
-    Strict,
-    Variables,
-    VerdictLevel,
-    echo,
-    variables_of,
-)
+from gxsim.cli.common.loading import with_loading
+from gxsim.cli.common.output import FailOnVerdict, MoreFiles, echo
 from gxsim.cli.common.output_paths import with_output_folder
-from gxsim.cli.common.targets import MaxDowntime, Suites, exit_code
+from gxsim.cli.common.targets import MaxDowntime, Suites
 from gxsim.cli.common.view import Format, View, with_view
 from gxsim.errors import ScenarioError
 from gxsim.util.atomic_write import write_file
@@ -50,6 +37,7 @@ ADVISE_HELP = "Try the fixes of all risks, and simulate them as one plan (defaul
 OUT_HELP = "Write report.html to share, the tables, all fixes as plan.yaml, and the safe ones as patches."
 
 
+@with_loading()
 @with_view()
 @with_edits
 @with_output_folder(OUT_HELP, (*REPORT_FILES, *FIX_FILES, EXCEPTIONS))
@@ -75,12 +63,8 @@ def survive(
     confirm_replica: ConfirmedReplicas = None,
     badge: Annotated[Path | None, typer.Option(metavar="FILE", help="Write the score as an SVG badge.")] = None,
     out: OutputFolder | None = None,
-    node_shape: Shapes = None,
-    scheduler_config: Scheduler = None,
-    set_var: Variables = None,
-    no_autoscaling: NoAutoscaling = False,
-    strict: Strict = False,
     *,
+    loading: LoadOptions,
     edits: Edits,
     view: View,
 ) -> None:
@@ -114,17 +98,11 @@ def survive(
         score = False
 
     def load(*names: str) -> Case:
-        variables, files = variables_of(set_var), [*map(Path, names), *(filename or ())]
+        files = [*map(Path, names), *(filename or ())]
         case = resolve_case(
-            files,
-            node_shape or (),
-            variables,
-            scheduler_config,
-            strict=strict,
-            missing_nodes=MissingNodes.REJECT if needs_nodes else MissingNodes.PLACEHOLDERS,
-            autoscaling=not no_autoscaling,
+            files, loading, missing_nodes=MissingNodes.REJECT if needs_nodes else MissingNodes.PLACEHOLDERS
         )
-        case = edits.made_to(case, view, variables, strict=strict)
+        case = edits.made_to(case, view, loading)
         return with_confirmed_replicas(case, confirm_replica, view.namespace)
 
     simulate = partial(
@@ -142,7 +120,7 @@ def survive(
     )
     if len(names) > 1:
         results = _show_fleet(names, load, simulate, view, max_failures=max_losses)
-        raise typer.Exit(max(_exit_code(each, fail_on) for each in results))
+        raise typer.Exit(int(any(result.fails_on(fail_on) for result in results)))
 
     case = load(*names)
     is_brief = view.is_default_screen and not (advise or out)
@@ -180,13 +158,7 @@ def survive(
         _write_report(result, written, out, case)
         if written and not _shows_instructions(view):
             _echo_instructions(written, out.path)
-    raise typer.Exit(_exit_code(result, fail_on))
-
-
-def _exit_code(result: Survival, fail_on: VerdictLevel | None) -> int:
-    # A gate that could test nothing fails, like one with an undecided target.
-    misses_target = result.assessment.fails or result.has_only_unread_workloads
-    return exit_code(result.verdict, fail_on, misses_target=misses_target, fails_by_default=result.is_unsafe)
+    raise typer.Exit(int(result.fails_on(fail_on)))
 
 
 def _check_badge(badge: Path, *, has_score: bool) -> None:

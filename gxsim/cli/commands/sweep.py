@@ -6,7 +6,9 @@ from typing import TYPE_CHECKING, Annotated
 
 import typer
 
-from gxsim.cli.common.output import MoreFiles, Shapes, Strict, Variables, echo, variables_of
+from gxsim.analysis.inputs.load_options import LoadOptions
+from gxsim.cli.common.loading import with_loading
+from gxsim.cli.common.output import MoreFiles, echo
 from gxsim.cli.common.output_paths import with_output_folder
 from gxsim.cli.common.view import View, with_view
 from gxsim.cli.common.workers import DaskAddress, WorkerCount
@@ -20,6 +22,7 @@ if TYPE_CHECKING:
     from gxsim.commands.studies.sweep.results import Sweep
 
 
+@with_loading(without=["scheduler_config", "no_autoscaling"])
 @with_view(has_namespaces=False)
 @with_output_folder("Save the runs and the report here (default: out/NAME-sweep).", REPORT_FILES)
 def sweep(
@@ -40,10 +43,8 @@ def sweep(
     point: Annotated[
         int | None, typer.Option(help="Simulate only this point once, and report it like gxsim run.")
     ] = None,
-    node_shape: Shapes = None,
-    set_var: Variables = None,
-    strict: Strict = False,
     *,
+    loading: LoadOptions,
     view: View,
 ) -> None:
     """Simulate a scenario over ranges of values, and find the best combination.
@@ -63,8 +64,8 @@ def sweep(
     if plot:
         check_picture(plot)
     with step(LOAD):
-        paths, variables = [*filter(None, [study]), *(filename or ())], variables_of(set_var)
-        plan = build_plan(paths, seed=seed, runs=runs, node_shapes=node_shape or (), variables=variables, strict=strict)
+        paths = [*filter(None, [study]), *(filename or ())]
+        plan = build_plan(paths, seed=seed, runs=runs, **loading.keywords)
     if point is not None:
         _run_point(plan, point, out, view)
         return

@@ -5,7 +5,7 @@ from typing import Annotated
 
 import typer
 
-from gxsim.cli.common.output import Scheduler
+from gxsim.cli.common.loading import Scheduler
 from gxsim.cli.common.view import View, with_view
 from gxsim.errors import ScenarioError
 from gxsim.util.progress import SIMULATE, step

@@ -2,9 +2,11 @@
 
 import typer
 
+from gxsim.analysis.inputs.load_options import LoadOptions
 from gxsim.cli.common.after import AFTER_HELP, AfterOptions, By, SortBy, write_changed_cluster
 from gxsim.cli.common.edits import Edits, with_edits
-from gxsim.cli.common.output import FailOn, Files, NoAutoscaling, Scheduler, Shapes, Strict, Variables, echo
+from gxsim.cli.common.loading import with_loading
+from gxsim.cli.common.output import FailOn, Files, echo
 from gxsim.cli.common.output_paths import with_output_folder
 from gxsim.cli.common.targets import MaxDowntime, Suites
 from gxsim.cli.common.view import View, with_view
@@ -13,6 +15,7 @@ from gxsim.util.output_record import AFTER, PLAN_FILES
 from gxsim.util.progress import SIMULATE, step
 
 
+@with_loading()
 @with_view()
 @with_edits
 @with_output_folder(AFTER_HELP, (AFTER, *PLAN_FILES))
@@ -21,15 +24,11 @@ def whatif(
     by: By = "",
     sort_by: SortBy = "",
     out: OutputFolder | None = None,
-    node_shape: Shapes = None,
-    scheduler_config: Scheduler = None,
-    set_var: Variables = None,
-    no_autoscaling: NoAutoscaling = False,
-    strict: Strict = False,
     fail_on: FailOn = "error",
     suite: Suites = None,
     max_downtime: MaxDowntime = None,
     *,
+    loading: LoadOptions,
     edits: Edits,
     view: View,
 ) -> None:
@@ -43,7 +42,6 @@ def whatif(
     --fail-on never, it always exits with 0.
     """
     from gxsim.cli.common.answers import preview_findings, show_answer
-    from gxsim.cli.common.output import variables_of
     from gxsim.commands.changes.review.findings import check_fail_on
     from gxsim.commands.changes.whatif.report.screen import whatif_answer
     from gxsim.commands.changes.whatif.whatif import whatif as simulate_change
@@ -53,13 +51,9 @@ def whatif(
     with step(SIMULATE, "the change"):
         result = simulate_change(
             filename,
-            node_shape or (),
-            scheduler=scheduler_config,
-            variables=variables_of(set_var),
-            strict=strict,
-            autoscaling=not no_autoscaling,
             suite=suite,
             max_downtime=max_downtime,
+            **loading.keywords,
             **changes,
         )
         preview_findings(result, view, namespace=view.namespace)

@@ -1,6 +1,6 @@
 """The options that change the cluster before a command analyses it."""
 
-from collections.abc import Callable, Mapping
+from collections.abc import Callable
 from functools import wraps
 from inspect import Parameter
 from pathlib import Path
@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING, Annotated, Any, NamedTuple
 
 import typer
 
+from gxsim.analysis.inputs.load_options import LoadOptions
 from gxsim.cli.common.view import Command, View, parameters_of, set_parameters, with_options
 from gxsim.loader.render.options import MODEL_PREFIX, use_render_options
 from gxsim.util.shell_command import check_not_masked
@@ -68,13 +69,13 @@ class Edits(NamedTuple):
         }
         return self.given | {"set": sets, "scale": [*map(in_namespace, self.given["scale"])], **factors}
 
-    def made_to(self, case: Case, view: View, variables: Mapping[str, str], *, strict: bool) -> Case:
+    def made_to(self, case: Case, view: View, loading: LoadOptions) -> Case:
         """Return *case* with the changes applied and rolled out."""
         if not self.flags:
             return case
         from gxsim.analysis.edits.revisions import apply_changes
 
-        return apply_changes(case, self.changes(view.in_namespace), variables, strict=strict)
+        return apply_changes(case, self.changes(view.in_namespace), loading.variables, strict=loading.strict)
 
 
 def with_edits(command: Command) -> Command:

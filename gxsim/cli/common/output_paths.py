@@ -7,6 +7,7 @@ from typing import Annotated, Any
 
 import typer
 
+from gxsim.analysis.inputs.load_options import LoadOptions
 from gxsim.cli.common.edits import Edits
 from gxsim.cli.common.view import Command, parameters_of, set_parameters
 from gxsim.loader.render.options import current_render_options, is_excluded
@@ -72,7 +73,9 @@ def _list_named_inputs(arguments: Mapping[str, Any]) -> Iterator[Path]:
     """Yield the files and folders that the *arguments* of a command name as input."""
     yield from current_render_options().values
     for name, value in arguments.items():
-        if isinstance(value, Edits):
+        if isinstance(value, LoadOptions):
+            value = value.scheduler
+        elif isinstance(value, Edits):
             name, value = "apply", value.given["apply"]
         for item in filter(None, value if isinstance(value, list) else [value]):
             if name == "apply":

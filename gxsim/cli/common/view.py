@@ -9,6 +9,7 @@ from typing import Annotated, Any, NamedTuple
 
 import typer
 
+from gxsim.analysis.inputs.load_options import LoadOptions
 from gxsim.loader.render.options import current_render_options, prefer_namespace
 from gxsim.report.text.name_lists import ALL_NAMES, NameLists, use_name_lists
 from gxsim.util.shell_command import command_words
@@ -164,18 +165,17 @@ def option(name: str, kind: Any, default: Any, short: str, text: str) -> inspect
 def _input_options(arguments: dict[str, Any]) -> tuple[str, ...]:
     """Rebuild the options, such as ``-f FILE``, that give another command the same input as these *arguments*."""
     clusters = arguments.get("clusters") or ()  # several are alternatives, which -f would merge
+    loading: LoadOptions = arguments.get("loading") or LoadOptions()
     options = {
         "-f": [
             arguments.get("scenario"),
             *(clusters if len(clusters) == 1 else ()),
             *(arguments.get("filename") or ()),
         ],
-        "--node-shape": arguments.get("node_shape"),
-        "--scheduler-config": [arguments.get("scheduler_config")],
-        "--set-var": arguments.get("set_var"),
+        **loading.flags,
         **current_render_options().flags,
     }
-    return (*command_words([], options)[1:], *(["--no-autoscaling"] if arguments.get("no_autoscaling") else []))
+    return (*command_words([], options)[1:], *([] if loading.autoscaling else ["--no-autoscaling"]))
 
 
 def _make_view(**options: Any) -> View:

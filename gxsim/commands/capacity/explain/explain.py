@@ -12,6 +12,7 @@ from gxsim.analysis.gaps.gaps import workload_refs
 from gxsim.analysis.inputs.case import Input, resolve_case
 from gxsim.analysis.inputs.gap_needs import list_gap_needs
 from gxsim.analysis.inputs.input_summary import InputSummary
+from gxsim.analysis.inputs.load_options import LoadOptions
 from gxsim.analysis.inputs.missing_kinds import add_missing_kind_notes
 from gxsim.analysis.placement.local_images import notes_on_images
 from gxsim.analysis.placement.place import Placed, place
@@ -78,12 +79,17 @@ class Explained(CommandResult):
     fixes: Table
 
     @property
+    def fails(self) -> bool:
+        """True if the pod fits none of ``nodes``. ``gxsim explain`` then exits with 1."""
+        return not any(self.nodes.columns["fits"])
+
+    @property
     def harm(self) -> Verdict:
         """DEGRADED if the pod is Pending or not Ready, AT_RISK if it would get no node, WARNING if none fits now."""
         return derive_verdict(
             is_degraded=not self.runs_on or bool(self.unready_reason),
             is_at_risk=not (self.chosen or self.new_nodes),
-            has_warnings=not any(self.nodes.columns["fits"]),
+            has_warnings=self.fails,
         )
 
 
@@ -126,7 +132,7 @@ def explain(
     True
     """
     if not autoscaling:
-        case = resolve_case(case.case if isinstance(case, Placed) else case, autoscaling=False)
+        case = resolve_case(case.case if isinstance(case, Placed) else case, LoadOptions(autoscaling=False))
     if at != "" or is_podless_object(name):
         return explain_failure(case.case if isinstance(case, Placed) else resolve_case(case), name, at)
     placed = case if isinstance(case, Placed) else place(case)

@@ -97,6 +97,11 @@ class ExplainedFailure(CommandResult):
         return bool(self.unknown) and self.state in ("works", "degraded")
 
     @property
+    def fails(self) -> bool:
+        """True if the object is down. ``gxsim explain`` then exits with 1."""
+        return self.state == "fails"
+
+    @property
     def harm(self) -> Verdict:
         """The verdict that corresponds to ``state``."""
         return max(STATE_VERDICTS[self.state], derive_verdict(is_uncertain=self.is_uncertain))

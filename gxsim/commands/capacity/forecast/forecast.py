@@ -17,6 +17,7 @@ from gxsim.analysis.inputs.case import Input, resolve_case
 from gxsim.analysis.inputs.gap_needs import list_gap_needs
 from gxsim.analysis.inputs.input_date import find_input_date
 from gxsim.analysis.inputs.input_summary import InputSummary
+from gxsim.analysis.inputs.load_options import LoadOptions
 from gxsim.analysis.placement.place import place_case
 from gxsim.analysis.targets.suite import SuiteInput, resolve_suite, with_suite
 from gxsim.commands.capacity.forecast.capacity_forecast import forecast_capacity
@@ -221,7 +222,7 @@ def forecast(
     """
     whole_days = parse_horizon(horizon_days, start)
     check_forecast(whole_days, paths)
-    case = assume_working_scheduler(resolve_case(case, autoscaling=autoscaling).with_seed(seed))
+    case = assume_working_scheduler(resolve_case(case, LoadOptions(autoscaling=autoscaling)).with_seed(seed))
     forecast_start = ForecastStart(parse_start(start), find_input_date(case))
     changes = {"apply": as_list(expand_home(apply)), "add_node": as_list(add_node), "remove_node": as_list(remove_node)}
     undated, dated = split_dated(changes)

@@ -55,6 +55,7 @@ from gxsim.analysis.gaps.gap_notes import find_scheduling_notes
 from gxsim.analysis.gaps.gaps import node_refs, workload_refs
 from gxsim.analysis.inputs.case import Input, Scheduler, resolve_case, with_settled_hpas
 from gxsim.analysis.inputs.input_summary import missing_storage_class_notes
+from gxsim.analysis.inputs.load_options import LoadOptions
 from gxsim.analysis.inputs.missing_kinds import add_missing_kind_notes
 from gxsim.analysis.placement.devices import build_device_table
 from gxsim.analysis.placement.grouping import GroupKind, parse_grouping
@@ -255,11 +256,13 @@ def headroom(
     is_loaded = isinstance(paths, Case)  # variables and strict then apply only to podspec and mix
     case = resolve_case(
         paths,
-        node_shapes,
-        None if is_loaded else variables,
-        scheduler,
-        strict=strict and not is_loaded,
-        autoscaling=autoscaling,
+        LoadOptions(
+            node_shapes,
+            scheduler,
+            None if is_loaded else variables,
+            strict=strict and not is_loaded,
+            autoscaling=autoscaling,
+        ),
     )
     mix, quotas = as_list(mix), not ignore_quota
     objects, notes = load_increment_objects(

@@ -24,6 +24,7 @@ from gxsim.analysis.gaps.external_controllers import workloads_on_nodes
 from gxsim.analysis.inputs.case import Input, Scheduler, resolve_case
 from gxsim.analysis.inputs.gap_needs import list_gap_needs
 from gxsim.analysis.inputs.input_summary import InputSummary
+from gxsim.analysis.inputs.load_options import LoadOptions
 from gxsim.analysis.inputs.missing_kinds import add_missing_kind_notes
 from gxsim.analysis.placement.reserves import ReserveCheck
 from gxsim.analysis.remediation.fixes import find_copied_node
@@ -267,7 +268,7 @@ def advise(
     for name, count in (("most", most), ("tries", tries)):
         if count < 0:
             raise ScenarioError(Argument(name, str(count)), "expected a number above 0, or 0 for the default")
-    case = resolve_case(paths, node_shapes, variables, scheduler, strict=strict, autoscaling=autoscaling)
+    case = resolve_case(paths, LoadOptions(node_shapes, scheduler, variables, strict=strict, autoscaling=autoscaling))
     if not case.cluster.nodes:
         raise ScenarioError("advise", "the input has no node; add some, for example ", EXAMPLE)
     require_node_sizes(case.cluster)

@@ -13,6 +13,7 @@ from gxsim.analysis.gaps.gaps import touches_of_run
 from gxsim.analysis.inputs.case import Input, resolve_case
 from gxsim.analysis.inputs.gap_needs import list_gap_needs
 from gxsim.analysis.inputs.input_summary import InputSummary
+from gxsim.analysis.inputs.load_options import LoadOptions
 from gxsim.analysis.outage import standard_failures as standard
 from gxsim.analysis.outage.denied_connections import denied_monitoring_table, uncertain_denial_notes
 from gxsim.analysis.outage.standard_failures import standard_failures, standard_faults
@@ -97,7 +98,9 @@ def alerts(
     >>> [(row["alert"], row["verdict"]) for row in result.alert_rules.rows()]
     [('TargetDown', 'fires')]
     """
-    case = resolve_case(paths, node_shapes, variables, strict=strict, autoscaling=autoscaling).with_seed(seed)
+    case = resolve_case(
+        paths, LoadOptions(node_shapes, variables=variables, strict=strict, autoscaling=autoscaling)
+    ).with_seed(seed)
     if not case.cluster.nodes:
         problem = "the input has no nodes; add the cluster's Node objects, or define nodes with "
         raise ScenarioError("nodes", problem, EXAMPLE)

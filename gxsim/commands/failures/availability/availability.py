@@ -20,6 +20,7 @@ from gxsim.analysis.gaps.pool_notes import add_notes_on_all_pools
 from gxsim.analysis.inputs.case import Input, Scheduler, resolve_case
 from gxsim.analysis.inputs.gap_needs import list_gap_needs
 from gxsim.analysis.inputs.input_summary import InputSummary, summarise_input
+from gxsim.analysis.inputs.load_options import LoadOptions
 from gxsim.commands.failures.availability.fault_tree.bounds import UnavailabilitySample
 from gxsim.commands.failures.availability.fault_tree.cut_sets import round_for_ranking
 from gxsim.commands.failures.availability.fault_tree.exact import ExactSolution, solve_each
@@ -67,7 +68,6 @@ from gxsim.util.gc_tuning import collector_paused
 from gxsim.util.progress import SIMULATE, step
 from gxsim.util.rng import Streams
 from gxsim.util.sentences import join_sentences
-from gxsim.util.shell_command import format_variables
 from gxsim.util.units import human_duration, listed
 
 Row = dict[str, Any]
@@ -261,11 +261,11 @@ def availability(
     >>> overall["subject"], overall["method"], round(overall["available_percent"], 1)
     ('product', 'exact', 99.8)
     """
-    case = resolve_case(paths, node_shapes, variables, scheduler, strict=strict, autoscaling=autoscaling)
-    case = apply_changes(case, changes, variables, strict=strict, namespace=namespace)
+    loading = LoadOptions(node_shapes, scheduler, variables, strict=strict, autoscaling=autoscaling)
+    case = apply_changes(resolve_case(paths, loading), changes, variables, strict=strict, namespace=namespace)
     rates, seed = resolve_rates(case), case.scenario.seed if seed is None else seed
     structure = build_fault_tree(case, rates, namespace, not_in_product=not_in_product)
-    options = _input_options(paths, node_shapes, scheduler, variables or {})
+    options = [*_list_file_options(paths), *loading.words]
     options += [word for change in list_changes(changes) for word in (change.flag, change.masked_value)]
     solved = _SolvedSubjects(
         structure, rates, seed=seed, options=options, max_cut_sets=sys.maxsize if all_cut_sets else MAX_CUT_SETS
@@ -365,22 +365,10 @@ def _estimate_within_bounds(solution: ExactSolution | RareEventApproximation, se
     return solution.any_of.sample(Streams(seed).generator("availability/overlaps"))
 
 
-def _input_options(
-    paths: Input, node_shapes: str | Sequence[str], scheduler: Scheduler | None, variables: Mapping[str, str]
-) -> list[str]:
-    """Build the command-line options that give another command the same input. A loaded Case adds no ``-f``."""
-    files: Sequence[object] = []
-    if isinstance(paths, str | Path):
-        files = [paths]
-    elif isinstance(paths, Sequence):
-        files = paths
-    values: dict[str, Iterable[object]] = {
-        "-f": files,
-        "--node-shape": [node_shapes] if isinstance(node_shapes, str) else node_shapes,
-        "--scheduler-config": filter(None, [scheduler]),
-        "--set-var": format_variables(variables),
-    }
-    return [word for option, given in values.items() for value in given for word in (option, str(value))]
+def _list_file_options(paths: Input) -> list[str]:
+    """Return the options ``-f`` that give another command the same *paths*. A loaded Case has none."""
+    files = [paths] if isinstance(paths, str | Path) else paths
+    return [word for file in files for word in ("-f", str(file))] if isinstance(files, Sequence) else []
 
 
 def _rate_rows(system: FaultTree, rates: Mapping[str, PartRate]) -> Iterator[Row]:

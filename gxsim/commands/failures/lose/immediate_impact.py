@@ -9,6 +9,7 @@ from dataclasses import dataclass, field, replace
 from gxsim.analysis.advice.lazy_fixes import LazyFixes
 from gxsim.analysis.advice.needs import with_needs
 from gxsim.analysis.base.arguments import check_namespace
+from gxsim.analysis.base.gate import fails_gate
 from gxsim.analysis.base.result import CommandResult, tables_by_name
 from gxsim.analysis.base.verdict import Verdict
 from gxsim.analysis.inputs.input_summary import InputSummary, summarise_input
@@ -78,6 +79,12 @@ class ImmediateImpact(CommandResult):
         if self.assessment:
             return max(self.assessment.verdict, Verdict.UNKNOWN)
         return Verdict.OUTAGE if any(impact.is_felt for impact in self.impacts) else Verdict.UNKNOWN
+
+    def fails_on(self, fail_on: str | None = None) -> bool:
+        """Return True if ``gxsim lose`` exits with 1 under this ``--fail-on``. Raises ScenarioError if invalid."""
+        is_outage = self.is_outage and (self.assessment is None or self.assessment.has_outage)
+        misses_target = self.assessment is not None and self.assessment.fails
+        return fails_gate(self.verdict, fail_on, misses_target=misses_target, fails_by_default=is_outage)
 
 
 def find_immediate_impact(case: Case, names: Sequence[str], namespace: str = "") -> ImmediateImpact:

@@ -9,6 +9,7 @@ from gxsim.analysis.advice.lazy_fixes import LazyFixes
 from gxsim.analysis.advice.needs import with_needs
 from gxsim.analysis.advice.pending_fixes import propose_for_failures, root_causes_with_fixes
 from gxsim.analysis.after.final_state import FinalState
+from gxsim.analysis.base.gate import fails_gate
 from gxsim.analysis.base.result import CommandResult, tables_by_name
 from gxsim.analysis.base.verdict import Verdict
 from gxsim.analysis.inputs.input_summary import InputSummary
@@ -426,6 +427,13 @@ class LossAnswer(CommandResult):
         if self.assessment:  # Lost redundancy meets every target.
             return self.assessment.verdict
         return max(worst_verdict(self.impacts), Verdict.WARNING if self.unrestored_volumes else Verdict.OK)
+
+    def fails_on(self, fail_on: str | None = None) -> bool:
+        """Return True if ``gxsim lose`` exits with 1 under this ``--fail-on``. Raises ScenarioError if invalid."""
+        is_outage = self.is_outage and (self.assessment is None or self.assessment.has_outage)
+        # A gate that could test nothing fails, like one with an undecided target.
+        misses_target = self.has_only_unread_workloads or (self.assessment is not None and self.assessment.fails)
+        return fails_gate(self.verdict, fail_on, misses_target=misses_target, fails_by_default=is_outage)
 
     @property
     def certainly_missing(self) -> int:

@@ -11,6 +11,7 @@ from gxsim.analysis.gaps.gaps import touches_of_node_failures
 from gxsim.analysis.inputs.case import Input, resolve_case
 from gxsim.analysis.inputs.gap_needs import list_gap_needs
 from gxsim.analysis.inputs.input_summary import InputSummary, summarise_input
+from gxsim.analysis.inputs.load_options import LoadOptions
 from gxsim.analysis.outage.effects import Effect
 from gxsim.analysis.outage.find_impacts import denial_impact, filter_impacts, outage_impacts
 from gxsim.analysis.outage.impact import Impact, sort_impacts
@@ -96,7 +97,7 @@ def quorum(case: Input, *, seed: int | None = None, namespace: str = "", autosca
     >>> {row["group"]: row["tolerates_members"] for row in groups.rows()}
     {'orderers': 2, 'etcd': 1}
     """
-    case = with_nodes_assumed(resolve_case(case, autoscaling=autoscaling)).with_seed(seed)
+    case = with_nodes_assumed(resolve_case(case, LoadOptions(autoscaling=autoscaling))).with_seed(seed)
     case.check_names()
     streams = Streams(case.scenario.seed)
     state, _ = build_initial_state(case, case.placement, tie_breaker(case, streams))

@@ -6,6 +6,7 @@ from dataclasses import replace
 
 from gxsim.analysis.base.arguments import parse_seconds
 from gxsim.analysis.inputs.case import Input, resolve_case
+from gxsim.analysis.inputs.load_options import LoadOptions
 from gxsim.analysis.runs.parallel import use_workers
 from gxsim.analysis.runs.work_budget import WorkBudget
 from gxsim.analysis.targets.suite import SuiteInput, resolve_suite
@@ -169,7 +170,7 @@ def survive(
         on_verdict=on_verdict,
     )
     missing_nodes = MissingNodes.REJECT if changes or label or score or advise else MissingNodes.PLACEHOLDERS
-    loaded = resolve_case(case, missing_nodes=missing_nodes, autoscaling=autoscaling)
+    loaded = resolve_case(case, LoadOptions(autoscaling=autoscaling), missing_nodes=missing_nodes)
     suite = resolve_suite(loaded, suite, max_downtime)
     with use_workers(jobs, dask):
         survival, search = assess(loaded, suite, options, create_sweep(loaded, suite, options, case))

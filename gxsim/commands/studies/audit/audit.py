@@ -12,6 +12,7 @@ from gxsim.analysis.base.verdict import Verdict, derive_verdict
 from gxsim.analysis.edits.edits import Changes, list_changes
 from gxsim.analysis.inputs.gap_needs import list_gap_needs
 from gxsim.analysis.inputs.input_summary import InputSummary
+from gxsim.analysis.inputs.load_options import LoadOptions
 from gxsim.analysis.scenario.result import Result
 from gxsim.commands.changes.review.suite.detection import has_kind
 from gxsim.commands.studies.audit.assertions import parse_assertions
@@ -174,21 +175,21 @@ def audit(
     """
     if fail_on not in FAIL_ON:
         raise ScenarioError(Argument("fail_on"), f"expected one of {', '.join(FAIL_ON)}, got {fail_on!r}")
-    given, shapes = as_list(paths), as_list(node_shapes)
+    given, loading = as_list(paths), LoadOptions(node_shapes, variables=variables, strict=strict)
     claims_file, inputs = _resolve_claims_and_inputs(given, cast(File | None, claims))
     is_replaced = bool(given) and not any(map(_find_claims_file, given))
     selected = _select_claims(claims_file.claims, as_list(only))
     for claim in selected:
         parse_assertions(claim)  # report invalid claims before any simulation
     made = list_changes(changes)
-    cluster, judged = AuditSubject(inputs, shapes, variables, strict=strict, changes=made), list[JudgedClaim]()
+    cluster, judged = AuditSubject(inputs, loading, made), list[JudgedClaim]()
     beginning = cluster.placed.summary_in("")
     record_paths = [*map(str, as_list(record))]
     if record_paths == [NO_RECORD]:
         files = []
     else:
         files = record_paths or [*claims_file.record]
-    recorded = load_record(AuditSubject(files, (), variables, strict=strict), claims_file.record) if files else None
+    recorded = load_record(AuditSubject(files, replace(loading, node_shapes=())), claims_file.record) if files else None
     records = dict[str, RecordVerdict]()
     with step(SIMULATE, "statements") as progress:
         for claim in selected:
@@ -199,7 +200,7 @@ def audit(
     options = ["--claims", str(claims)] if claims else []
     for file in record_paths:
         options += ["--record", file]
-    audit_command = AuditSubject(given, shapes, variables, changes=made).command("audit", *options)
+    audit_command = AuditSubject(given, loading, made).command("audit", *options)
     subjects = [*dict.fromkeys(judged_claim.subject for judged_claim in judged)]
     notes = [*(_ignored_input_notes(judged, cluster) if is_replaced else []), *scenario_notes(cluster, subjects)]
     runs = simulated_runs(subjects)

@@ -2,7 +2,8 @@
 
 import os
 import shlex
-from collections.abc import Callable, Hashable, Mapping, Sequence
+from collections.abc import Callable, Hashable, Sequence
+from dataclasses import replace
 from functools import cached_property
 from pathlib import Path
 from typing import Any
@@ -10,34 +11,25 @@ from typing import Any
 from gxsim.analysis.edits.edits import Change
 from gxsim.analysis.edits.revisions import apply_changes
 from gxsim.analysis.inputs.case import resolve_case
+from gxsim.analysis.inputs.load_options import LoadOptions
 from gxsim.analysis.placement.place import Placed, place_case
 from gxsim.loader.case import Case
 from gxsim.loader.files.reader import read_one
 from gxsim.loader.scenario.bases import has_manifests, load_layers
 from gxsim.loader.scenario.kinds import bundled_name, find_scenario
-from gxsim.util.shell_command import format_variables
 
 
 class AuditSubject:
-    """The cluster in *paths*, after *changes*. It is loaded on first use, with the options of ``place``."""
+    """The cluster in *paths*, after *changes*. It is loaded on first use."""
 
-    def __init__(
-        self,
-        paths: Sequence[str | Path],
-        node_shapes: Sequence[str] = (),
-        variables: Mapping[str, str] | None = None,
-        *,
-        strict: bool = False,
-        changes: Sequence[Change] = (),
-    ):
-        self._changes = changes
-        self.paths, self._node_shapes, self._variables, self._strict = paths, node_shapes, variables or {}, strict
+    def __init__(self, paths: Sequence[str | Path], loading: LoadOptions | None = None, changes: Sequence[Change] = ()):
+        self.paths, self._loading, self._changes = paths, loading or LoadOptions(), changes
         self._cache: dict[tuple[Hashable, ...], Any] = {}
 
     @cached_property
     def case(self) -> Case:
-        case = resolve_case(self.paths, self._node_shapes, self._variables, strict=self._strict)
-        return apply_changes(case, self._changes, self._variables, strict=self._strict)
+        case = resolve_case(self.paths, self._loading)
+        return apply_changes(case, self._changes, self._loading.variables, strict=self._loading.strict)
 
     @cached_property
     def placed(self) -> Placed:
@@ -74,15 +66,13 @@ class AuditSubject:
     def command(self, *words: str) -> str:
         """Build a shell command line: ``gxsim``, *words*, and the options that give it this input."""
         files = (word for path in self.paths for word in ("-f", _short_name(path)))
-        shapes = (word for shape in self._node_shapes for word in ("--node-shape", shape))
-        variables = (word for variable in format_variables(self._variables) for word in ("--set-var", variable))
         changes = (word for change in self._changes for word in (change.flag, change.masked_value))
-        return shlex.join(["gxsim", *words, *files, *shapes, *variables, *changes])
+        return shlex.join(["gxsim", *words, *files, *self._loading.words, *changes])
 
     def _with_paths(self, paths: Sequence[str | Path], *, with_shapes: bool) -> AuditSubject:
         """Create a subject for other *paths* with the same options. Node shapes are kept only *with_shapes*."""
-        shapes = self._node_shapes if with_shapes else ()
-        return AuditSubject(paths, shapes, self._variables, strict=self._strict, changes=self._changes)
+        loading = self._loading if with_shapes else replace(self._loading, node_shapes=())
+        return AuditSubject(paths, loading, self._changes)
 
 
 def _in_scenario(subject: AuditSubject, file: str) -> AuditSubject:

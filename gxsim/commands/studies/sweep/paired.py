@@ -13,6 +13,7 @@ from gxsim.analysis.edits.edits import Changes
 from gxsim.analysis.edits.revisions import apply_changes
 from gxsim.analysis.inputs.case import Input, Scheduler, resolve_case
 from gxsim.analysis.inputs.input_summary import InputSummary
+from gxsim.analysis.inputs.load_options import LoadOptions
 from gxsim.analysis.runs.seeds import check_runs, start_extra_runs
 from gxsim.analysis.scenario.expectations import ONGOING_AT_END, observe
 from gxsim.analysis.scenario.simulate import LazyRun
@@ -173,7 +174,9 @@ def paired(
     with shared_load_cache():
         cases = [
             _require_scenario(
-                resolve_case(side, node_shapes, variables, scheduler, strict=strict, autoscaling=autoscaling)
+                resolve_case(
+                    side, LoadOptions(node_shapes, scheduler, variables, strict=strict, autoscaling=autoscaling)
+                )
             )
             for side in (old, new)
         ]

@@ -11,6 +11,7 @@ from gxsim.analysis.base.fix_table import Fix, Label, tabulate_fixes
 from gxsim.analysis.base.result import CommandResult
 from gxsim.analysis.base.verdict import Verdict, derive_verdict
 from gxsim.analysis.inputs.case import Input, resolve_case
+from gxsim.analysis.inputs.load_options import LoadOptions
 from gxsim.analysis.rbac.accounts import workloads_by_account
 from gxsim.analysis.rbac.authorizer import NAME, Grant, Permissions, load_permissions, nearest_grants
 from gxsim.commands.traffic.can_i.can_i_arguments import ArgumentResolver
@@ -170,7 +171,9 @@ def can_i(
     """
     groups = [str(name) for name in as_list(as_groups)]
     _check_arguments(verb, resource, has_subject=bool(as_user or groups), has_both=bool(namespace and all_namespaces))
-    case = resolve_case(paths, node_shapes, variables, strict=strict, allow_unrendered=True, rolls_out=False)
+    case = resolve_case(
+        paths, LoadOptions(node_shapes, variables=variables, strict=strict), allow_unrendered=True, rolls_out=False
+    )
     permissions, workloads = load_permissions(case.cluster), workloads_by_account(case.cluster)
     arguments = ArgumentResolver(case.cluster, permissions, workloads)
     members = [arguments.subject(as_user, namespace)] if as_user else []

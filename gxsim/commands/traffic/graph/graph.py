@@ -9,6 +9,7 @@ from gxsim.analysis.base.verdict import Verdict
 from gxsim.analysis.inputs.case import Input, Scheduler, resolve_case
 from gxsim.analysis.inputs.gap_needs import list_gap_needs
 from gxsim.analysis.inputs.input_summary import InputSummary
+from gxsim.analysis.inputs.load_options import LoadOptions
 from gxsim.analysis.placement.place import place_case
 from gxsim.errors import Argument, ScenarioError
 from gxsim.loader.files.fields import suggest_name
@@ -141,7 +142,7 @@ def graph(
     >>> [row["to"] for row in inferred if row["from"] == "Deployment/web"]
     ['Service/cart', 'Service/postgres']
     """
-    case = resolve_case(paths, node_shapes, variables, scheduler, strict=strict)
+    case = resolve_case(paths, LoadOptions(node_shapes, scheduler, variables, strict=strict))
     if namespace and namespace not in case.cluster.namespaces:
         hint = suggest_name(namespace, sorted(case.cluster.namespaces))
         raise ScenarioError(Argument("namespace", namespace), f"the input has no such namespace; {hint}")

@@ -40,6 +40,7 @@ from gxsim.analysis.connectivity.peers import OUTSIDE, ConnectionPeer, Connectio
 from gxsim.analysis.inputs.case import Input, Scheduler, resolve_case
 from gxsim.analysis.inputs.gap_needs import list_gap_needs
 from gxsim.analysis.inputs.input_summary import PENDING_PODS, REJECTED_PODS, InputSummary
+from gxsim.analysis.inputs.load_options import LoadOptions
 from gxsim.analysis.placement.place import place_case
 from gxsim.commands.traffic.reach.fixes import find_fixes
 from gxsim.errors import Argument, ScenarioError
@@ -254,7 +255,7 @@ def reach(
     asked = _parse_port_argument(port)
     if expect is not None and (source or target or asked or namespace):
         raise ScenarioError(Argument("expect"), "cannot be combined with a source, target, port or namespace")
-    case = resolve_case(paths, node_shapes, variables, scheduler, strict=strict)
+    case = resolve_case(paths, LoadOptions(node_shapes, scheduler, variables, strict=strict))
     if namespace and namespace not in case.cluster.namespaces:
         hint = suggest_name(namespace, sorted(case.cluster.namespaces))
         raise ScenarioError(Argument("namespace", namespace), f"the input has no such namespace; {hint}")

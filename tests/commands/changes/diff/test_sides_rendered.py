@@ -8,6 +8,7 @@ import pytest
 from typer.testing import CliRunner
 
 from gxsim.analysis.inputs.case import resolve_case
+from gxsim.analysis.inputs.load_options import LoadOptions
 from gxsim.cli import app
 from gxsim.commands.changes.diff.diff import diff
 from gxsim.commands.changes.review.source.sides import NamedSides
@@ -75,7 +76,7 @@ def test_a_finding_names_the_edited_line_of_the_base(kubectl):
 @pytest.mark.slow
 def test_a_folder_that_a_kustomization_does_not_list_counts_where_it_is_given(kubectl):
     write_files({"kustomization.yaml": "resources: [web.yaml]\n", "web.yaml": WEB, "cluster/nodes.yaml": NODES})
-    sides = NamedSides(["."], [".", "cluster"]).load(resolve_case)
+    sides = NamedSides(["."], [".", "cluster"]).load(load_side)
     assert [any(one.kind == "Node" for one in side.objects) for side in (sides.old, sides.new)] == [False, True]
     assert any("not listed" in note.reason for note in sides.old.notes)
 
@@ -84,7 +85,7 @@ def test_a_folder_that_a_kustomization_does_not_list_counts_where_it_is_given(ku
 def test_the_files_of_an_unused_component_are_not_named_first(kubectl):
     write_files({"kustomization.yaml": "resources: [web.yaml]\n", "web.yaml": WEB, "forgotten.yaml": NODES}, "apps")
     write_files({"kustomization.yaml": "kind: Component\nresources: [a.yaml]\n", "a.yaml": NODES}, "apps/optional")
-    notes = (note for note in NamedSides("apps", "apps").load(resolve_case).new.notes if "not listed" in note.reason)
+    notes = (note for note in NamedSides("apps", "apps").load(load_side).new.notes if "not listed" in note.reason)
     assert [note.subject for note in notes if note.first] == ["apps/forgotten.yaml"]
 
 
@@ -101,6 +102,10 @@ def test_a_secret_that_git_ignores_counts_on_both_sides(kubectl):
     generated = "resources: [web.yaml]\nsecretGenerator: [{name: keys, envs: [keys.env]}]\n"
     begin({".gitignore": "*.env\n", "kustomization.yaml": generated, "web.yaml": WEB, "keys.env": "A=1\n"})
     assert not diff(["nodes.yaml", "."], base="main").has_effect
+
+
+def load_side(paths, variables=None, **requirements):
+    return resolve_case(paths, LoadOptions(variables=variables), **requirements)
 
 
 def stand_ins(review):

@@ -201,7 +201,7 @@ def test_a_failure_that_is_long_over_is_assumed_not_to_be_the_cause(scenario, fi
 def test_no_replay_is_kept_with_its_series(scenario):
     gc.collect()
     before = sum(isinstance(one, MonitoringObservation) for one in gc.get_objects())
-    case = resolve_case(scenario([rule(SLOW)], scale("db"), BRIEF), (), None)
+    case = resolve_case(scenario([rule(SLOW)], scale("db"), BRIEF))
     runs = AlertRuns(SimulationStart(case), case.scenario.horizon_s)
     runs.outcomes(runs.run(case.scenario.faults))
     gc.collect()

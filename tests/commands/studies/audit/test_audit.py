@@ -9,6 +9,7 @@ import yaml
 from typer.testing import CliRunner
 
 import gxsim
+from gxsim.analysis.inputs.load_options import LoadOptions
 from gxsim.analysis.scenario.simulate import simulate
 from gxsim.cli import app
 from gxsim.commands.studies.audit import registry
@@ -366,7 +367,9 @@ def test_more_pods_than_nodes_are_not_one_on_each():
 )
 def test_the_end_of_a_run_fulfils_no_expectation_of_its_scenario(horizon, expected, holds):
     write_web_and_loss(horizon=horizon, expect=[expected])
-    (verdict,) = simulate(AuditSubject(["web.json", "loss.json"], ["count=2,cpu=2,memory=4Gi"]).case).verdicts
+    (verdict,) = simulate(
+        AuditSubject(["web.json", "loss.json"], LoadOptions(["count=2,cpu=2,memory=4Gi"])).case
+    ).verdicts
     assert (verdict.holds, bool(verdict.why_unknown)) == (holds, not holds)
 
 

@@ -4,6 +4,7 @@ import math
 
 import pytest
 
+from gxsim.analysis.inputs.load_options import LoadOptions
 from gxsim.commands.studies.audit.registry import MEASURES
 from gxsim.commands.studies.audit.subject import AuditSubject
 from gxsim.commands.studies.audit.verdicts import is_same_text
@@ -68,7 +69,7 @@ def _subject(folders, names):
     folder = folders.mktemp("measures")
     for name in names:
         (folder / name).write_text(FILES[name])
-    return AuditSubject([folder / name for name in names], NODES)
+    return AuditSubject([folder / name for name in names], LoadOptions(NODES))
 
 
 @pytest.fixture(scope="module")

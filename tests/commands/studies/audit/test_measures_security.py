@@ -2,6 +2,7 @@
 
 import pytest
 
+from gxsim.analysis.inputs.load_options import LoadOptions
 from gxsim.commands.studies.audit.registry import MEASURES
 from gxsim.commands.studies.audit.subject import AuditSubject
 
@@ -77,7 +78,7 @@ status: {phase: Pending}
 def _subject(folders, text):
     file = folders.mktemp("measures") / "cluster.yaml"
     file.write_text(text)
-    return AuditSubject([file], ["count=1,cpu=4,memory=8Gi"])
+    return AuditSubject([file], LoadOptions(["count=1,cpu=4,memory=8Gi"]))
 
 
 @pytest.fixture(scope="module")

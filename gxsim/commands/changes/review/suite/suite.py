@@ -10,6 +10,7 @@ from gxsim.analysis.base.change import Change
 from gxsim.analysis.edits.keep_placement import roll_out_change
 from gxsim.analysis.edits.revisions import Revision, apply_changes
 from gxsim.analysis.inputs.case import resolve_case
+from gxsim.analysis.inputs.load_options import LoadOptions
 from gxsim.analysis.placement.place import place_case
 from gxsim.commands.changes.review.source.sides import load_rendered_case
 from gxsim.errors import Argument, ScenarioError
@@ -97,7 +98,9 @@ def _render_case(case: BenchCase, folder: Path) -> Case:
     try:
         releases = ReleaseOptions([*map(parse_release, case.releases)])
         with assume_platform_classes():
-            loaded = load_rendered_case(paths, partial(resolve_case, node_shapes=case.node_shapes), values, releases)
+            loaded = load_rendered_case(
+                paths, partial(resolve_case, options=LoadOptions(case.node_shapes)), values, releases
+            )
     except ScenarioError as error:
         where = error.args[0]
         if isinstance(where, Argument) and (field := {"values": "values", "release": "releases"}.get(where.name)):

@@ -7,6 +7,7 @@ from importlib import resources
 from pathlib import Path
 
 from gxsim.analysis.inputs.case import resolve_case
+from gxsim.analysis.inputs.load_options import LoadOptions
 from gxsim.analysis.placement.place import no_node_error, place_case
 from gxsim.commands.inputs.init.report.scaffold_files import (
     MODEL,
@@ -32,7 +33,6 @@ from gxsim.loader.scenario.scenario_files import FIELDS
 from gxsim.model.base.notes import Note, NoteCode
 from gxsim.simulation.dependencies.graph import EXTERNAL
 from gxsim.util.atomic_write import check_folder, check_not_input, write_files
-from gxsim.util.shell_command import format_variables
 
 NEEDS_FILE = "a Scenario refers to its input by path; save this input to a file first"
 
@@ -117,7 +117,7 @@ def init(
     check_folder(folder / SCHEMAS, folder)
     schemas = {folder / SCHEMAS / name: content for name, content in _stored_schemas().items()}
     check_no_overwrite({folder / MODEL: None, folder / SCENARIO: None, **schemas}, force=force)
-    case = resolve_case(given, node_shapes, variables, scheduler, strict=strict)
+    case = resolve_case(given, LoadOptions(node_shapes, scheduler, variables, strict=strict))
     if not case.objects:
         raise ScenarioError(" ".join(map(str, given)), "the input has no objects; pass a snapshot or manifests")
     if not case.cluster.nodes:
@@ -129,8 +129,7 @@ def init(
     bases = [layer.document for layer in layers] if _is_base(layers := _layers(inputs)) else []
     input_files = {document.file for document in (*inputs.objects, *case.objects, *bases)}
     check_not_input(targets, input_files, "write to another folder")
-    options = [word for shape in as_list(node_shapes) for word in ("--node-shape", shape)]
-    options += [word for variable in format_variables(variables or {}) for word in ("--set-var", variable)]
+    options = LoadOptions(node_shapes, variables=variables).words  # the Scenario names the scheduler
     subjects = choose_scaffold_targets(placed.state)
     files = _named_files(given, inputs, scheduler, folder)
     dependencies = graph(case)

@@ -11,6 +11,7 @@ from gxsim.analysis.base.result import CommandResult
 from gxsim.analysis.base.verdict import Verdict, derive_verdict
 from gxsim.analysis.inputs.case import Scheduler, resolve_case
 from gxsim.analysis.inputs.input_summary import InputSummary, summarise_input
+from gxsim.analysis.inputs.load_options import LoadOptions
 from gxsim.analysis.inputs.missing_kinds import add_missing_kind_notes
 from gxsim.commands.studies.validate.backtest.node_changes import DRAINED, UNCORDONED, infer_node_changes
 from gxsim.commands.studies.validate.backtest.possible_nodes import PlacementVerdict, check_placements
@@ -190,7 +191,10 @@ def compare(
     >>> [(row["node"], row["change"]) for row in result.nodes.rows()], result.good
     ([('b', 'deleted')], True)
     """
-    files = [LoadedSnapshot.from_case(str(path), resolve_case(path, scheduler=scheduler)) for path in (before, after)]
+    files = [
+        LoadedSnapshot.from_case(str(path), resolve_case(path, LoadOptions(scheduler=scheduler)))
+        for path in (before, after)
+    ]
     first, second = sorted(files, key=lambda file: file.taken_unix_s)
     pair = SnapshotPair(first, second)
     changes = infer_node_changes(pair, drained)

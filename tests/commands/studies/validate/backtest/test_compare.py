@@ -18,6 +18,7 @@ from typer.testing import CliRunner
 
 from gxsim.analysis.base.verdict import Verdict
 from gxsim.analysis.inputs.case import resolve_case
+from gxsim.analysis.inputs.load_options import LoadOptions
 from gxsim.cli import app
 from gxsim.commands.inputs.snapshot.anonymise import anonymise_snapshot
 from gxsim.commands.report.render import render
@@ -69,8 +70,8 @@ def shared(monkeypatch: pytest.MonkeyPatch) -> None:
     """
     predict = ChangeSimulator.predict
 
-    def read_once(path: Path | str, **options: Any) -> Case:
-        return (recorded_case if Path(path).parent == FOLDER else resolve_case)(path, **options)
+    def read_once(path: Path | str, options: LoadOptions) -> Case:
+        return (recorded_case if Path(path).parent == FOLDER else resolve_case)(path, options)
 
     def predict_once(runs: ChangeSimulator) -> PredictedPods:
         case, pair = runs.start.case, runs.pair
