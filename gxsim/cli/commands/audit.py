@@ -68,8 +68,7 @@ def audit(
         record=record or (),
         only=only or (),
         fail_on=fail_on,
-        **loading.keywords,
-        **edits.given,
+        **(loading.keywords | edits.given),
     )
     arguments: list[str | Option] = [str(path)] if path else []
     arguments += [Option("--claims", str(claims))] if claims else []

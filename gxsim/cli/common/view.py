@@ -140,7 +140,7 @@ def with_options(
     return run
 
 
-def parameters_of(command: Command) -> dict[str, inspect.Parameter]:
+def parameters_of(command: Callable[..., object]) -> dict[str, inspect.Parameter]:
     """Return the parameters of *command* as keywords, with their annotations resolved."""
     # A wrapper inherits the signature, but not annotations that were assigned.
     parameters = inspect.signature(command, eval_str=True).parameters
