@@ -33,8 +33,8 @@ def forecast(
         typer.Option(
             "--start",
             metavar="DATE",
-            help="Report from this day or month, such as 2027-03 (default: now). Growth counts from the date of the "
-            "snapshot or usage, if that is earlier.",
+            help="Report from this day or month, such as 2027-03 (default: the date of the snapshot or usage). Growth "
+            "counts from that date, if it is earlier.",
         ),
     ] = None,
     growth: Annotated[
@@ -123,7 +123,7 @@ def forecast(
             growth or (),
             changes=dated,
             start=first_day,
-            input_date=find_input_date(case),
+            input_date=find_input_date(case) if first_day else None,  # Without nodes, its objects may be years old.
             lead_times=lead_time or (),
             purchase_prices=purchase_price or (),
             survive=survive or (),

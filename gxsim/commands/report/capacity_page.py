@@ -55,7 +55,7 @@ def capacity_files(result: CapacityResult, answer: Answer, case: Case, *, has_pa
                 title = "The present nodes"
         case StorageForecast() if plan:
             name, question, title = "Budget", "What do we change or buy, when, and at what cost?", ""
-            context = {"template": "plan.html.j2", **budget_context(plan, answer, case, plan.start)}
+            context = {"template": "plan.html.j2", **budget_context(plan, answer, case)}
         case StorageForecast():
             name, question, title = "Forecast", "When does capacity run out?", ""
         case DemandSummary() | DemandForecast():

@@ -17,12 +17,28 @@ const UNITS = {
   Ki: 2 ** 10, Mi: 2 ** 20, Gi: 2 ** 30, Ti: 2 ** 40, KiB: 2 ** 10, MiB: 2 ** 20, GiB: 2 ** 30, TiB: 2 ** 40,
 };
 
+const MONTHS = ["Jan", "Feb", "Mar", "Apr", "May", "Jun", "Jul", "Aug", "Sep", "Oct", "Nov", "Dec"];
+const PERIODS = {minute: 60, hour: 3600, day: DAY_S, month: 30.44 * DAY_S, year: 365.25 * DAY_S};
+
+// Parse the beginning of "now", "in 3–6 months", "2027-05-09", "Oct–Dec 2027" or "end of 2027" in seconds, or return NaN.
+function parseTime(text) {
+  if (/^now\b/.test(text)) return 0;
+  const period = text.match(/^(?:in )?([\d.]+)(?:–[\d.]+)? (minute|hour|day|month|year)/);
+  if (period) return period[1] * PERIODS[period[2]];
+  if (/^\d{4}-\d\d-\d\d/.test(text)) return Date.parse(text.slice(0, 10)) / 1000;
+  const [, end, name = "Dec", year] = text.match(/^(end of )?(?:([A-Z][a-z]{2})[a-z]*(?:–[A-Z][a-z]{2})? )?(\d{4})\b/) ?? [];
+  const isMonth = MONTHS.includes(name) && (end || text.startsWith(name));
+  return isMonth ? Date.UTC(year, MONTHS.indexOf(name), end ? 28 : 1) / 1000 : NaN;
+}
+
 // Parse the leading amount of a cell, or return NaN. "m" means minutes, or millicores in a column without times.
 function parseAmount(text, isMilli) {
+  const time = parseTime(text);
+  if (!isNaN(time)) return time;
   const clock = text.match(/^(\d\d):(\d\d)(?::(\d\d))?(?: \+(\d+)d)?/);
   if (clock) return 3600 * clock[1] + 60 * clock[2] + +(clock[3] ?? 0) + DAY_S * (clock[4] ?? 0);
   if (/^(never|until )/.test(text)) return Infinity;
-  const first = text.replace(/(?<=\d)[,\s](?=\d{3})|(?<=\d) (?=[kKMGT]i?B)/g, "").match(/^[<>≥≤~ ]*(-?(?:\d[\d.]*[a-zA-Z]*)+)/);
+  const first = text.replace(/(?<=\d)[,\s](?=\d{3})|(?<=\d) (?=[kKMGT]i?B)/g, "").match(/^(?:up to)?[<>≥≤~ ]*(-?(?:\d[\d.]*[a-zA-Z]*)+)/);
   if (!first) return NaN;
   const factor = unit => (unit === "m" && isMilli ? 1e-3 : UNITS[unit] ?? 1);
   return [...first[1].matchAll(/(-?[\d.]+)([a-zA-Z]*)/g)].reduce((sum, [, number, unit]) => sum + number * factor(unit), 0);

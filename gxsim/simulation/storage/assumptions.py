@@ -13,12 +13,13 @@ from gxsim.simulation.storage.plan import StorageRow
 from gxsim.simulation.storage.volume_locations import VolumeLocation, find_volume_locations
 
 MAX_LISTED_ENTRIES = 2  # growth entries listed next to a date
+PER_DAY, PER_WRITE = "perDay=[1G,2G]", "perWrite=[1k,2k]"
 
 
 class AssumedGrowth(NamedTuple):
-    """An entry of the Model whose daily growth was not measured, and the *field* that sets that growth."""
+    """An entry of the Model whose daily growth was not measured. *assignment* is an example of how to change it."""
 
-    field: str
+    assignment: str
     name: str
     per_day_bytes: tuple[int, int]
     source: str
@@ -31,7 +32,7 @@ def find_assumed_growth(
     locations, hosts = _find_locations(row, state), _host_rates(row, state, model)
     entries = [
         AssumedGrowth(
-            "growth.perDay" if growth in model.growth else "growth.perWrite",
+            f"growth[{growth.name}].{PER_DAY if growth in model.growth else PER_WRITE}",
             growth.name,
             growth.per_day_bytes,
             growth.source,
@@ -41,7 +42,9 @@ def find_assumed_growth(
     ]
     for host in model.host_growth:
         if host.name in hosts:
-            entries.append(AssumedGrowth("hostGrowth.perDay", host.name, hosts[host.name], host.source))
+            entries.append(
+                AssumedGrowth(f"hostGrowth[{host.name}].{PER_DAY}", host.name, hosts[host.name], host.source)
+            )
     growing = (entry for entry in entries if entry.per_day_bytes[1])
     fastest = max(growing, key=lambda entry: sum(entry.per_day_bytes), default=None)
     return None if fastest is None or fastest.source.startswith(MEASURED) else fastest

@@ -66,10 +66,7 @@ def test_size_counts_the_nodes_that_preemption_saves(without_gap):
 def test_forecast_counts_the_nodes_that_preemption_saves_of_two_or_more(without_gap, rate, expected):
     forecast = gxsim.forecast(without_gap, growth=f"shop/web={rate}%/month", horizon_days=31)
     assert forecast.capacity.demand.preemption_saving == expected
-    answer = render(forecast)
-    assert (
-        ("shop/db" in answer.headline) == any("large pods" in block.title for block in answer.blocks) == bool(expected)
-    )
+    assert any("shop/db" in block.title for block in render(forecast).blocks) == bool(expected)
 
 
 def test_the_largest_pod_is_named_first():

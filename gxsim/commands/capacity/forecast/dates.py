@@ -35,6 +35,11 @@ class ForecastStart(NamedTuple):
     input_date: InputDate | None = None
 
     @property
+    def first_day(self) -> date | None:
+        """The day on which a plan begins: the given one, or else that of the input."""
+        return self.day or (self.input_date.day if self.input_date else None)
+
+    @property
     def origin(self) -> date | None:
         """The day from which growth counts."""
         return min(self.day, self.input_date.day) if self.day and self.input_date else self.day

@@ -46,6 +46,7 @@ from gxsim.commands.capacity.forecast.question import PlanQuestion
 from gxsim.commands.capacity.forecast.rates import count_months
 from gxsim.commands.capacity.forecast.result import StorageForecast
 from gxsim.commands.capacity.forecast.timeline import DemandTimeline, EventKind
+from gxsim.commands.capacity.forecast.wording.months import Calendar
 from gxsim.errors import Argument, ScenarioError
 from gxsim.loader.case import Case
 from gxsim.loader.nodes.node_shape import EXAMPLE, split_shape
@@ -105,6 +106,10 @@ class DemandForecast(CommandResult):
     beginning: InputSummary
 
     @property
+    def calendar(self) -> Calendar:
+        return Calendar(self.start, len(self.requests) - 1, self.timeline.first_month)
+
+    @property
     def harm(self) -> Verdict:
         """Always UNKNOWN, because capacity is."""
         return Verdict.UNKNOWN
@@ -136,8 +141,7 @@ class DemandForecast(CommandResult):
     @property
     def fixes(self) -> Table:
         """The first raises of quotas and HPAs, and the node shape that a cost needs. Without nodes, none is tried."""
-        end, first_month = len(self.requests) - 1, self.timeline.first_month
-        fixes = [advise_without_trial(steps[0], self.start, end, first_month) for steps in list_first_steps(self.steps)]
+        fixes = [advise_without_trial(steps[0], self.calendar) for steps in list_first_steps(self.steps)]
         if self.shapes and self.plan is None:
             command = gxsim_command("size", *(Option("--shape", shape) for shape in self.shapes))
             fixes.append(Fix(Label.TO_DO, Sentence("Run ", command, " to see why."), (Subject.NODE_SHAPE,)))

@@ -125,8 +125,8 @@ def forecast(
     autoscaling : bool, default True
         Let node pools add and replace nodes. With False, the cluster has a fixed size.
     start : date or str, optional
-        The first day of the reported period. Defaults to today. If the input has an earlier date, from a snapshot or
-        from usage, growth counts from that, and so do the days of disks and trends.
+        The first day of the reported period. Defaults to the date of the snapshot or the usage. If that date is
+        earlier, growth counts from it, and so do the days of disks and trends.
     apply, add_node, remove_node : str or sequence of str, optional
         Changes as in ``whatif``. With a month, as in ``"tenant.yaml@2027-07"``, they take effect then.
     lead_time : str or sequence of str, optional
@@ -220,10 +220,10 @@ def forecast(
     >>> round(volume["p50_full_days"] / 30)  # months
     7
     """
-    whole_days = parse_horizon(horizon_days, start)
-    check_forecast(whole_days, paths)
     case = assume_working_scheduler(resolve_case(case, LoadOptions(autoscaling=autoscaling)).with_seed(seed))
     forecast_start = ForecastStart(parse_start(start), find_input_date(case))
+    whole_days = parse_horizon(horizon_days, forecast_start.first_day)
+    check_forecast(whole_days, paths)
     changes = {"apply": as_list(expand_home(apply)), "add_node": as_list(add_node), "remove_node": as_list(remove_node)}
     undated, dated = split_dated(changes)
     question = parse_plan_question(

@@ -114,8 +114,8 @@ def parse_plan_question(
 ) -> PlanQuestion | None:
     """Return the question that the arguments of ``forecast`` ask, or None without a rate or dated *changes*.
 
-    Dates count from today unless there is a *start*. If that is after the *input_date*, growth counts from the latter.
-    Raises ScenarioError.
+    Dates count from *start*, or else from the *input_date*. Growth counts from the earlier of the two. Without either,
+    the plan has no calendar, unless a lead time or a dated event needs today's. Raises ScenarioError.
     """
     if growth and load:
         raise ScenarioError(Argument("load"), "cannot be combined with ", Argument("growth"))
@@ -134,10 +134,10 @@ def parse_plan_question(
                 example = Argument("growth", "3%/month")
                 raise ScenarioError(Argument(name), "applies to a plan; add a rate, such as ", example)
         return None
-    day = first_day or date.today()
     forecast_start = ForecastStart(first_day, input_date)
+    day = forecast_start.first_day or date.today()
     timeline, ends = parse_timelines(argument, texts, changes, first_day_of(-forecast_start.lead_months, day))
-    has_calendar = bool(first_day or lead_times or timeline.peaks or timeline.changes)
+    has_calendar = bool(forecast_start.first_day or lead_times or timeline.peaks or timeline.changes)
     return PlanQuestion(
         timeline=timeline,
         start=forecast_start,

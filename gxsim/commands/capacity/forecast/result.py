@@ -193,20 +193,6 @@ class StorageForecast(CommandResult):
         )
 
     @property
-    def is_storage_first(self) -> bool:
-        """True if a disk or volume is full before growing pods or load reach a limit, or they were not asked for.
-
-        If their limit is unknown, only storage that is at risk comes first.
-        """
-        growth, filling = self.capacity, find_filling(self.levels)
-        if growth is None or not filling:
-            return growth is None
-        if growth.verdict is Verdict.UNKNOWN and judge_storage(self.levels) < Verdict.UNKNOWN:
-            return False
-        full_days = float(self.levels.dates[FULL, filling[0], P50])
-        return growth.first_month is None or full_days < (self.start.lead_months + growth.first_month) * MONTH_DAYS
-
-    @property
     def tables(self) -> Mapping[str, Table]:
         return tables_by_name(
             *(self.capacity.tables.values() if self.capacity else ()),

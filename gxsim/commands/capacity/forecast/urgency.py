@@ -15,7 +15,6 @@ REPORTED_KINDS = ("node", "volume", "copies", "etcd")
 class MissingInput(StrEnum):
     """Why no disk or volume has a forecast, as a clause."""
 
-    GROWTH = "the input has no data growth"
     DISK_SIZES = "the input has no disk sizes"
     NODES = "the input has no nodes"
     VOLUMES = "the data growth matches no volume in use"
@@ -46,8 +45,6 @@ def find_missing_input(levels: Forecast) -> MissingInput | None:
     """Return why no hard limit of *levels* has a forecast, or None if one has."""
     if has_any_date(levels):
         return None
-    if not levels.rows:
-        return MissingInput.GROWTH
     if any(disk.holds for disk in levels.rows):
         return MissingInput.DISK_SIZES
     return MissingInput.VOLUMES if any(disk.kind == "node" for disk in levels.rows) else MissingInput.NODES

@@ -102,10 +102,16 @@ def test_an_order_names_the_zone_in_which_it_was_tried(tmp_path):
     assert (result.plan.actions[0].zones, "in zone b" in fix.text) == (("b",), True)
 
 
+def test_an_order_groups_zones_that_get_equally_many_nodes():
+    nodes = [b.node("a1", zone="a"), b.node("b1", cpu="8", zone="b")]
+    result = gxsim.forecast([*nodes, *zonal_store("ab")], growth="1%/month", horizon_days="1mo")
+    assert "(1 in each of the zones a and b)" in list_fixes(result.fixes)[0].text
+
+
 def test_a_disk_does_not_follow_the_rate_in_the_headline(tmp_path):
     path = b.write_list(tmp_path / "cluster.json", [*NODES, *database("a1"), data_growth("2Gi")])
     headline = render(gxsim.forecast(path, growth="1%/month", horizon_days="3mo", paths=50)).headline
-    on_rate, on_disk = headline.split(". ", 1)
+    on_disk, on_rate = headline.split(". ", 1)
     assert ("data-db-0" in on_rate, "data-db-0" in on_disk) == (False, True)
 
 

@@ -20,10 +20,10 @@ def test_the_answer_names_the_disks_whose_system_is_not_counted(tmp_path: Path) 
     on_a = SYSTEM | {"nodeSelector": {"kubernetes.io/hostname": "a"}}
     answer = forecast(scenario(tmp_path, {"growth": [TABLES], "hostGrowth": [on_a]}), paths=10)
     assert [row.name for row in answer.levels.rows if row.kind == "node" and row.has_unknown_host] == ["b"]
-    assert "hostGrowth" in " ".join(outline(answer).foot.not_checked)
+    assert "images and logs" in " ".join(outline(answer).foot.not_checked)
 
 
 def test_host_growth_makes_all_disks_known(tmp_path: Path) -> None:
     answer = forecast(scenario(tmp_path, {"growth": [TABLES], "hostGrowth": [SYSTEM]}, more=THIRD), paths=10)
     assert first(answer, "levels", name="c")["p50_bytes"] == 2**30
-    assert "hostGrowth" not in " ".join(outline(answer).foot.not_checked)
+    assert "images and logs" not in " ".join(outline(answer).foot.not_checked)

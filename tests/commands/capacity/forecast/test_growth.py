@@ -11,7 +11,7 @@ from gxsim.commands.capacity.forecast.forecast import forecast
 from gxsim.commands.capacity.forecast.rates import parse_rate_range
 from gxsim.commands.report.render import render
 from gxsim.errors import ScenarioError
-from tests.support.answers import grid_rows
+from gxsim.report.common.scheduler_reasons import short_limits
 
 NODE = """
 {apiVersion: v1, kind: Node, metadata: {name: %s, labels: {kubernetes.io/hostname: %s}},
@@ -57,16 +57,16 @@ def test_the_months_are_those_of_size(tmp_path: Path) -> None:
 @pytest.mark.parametrize(
     ("more", "shape", "first_row"),
     [
-        ((), {"requests": "memory: 3Gi"}, ("none fails", "in 1 month", "memory")),
-        ((), {"requests": "cpu: 1m"}, ("none fails", "in 2 months", "pods per node")),
-        ((QUOTA,), {}, ("none fails", "in 1 month", "quota team (requests.cpu)")),
-        ((), {"replicas": 3, "rule": APART}, ("a down", "in 2 months", "CPU")),  # The third replica may wait.
+        ((), {"requests": "memory: 3Gi"}, ("now", 1, "memory")),
+        ((), {"requests": "cpu: 1m"}, ("now", 2, "pods per node")),
+        ((QUOTA,), {}, ("now", 1, "quota team (requests.cpu)")),
+        ((), {"replicas": 3, "rule": APART}, ("n-1", 2, "CPU")),  # The third replica may wait.
     ],
 )
 def test_what_limits_growth(tmp_path: Path, more: tuple[str], shape: dict, first_row: tuple) -> None:
-    answer = render(forecast(written(tmp_path, *more, **shape), growth="100%/month", horizon_days=92))
-    table = next(grid for grid in answer.details() if grid.name == "months")
-    assert first_row in [(row["Nodes"], row["When"], row["Limited by"]) for row in grid_rows(table)]
+    shortages = forecast(written(tmp_path, *more, **shape), growth="100%/month", horizon_days=92).pod_growth.shortages
+    situation, month, limit = first_row
+    assert (shortages[situation].month, short_limits(shortages[situation].lacks[0].limited_by)) == (month, limit)
 
 
 def test_a_single_node_has_no_n_minus_1_month(tmp_path: Path) -> None:

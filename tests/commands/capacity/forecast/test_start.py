@@ -59,7 +59,7 @@ def test_manifests_and_times_near_1970_have_no_date(tmp_path):
     assert find_input_date(gxsim.load([path, write_usage(tmp_path, "1970-01-02T00:00Z", "1970-01-02T01:00Z")])) is None
     result = gxsim.forecast(path, growth="10%/month", start="2027-01", horizon_days="1mo")
     assert (result.plan.timeline.factor(0), result.plan.steps) == (1, ())
-    assert "The input has no date" in " ".join(render(result).foot.assumed)
+    assert result.origin == date(2027, 1, 1)
 
 
 def test_a_later_start_reports_the_end_of_the_same_plan(dated):
@@ -75,7 +75,7 @@ def test_a_later_start_reports_the_end_of_the_same_plan(dated):
     [purchases], [pool] = list_spending(late.plan), list_pool_changes(late.plan)
     assert (purchases.total, purchases.before_start, pool.today, pool.added) == (200, 100, 3, 2)
     answer = render(late)
-    assert (late.verdict, grid_rows(answer.table)[0]["Needed"]) == (Verdict.AT_RISK, "May 2026")
+    assert (late.verdict, grid_rows(answer.table)[0]["When"]) == (Verdict.AT_RISK, "May 2026")
     assert sum("2026-01-05" in sentence for sentence in answer.foot.assumed) == 1
 
 
@@ -97,15 +97,6 @@ def test_todays_nodes_leave_out_those_that_retire_later(dated):
     plan = gxsim.forecast(dated, remove_node="a@2026-03", start="2026-01", horizon_days="3mo").plan
     [pool] = list_pool_changes(plan)
     assert (pool.today, pool.retired) == (3, 1)
-
-
-@pytest.mark.parametrize(("peak", "stays"), [("2x@2026-02..2026-02", True), ("10%@2026-02..2026-02", False)])
-def test_only_nodes_that_are_added_for_a_peak_stay_in_the_bill(tmp_path, peak, stays):
-    priced = {"annotations": {"gxsim/price": "0.1 USD"}}
-    nodes = [b.node(name, cpu=cpu, metadata=priced) for name, cpu in (("a", "4"), ("b", "4"), ("large", "8"))]
-    path = b.write_list(tmp_path / "cluster.json", [*nodes, WEB])
-    result = gxsim.forecast(path, growth=peak, start="2026-01", horizon_days="2mo")
-    assert any("stay in the bill" in fact for fact in render(result).foot.assumed) is stays
 
 
 def test_a_change_may_be_dated_between_the_input_and_the_start(dated):

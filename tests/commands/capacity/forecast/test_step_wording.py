@@ -19,7 +19,6 @@ def build_step(kind, amounts, subject="shop/web", **fields):
 def test_a_quota_names_the_key_of_each_value():
     step = build_step(StepKind.QUOTA, QUOTA, "shop/cap")
     assert describe_action(step) == "raise limits.cpu to 8 and requests.cpu to 4.5 in quota shop/cap"
-    assert describe_action(step, ["limits.cpu"], names_quota=False) == "raise quota limits.cpu to 8"
 
 
 @pytest.mark.parametrize(

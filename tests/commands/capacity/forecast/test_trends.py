@@ -39,7 +39,7 @@ def test_a_measured_volume_feeds_the_storage_simulation(tmp_path):
     assert dates(result) == {("volume", "shop/data-db-0"): pytest.approx(3)}
     assert (result.verdict, full_days(result)) == (Verdict.AT_RISK, pytest.approx(3))
     assert result.outages[0].fails == ("shop/db",)
-    assert "2 to 4 days" in screen(result).splitlines()[0]
+    assert "about 3 days" in screen(result).splitlines()[0]
 
 
 def test_a_run_starts_from_the_measured_level(tmp_path):
@@ -109,7 +109,7 @@ def test_a_small_growing_workload_is_not_hidden_by_a_large_one(tmp_path):
     assert dates(result) == pytest.approx({("load-n-1", "shop/web"): 10, ("load", "shop/web"): 60}, rel=0.05)
     limit = result.trends.reached[1]
     assert (limit.enters_range_within(30), limit.enters_range_within(40)) == (False, True)  # 1.88x after 35 days
-    assert f"{limit.capacity_range.describe(' to ')} times" in unwrapped(screen(result))
+    assert f"{limit.capacity_range.describe(' to ')} times" in unwrapped(screen(result, verbose=True))
 
 
 def daily_series(metric, levels_gib, **labels):
@@ -162,7 +162,7 @@ def test_an_ok_lists_the_fullest_objects_and_the_unmeasured_pvcs(tmp_path):
     logs = web(None, on=["a1"], pod_spec={"volumes": [{"name": "v", "persistentVolumeClaim": {"claimName": "logs"}}]})
     result = forecast(volume_case(tmp_path, *logs, now_gib=60, per_day_gib=0))
     assert (result.verdict, result.trends.unmeasured_pvcs) == (Verdict.OK, ["shop/logs"])
-    assert [*grid_rows(render(result).table)[0].values()][:4] == ["PVC shop/data-db-0", "60Gi", "100Gi", "60%"]
+    assert [*grid_rows(render(result).table)[0].values()][:3] == ["PVC shop/data-db-0", "60Gi of 100Gi", "60%"]
 
 
 def test_inodes_run_out_before_bytes(tmp_path):

@@ -4,7 +4,7 @@ import pytest
 
 import gxsim
 from gxsim.analysis.base.verdict import Verdict
-from tests.support.answers import screen, unwrapped
+from tests.support.answers import caveats, screen, unwrapped
 from tests.support.traced_shop import Span, load_shop
 
 pytestmark = pytest.mark.slow
@@ -55,7 +55,7 @@ def test_plans_give_the_range_and_say_when_the_load_is_inside_it(tmp_path):
     idle = [{**MODEL["usage"][0], "workload": name, "cpu": "1m"} for name in ("cart", "db")]
     case = load_shop(tmp_path, REQUESTS, {"usage": [*MODEL["usage"], *idle]}, command="node server.js")
     rates = ("1%/month", "20%/month")
-    near, far = (unwrapped(screen(gxsim.forecast(case, load=rate, horizon_days=365))) for rate in rates)
+    near, far = (" ".join(caveats(gxsim.forecast(case, load=rate, horizon_days=365))) for rate in rates)
     assert ("3.8 to 9.5" in near, "uncertain" in near, "uncertain" in far) == (True, False, True)
     assert "3 to 7.6 times" in unwrapped(screen(gxsim.size(case, load="4x")))
     assert "uncertain" in screen(gxsim.headroom(gxsim.cluster(case).load(4)))

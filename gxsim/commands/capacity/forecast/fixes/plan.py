@@ -6,7 +6,6 @@ those steps count as tried, and the plan is not made again.
 
 from collections import Counter, defaultdict
 from collections.abc import Iterable, Iterator, Sequence
-from datetime import date
 
 from gxsim.analysis.base.change import Change
 from gxsim.analysis.base.fix_table import Fix, Label, Measure, MeasuredFinding
@@ -21,11 +20,11 @@ from gxsim.commands.capacity.forecast.fixes.subjects import Subject, step_key
 from gxsim.commands.capacity.forecast.load_growth import LoadForecast
 from gxsim.commands.capacity.forecast.measured_load import ADVISED_HISTORY_DAYS, MeasuredRate
 from gxsim.commands.capacity.forecast.plan.steps import PLAN, CapacityPlan, CauseKind, PlanStep, StepKind
-from gxsim.commands.capacity.forecast.wording.months import by_month, in_month
+from gxsim.commands.capacity.forecast.wording.months import Calendar
 from gxsim.commands.capacity.forecast.wording.steps import describe_action, name_nodes
 from gxsim.loader.nodes.prices import format_money
 from gxsim.model.k8s.names import name_in
-from gxsim.util.sentences import Command, Option, Sentence, gxsim_command
+from gxsim.util.sentences import Command, Option, Sentence, as_sentence, gxsim_command
 from gxsim.util.units import listed
 
 MAX_STEPS_OF_KIND = 3  # that get advice of their own; the plan's table has the others
@@ -71,18 +70,18 @@ def advise_on_capacity(capacity: CapacityForecast) -> Iterator[Fix]:
     if isinstance(demand, LoadForecast):
         yield from _advise_on_load(demand)
     elif demand.binding_excesses:
-        text = "Raise the requests to what the pods use. This command gives the values."
+        text = "Raise the requests to the values that this command gives."
         yield Fix(Label.TO_DO, text, (Subject.LOW_REQUESTS,), commands=(gxsim_command("size", Option("--usage")),))
     if not isinstance(demand, LoadForecast) and (saving := demand.preemption_saving):
         action = Remedy.HIGHER_PRIORITY.action.format(name=listed(saving.workloads, len(saving.workloads)))
-        yield Fix(Label.TO_DO, f"{action}, and forecast again.", (Subject.LARGE_PODS,))
+        yield Fix(Label.TO_DO, f"{action}. They can then evict other pods.", (Subject.LARGE_PODS,))
     if capacity.is_survival_asked:
         yield from advise_on_pinned_outages(capacity.pinned_outages)
 
 
-def advise_without_trial(step: PlanStep, start: date | None, end: int, first_month: int) -> Fix:
-    """Return a *step* that adds no nodes as an action that was not simulated. The month *end* begins at the horizon."""
-    text = f"{_capitalise(describe_action(step))} {_describe_deadline(step, start, end, first_month)}."
+def advise_without_trial(step: PlanStep, calendar: Calendar) -> Fix:
+    """Return a *step* that adds no nodes as an action that was not simulated."""
+    text = as_sentence(f"{describe_action(step)} {calendar.by(step.month)}")
     return Fix(Label.TO_DO, text, (step_key(step),), changes=tuple(step.changes))
 
 
@@ -95,8 +94,7 @@ def _advise_on_order(steps: Sequence[PlanStep], plan: CapacityPlan) -> Fix:
     """Advise the *steps* that add nodes to one pool in one month. A late order promises no gain."""
     first, subjects = steps[0], (step_key(steps[0]),)
     nodes = listed([name_nodes(step.nodes, step.shape) + _describe_zones(step) for step in steps], len(steps))
-    deadline = _describe_deadline(first, plan.start, plan.months, plan.timeline.first_month)
-    action = f"Add {nodes} to pool {first.subject} {deadline}"
+    action = f"Add {nodes} to pool {first.subject} {Calendar.of(plan).by(first.month)}"
     if first.order_by:
         deadline = "now" if plan.is_late(first) else f"by {first.order_by}"
         action = f"Order {nodes} for pool {first.subject} {deadline}"
@@ -107,7 +105,7 @@ def _advise_on_order(steps: Sequence[PlanStep], plan: CapacityPlan) -> Fix:
     later = next((step for step in plan.budget.orders if step.subject == first.subject and step not in steps), None)
     gain = "The pool then needs no other node in this plan."
     if later:
-        gain = f"The pool then needs its next node {in_month(later.month, plan.start, end=plan.months)}."
+        gain = f"The pool then needs its next node {Calendar.of(plan).at(later.month)}."
     changes = tuple(_date_change(change, first.month, plan) for step in steps for change in step.changes)
     return Fix(Label.FIX, f"{action}. {gain}", subjects, changes=changes, findings=(_measure_step(first, plan),))
 
@@ -117,6 +115,8 @@ def _describe_zones(step: PlanStep) -> str:
     counts = Counter(step.zones)
     if list(counts.values()) == [step.nodes]:
         return f" in zone {step.zones[0]}"
+    if len(counts) > 1 and len(set(counts.values())) == 1:
+        return f" ({counts[step.zones[0]]} in each of the zones {listed(list(counts), len(counts))})"
     shares = [f"{count} in zone {zone}" for zone, count in counts.items()]
     return f" ({', '.join(shares)})" if shares else ""
 
@@ -124,14 +124,14 @@ def _describe_zones(step: PlanStep) -> str:
 def _advise_on_step(step: PlanStep, plan: CapacityPlan) -> Fix:
     if step.kind is StepKind.DECIDE:
         return Fix(Label.TO_DO, _describe_decision(step, plan), (step_key(step),))
-    advice = advise_without_trial(step, plan.start, plan.months, plan.timeline.first_month)
+    advice = advise_without_trial(step, Calendar.of(plan))
     later = next((other for other in plan.steps if _is_later_raise(other, step)), None)
     is_only_one = sum(step_key(other) == step_key(step) for other in plan.steps) == 1
     if not (step.kind in TRIED_RAISES and step.changes and is_only_one):
         return advice
     gain = "That is enough for the whole plan."
     if later:
-        gain = f"The next raise is then due {in_month(later.month, plan.start, end=plan.months)}."
+        gain = f"The next raise is then due {Calendar.of(plan).at(later.month)}."
     findings = (_measure_step(step, plan),)
     return Fix(Label.FIX, f"{advice.text} {gain}", advice.subjects, changes=advice.changes, findings=findings)
 
@@ -155,12 +155,6 @@ def _date_change(change: Change, month: int, plan: CapacityPlan) -> Change:
     return change._replace(value=f"{change.value}@{when}")
 
 
-def _describe_deadline(step: PlanStep, start: date | None, end: int, first_month: int) -> str:
-    return (
-        "now" if step.month == first_month and (start is None or step.month < 0) else by_month(step.month, start, end)
-    )
-
-
 def _describe_price(steps: Sequence[PlanStep], plan: CapacityPlan) -> str:
     if purchase_cost := sum(step.purchase_cost or 0.0 for step in steps):
         return f", for {format_money(purchase_cost, plan.purchase_currency)}"
@@ -182,7 +176,7 @@ def _describe_decision(step: PlanStep, plan: CapacityPlan) -> str:
         return Sentence(
             f"Lower the requests of {name}, or offer a node type that takes it with ", Option("--shape"), "."
         )
-    return advise_without_trial(step, plan.start, plan.months, plan.timeline.first_month).text
+    return advise_without_trial(step, Calendar.of(plan)).text
 
 
 def _advise_on_load(growth: LoadForecast) -> Iterator[Fix]:
@@ -203,7 +197,3 @@ def _advise_on_load(growth: LoadForecast) -> Iterator[Fix]:
 def describe_history(days: int) -> Sentence:
     """Name so many *days* of usage, with the options that fetch them."""
     return Sentence(f"{days} days of usage from ", Option("--prometheus", "URL"), " ", Option("--since", f"{days}d"))
-
-
-def _capitalise(clause: str) -> str:
-    return clause[0].upper() + clause[1:]

@@ -52,11 +52,6 @@ if TYPE_CHECKING:
 ROUNDING_MARGIN = 1.005  # A size that is rounded to three digits must still be enough.
 MAX_LASTING_CHANCE = 0.5  # of filling within the horizon; below it, a disk has no likely date
 NEEDED_INPUT = {
-    MissingInput.GROWTH: Sentence(
-        "The growth of your data, under growth in a Model. For pods, add a rate such as ",
-        Option("--growth", "3%/month"),
-        ".",
-    ),
     MissingInput.DISK_SIZES: "The size of each disk, in status.capacity.ephemeral-storage of its Node.",
     MissingInput.NODES: Sentence("A snapshot, or nodes such as ", Option("--node-shape", "m6i.xlarge,count=3"), "."),
     MissingInput.VOLUMES: "A workload that runs and has a PVC under growth in the Model, or hostGrowth for node disks.",
@@ -88,7 +83,7 @@ class StorageAdviser:
             if name not in moved_backups and (move := self._move_backups(name, filled)):
                 moved_backups.add(name)
                 lasting.update(finding.subjects[0] for finding in filled if _lasts_with(move, finding))
-                yield from (move, _keep_in_place(shorter))
+                yield from (move, _advise_on_retention(shorter))
         resizes, delays = [], []
         for resize in (finding for finding in findings if finding.subjects[0] not in lasting):
             retention = retentions.get(resize.subjects[0])
@@ -98,11 +93,11 @@ class StorageAdviser:
                 continue
             resizes.append(resize)
             if retention:
-                delays.append(_delay_resize(retention, resize))
+                delays.append(_advise_on_retention(retention))
         yield from self._try(resizes) if resizes else ()
         yield from delays
         if self._result.contradicted_growth:
-            text = Sentence("Correct one of the two in the Model, or add ", Option("--traffic"), " to use the rate.")
+            text = Sentence("If the write rate is right, add ", Option("--traffic"), ".")
             yield Fix(Label.TO_DO, text, (Subject.WRITE_RATE,))
         is_left_to_trends = self._result.has_only_trends and bool(self._result.trends or not self._levels.rows)
         is_asked = not (self._result.capacity or is_left_to_trends)
@@ -136,7 +131,6 @@ class StorageAdviser:
             Label.TO_DO,
             f"Store the backups {name} off the node, such as in object storage",
             changes=(to_change(Shorthand.for_backup(name)),),
-            conditions=("they then also survive the failure of the disk",),
             assumes=(f"the backups {name} have a place off the node, and the Model then gets offNode: true for them",),
         )
         tried = self._try([replace(finding, candidates=[candidate]) for finding in filled])
@@ -214,32 +208,16 @@ def _lasts_with(fix: Fix, disk: TrialFinding) -> bool:
     return any(chance is not None and chance < MAX_LASTING_CHANCE for chance in chances)
 
 
-def _keep_in_place(retention: ShorterRetention) -> Fix:
-    """Offer a *retention* as the alternative to moving its backups."""
-    action, drawback = _describe_retention(retention)
-    text = f"If they must stay there: {action}. {drawback}"
-    return Fix(Label.TO_DO, text, (disk_key(retention.row),), changes=_change_retention(retention))
-
-
-def _delay_resize(retention: ShorterRetention, resize: TrialFinding) -> Fix:
-    """Offer a *retention* that does not last the horizon."""
-    action, drawback = _describe_retention(retention)
-    text = f"If the resize must wait: {action}. {drawback}"
-    return Fix(Label.TO_DO, text, resize.subjects, changes=_change_retention(retention))
-
-
-def _change_retention(retention: ShorterRetention) -> tuple[Change]:
-    return (Change("set", f"model:backups[{retention.backup.name}].keep={retention.keep}"),)
-
-
-def _describe_retention(retention: ShorterRetention) -> tuple[str, str]:
-    """Say how many backups to keep, without a full stop, and how far back they then reach."""
+def _advise_on_retention(retention: ShorterRetention) -> Fix:
+    """Offer a shorter *retention* as the quick remedy beside a move or a resize."""
     backup = retention.backup
     new_reach, old_reach = (_format_reach(keep * backup.every_days) for keep in (retention.keep, backup.keep))
-    return (
-        f"Keep {retention.keep} copies of {backup.name} instead of {backup.keep}",
-        f"The copies then cover {new_reach} instead of {old_reach}; store older ones elsewhere.",
+    text = (
+        f"If that must wait, keep {retention.keep} copies of {backup.name} instead of {backup.keep}. "
+        f"They then reach back only {new_reach} instead of {old_reach}."
     )
+    change = Change("set", f"model:backups[{backup.name}].keep={retention.keep}")
+    return Fix(Label.TO_DO, text, (disk_key(retention.row),), changes=(change,))
 
 
 def _format_reach(days: float) -> str:

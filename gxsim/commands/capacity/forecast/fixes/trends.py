@@ -50,7 +50,7 @@ def advise_on_trends(
 
 
 def _describe_resize(limits: Sequence[TrendLimit], needed_bytes: float, horizon_days: int) -> str:
-    """Give the *limits* that share a size one for three months, and also the *needed_bytes* for the whole horizon.
+    """Give the *limits* that share a size one for three months, or else the *needed_bytes* for the whole horizon.
 
     A volume cannot shrink again, and a few days of history say little about the next years.
     """
@@ -59,12 +59,10 @@ def _describe_resize(limits: Sequence[TrendLimit], needed_bytes: float, horizon_
     soon_bytes = min(max(levels, default=0.0) / ALERT_SHARE, needed_bytes)
     if needed_bytes <= first.limit or first.kind is LimitKind.QUOTA:
         return f"{describe_storage_fix(first)}."
-    size, horizon = round_size(needed_bytes), describe_horizon(horizon_days)
-    basis = f"That size is for {horizon} of this growth."
+    size, period = round_size(needed_bytes), describe_horizon(horizon_days)
     if first.limit + first.reserved_bytes < soon_bytes < needed_bytes:
-        basis = f"That size is for 3 months of this growth; {horizon} need {size}."
-        size = round_size(soon_bytes)
-    return f"{describe_storage_fix(first, size)}. {basis}"
+        size, period = round_size(soon_bytes), "3 months"
+    return f"{describe_storage_fix(first, size)}. At this growth, {size} lasts {period}."
 
 
 def _describe_relief(limit: TrendLimit, *, is_growing: bool) -> str:

@@ -45,10 +45,6 @@ class OrderTerms:
     prices: Mapping[str, float] = field(default_factory=dict)
     currency: str = ""
 
-    @property
-    def are_given(self) -> bool:
-        return bool(self.lead_times or self.prices)
-
     def check_pools(self, pools: Collection[str]) -> None:
         """Raise ScenarioError if the terms name a pool that is not among *pools*."""
         for argument, names in {"lead_time": self.lead_times, "purchase_price": self.prices}.items():
@@ -80,7 +76,6 @@ class OrderTerms:
             pool_months=tuple(pool for pool in plan.pool_months if pool.month <= horizon),
             start=self.start,
             today=self.origin or self.start,
-            has_terms=self.are_given,
             purchase_currency=self.currency,
         )
 

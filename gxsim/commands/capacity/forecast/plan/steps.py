@@ -1,7 +1,7 @@
 """The steps of a capacity plan, and the demand, capacity and cost of each pool by month."""
 
 import math
-from collections import Counter, defaultdict
+from collections import Counter
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from datetime import date
@@ -301,7 +301,7 @@ class PoolMonth:
 
 
 GIVEN_BY = ("gxsim forecast",)
-MONTH = Column("month", int, "Months from --start or else from today, which is 0")
+MONTH = Column("month", int, "Months from --start or else from the input, which is 0")
 DEMAND = Column("demand", float, "Demand in that month as a multiple of today's")
 IS_BILLED = Column("is_billed", bool, "Whether the month counts in the total. The last one begins at the horizon")
 CURRENCY = Column("currency", str, "Currency of the cost; empty: the prices name none")
@@ -385,8 +385,8 @@ class CapacityPlan:
         The day on which month 0 begins, and the day that the input describes. Both are None without a calendar.
     prices
         Which prices are missing, or are list prices.
-    has_terms, purchase_currency
-        True if a lead time or a purchase price was given, and the currency of that price.
+    purchase_currency
+        The currency of the purchase prices.
     range_plans
         The plans at the low and at the high end of a range of rates. Empty without a range.
     """
@@ -408,7 +408,6 @@ class CapacityPlan:
     start: date | None = None
     today: date | None = None
     prices: PriceBasis = field(default=PriceBasis(), repr=False)
-    has_terms: bool = False
     purchase_currency: str = ""
     range_plans: tuple[CapacityPlan, ...] = field(default=(), repr=False)
 
@@ -443,23 +442,15 @@ class CapacityPlan:
             return None
         return max(self.today or self.start, step.order_by or first_day_of(step.month, self.start))
 
+    def find_due(self, step: PlanStep) -> int:
+        """Return a number that rises with the time at which somebody must act on *step*, or order its nodes."""
+        day = self.find_order_day(step)
+        return day.toordinal() if day else step.month
+
     def is_late(self, step: PlanStep) -> bool:
         """Return True if the day to order the nodes of *step* has passed by the date of the input."""
         today = self.today or self.start
         return bool(step.order_by and today and step.order_by < today)
-
-    @property
-    def purchase_costs_by_year(self) -> dict[int, float]:
-        """The purchase cost of the orders of each calendar year. It is empty without a calendar or prices."""
-        if self.start is None:
-            return {}
-        # What is needed at the horizon is bought just before it.
-        costs, last_year = defaultdict[int, float](float), first_day_of(self.months - 1, self.start).year
-        for step in self.budget.orders:
-            day = self.find_order_day(step)
-            if day and step.purchase_cost is not None:
-                costs[min(day.year, last_year)] += step.purchase_cost
-        return dict(sorted(costs.items()))
 
     @property
     def forcing_resources(self) -> dict[str, str]:

@@ -1,63 +1,54 @@
-"""Report the bill of autoscaled pools: by the hour where a week was measured, and otherwise as that of the peak."""
+"""Report the running cost of a plan, and what it rests on."""
 
-from collections.abc import Iterator
-from dataclasses import replace
-from datetime import UTC, date, datetime
+from datetime import UTC, datetime
 
 from gxsim.analysis.placement.price_basis import describe_spot_fix
-from gxsim.commands.capacity.forecast.plan.bill_periods import BillPeriod, list_bill_periods
+from gxsim.commands.capacity.forecast.plan.bill_periods import list_bill_periods
 from gxsim.commands.capacity.forecast.plan.spending import Spending, SpendingKind, list_spending
 from gxsim.commands.capacity.forecast.plan.steps import POOL_MONTHS, CapacityPlan
 from gxsim.commands.capacity.forecast.report.plan import MAX_ROWS
-from gxsim.commands.capacity.forecast.report.section import Section
-from gxsim.commands.capacity.forecast.wording.months import format_month, format_period
+from gxsim.commands.capacity.forecast.wording.months import Calendar
 from gxsim.loader.nodes.prices import format_money
 from gxsim.report.capacity.names import join_names
 from gxsim.report.capacity.prices import describe_list_prices, describe_missing_prices
 from gxsim.report.common.answer import Detail, Essential
-from gxsim.report.common.block import Foot, NextStep
-from gxsim.report.text.formatting import listed
+from gxsim.report.common.block import Foot
 from gxsim.report.text.grid import Grid, Heading, Wrapping, row
-from gxsim.util.sentences import Option, gxsim_command, join_sentences
+from gxsim.util.sentences import Sentence, join_sentences
 from gxsim.util.units import counted
 
 PERIOD_MONTHS = (3, 12)  # The shortest that fits the screen is used.
-REPLAY = NextStep("Replay the measured usage with the delays of autoscalers", gxsim_command("run", Option("--replay")))
+SPENDING_TITLES = {
+    SpendingKind.PURCHASES: "Purchases",
+    SpendingKind.BILL: "Cost of all nodes",
+    SpendingKind.ADDED_BILL: "Cost of new nodes",
+}
 
 
-def describe_bill(spending: Spending, plan: CapacityPlan, start: date | None) -> str:
-    """Give the *spending* of *plan*, as in "nodes cost 9,000 USD in 2027, from 700 to 800 a month"."""
-    subject = "nodes" if spending.kind is SpendingKind.BILL else "new nodes"
-    amounts = [amount for amount in spending.by_month if amount] or [0.0]
-    is_billed_throughout = len(amounts) == len(spending.by_month)
-    if spending.kind is SpendingKind.BILL and any(step.nodes and step.month == plan.months for step in plan.steps):
-        amounts.append(plan.bill_in(plan.months) or amounts[-1])  # as in the table, though too late for the total
-    first, last, highest = (format_money(amount, "") for amount in (amounts[0], amounts[-1], max(amounts)))
-    a_month = f"{spending.currency} a month".lstrip()
-    monthly = f"or {first} {a_month}" if first == last else f"from {first} to {last} {a_month}"
-    if highest not in (first, last):
-        monthly += f" and at most {highest}"
-    elif not is_billed_throughout:
-        monthly = f"and up to {highest} {a_month}"
-    return f"{subject} cost {format_money(spending.total, spending.currency)} {describe_period(plan, start)}, {monthly}"
+def describe_bill(plan: CapacityPlan) -> str:
+    """Give the running cost of *plan*, as in "all nodes cost 9,000 USD in 2027". It is empty if that is unknown."""
+    if (bill := _find_bill(plan)) is None:
+        return ""
+    subject = "all nodes" if bill.kind is SpendingKind.BILL else "the new nodes"
+    return f"{subject} cost {format_bill(bill, plan)} {describe_period(plan)}"
 
 
-def add_bill(section: Section, plan: CapacityPlan, start: date | None) -> Section:
-    """Add the bill to the *section* on *plan*. Its table replaces that of the steps, unless somebody has to act."""
-    foot = Foot(
-        checked=list(_floor_facts(plan)),
-        assumed=[*_describe_spot_share(plan), *_describe_week(plan), *_peak_facts(plan), *_describe_price_basis(plan)],
-        not_checked=list(_describe_missing_prices(plan)),
-        next_step=REPLAY if plan.hourly_pools else None,
-    )
-    section = replace(section, foot=section.foot + foot)
-    if not plan.hourly_pools:
-        return section
-    grid, details = bill_grid(plan, start), section.details
-    return replace(section, details=lambda: [*details(), grid]) if plan.actions else replace(section, table=grid)
+def format_bill(bill: Spending, plan: CapacityPlan) -> str:
+    """Format the total of *bill*. It is an upper bound with Spot nodes at list prices, or with pods at their peak."""
+    total = format_money(bill.total, bill.currency)
+    return f"at most {total}" if plan.spot_bill or _list_billed_at_peak(plan) else total
 
 
-def bill_grid(plan: CapacityPlan, start: date | None) -> Grid:
+def describe_period(plan: CapacityPlan) -> str:
+    """Name the months that *plan* bills, as in "in 2027"."""
+    if plan.start is None:
+        return f"in the next {counted(plan.months, 'month')}"
+    if (plan.start.month, plan.months) == (1, 12):
+        return f"in {plan.start.year}"
+    return f"in {_name_months(plan, 0, plan.months - 1)}"
+
+
+def bill_grid(plan: CapacityPlan) -> Grid:
     """Tabulate the nodes and cost of each pool by quarter, or by longer periods if those are too many."""
     for months in (*PERIOD_MONTHS, plan.months):
         periods = list_bill_periods(plan, months)
@@ -66,9 +57,11 @@ def bill_grid(plan: CapacityPlan, start: date | None) -> Grid:
     has_prices = plan.budget.bill is not None
     rows = []
     for period in periods:
+        nodes = ["–", "–"] if period.mean_nodes is None else [str(period.floor_nodes), f"{period.mean_nodes:.1f}"]
         cost = [format_money(period.cost, plan.currency)] if has_prices else []
-        rows.append(row(_name_period(period, start), period.pool, *_node_cells(period), *cost))
-    numbers = ["Fewest nodes", "Mean nodes", "Most nodes", *(["Cost of the period"] if has_prices else [])]
+        when = _name_months(plan, period.first, period.last)
+        rows.append(row(when, period.pool, *nodes, str(period.peak_nodes), *cost))
+    numbers = ["Fewest nodes (floor)", "Mean nodes", "Most nodes", *(["Cost of the period"] if has_prices else [])]
     columns = (
         Heading("When", keep_if_constant=True, wrapping=Wrapping.NEVER),
         Heading("Pool", keep_if_constant=True),
@@ -77,72 +70,38 @@ def bill_grid(plan: CapacityPlan, start: date | None) -> Grid:
     return Grid(name=POOL_MONTHS.name, title="Nodes by the hour", columns=columns, rows=tuple(rows))
 
 
-def describe_period(plan: CapacityPlan, start: date | None) -> str:
-    """Name the months that *plan* bills, as in "in 2027"."""
-    if start is None:
-        return f"in the next {counted(plan.months, 'month')}"
-    if (start.month, plan.months) == (1, 12):
-        return f"in {start.year}"
-    return f"in {format_period(0, plan.months - 1, start)}" if plan.months > 1 else f"in {format_month(0, start)}"
-
-
-def _name_period(period: BillPeriod, start: date | None) -> str:
-    """Name the months of *period* by the calendar, or else count them from 1."""
-    if period.first == period.last:
-        return format_month(period.first, start, is_short=True) if start else f"month {period.first + 1}"
-    return format_period(period.first, period.last, start) if start else f"months {period.first + 1}–{period.last + 1}"
-
-
-def _node_cells(period: BillPeriod) -> tuple[str, str, str]:
-    if period.floor_nodes is None or period.mean_nodes is None:
-        return "–", "–", str(period.peak_nodes)
-    return str(period.floor_nodes), f"{period.mean_nodes:.1f}", str(period.peak_nodes)
-
-
-def _describe_missing_prices(plan: CapacityPlan) -> Iterator[str]:
-    kinds = {spending.kind for spending in list_spending(plan)}
-    is_owned = SpendingKind.PURCHASES in kinds or (plan.purchase_currency and not plan.autoscaled_nodes)
-    if plan.cost_today is None and (sentences := join_sentences(describe_missing_prices(plan.prices))):
-        yield Detail(sentences) if is_owned else Essential(sentences)
-
-
-def _describe_spot_share(plan: CapacityPlan) -> Iterator[str]:
-    is_billed = any(spending.kind is SpendingKind.BILL for spending in list_spending(plan))
-    if is_billed and plan.spot_bill and plan.budget.bill:
-        share = f"{format_money(plan.spot_bill, plan.currency)} ({plan.spot_bill / plan.budget.bill:.0%})"
-        yield Essential(
-            f"Spot nodes at on-demand prices make up {share} of the total. ", describe_spot_fix(plan.prices)
-        )
-
-
-def _describe_price_basis(plan: CapacityPlan) -> Iterator[str]:
-    """Yield what the running cost of *plan* leaves out."""
-    if all(spending.kind is SpendingKind.PURCHASES for spending in list_spending(plan)):
-        return
-    if plan.prices.list_dates:
-        yield describe_list_prices(plan.prices.list_dates, plan.prices.list_regions)
-    else:
-        yield "The cost is that of the nodes, without disks and traffic."
-
-
-def _floor_facts(plan: CapacityPlan) -> Iterator[str]:
-    floors = {period.pool: period.floor_nodes for period in list_bill_periods(plan, plan.months)}
-    parts = [f"{counted(floor, 'node')} of pool {pool}" for pool in plan.hourly_pools if (floor := floors.get(pool))]
-    if parts:
-        yield Essential(f"You need {listed(parts, 3)} around the clock. Reserved instances would suit that floor.")
-
-
-def _peak_facts(plan: CapacityPlan) -> Iterator[str]:
-    """Say which costs are those of the peak, although HPAs may scale in."""
-    priced = [entry for entry in plan.pool_months if entry.cost_per_month is not None]
-    if plan.peak_pools:
-        pools = join_names(plan.peak_pools, 30)
-        yield Essential(f"The cost counts pool {pools} at its peak size, for lack of a week of usage.")
-    if workloads := sorted({key for entry in priced if entry.bill for key in entry.bill.unmeasured}):
-        yield Essential(f"The cost counts {join_names(workloads, 40)} at the peak, for lack of a week of usage.")
-
-
-def _describe_week(plan: CapacityPlan) -> Iterator[str]:
+def list_price_caveats(plan: CapacityPlan) -> Foot:
+    """Say which prices the cost of *plan* lacks or overstates, and what it leaves out."""
+    assumed, missing = list[str](), join_sentences(describe_missing_prices(plan.prices))
     if plan.hourly_pools and plan.week_end_unix_s is not None:
         day = datetime.fromtimestamp(plan.week_end_unix_s, UTC).date()
-        yield Essential(f"Each week is like the one before {day}, and autoscalers remove idle nodes at once.")
+        assumed.append(f"Each week is like the one before {day}, and autoscalers remove idle nodes at once.")
+    if _find_bill(plan):
+        if plan.spot_bill:
+            assumed.append(Sentence("Spot nodes count at on-demand prices. ", describe_spot_fix(plan.prices)))
+        if names := _list_billed_at_peak(plan):
+            assumed.append(f"The cost counts {join_names(names, 30)} at peak size all day, for lack of usage.")
+        if plan.prices.list_dates:
+            assumed.append(describe_list_prices(plan.prices.list_dates, plan.prices.list_regions))
+    is_needed = plan.autoscaled_nodes or (plan.budget.orders and not plan.purchase_currency)
+    return Foot(assumed=assumed, not_checked=[Essential(missing) if is_needed else Detail(missing)])
+
+
+def _find_bill(plan: CapacityPlan) -> Spending | None:
+    bills = (spending for spending in list_spending(plan) if spending.kind is not SpendingKind.PURCHASES)
+    return next((bill for bill in bills if bill.total), None)
+
+
+def _list_billed_at_peak(plan: CapacityPlan) -> list[str]:
+    """List the pools and workloads that may scale in, but lack the week of usage that would show it."""
+    bills = (entry.bill for entry in plan.pool_months if entry.bill and entry.cost_per_month is not None)
+    workloads = sorted({key for bill in bills for key in bill.unmeasured})
+    return [*(f"pool {pool}" for pool in plan.peak_pools), *workloads]
+
+
+def _name_months(plan: CapacityPlan, first: int, last: int) -> str:
+    """Name the months from *first* to *last* by the calendar, or else count them from 1."""
+    calendar = Calendar.of(plan)
+    if first == last:
+        return calendar.name(first) if plan.start else f"month {first + 1}"
+    return calendar.format_period(first, last) if plan.start else f"months {first + 1}–{last + 1}"

@@ -1,202 +1,134 @@
-"""Say what a plan orders and costs: its headline, its range, its optional spares and what it assumes of the future."""
+"""Say what a plan orders and costs: in its headline, in a table of its range of rates, and in its foot."""
 
-from collections import defaultdict
+import math
 from collections.abc import Iterator
 from datetime import date
 
-from gxsim.commands.capacity.forecast.dates import first_day_of
-from gxsim.commands.capacity.forecast.plan.spending import Spending, SpendingKind, list_spending
-from gxsim.commands.capacity.forecast.plan.steps import CapacityPlan, PlanBudget, PlanStep, StepKind
-from gxsim.commands.capacity.forecast.report.bill import describe_bill
-from gxsim.commands.capacity.forecast.timeline import EventKind
-from gxsim.commands.capacity.forecast.wording.months import by_month, describe_growth, describe_peak, in_month
-from gxsim.commands.capacity.forecast.wording.steps import name_action
+from gxsim.commands.capacity.forecast.dates import ForecastStart, first_day_of
+from gxsim.commands.capacity.forecast.plan.spending import list_spending
+from gxsim.commands.capacity.forecast.plan.steps import CapacityPlan, PlanStep, StepKind
+from gxsim.commands.capacity.forecast.report.bill import SPENDING_TITLES, describe_bill, list_price_caveats
+from gxsim.commands.capacity.forecast.wording.months import Calendar, describe_growth
+from gxsim.commands.capacity.forecast.wording.steps import describe_failure, name_action
 from gxsim.loader.nodes.prices import format_money
-from gxsim.report.capacity.names import join_names
-from gxsim.report.common.answer import Essential
+from gxsim.report.common.answer import Detail, Essential
 from gxsim.report.common.block import Foot
 from gxsim.report.text.formatting import listed
-from gxsim.util.sentences import Option
+from gxsim.report.text.grid import Grid, Heading, row
+from gxsim.util.sentences import Option, Sentence, as_sentence, join_sentences
 from gxsim.util.units import counted
 
-NAMES_LENGTH, MAX_YEARS, MAX_PEAKS = 50, 6, 3
 
-
-def plan_headline(plan: CapacityPlan, start: date | None) -> str:
-    """Say what to order and when, and then what the nodes cost. Another step comes first if it is due earlier.
+def plan_headline(plan: CapacityPlan) -> str:
+    """Give the first action of *plan*, and then its totals.
 
     Disks and trends do not follow the rate that opens the sentence, so they have headlines of their own.
     """
-    budget, bill, actions = plan.budget, _find_bill(plan), []
-    for step in [step for step in plan.actions if step.follows_rate][:1]:
-        if not budget.orders or _is_due_before(step, budget.orders[0], start) or step.kind is StepKind.DECIDE:
-            actions.append(f"{name_action(step)} {in_month(step.month, start, zero='now', end=plan.months)}")
+    budget, horizon = plan.budget, Calendar.of(plan).by(plan.months)
+    total = f"you need no new node {horizon}"
     if budget.orders:
-        actions.append(_describe_orders(plan, start) if plan.has_terms else _describe_additions(plan, start))
-    horizon = by_month(plan.months, start, plan.months)
-    if plan.hourly_pools and bill:
-        actions = actions or ["you need not order any node"]
+        verb = "order" if any(step.order_by for step in budget.orders) else "need"
+        total = f"in all, you {verb} {counted(budget.nodes, 'new node')} {horizon}"
+        total += "" if budget.purchase_cost is None else f" for {format_purchases(plan)}"
+        total += f", besides {plan.autoscaled_nodes} from autoscalers" if plan.autoscaled_nodes else ""
     elif plan.autoscaled_nodes:
-        autoscaling = _describe_autoscaling(plan)
-        actions.append(f"in addition, {autoscaling}" if budget.orders else f"{autoscaling} {horizon}")
-    elif not budget.orders:
-        further = "further" if plan.timeline.select(EventKind.DELIVERY) else "new"
-        actions.append(f"no {further} node is needed" if bill else f"no {further} node is needed {horizon}")
-    first, *others = [*actions, *([describe_bill(bill, plan, start)] if bill else [])]
-    return " ".join(
-        [f"{describe_growth(plan.timeline)}, {first}.", *(f"{text[0].upper()}{text[1:]}." for text in others)]
-    )
+        total = f"autoscalers add all nodes that you need {horizon}"
+    actions = [step for step in plan.actions if step.follows_rate]
+    first, *others = filter(None, [_describe_first_action(plan, actions), total, describe_bill(plan)])
+    return join_sentences([f"{describe_growth(plan.timeline)}, {first}.", *map(as_sentence, others)])
 
 
-def budget_foot(plan: CapacityPlan, start: date | None) -> Foot:
-    """Say what qualifies the total of *plan*: its range, its optional spares, its events and missing prices."""
-    budget, checked, assumed, not_checked = plan.budget, list[str](), list(_peak_facts(plan, start)), list[str]()
-    if plan.range_plans:
-        checked.append(Essential(" ".join([_describe_range(plan, start), *_high_end_facts(plan, start)])))
-    if spares := sum(step.node_count for step in plan.steps if step.kind is StepKind.SPARE):
-        nodes = "a spare node" if spares == 1 else f"{spares} spare nodes"
-        nodes = "a spare node each" if 1 < spares == len(plan.spared) else nodes
-        names = join_names(plan.spared, NAMES_LENGTH)
-        checked.append(Essential(f"Optional, and not in the total: {nodes} would replace a failed replica of {names}."))
-    if len(by_year := plan.purchase_costs_by_year) > 1:
-        parts = [f"{format_money(cost, budget.purchase_currency)} in {year}" for year, cost in by_year.items()]
-        checked.append(f"The orders cost {listed(parts, MAX_YEARS)}.")
-    peaked = {peak.name for peak in plan.timeline.peaks}
-    if constant := [rate.name for rate in plan.timeline.rates if not rate.percent and rate.name not in {"", *peaked}]:
-        assumed.append(f"Demand in {listed(constant, 4)} does not grow.")
-    assumed += _event_facts(plan, start)
-    if budget.purchase_cost is not None and (pools := budget.unpriced_pools):
-        price = Option("--purchase-price", f"{pools[0]}=PRICE")
-        not_checked.append(Essential(f"The total leaves out pool {listed(pools, 3)}; add ", price, "."))
-    if plan.has_terms and budget.orders:
-        not_checked.append("Demand is checked once a month, so a node may be needed up to a month earlier.")
-    return Foot(checked=checked, assumed=assumed, not_checked=not_checked)
-
-
-def name_range_ends(plan: CapacityPlan) -> tuple[str, str]:
-    """Name the low and the high rates of a *plan* with a range, such as "2% growth" and "5%"."""
-    low, high = plan.range_plans
-    pairs = zip(low.timeline.rates, high.timeline.rates, strict=True)
-    ranged = [(slow, fast) for slow, fast in pairs if slow != fast]
-    at_low, at_high = "the low rates", "the high rates"
-    if len(ranged) == 1:
-        [(slow, fast)] = ranged
-        scope = f" in {slow.name}" if slow.name and len(low.timeline.rates) > 1 else ""
-        at_low, at_high = f"{slow.percent:g}% growth{scope}", f"{fast.percent:g}%"
-    return at_low, at_high
-
-
-def _is_due_before(step: PlanStep, purchase: PlanStep, start: date | None) -> bool:
-    if purchase.order_by and start:
-        return first_day_of(step.month, start) < purchase.order_by
-    return step.month < purchase.month
-
-
-def _find_bill(plan: CapacityPlan) -> Spending | None:
-    """Return the running cost of *plan*, if it is part of its total."""
-    bills = (spending for spending in list_spending(plan) if spending.kind is not SpendingKind.PURCHASES)
-    return next((bill for bill in bills if bill.total), None)
-
-
-def _describe_additions(plan: CapacityPlan, start: date | None) -> str:
+def format_purchases(plan: CapacityPlan) -> str:
+    """Format the price of all orders of *plan*."""
     budget = plan.budget
-    first, last = budget.orders[0].month, budget.orders[-1].month
-    nodes = sum(step.nodes for step in budget.orders if step.month == first)
-    text = f"add {counted(nodes, 'node')} {in_month(first, start, zero='now', end=plan.months)}"
-    return (
-        f"{text} and {budget.nodes - nodes} more {by_month(last, start, plan.months)}" if budget.nodes > nodes else text
-    )
+    total = format_money(budget.purchase_cost or 0.0, budget.purchase_currency)
+    return f"at least {total}" if budget.unpriced_pools else total
 
 
-def _describe_autoscaling(plan: CapacityPlan) -> str:
-    bound = "up to " if any(step.nodes < 0 for step in plan.steps) else ""
-    return f"autoscalers add {bound}{counted(plan.autoscaled_nodes, 'node')}"
-
-
-def _describe_orders(plan: CapacityPlan, start: date | None) -> str:
-    """Give the total of the orders, and the date of the first."""
-    budget = plan.budget
-    days = [plan.find_order_day(step) for step in budget.orders]
-    first_day = min(filter(None, days), default=None)
-    if first_day:
-        first = [step for step, day in zip(budget.orders, days, strict=True) if day == first_day]
-        when = "now" if first_day == (plan.today or plan.start) else f"by {first_day}"
-    else:
-        first = [step for step in budget.orders if step.month == budget.orders[0].month]
-        when = in_month(first[0].month, start, zero="now", end=plan.months)
-    total = _describe_total(budget)
-    nodes = sum(step.nodes for step in first)
-    if nodes == budget.nodes:
-        return f"order {counted(nodes, 'node')} {when}{total}"
-    period = by_month(plan.months, start, plan.months)
-    if start and (start.month, plan.months) == (1, 12) and all(day and day.year == start.year for day in days):
-        period = f"in {start.year}"
-    opening = f"the first {nodes}" if nodes > 1 else "the first"
-    return f"order {budget.nodes} nodes {period}{total}, {opening} {when}"
-
-
-def _describe_total(budget: PlanBudget) -> str:
-    if budget.purchase_cost is None:
+def _describe_first_action(plan: CapacityPlan, actions: list[PlanStep]) -> str:
+    if not actions:
         return ""
-    bound = "at least " if budget.unpriced_pools else ""
-    return f" for {bound}{format_money(budget.purchase_cost, budget.purchase_currency)}"
+    first, calendar = min(actions, key=plan.find_due), Calendar.of(plan)
+    if first.kind is not StepKind.NODES:
+        return f"{name_action(first)} {calendar.by(first.month)}"
+    nodes = counted(sum(step.nodes for step in actions if plan.find_due(step) == plan.find_due(first)), "node")
+    if first.order_by:
+        return f"order {nodes} now" if plan.is_late(first) else f"order {nodes} by {first.order_by}"
+    return f"add {nodes} {calendar.by(first.month)}"
 
 
-def _describe_range(plan: CapacityPlan, start: date | None) -> str:
-    """Say what the low and the high end of the range need."""
+def range_grid(plan: CapacityPlan) -> Grid | None:
+    """Tabulate the totals of *plan* between those at the ends of its range of rates, if it has one."""
+    if not plan.range_plans:
+        return None
+    variants = plan.range_plans[0], plan, plan.range_plans[1]
+    cells = {
+        "If growth is": [_name_variant(*pair) for pair in zip(variants, name_rates(plan), strict=True)],
+        "Nodes to order": [str(variant.budget.nodes) for variant in variants],
+    }
+    for spending in list_spending(plan):
+        if spending.range_ends:
+            totals = map(math.fsum, (spending.range_ends[0], spending.by_month, spending.range_ends[1]))
+            amounts = [format_money(total, spending.currency) if total else "–" for total in totals]
+            cells[SPENDING_TITLES[spending.kind]] = amounts
+    if further := _describe_further_step(plan):
+        cells["Also needed"] = ["–", "–", further]
+    columns = tuple(Heading(title, keep_if_constant=True) for title in cells)
+    rows = tuple(row(*values) for values in zip(*cells.values(), strict=True))
+    return Grid(name="range", title="Range of rates", columns=columns, rows=rows)
+
+
+def name_rates(plan: CapacityPlan) -> list[str]:
+    """Name the low, the middle and the high growth of a *plan* with a range, such as "2% a month"."""
     low, high = plan.range_plans
-    at_low, at_high = name_range_ends(plan)
-    return f"At {at_low}, {_describe_end(low, start)}. At {at_high}, {_describe_end(high, start)}."
+    rates = zip(low.timeline.rates, plan.timeline.rates, high.timeline.rates, strict=True)
+    ranged = [triple for triple in rates if triple[0] != triple[2]]
+    if len(ranged) != 1:
+        return ["low", "as planned", "high"]
+    return [f"{rate.percent:g}% a {rate.period}" + (f" in {rate.name}" if rate.name else "") for rate in ranged[0]]
 
 
-def _high_end_facts(plan: CapacityPlan, start: date | None) -> Iterator[str]:
+def _name_variant(plan: CapacityPlan, rate: str) -> str:
+    return f"{rate} (only {Calendar.of(plan).by(plan.months)})" if plan.is_cut_short else rate
+
+
+def _describe_further_step(plan: CapacityPlan) -> str:
     """Name the first step other than a purchase that only the high end of the range needs."""
-    planned = {(step.kind, step.subject) for step in plan.actions}
-    for step in plan.range_plans[-1].actions:
+    high, planned = plan.range_plans[-1], {(step.kind, step.subject) for step in plan.actions}
+    for step in high.actions:
         if step.kind is not StepKind.NODES and (step.kind, step.subject) not in planned:
-            when = in_month(step.month, start, zero="now", end=plan.months)
-            yield f"At {name_range_ends(plan)[-1]}, you must also {name_action(step)} {when}."
-            return
+            return f"{name_action(step)} {Calendar.of(high).by(step.month)}"
+    return ""
 
 
-def _describe_end(plan: CapacityPlan, start: date | None) -> str:
-    budget, clauses = plan.budget, []
-    if budget.orders:
-        verb = "order" if plan.has_terms else "add"
-        clauses.append(f"{verb} {counted(budget.nodes, 'node')}" + _describe_total(budget))
-    if bill := _find_bill(plan):
-        total = format_money(bill.total, bill.currency)
-        clauses.append(f"pay {total}" if bill.kind is SpendingKind.BILL else f"pay {total} for new nodes")
-    elif plan.autoscaled_nodes:
-        clauses.append(_describe_autoscaling(plan))
-    text = " and ".join(clauses) or "no new node is needed"
-    return f"{text} {by_month(plan.months, start, plan.months)}, where that plan ends" if plan.is_cut_short else text
+def budget_foot(plan: CapacityPlan) -> Foot:
+    """Say which failure *plan* allows for, and what qualifies its dates and its total."""
+    budget, checked, assumed, not_checked = plan.budget, list[str](), list[str](), list[str]()
+    if plan.is_cut_short:
+        end = Calendar.of(plan).at(plan.months)
+        not_checked.append(Essential(f"The plan ends {end}, because later demand is too large to simulate."))
+    if not any(plan.survive):
+        not_checked.append(Sentence("To keep capacity for a failure, add ", Option("--survive", "node"), "."))
+    elif all(step.kind is not StepKind.DECIDE for step in plan.steps):
+        checked.append(f"The plan allows for the failure of {describe_failure(plan.survive)}.")
+    if plan.start and (rises := [peak for peak in plan.timeline.peaks if peak.last is None]):
+        month = f"{first_day_of(rises[0].first, plan.start):%Y-%m}"
+        assumed.append(Essential(f"The rise in {month} is permanent. For one month, write @{month}..{month}."))
+    if budget.purchase_cost is not None and (pools := budget.unpriced_pools):
+        price = Option("--purchase-price", f"{pools[0]}=9000{budget.purchase_currency}")
+        not_checked.append(Essential(f"The total leaves out pool {listed(pools, 3)}. Give its price: ", price))
+    if any(step.order_by for step in budget.orders):
+        not_checked.append("Demand is checked once a month, so a node may be needed up to a month earlier.")
+    return Foot(checked=checked, assumed=assumed, not_checked=not_checked) + list_price_caveats(plan)
 
 
-def _peak_facts(plan: CapacityPlan, start: date | None) -> Iterator[str]:
-    """Confirm the peaks. One that has no end is easily mistaken for a single month."""
-    peaks = [peak for peak in plan.timeline.peaks if peak.first <= plan.months]
-    if not peaks or start is None:
+def describe_origin(start: ForecastStart, first_day: date | None) -> Iterator[str]:
+    """Say from which day growth counts, in a report that begins on *first_day*."""
+    if first_day is None:
         return
-    fact = f"The plan includes {listed([describe_peak(peak, start) for peak in peaks], MAX_PEAKS)}"
-    fact += ", billed by the day." if any(entry.off_peak for entry in plan.pool_months) else "."
-    if permanent := [peak for peak in peaks if peak.last is None]:
-        month = f"{first_day_of(permanent[0].first, start):%Y-%m}"
-        fact += f" For one month, write @{month}..{month}."
-    yield Essential(fact)
-    passing = {peak for peak in peaks if peak.last is not None}
-    pools = sorted({step.subject for step in plan.budget.orders if passing.intersection(step.events)})
-    if pools and _find_bill(plan):
-        yield Essential(f"No autoscaler removes the nodes of pool {listed(pools, 3)}, so they stay in the bill.")
-
-
-def _event_facts(plan: CapacityPlan, start: date | None) -> Iterator[str]:
-    """Confirm the dated changes that no row of the table names."""
-    named = {event for step in plan.steps for event in step.events}
-    values = defaultdict[tuple[int, EventKind], list[str]](list)
-    for change in plan.timeline.changes:
-        if change not in named and change.month <= plan.months:
-            values[change.month, change.kind].append(change.value)
-    nouns = {EventKind.DELIVERY: "delivery", EventKind.LAUNCH: "launch", EventKind.RETIREMENT: "retirement"}
-    for (month, kind), names in values.items():
-        yield f"The plan includes the {nouns[kind]} of {listed(names, 3)} {in_month(month, start, end=plan.months)}."
+    origin = start.origin or first_day
+    if start.input_date and origin == start.input_date.day:
+        source = "last usage" if start.input_date.is_of_usage else "snapshot"
+        yield Essential(f"Growth counts from {origin}, the date of the {source}.")
+    else:
+        yield Detail(f"Growth counts from {origin}.")

@@ -1,19 +1,17 @@
 """Report the growing requests of an input without nodes, by year."""
 
 from collections.abc import Iterator, Sequence
-from datetime import date
 
 from gxsim.analysis.base.fix_table import Fix, list_fixes, select_fixes
 from gxsim.commands.capacity.forecast.demand import DEMAND_MONTHS, DemandForecast
 from gxsim.commands.capacity.forecast.fixes.subjects import Subject
-from gxsim.commands.capacity.forecast.plan.spending import list_spending
 from gxsim.commands.capacity.forecast.report.bill import describe_bill
-from gxsim.commands.capacity.forecast.report.plan import DEMAND_TITLE, all_steps_grid, format_demand
-from gxsim.commands.capacity.forecast.report.plan_page import describe_failure
+from gxsim.commands.capacity.forecast.report.budget import describe_origin
+from gxsim.commands.capacity.forecast.report.plan import all_steps_grid
 from gxsim.commands.capacity.forecast.report.section import order_blocks
-from gxsim.commands.capacity.forecast.report.start import start_foot
 from gxsim.commands.capacity.forecast.report.step_blocks import build_step_blocks
-from gxsim.commands.capacity.forecast.wording.months import describe_growth, format_period, in_month
+from gxsim.commands.capacity.forecast.wording.months import describe_growth
+from gxsim.commands.capacity.forecast.wording.steps import describe_failure
 from gxsim.loader.nodes.prices import format_money
 from gxsim.report.capacity.demand import describe_requests, qualify_requests
 from gxsim.report.common.answer import Answer, Essential
@@ -21,34 +19,32 @@ from gxsim.report.common.block import Block, Foot
 from gxsim.report.common.document import tables_document
 from gxsim.report.text.formatting import listed
 from gxsim.report.text.grid import Grid, Heading, row
-from gxsim.util.sentences import Code, Option, Sentence
+from gxsim.util.sentences import Code, Option, Sentence, as_sentence, join_sentences
 from gxsim.util.units import human_bytes, human_cpu
 
 
 def demand_forecast_answer(result: DemandForecast) -> Answer:
     """Report the requests by year, and when quotas and HPAs must rise."""
-    start, fixes = result.start, list_fixes(result.fixes)
+    calendar, fixes = result.calendar, list_fixes(result.fixes)
     first, last = describe_requests(result.requests[0]), describe_requests(result.requests[-1])
     change = f"from {first} to {qualify_requests(result.beginning)}{last}"
-    months, opening = len(result.requests) - 1, f"{describe_growth(result.timeline)}, requests"
-    if result.plan and result.plan.months and (spending := list_spending(result.plan)):
-        opening = f"{describe_growth(result.timeline)}, {describe_bill(spending[0], result.plan, start)}. Requests"
-    headline = f"{opening} rise {change} {in_month(months, start, end=months)}."
+    headline = f"{describe_growth(result.timeline)}, requests rise {change} {calendar.by(calendar.end)}."
+    if result.plan and result.plan.months:
+        headline = join_sentences([headline, as_sentence(describe_bill(result.plan))])
     if not (result.requests[-1]["cpu"] or result.requests[-1]["memory"]):
         headline = f"The pods request {last}, so there is nothing to grow."
     return Answer(
         verdict=result.verdict,
         headline=headline,
         bound=headline if first != last else "",
-        table=_years_grid(result, start),
+        table=_years_grid(result),
         blocks=[
             *_build_shape_blocks(result, fixes),
-            *order_blocks(build_step_blocks(result.steps, result.timeline, start, months, fixes)),
+            *order_blocks(build_step_blocks(result.steps, result.timeline, calendar, fixes)),
         ],
-        foot=Foot(checked=list(_range_facts(result)))
-        + _node_foot(result)
-        + start_foot(result.given_start, result.timeline),
-        details=(lambda: [all_steps_grid(result.steps, start, months)]) if result.steps else tuple,
+        foot=Foot(assumed=[*_range_facts(result), *describe_origin(result.given_start, result.start)])
+        + _node_foot(result),
+        details=(lambda: [all_steps_grid(result.steps, calendar)]) if result.steps else tuple,
         list_tables=lambda: result.tables,
         document=lambda: tables_document("ForecastResult", result.tables.values()),
         main_table=DEMAND_MONTHS.name,
@@ -60,15 +56,15 @@ def demand_forecast_answer(result: DemandForecast) -> Answer:
     )
 
 
-def _years_grid(result: DemandForecast, start: date | None) -> Grid:
+def _years_grid(result: DemandForecast) -> Grid:
     months = list(result.tables[DEMAND_MONTHS.name].rows())
     rows = []
     for entry in (*months[:-1:12], months[-1]):
-        cells = [format_demand(entry["demand"]), human_cpu(entry["cpu_milli"]), human_bytes(entry["memory_bytes"])]
+        cells = [human_cpu(entry["cpu_milli"]), human_bytes(entry["memory_bytes"])]
         if result.plan:
             cells += [str(entry["nodes"] or "unknown"), format_money(entry["cost_per_month"], entry["currency"])]
-        rows.append(row(format_period(entry["month"], entry["month"], start, end=len(months) - 1), *cells))
-    titles = [DEMAND_TITLE, "CPU requested", "Memory requested", *(["Nodes", "Cost a month"] if result.plan else [])]
+        rows.append(row(result.calendar.format_period(entry["month"], entry["month"]), *cells))
+    titles = ["CPU requested", "Memory requested", *(["Nodes", "Cost a month"] if result.plan else [])]
     columns = (Heading("When"), *(Heading(title, numeric=True, keep_if_constant=True) for title in titles))
     return Grid(name=DEMAND_MONTHS.name, title="Requests by year", columns=columns, rows=tuple(rows))
 
@@ -103,5 +99,5 @@ def _node_foot(result: DemandForecast) -> Foot:
         price = Sentence("Add it to ", Option("--shape"), " per hour, as in ", Code("price=0.20USD"), ".")
         not_checked.append(Essential("These nodes have no price. ", price))
     if plan.months < len(result.requests) - 1:
-        not_checked.append(Essential(f"The plan for these nodes ends {in_month(plan.months, result.start)}."))
+        not_checked.append(Essential(f"The plan for these nodes ends {result.calendar.at(plan.months)}."))
     return Foot(assumed=assumed, not_checked=not_checked)

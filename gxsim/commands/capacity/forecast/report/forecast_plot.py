@@ -50,8 +50,8 @@ def render_page_charts(result: StorageForecast) -> dict[str, str]:
         charts["Measured trends"] = partial(draw_trends, result.trends, start=result.origin)
     if result.plan:
         if list_changing_spending(result.plan):
-            charts["Cost"] = partial(draw_spending, result.plan, start=result.first_day)
-        charts["Nodes"] = partial(draw_pools, result.plan, start=result.first_day)
+            charts["Cost"] = partial(draw_spending, result.plan)
+        charts["Nodes"] = partial(draw_pools, result.plan)
     elif not result.is_trend_first and _choose_panels(result.levels):
         charts["Storage"] = partial(draw_levels, result.levels, start=result.origin)
     return {subject: render_svg(partial(_draw_untitled, chart), subject) for subject, chart in charts.items()}
@@ -62,7 +62,7 @@ def draw_forecast(result: StorageForecast, canvas: Canvas) -> None:
     if result.trends and result.is_trend_first:
         draw_trends(result.trends, canvas, result.origin)
     elif result.plan:
-        draw_plan(result.plan, canvas, result.first_day)
+        draw_plan(result.plan, canvas)
     else:
         draw_levels(result.levels, canvas, result.origin)
 

@@ -2,7 +2,6 @@
 
 import math
 from collections.abc import Iterator, Sequence
-from datetime import date
 from itertools import accumulate
 from typing import Any, NamedTuple
 
@@ -18,9 +17,10 @@ from gxsim.commands.capacity.forecast.plan.spending import (
     list_spending,
 )
 from gxsim.commands.capacity.forecast.plan.steps import CapacityPlan, CauseKind, PlanStep, PodGap, PoolMonth
-from gxsim.commands.capacity.forecast.report.plan import FAILURES, describe_cause
-from gxsim.commands.capacity.forecast.report.plan_page import describe_failure, format_total_range
-from gxsim.commands.capacity.forecast.wording.months import by_month, format_month, in_month
+from gxsim.commands.capacity.forecast.report.plan import CONDITIONS, describe_cause
+from gxsim.commands.capacity.forecast.report.plan_page import format_total_range
+from gxsim.commands.capacity.forecast.wording.months import Calendar
+from gxsim.commands.capacity.forecast.wording.steps import describe_failure
 from gxsim.loader.nodes.prices import format_money
 from gxsim.report.capacity.names import join_names
 from gxsim.report.charts.canvas import Canvas, get_colour
@@ -59,20 +59,20 @@ RESOURCES = {
 }
 
 
-def draw_plan(plan: CapacityPlan, canvas: Canvas, start: date | None = None) -> None:
+def draw_plan(plan: CapacityPlan, canvas: Canvas) -> None:
     """Draw the money of *plan* above its pools. A single panel shows the pool that grows most."""
     spending = [] if canvas.is_single_panel else list_changing_spending(plan)[:1]
-    _draw_panels(plan, spending, _choose_pools(plan, canvas, len(spending)), canvas, start)
+    _draw_panels(plan, spending, _choose_pools(plan, canvas, len(spending)), canvas)
 
 
-def draw_spending(plan: CapacityPlan, canvas: Canvas, start: date | None = None) -> None:
+def draw_spending(plan: CapacityPlan, canvas: Canvas) -> None:
     """Draw only the money of *plan*, which must have some that changes."""
-    _draw_panels(plan, list_changing_spending(plan), [], canvas, start)
+    _draw_panels(plan, list_changing_spending(plan), [], canvas)
 
 
-def draw_pools(plan: CapacityPlan, canvas: Canvas, start: date | None = None) -> None:
+def draw_pools(plan: CapacityPlan, canvas: Canvas) -> None:
     """Draw only the pools of *plan*."""
-    _draw_panels(plan, [], _choose_pools(plan, canvas, 0), canvas, start)
+    _draw_panels(plan, [], _choose_pools(plan, canvas, 0), canvas)
 
 
 def list_changing_spending(plan: CapacityPlan) -> list[Spending]:
@@ -80,13 +80,11 @@ def list_changing_spending(plan: CapacityPlan) -> list[Spending]:
     return [spending for spending in list_spending(plan) if len(set().union(*_read_money(spending))) > 1]
 
 
-def _draw_panels(
-    plan: CapacityPlan, spending: Sequence[Spending], pools: Sequence[PoolChange], canvas: Canvas, start: date | None
-) -> None:
+def _draw_panels(plan: CapacityPlan, spending: Sequence[Spending], pools: Sequence[PoolChange], canvas: Canvas) -> None:
     panels = canvas.add_panels([PANEL_LINES] * (len(spending) + len(pools)), sharex=True)
     for ax, entry in zip(panels, spending, strict=False):
         _draw_money(ax, entry)
-        canvas.set_panel_title(ax, _describe_money(entry, plan, start))
+        canvas.set_panel_title(ax, _describe_money(entry, plan))
     names = canvas.shorten([pool.name for pool in pools], 0.4)
     for ax, pool, name in zip(panels[len(spending) :], pools, names, strict=True):
         variants = _find_variants(plan, pool.name)
@@ -96,13 +94,13 @@ def _draw_panels(
             _mark_limits(ax, plan, pool, resource)
         else:
             _draw_node_count(ax, pool, variants)
-        canvas.set_panel_title(ax, f"Pool {name} {_describe_pool(pool, resource, plan, start)}.")
+        canvas.set_panel_title(ax, f"Pool {name} {_describe_pool(pool, resource, plan)}.")
     for ax in panels:
         ax.set_ylim(0, HEADROOM * ax.dataLim.ymax or 1)
         ax.grid(axis="y", alpha=0.2)
-    _label_months(panels[-1], plan, start)
+    _label_months(panels[-1], plan)
     if pools:
-        canvas.notes.extend(_list_pool_notes(plan, pools, start))
+        canvas.notes.extend(_list_pool_notes(plan, pools))
 
 
 # ---- money
@@ -125,7 +123,7 @@ def _draw_money(ax: Axes, spending: Spending) -> None:
     ax.yaxis.set_major_formatter(StrMethodFormatter("{x:,.0f}"))
 
 
-def _describe_money(spending: Spending, plan: CapacityPlan, start: date | None) -> str:
+def _describe_money(spending: Spending, plan: CapacityPlan) -> str:
     total = format_money(spending.total, spending.currency)
     if spending.kind is SpendingKind.PURCHASES:
         bound = "at least " if plan.budget.unpriced_pools else ""
@@ -133,7 +131,7 @@ def _describe_money(spending: Spending, plan: CapacityPlan, start: date | None) 
         return f"The orders add up to {bound}{total}{bounds}."
     subject = "The monthly bill" if spending.kind is SpendingKind.BILL else "The monthly bill for new nodes"
     first, highest = spending.by_month[0], max(spending.by_month)
-    amount, when = format_money(highest, spending.currency), in_month(spending.by_month.index(highest), start)
+    amount, when = format_money(highest, spending.currency), Calendar.of(plan).at(spending.by_month.index(highest))
     if highest == first:
         return f"{subject} is at most {amount}. The total is {total}."
     rise = f"from {format_money(first, '')} to" if first else "to"
@@ -223,16 +221,16 @@ def _list_first_limits(plan: CapacityPlan, pool: PoolChange) -> list[PlanStep]:
     return list(first_steps.values())
 
 
-def _explain_gap(step: PlanStep, gap: PodGap, plan: CapacityPlan, start: date | None) -> str:
+def _explain_gap(step: PlanStep, gap: PodGap, plan: CapacityPlan) -> str:
     """Say why *step* adds nodes although its pool as a whole may have capacity left."""
-    cause, when = step.cause, in_month(step.month, start, end=plan.months)
+    cause, when = step.cause, Calendar.of(plan).at(step.month)
     request, free = human_bytes(gap.request), human_bytes(gap.max_free)
     if cause.resource == "cpu":
         request, free = f"{human_cpu(gap.request)} CPU", human_cpu(gap.max_free)
     lack = f"no node has more than {free} free" if gap.max_free < gap.request else "no eligible node has that much free"
     if not gap.max_free:
         lack = "no node has any free"
-    failure = f"{FAILURES[cause.failure]}, " if cause.failure else ""
+    failure = f"{CONDITIONS[cause.failure]}, " if cause.failure else ""
     return f"{when[0].upper()}{when[1:]}, a pod of {cause.workload} needs {request}, but {failure}{lack}."
 
 
@@ -258,27 +256,27 @@ def _label_nodes(ax: Axes, pool: PoolChange, capacity: Sequence[float]) -> None:
             ax.annotate(text, point, (3, 3), textcoords="offset points", fontsize="small")
 
 
-def _describe_pool(pool: PoolChange, resource: PlottedResource | None, plan: CapacityPlan, start: date | None) -> str:
+def _describe_pool(pool: PoolChange, resource: PlottedResource | None, plan: CapacityPlan) -> str:
     """Continue a sentence about *pool* with its numbers of nodes, and the reason for the new ones."""
     if pool.is_constant:
         text = f"keeps its {counted(pool.final, 'node')}"
         if resource:
             text += f", and demand reaches {resource.measure_peak_share(pool.months):.0%} of their {resource.label}"
         return text
-    when = by_month(plan.months, start, plan.months)
+    when = Calendar.of(plan).by(plan.months)
     highest = max(entry.nodes for entry in pool.months)
     if pool.is_autoscaled:
         text = f"scales from {counted(pool.today, 'node')} today up to {highest} {when}"
     elif pool.final == pool.today:
-        text = f"still has {counted(pool.final, 'node')} {in_month(plan.months, start, end=plan.months)}"
+        text = f"still has {counted(pool.final, 'node')} {Calendar.of(plan).at(plan.months)}"
     else:
         text = f"goes from {pool.today} to {counted(pool.final, 'node')} {when}"
     if pool.cause is None:
         return text
-    return f"{text}, {'partly ' if pool.has_other_causes else ''}because of {describe_cause(pool.cause)}"
+    return f"{text}, {'partly ' if pool.has_other_causes else ''}because {describe_cause(pool.cause)}"
 
 
-def _list_pool_notes(plan: CapacityPlan, shown: Sequence[PoolChange], start: date | None) -> Iterator[str]:
+def _list_pool_notes(plan: CapacityPlan, shown: Sequence[PoolChange]) -> Iterator[str]:
     """Yield what reconciles the panels with the table of steps, which counts all pools and all orders."""
     pools, names = list_pool_changes(plan), {pool.name for pool in shown}
     if not names.isdisjoint(plan.hourly_pools):
@@ -286,12 +284,12 @@ def _list_pool_notes(plan: CapacityPlan, shown: Sequence[PoolChange], start: dat
     if added_now := sum(step.nodes for step in plan.steps if step.month <= 0 and step.subject in names):
         yield f"The first month includes {counted(added_now, 'new node')}."
     limits = [step for pool in shown for step in _list_first_limits(plan, pool)]
-    gaps = [_explain_gap(step, step.cause.gap, plan, start) for step in limits if step.cause.gap]
+    gaps = [_explain_gap(step, step.cause.gap, plan) for step in limits if step.cause.gap]
     yield from gaps[:MAX_EXPLAINED_GAPS]
     if retired := sum(pool.retired for pool in shown):
         yield f"{counted(retired, 'node')} {'retires' if retired == 1 else 'retire'}."
     if later := sum(pool.later for pool in shown):
-        horizon = format_month(plan.months, start, end=plan.months)
+        horizon = Calendar.of(plan).name(plan.months)
         yield f"The orders include {counted(later, 'node')} for after {horizon}."
     if omitted := [pool for pool in pools if pool.name not in names]:
         reason = " (no change)" if all(pool.is_constant for pool in omitted) else ""
@@ -324,11 +322,11 @@ def _draw_band(ax: Axes, first: int, series: Sequence[Sequence[float]]) -> None:
     ax.fill_between(months, low, high, step="post", color=get_colour("down"), alpha=0.3, linewidth=0, label=RANGE_LABEL)
 
 
-def _label_months(ax: Axes, plan: CapacityPlan, start: date | None) -> None:
+def _label_months(ax: Axes, plan: CapacityPlan) -> None:
     wanted = plan.months / MAX_INTERVALS
     interval = next((months for months in TICK_MONTHS if months >= wanted), 12 * math.ceil(wanted / 12))
     # With a calendar, the month at the horizon is outside the period.
-    ticks = range(0, plan.months if start else plan.months + 1, interval)
-    ax.set_xticks(ticks, [format_month(month, start, is_short=True) if month or start else "now" for month in ticks])
+    ticks, name = range(0, plan.months if plan.start else plan.months + 1, interval), Calendar.of(plan).name
+    ax.set_xticks(ticks, [name(month, is_short=True) if month or plan.start else "now" for month in ticks])
     has_last_step = any(step.node_count and step.month == plan.months for step in plan.steps)
     ax.set_xlim(0, plan.months * (1 + END_MARGIN) if has_last_step else plan.months)

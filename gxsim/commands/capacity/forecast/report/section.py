@@ -1,5 +1,6 @@
 """Define ``Section``, which is what the plan, the storage or the trends each contribute to the report of a forecast."""
 
+import math
 from collections.abc import Callable, Hashable, Iterable, Sequence
 from dataclasses import dataclass, field, replace
 from typing import NamedTuple
@@ -21,15 +22,26 @@ class DatedBlock(NamedTuple):
     namespace: str = ""
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@dataclass(frozen=True, slots=True, kw_only=True, eq=False)
 class Section:
-    """The parts of an ``Answer`` about one subject. Only the leading section gives its ``headline`` and ``table``."""
+    """The parts of an ``Answer`` about one subject.
+
+    Beside a plan, the ``headline`` joins that of the plan if it ``has_finding``, and is in the foot if all ``holds``.
+    """
 
     headline: str
+    has_finding: bool = False
+    holds: bool = False
     blocks: Sequence[DatedBlock] = ()
     table: Grid | None = None
+    second_table: Grid | None = None
     foot: Foot = field(default_factory=Foot)
     details: Callable[[], Iterable[Grid]] = tuple
+
+    @property
+    def days(self) -> float:
+        """The days until its first action."""
+        return min((dated.days for dated in self.blocks), default=math.inf)
 
 
 def order_blocks(blocks: Iterable[DatedBlock]) -> list[Block]:

@@ -1,7 +1,6 @@
 """Build the blocks on the first steps of a plan: what runs out, when, and why."""
 
 from collections.abc import Iterable, Iterator, Sequence
-from datetime import date
 
 from gxsim.analysis.base.fix_table import Fix, select_fixes
 from gxsim.analysis.placement.blocker_labels import constraint_label, resource_label
@@ -12,7 +11,7 @@ from gxsim.commands.capacity.forecast.plan.steps import Cause, CauseKind, PlanSt
 from gxsim.commands.capacity.forecast.report.plan import CONDITIONS, describe_events
 from gxsim.commands.capacity.forecast.report.section import DatedBlock
 from gxsim.commands.capacity.forecast.timeline import DemandTimeline
-from gxsim.commands.capacity.forecast.wording.months import in_month
+from gxsim.commands.capacity.forecast.wording.months import Calendar
 from gxsim.model.k8s.names import namespace_in
 from gxsim.model.k8s.node_names import with_node_noun
 from gxsim.report.capacity.load import name_bottleneck
@@ -29,21 +28,26 @@ LIMIT_TEXTS = {  # the title and the cause for each configured limit
 
 
 def build_step_blocks(
-    steps: Iterable[PlanStep], timeline: DemandTimeline, start: date | None, end: int, fixes: Sequence[Fix]
+    steps: Iterable[PlanStep], timeline: DemandTimeline, calendar: Calendar, fixes: Sequence[Fix], breaks: str = ""
 ) -> Iterator[DatedBlock]:
-    """Yield a block on each of the first *steps*, which follow *timeline*. The month *end* begins at the horizon."""
+    """Yield a block on each of the first *steps*, which follow *timeline*.
+
+    *breaks* is a clause on when capacity runs out with all nodes up. The first step that is only for a failure gets it.
+    """
     for group in list_first_steps(steps):
         step = group[0]
-        when = in_month(step.month, start, zero="now", end=end)
         block = Block(
-            title=f"{_describe_problem(group)} {when}",
+            title=f"{_describe_problem(group)} {calendar.at(step.month)}",
             why=_explain_step(group, timeline.measure_demand(step.month)),
+            breaks=f"{breaks} even if no node fails." if breaks and step.cause.failure else "",
             fixes=select_fixes(fixes, [step_key(step)]),
         )
-        days = (step.month - timeline.first_month) * MONTH_DAYS
-        if step.order_by and start:
-            days -= (first_day_of(step.month, start) - step.order_by).days
-        yield DatedBlock(days, block, namespace_in(step.subject))
+        if step.cause.failure or step.kind in LIMIT_TEXTS:  # An earlier limit may be what breaks, and says so itself.
+            breaks = ""
+        days = (step.month - calendar.today) * MONTH_DAYS
+        if step.order_by and calendar.start:
+            days -= (first_day_of(step.month, calendar.start) - step.order_by).days
+        yield DatedBlock(max(days, 0), block, namespace_in(step.subject))
 
 
 def _describe_problem(steps: Sequence[PlanStep]) -> str:

@@ -1,94 +1,117 @@
 """Report when disks, volumes and the etcd quota fill up."""
 
 from collections.abc import Iterator, Sequence
-from datetime import date
 
 import numpy as np
 
 from gxsim.analysis.base.fix_table import Fix, select_fixes
 from gxsim.commands.capacity.forecast.fixes.subjects import Subject, disk_key, trend_key
-from gxsim.commands.capacity.forecast.report.forecast import (
-    group_identical_volumes,
-    storage_grids,
-    urgency_tone,
-)
+from gxsim.commands.capacity.forecast.report.forecast import group_identical_volumes, storage_grids, urgency_tone
 from gxsim.commands.capacity.forecast.report.section import DatedBlock, Section
 from gxsim.commands.capacity.forecast.result import StorageForecast
 from gxsim.commands.capacity.forecast.urgency import find_filling, find_missing_input, has_date
 from gxsim.commands.capacity.forecast.wording.days import describe_day, describe_horizon, format_day
 from gxsim.commands.capacity.forecast.wording.steps import STORAGE_NOUNS, name_storage
 from gxsim.model.k8s.names import namespace_in
-from gxsim.report.capacity.names import join_names, join_nodes
+from gxsim.report.capacity.names import join_names
 from gxsim.report.common.answer import Detail, Essential
-from gxsim.report.common.assumed import describe_assumed
 from gxsim.report.common.block import Block, Foot
 from gxsim.report.text.formatting import counted, listed, plural
 from gxsim.report.text.grid import Cell, Grid, Heading, row
-from gxsim.simulation.storage.byte_format import format_byte_range, format_decimal_bytes, format_size
-from gxsim.simulation.storage.forecast import FULL, P10, P50, Forecast, has_hard_limit
-from gxsim.simulation.storage.growth_drivers import DAY_S
+from gxsim.simulation.storage.byte_format import format_byte_range, format_bytes_like, format_size
+from gxsim.simulation.storage.forecast import ALERT_SHARE, FULL, P10, P50, has_hard_limit
+from gxsim.simulation.storage.growth_drivers import DAY_S, MONTH_DAYS
 from gxsim.simulation.storage.measured_growth import MEASURED_DATA
-from gxsim.simulation.storage.plan import StorageRow as Disk
+from gxsim.simulation.storage.plan import StorageRow
+from gxsim.util.sentences import Sentence, capitalise, set_in_model, with_remark
 
-ASSUMED_GROWTH = "assumed growth"
 UNCHECKED_DISKS = "Longhorn's disks are not in the input, so they may be too small for the resize."
 
 
 def storage_section(result: StorageForecast, fixes: Sequence[Fix]) -> Section:
     """Report when disks, PVCs and the etcd quota fill up."""
-    filling, start = find_filling(result.levels), result.origin
+    levels, filling = result.levels, find_filling(result.levels)
+    resized = [purchase.row for purchase in result.purchases if has_hard_limit(purchase.row)]
+    at_risk = [*(levels.rows[index] for index in filling), *(resized if result.plan else ())]
+    is_uneventful = not (at_risk or levels.first_full() or result.contradicted_growth or find_missing_input(levels))
     return Section(
-        headline=_full_headline(result, filling[0], start) if filling else _not_full_headline(result),
+        headline=_build_headline(result, filling),
+        has_finding=bool(result.contradicted_growth) or not all(_repeats_trend(result, disk) for disk in at_risk),
+        holds=is_uneventful,
         blocks=[*_build_disk_blocks(result, fixes), *_build_input_blocks(result, fixes)],
-        table=_fill_grid(result, start),
+        table=_fill_grid(result),
         foot=Foot(
-            checked=list(_list_storage_facts(result, start)),
+            findings=list(_describe_image_limit(result)),
             assumed=list(_list_assumptions(result, filling)),
             not_checked=list(_list_uncounted(result)),
         ),
-        details=lambda: storage_grids(result, start),
+        details=lambda: storage_grids(result, result.origin),
     )
 
 
-def _full_headline(result: StorageForecast, index: int, start: date | None) -> str:
-    """Say when the disk or volume at *index* is full at the median, and whether requests then fail."""
+def _repeats_trend(result: StorageForecast, disk: StorageRow) -> bool:
+    """Return True if *disk* fills only by a measured trend, which has a block of its own."""
+    warned = result.trends.warned if result.trends else ()
+    return set(disk.holds) <= {MEASURED_DATA} and disk_key(disk) in map(trend_key, warned)
+
+
+def _build_headline(result: StorageForecast, filling: Sequence[int]) -> str:
+    """Say when the first of the rows that are *filling* is full. Otherwise say that none is, or what is missing."""
     levels = result.levels
-    full = f"The {name_storage(levels.rows[index])} is full {describe_day(levels.dates[FULL, index, P50], start)}"
-    full += f" ({ASSUMED_GROWTH})" if result.assumed_growth else ""
-    stops_requests = any(index in outage.rows and outage.paths for outage in result.outages)
-    return f"{full}; then requests fail." if stops_requests else f"{full}."
+    if missing := find_missing_input(levels):
+        return f"Cannot forecast disk usage: {missing}."
+    resizes = [purchase for purchase in result.purchases if has_hard_limit(purchase.row)]
+    consequence = ""
+    if filling:
+        when = describe_day(levels.dates[FULL, filling[0], P50], result.origin)
+        fact = f"The {name_storage(levels.rows[filling[0]])} is full {when}"
+        if any(filling[0] in outage.rows and outage.paths for outage in result.outages):
+            consequence = "; then requests fail"
+    elif result.plan and resizes:  # They are steps of the plan.
+        when = describe_day(resizes[0].by_days, result.origin)
+        fact = f"The {name_storage(resizes[0].row)} may be {ALERT_SHARE:.0%} full {when}"
+    else:
+        limits = [index for index, disk in enumerate(levels.rows) if has_hard_limit(disk)]
+        is_partial = any(disk.is_growth_unknown for disk in levels.rows) or not all(has_date(levels, i) for i in limits)
+        disks = "No disk with known growth" if is_partial else "No disk"
+        fact = f"{disks} is likely to fill up within {describe_horizon(levels.horizon_days)}"
+        if outgrown := len(levels.first_full()):
+            excess = plural(outgrown, "outgrows its PVC", "outgrow their PVCs")
+            consequence = f", but {counted(outgrown, 'local volume')} {excess}"
+        elif result.contradicted_growth:
+            consequence = ", but the write rate in the Model contradicts that"
+    return f"{with_remark(fact, 'assumed growth') if result.assumed_growth else fact}{consequence}."
 
 
 def _build_disk_blocks(result: StorageForecast, fixes: Sequence[Fix]) -> Iterator[DatedBlock]:
-    """Yield a block on each disk or volume that has a fix, unless only a measured trend fills it."""
-    levels, start = result.levels, result.origin
-    measured = set(map(trend_key, result.trends.warned)) if result.trends else set()
-    for index, disk in enumerate(levels.rows):
+    """Yield a block on each disk or volume that has a fix."""
+    for index, disk in enumerate(result.levels.rows):
         own_fixes = select_fixes(fixes, [disk_key(disk)])
-        early_days, median_days = levels.dates[FULL, index, [P10, P50]]
-        is_only_measured = disk_key(disk) in measured and set(disk.holds) <= {MEASURED_DATA}
-        if not own_fixes or is_only_measured or not np.isfinite(early_days):
+        early_days, median_days = result.levels.dates[FULL, index, [P10, P50]]
+        if not own_fixes or _repeats_trend(result, disk) or not np.isfinite(early_days):
             continue
-        name, growth = name_storage(disk), _describe_growth(levels, index)
-        outcome = f"may be full {describe_day(early_days, start)}"
-        if np.isfinite(median_days):
-            outcome = f"full {describe_day(median_days, start)}"
-        if format_day(early_days, start) != format_day(median_days, start):
-            growth += f" There is a 10% chance that it is full {describe_day(early_days, start, is_deadline=True)}."
+        days, outcome = (median_days, "full") if np.isfinite(median_days) else (early_days, "10% chance to be full")
         block = Block(
-            title=f"{name[0].upper()}{name[1:]}: {outcome}",
-            why=growth,
+            title=f"{capitalise(name_storage(disk))}: {outcome} {describe_day(days, result.origin)}",
+            why=_describe_growth(result, index, days),
             breaks=_describe_outage(result, index),
             fixes=own_fixes,
         )
-        yield DatedBlock(float(early_days), block, namespace_in(disk.name))
+        yield DatedBlock(float(days), block, namespace_in(disk.name))
 
 
-def _describe_growth(levels: Forecast, index: int) -> str:
-    disk, monthly_bytes = levels.rows[index], np.fmax(levels.first_month_bytes()[index], 0)
-    growth = format_byte_range(monthly_bytes.min(), monthly_bytes.max(), like=disk.size_bytes)
-    data = f"its data ({listed(disk.holds, 4)})" if disk.holds else "its data"
-    return f"Its size is {format_size(disk.size_bytes)}, and {data} grows by {growth} in the first month."
+def _describe_growth(result: StorageForecast, index: int, days: float) -> str:
+    """Say what fills the row *index* within so many *days*. The rate is the mean that leads to that date."""
+    disk = result.levels.rows[index]
+    size, free_bytes = disk.size_bytes, disk.size_bytes - result.levels.levels_bytes[index, 0, P50]
+    backups = [retention.backup for retention in result.retentions if retention.row == disk]
+    names = [name for name in disk.holds if all(name != backup.name for backup in backups)]
+    data = f"Its data ({listed(names, 3)})" if names else "Its data"
+    copies = "".join(f", counting the {backup.keep} copies of the backup {backup.name}" for backup in backups[:1])
+    if free_bytes <= 0 or not days:
+        return f"{data} already takes all of its {format_size(size)}{copies}."
+    free, rate = (format_bytes_like(amount, size) for amount in (free_bytes, free_bytes / days))
+    return f"It has {free} of {format_size(size)} free. {data} takes {rate} more a day on average{copies}."
 
 
 def _describe_outage(result: StorageForecast, index: int) -> str:
@@ -115,28 +138,9 @@ def _build_input_blocks(result: StorageForecast, fixes: Sequence[Fix]) -> Iterat
         yield DatedBlock(0, block)
 
 
-def _not_full_headline(result: StorageForecast) -> str:
-    """Say that no disk fills up within the horizon, or which input is missing."""
-    levels = result.levels
-    if missing := find_missing_input(levels):
-        return f"Cannot forecast disk usage: {missing}."
-    limits = [index for index, disk in enumerate(levels.rows) if has_hard_limit(disk)]
-    is_partial = any(disk.is_growth_unknown for disk in levels.rows) or not all(has_date(levels, i) for i in limits)
-    disks = "No disk with known growth" if is_partial else "No disk"
-    verb = "is likely to fill" if np.nansum(levels.reached[FULL, limits]) else "fills"
-    mark = f" ({ASSUMED_GROWTH})" if result.assumed_growth else ""
-    not_full = f"{disks} {verb} up within {describe_horizon(levels.horizon_days)}"
-    if outgrown := len(levels.first_full()):  # these are the reason for the warning
-        excess = "outgrows its PVC" if outgrown == 1 else "outgrow their PVCs"
-        return f"{not_full}, but {counted(outgrown, 'local volume')} {excess}{mark}."
-    if result.contradicted_growth:
-        return f"{not_full}, but the write rate in the Model contradicts that growth."
-    return f"{not_full}{mark}."
-
-
-def _fill_grid(result: StorageForecast, start: date | None) -> Grid:
+def _fill_grid(result: StorageForecast) -> Grid:
     """Tabulate what fills up, enforced limits first and then by date. If nothing does, list all limits."""
-    levels = result.levels
+    levels, start = result.levels, result.origin
     groups = [group for group in group_identical_volumes(levels) if has_date(levels, group[0])]
     groups = [group for group in groups if np.isfinite(levels.dates[FULL, group[0], P10])] or groups
     groups.sort(key=lambda group: (not has_hard_limit(levels.rows[group[0]]), *levels.dates[FULL, group[0], 1::-1]))
@@ -149,12 +153,11 @@ def _fill_grid(result: StorageForecast, start: date | None) -> Grid:
         rows.append(row(name, format_size(disk.size_bytes), *dates, _impact(result, group[0])))
     when, by = ("on", "by") if start else ("in", "within")
     columns = tuple(map(Heading, ("Storage", "Size", f"Likely full {when}", f"10% chance full {by}", "Effect")))
-    harmless = sum(not has_hard_limit(levels.rows[group[0]]) for group in groups)
-    minor_rows = harmless if find_filling(levels) and harmless > 1 else 0
-    return Grid(name="disks", title="Storage", columns=columns, rows=tuple(rows), minor_rows=minor_rows)
+    harmless = sum(not has_hard_limit(levels.rows[group[0]]) for group in groups) if find_filling(levels) else 0
+    return Grid(name="disks", title="Storage", columns=columns, rows=tuple(rows), minor_rows=harmless)
 
 
-def _name_storage(disk: Disk) -> str:
+def _name_storage(disk: StorageRow) -> str:
     """Name *disk* for a cell. A long noun comes last, because it would wrap onto a line of its own."""
     name = join_names([disk.name], 36)
     return f"{name} backups" if disk.kind == "copies" else f"{STORAGE_NOUNS[disk.kind]} {name}"
@@ -175,50 +178,26 @@ def _impact(result: StorageForecast, index: int) -> Cell:
     return Cell("–")
 
 
-def _list_storage_facts(result: StorageForecast, start: date | None) -> Iterator[str]:
-    """Yield sentences on data without a copy, image garbage collection, WAL growth, and wrong documented values."""
-    current = (item for item in result.exposures if item.store.in_force and item.loss == "disk lost")
-    if names := list(dict.fromkeys(exposure.workload for exposure in current if exposure.is_total_loss)):
-        yield Essential(f"A single failed disk can destroy all data of {join_names(names, 56)}.")
-    if limit := result.image_limit:
-        when = f"starts {describe_day(limit.days, start)}" if limit.days else "is due now"
-        reclaimable = format_decimal_bytes(limit.unused.bytes)
-        level = f"{'at' if limit.days else 'over'} {limit.unused.limit:.0%} full"
-        yield f"Image garbage collection on {limit.node} {when} ({level}) and can free {reclaimable}."
-    full = [result.levels.rows[index] for index in result.levels.first_full()]
-    outgrown = sum(disk.kind == "volume" and not has_hard_limit(disk) for disk in full)
-    if outgrown and find_filling(result.levels):
-        excess = plural(outgrown, "outgrows its PVC", "outgrow their PVCs")
-        yield f"{counted(outgrown, 'local volume')} {excess}, but can use all of the node's disk."
-    days = [
-        (standby.disk_days[P50] if standby.node else standby.claim_days[P50], standby)
-        for standby in result.lost_standbys
-    ]
-    if filled := [(day, standby) for day, standby in days if np.isfinite(day)]:
-        day, standby = min(filled, key=lambda pair: pair[0])
-        storage = "disk" if standby.node else "PVC"
-        yield f"If a standby of {standby.workload} fails, WAL fills its {storage} {describe_day(day, start)}."
-    if wrong := sum(finding.verdict == "contradicted" for finding in result.statements):
-        yield f"The forecast contradicts {wrong} of the {len(result.statements)} claims about storage in the Model."
+def _describe_image_limit(result: StorageForecast) -> Iterator[str]:
+    if (limit := result.image_limit) and limit.days < MONTH_DAYS:
+        when = describe_day(limit.days, result.origin)
+        yield f"Image garbage collection on {limit.node} starts {when} (at {limit.unused.limit:.0%} full)."
 
 
-def _list_assumptions(result: StorageForecast, filling: list[int]) -> Iterator[str]:
-    """Yield the assumptions behind the earliest date.
-
-    *filling* holds the row indexes of the disks and volumes with a hard limit that fill up, earliest first.
-    """
-    disks = result.levels.rows
-    if filling and (volumes := result.find_oversized_volumes(disks[filling[0]])):
+def _list_assumptions(result: StorageForecast, filling: Sequence[int]) -> Iterator[str]:
+    """Yield the assumptions behind the date of the first of the rows that are *filling*."""
+    if filling and (volumes := result.find_oversized_volumes(result.levels.rows[filling[0]])):
         yield Essential(
-            f"{join_names(volumes, 40)} is on the {name_storage(disks[filling[0]])}, although its PVC is larger. "
-            "If it is on another disk, this date does not apply."
+            f"{join_names(volumes, 40)} is larger than the disk. If it is on another disk, no date applies."
         )
     if growth := result.assumed_growth:
-        value = f"{format_byte_range(*growth.per_day_bytes)} a day for {growth.name}"
-        yield from describe_assumed(value, growth.field, growth.source, "growth")
+        fact = f'The data "{growth.name}" grows by {format_byte_range(*growth.per_day_bytes)} a day'
+        fact += ", before backups" if result.retentions else ""
+        yield Sentence(f"{fact}. To change it: ", set_in_model(growth.assignment))
+        if growth.source:
+            yield Detail(f'The source of that growth is "{growth.source}".')
     if filling and (assumptions := result.assumes.get(filling[0])):
-        subject = "The first date" if result.is_storage_first else "The storage forecast"
-        yield Detail(f"{subject} assumes {', '.join(assumptions)}.")
+        yield Detail(f"The date of the first full disk assumes {', '.join(assumptions)}.")
 
 
 def _list_uncounted(result: StorageForecast) -> Iterator[str]:
@@ -228,10 +207,9 @@ def _list_uncounted(result: StorageForecast) -> Iterator[str]:
         return
     if any(purchase.row.name in result.unchecked_replicas for purchase in result.purchases):
         yield Essential(UNCHECKED_DISKS)
-    if sizeless := [disk.name for disk in disks if disk.kind == "node" and disk.holds and np.isnan(disk.size_bytes)]:
-        yield f"The disk size of {join_nodes(sizeless, 50)} is unknown, so there is no date for it."
-    if volumes := [disk.name for disk in disks if disk.kind == "volume" and disk.is_growth_unknown]:
-        yield f"The Model has no growth for {join_names(volumes, 50)}, which may fill up too."
-    if hosts := [disk.name for disk in disks if disk.kind == "node" and disk.has_unknown_host]:
-        nodes = counted(len(hosts), "node")
-        yield f"The Model has no hostGrowth for the OS, images and logs on {nodes}, so disks may fill sooner."
+    undated = [disk.name for disk in disks if disk.kind == "node" and disk.holds and np.isnan(disk.size_bytes)]
+    undated += [disk.name for disk in disks if disk.kind == "volume" and disk.is_growth_unknown]
+    if undated:
+        yield f"{join_names(undated, 44)} may fill up too; the size or the growth is unknown."
+    if hosts := sum(disk.kind == "node" and disk.has_unknown_host for disk in disks):
+        yield f"The OS, images and logs of {counted(hosts, 'node')} are not counted, so disks may fill sooner."

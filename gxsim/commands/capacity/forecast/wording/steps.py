@@ -1,7 +1,6 @@
 """Word the steps of a capacity plan as imperative clauses, and name disks and volumes."""
 
-from collections.abc import Iterable
-
+from gxsim.analysis.binpacking.kinds import FailureTolerance
 from gxsim.analysis.capacity.pool_limits import CLUSTER_RESOURCES
 from gxsim.commands.capacity.forecast.plan.steps import CauseKind, PlanStep, StepKind
 from gxsim.model.k8s.node_pool import CLUSTER_LIMIT_FLAGS
@@ -63,17 +62,21 @@ def name_action(step: PlanStep) -> str:
     return LAST_RESORTS.get(step.cause.kind, "limit the growth of {name}").format(name=name or "the cluster")
 
 
-def describe_action(step: PlanStep, resources: Iterable[str] = (), *, names_quota: bool = True) -> str:
-    """Say what a *step* that adds no nodes does, with the new values of these *resources*, or of all."""
-    amounts = {resource: step.amounts[resource] for resource in resources or step.amounts}
-    if not amounts:
+def describe_action(step: PlanStep) -> str:
+    """Say what a *step* that adds no nodes does, with its new values."""
+    if not step.amounts:
         return name_action(step)
     if step.kind is StepKind.QUOTA:  # Its keys, such as limits.cpu and requests.cpu, differ in nothing else.
-        values = [f"{key} to {_format_value(amount)}" for key, amount in amounts.items()]
-        raised = listed(values, len(values))
-        return f"raise {raised} in quota {step.subject}" if names_quota else f"raise quota {raised}"
-    values = [_format_amount(step, resource, amount) for resource, amount in amounts.items()]
+        values = [f"{key} to {_format_value(amount)}" for key, amount in step.amounts.items()]
+        return f"raise {listed(values, len(values))} in quota {step.subject}"
+    values = [_format_amount(step, resource, amount) for resource, amount in step.amounts.items()]
     return f"{name_action(step)} to {listed(values, len(values))}"
+
+
+def describe_failure(survive: FailureTolerance) -> str:
+    """Name what may fail, such as "1 node or a zone". The text is empty if nothing may."""
+    failures = [counted(survive.nodes, "node")] if survive.nodes else []
+    return " or ".join([*failures, "a zone"] if survive.zone else failures)
 
 
 def _format_value(amount: Quantity) -> str:

@@ -13,7 +13,7 @@ from gxsim.commands.capacity.forecast.plan.cluster import PlannedCluster
 from gxsim.commands.capacity.forecast.plan.events import remove_node
 from gxsim.commands.capacity.forecast.plan.steps import CauseKind, StepKind
 from gxsim.commands.capacity.forecast.question import parse_plan_question
-from gxsim.commands.capacity.forecast.report.budget import budget_foot
+from gxsim.commands.capacity.forecast.report.budget import budget_foot, range_grid
 from gxsim.commands.capacity.forecast.report.plan import plan_grid
 from gxsim.commands.report.render import render
 from gxsim.errors import ScenarioError
@@ -74,16 +74,10 @@ def test_a_peak_ends_but_its_nodes_and_its_quota_stay(write):
     assert [str(step.amounts["requests.cpu"]) for step in plan.steps if step.kind is StepKind.QUOTA] == ["13"]
 
 
-@pytest.mark.parametrize(
-    ("months", "fact"),
-    [
-        ("2027-02", "a permanent rise to 1.1x for shop from February 2027. For one month, write @2027-02..2027-02."),
-        ("2027-02..2027-03", "a peak of 1.1x for shop in Feb–Mar 2027."),
-    ],
-)
-def test_the_answer_says_whether_a_rise_ends(write, months, fact):
+@pytest.mark.parametrize(("months", "is_permanent"), [("2027-02", True), ("2027-02..2027-03", False)])
+def test_the_answer_says_if_a_rise_never_ends(write, months, is_permanent):
     plan = forecast(write(*NODES, WEB), f"shop=10%@{months}", months=2).plan
-    assert budget_foot(plan, plan.start).assumed == [f"The plan includes {fact}"]
+    assert any("@2027-02..2027-02" in fact for fact in budget_foot(plan).assumed) is is_permanent
 
 
 @pytest.mark.slow
@@ -101,7 +95,7 @@ def test_a_launch_grows_and_needs_its_quota_only_from_its_month(write):
     result = forecast(write(*NODES, WEB, quota), "lab=50%/month", months=3, apply=f"{tenant}@2027-03")
     assert (requested(result.plan), outline(result.plan)) == ([6000, 6000, 10000, 12000], [(2, 1)])
     assert (outline(result.plan, StepKind.QUOTA), result.verdict) == ([(2, 0)], Verdict.AT_RISK)
-    assert "tenant.json needs more CPU" in [row["Reason"] for row in grid_rows(render(result).table)]
+    assert "tenant.json starts" in [row["Reason"] for row in grid_rows(render(result).table)]
 
 
 def test_a_launch_cannot_edit_what_exists(write):
@@ -178,7 +172,8 @@ def test_each_pool_has_its_own_terms(write):
         "workers": date(2027, 4, 3),
     }
     assert (budget.purchase_cost, budget.unpriced_pools) == (45000, ("workers",))
-    assert "at least 45,000 EUR, the first now" in render(result).headline
+    assert "at least 45,000 EUR" in render(result).headline
+    assert [row["Price"] for row in grid_rows(render(result).table)] == ["45,000 EUR", "unknown"]
     with pytest.raises(ScenarioError, match="there is no pool 'gpus'"):
         forecast(path, "10%/month", lead_time="gpus=1w")
 
@@ -192,31 +187,25 @@ def test_each_end_of_a_range_has_the_plan_of_its_rate(write):
 def test_a_limit_that_only_the_high_rate_reaches_is_named(write):
     quota = b.resource("ResourceQuota", "shop/team", spec={"hard": {"requests.cpu": "7"}})
     plan = forecast(write(*NODES, WEB, quota), "0..1..10%/month", months=2).plan
-    [fact] = budget_foot(plan, plan.start).checked
     assert not plan.actions
-    assert fact.endswith("At 10%, you must also raise quota shop/team at the end of February 2027.")
+    further = [row["Also needed"] for row in grid_rows(range_grid(plan))]
+    assert further == ["–", "–", "raise quota shop/team by the end of February 2027"]
 
 
 def test_new_nodes_have_a_cost_although_the_owned_ones_have_none(write):
     result = forecast(write(*NODES, WEB), "10%/month", months=6, shapes="cpu=4,memory=16Gi,price=$0.50")
     assert (result.plan.cost_today, result.plan.budget.monthly_cost) == (None, 365)
-    assert "New nodes cost 730 USD in Jan–Jun 2027" in render(result).headline
+    assert "new nodes cost 730 USD in Jan–Jun 2027" in render(result).headline
     assert result.tables["pool_months"].columns["billed_cost"] == [0, 0, 0, 0, 365, 365, 0]
 
 
-@pytest.mark.slow
-def test_orders_are_summed_by_year(write):
-    plan = forecast(write(*NODES, WEB), "5%/month", months=15, lead_time="0", purchase_price="100").plan
-    assert (outline(plan), plan.purchase_costs_by_year) == ([(6, 1), (15, 1)], {2027: 100, 2028: 100})
-
-
-def test_tuning_shares_the_last_row_and_no_purchase_is_cut(write):
+def test_like_edits_share_a_row_and_no_purchase_is_cut(write):
     plan = forecast(write(*NODES, WEB), "10%/month", months=4).plan
     edit = replace(plan.steps[0], kind=StepKind.CPU_REQUEST, amounts={"cpu": read_quantity(1)})
     edits = [replace(edit, month=month, subject=f"shop/app{number}") for month in (1, 2) for number in range(20)]
-    grid = plan_grid(plan.with_steps(edits), None)
-    assert [row["Step"] for row in grid_rows(grid)][1:] == ["tune the CPU of 20 workloads (40 edits)"]
-    assert grid.min_rows == 1
+    grid = plan_grid(plan.with_steps(edits))
+    assert [row["Step"].endswith("19 similar steps") for row in grid_rows(grid)] == [True, True, False]
+    assert grid.min_rows == 3
 
 
 def apart(build, name, replicas, **options):
@@ -259,5 +248,5 @@ def test_requests_without_nodes_follow_the_same_timeline(write):
 def test_the_limit_of_a_pool_is_never_cut(write):
     plan = forecast(write(*NODES, WEB), "10%/month", months=4).plan
     limit = replace(plan.steps[0], kind=StepKind.POOL_LIMIT, month=4, amounts={"cpu": read_quantity(40)})
-    grid = plan_grid(plan.with_steps([limit]), None)
+    grid = plan_grid(plan.with_steps([limit]))
     assert grid.min_rows == len(grid.rows) == 2

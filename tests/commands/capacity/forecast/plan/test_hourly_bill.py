@@ -9,7 +9,7 @@ import pytest
 import gxsim
 from gxsim.commands.capacity.forecast.report.screen import forecast_answer
 from tests.support import builders as b
-from tests.support.answers import grid_rows, screen
+from tests.support.answers import grid_rows
 from tests.support.cases.load import END_S, cpu_hpa
 from tests.support.node_pools import app, autoscaler, eks_node
 
@@ -77,7 +77,7 @@ def test_without_a_week_the_bill_is_that_of_the_peak(tmp_path):
     result = forecast(write_case(tmp_path, days=3))
     assert apps_by_month(result)[0] == (None, None, 4)
     assert result.plan.bill_in(0) == result.plan.cost_in(0)
-    assert "at its peak size" in screen(result)
+    assert "at most" in forecast_answer(result).headline
 
 
 @pytest.mark.slow_variations

@@ -35,7 +35,7 @@ def test_the_billed_rows_add_up_to_the_total_of_the_headline(write):
     months, total = reply.pool_months, (4 * 3 + 4 * 4) * NODE_COST
     assert reply.plan.budget.bill == months.billed_cost.sum() == months[months.is_billed].cost_per_month.sum() == total
     assert list(months.is_billed) == [True] * 8 + [False]
-    assert "Nodes cost 2,044 EUR in May–Dec 2027" in repr(reply)
+    assert "nodes cost 2,044 EUR in May–Dec 2027" in repr(reply)
     assert (reply.plan.steps[-1].month, "2028" in screen(reply.answer)) == (8, False)
 
 

@@ -19,7 +19,7 @@ from gxsim.commands.capacity.forecast.plan.steps import (
     StepKind,
 )
 from gxsim.commands.capacity.forecast.question import parse_plan_question
-from gxsim.commands.capacity.forecast.report.plan import dated_plan_grid
+from gxsim.commands.capacity.forecast.report.plan import plan_grid
 from gxsim.commands.capacity.forecast.report.plan_page import list_tiles, pools_grid, quarters_grid
 from gxsim.commands.capacity.forecast.report.plan_plot import draw_plan, draw_pools, list_changing_spending
 from gxsim.model.k8s.node_pool import NODE_COUNT
@@ -63,6 +63,7 @@ def plan():
         nodes_today=3,
         cost_today=300.0,
         currency="USD",
+        start=START,
     )
 
 
@@ -76,7 +77,7 @@ def owned(plan):
     """The node is bought, and two more are ordered for month 14. The low rate needs none, and the high rate four."""
     [step] = plan.steps
     first, later = order(step, 4, 1, date(2027, 2, 6)), order(step, 14, 2, date(2027, 12, 8))
-    bought = replace(plan, cost_today=None, start=START, has_terms=True, purchase_currency="EUR")
+    bought = replace(plan, cost_today=None, purchase_currency="EUR")
     faster = tuple(
         replace(entry, requested_memory_bytes=entry.requested_memory_bytes + entry.month * GIB)
         for entry in plan.pool_months
@@ -90,7 +91,7 @@ def read_rows(grid):
 
 
 def read_tiles(plan, **options):
-    return {tile.title: tile.value for tile in list_tiles(plan, START, **options)}
+    return {tile.title: tile.value for tile in list_tiles(plan, **options)}
 
 
 def with_cause(plan, **fields):
@@ -101,8 +102,8 @@ def test_the_steps_are_in_the_order_in_which_somebody_must_act(owned):
     first, later = owned.steps
     quota = replace(first, kind=StepKind.QUOTA, month=2, subject="shop/team", order_by=None, purchase_cost=None)
     slow = replace(later, month=9, subject="db", order_by=date(2027, 1, 20))
-    grid = dated_plan_grid(replace(owned, steps=(quota, first, slow, later)), START)
-    assert [cells[0] for cells in read_rows(grid)] == ["2027-01-20", "2027-02-06", "", "2027-12-08"]
+    grid = plan_grid(replace(owned, steps=(quota, first, slow, later)))
+    assert [cells[0] for cells in read_rows(grid)] == ["2027-01-20", "2027-02-06", "–", "2027-12-08"]
 
 
 def test_quarters_follow_the_calendar(plan):
@@ -125,7 +126,7 @@ def test_orders_before_the_start_have_their_own_row(owned):
 
 
 def test_the_page_leads_with_the_total_and_its_range(owned):
-    assert list(read_tiles(owned).values()) == ["27,000 EUR", "0 to 36,000 EUR", "3", "by 2027-02-06"]
+    assert list(read_tiles(owned).values()) == ["27,000 EUR", "0 to 36,000 EUR", "3", "2027-02-06"]
 
 
 def test_a_range_that_is_cut_short_has_no_upper_end(owned):
@@ -135,7 +136,7 @@ def test_a_range_that_is_cut_short_has_no_upper_end(owned):
 
 
 def test_an_uncertain_total_is_marked(plan):
-    assert [next(list_tiles(plan, START, is_uncertain=flag)).tone for flag in (False, True)] == ["", "warn"]
+    assert [next(list_tiles(plan, is_uncertain=flag)).tone for flag in (False, True)] == ["", "warn"]
 
 
 def test_without_prices_the_cost_is_unknown_and_has_no_chart(plan):
@@ -151,7 +152,7 @@ def test_new_nodes_have_a_cost_even_if_the_owned_ones_have_none(plan):
 
 
 def test_the_nodes_of_the_pools_add_up(owned):
-    assert read_rows(pools_grid(owned, START)) == [
+    assert read_rows(pools_grid(owned)) == [
         ["workers", "2", "1", "3", "2"],
         ["db", "1", "0", "1", "0"],
         ["All pools", "3", "1", "4", "2"],
@@ -166,7 +167,7 @@ def test_a_pool_knows_if_a_rule_forces_some_of_its_nodes(plan):
 
 @pytest.mark.slow
 def test_the_chart_has_the_bill_and_the_pool_that_grows(plan):
-    figure = draw_chart(partial(draw_plan, plan, start=START))
+    figure = draw_chart(partial(draw_plan, plan))
     lines, (_, pool) = plotted_lines(figure), figure.axes
     assert list(lines["monthly bill"].get_ydata()[3:5]) == [300, 400]
     assert list(lines["demand"].get_ydata()[:13]) == list(range(13, 26))
@@ -180,7 +181,7 @@ def test_the_chart_has_the_bill_and_the_pool_that_grows(plan):
 @pytest.mark.parametrize(("free_gib", "lack"), [(5, "no node has more than 5Gi"), (6, "no eligible node")])
 def test_the_chart_names_the_pod_that_forces_a_purchase(plan, free_gib, lack):
     forced = with_cause(plan, workload="shop/db", gap=PodGap(6 * GIB, free_gib * GIB))
-    figure = draw_chart(partial(draw_pools, forced, start=START))
+    figure = draw_chart(partial(draw_pools, forced))
     assert plotted_lines(figure)["limit reached"].get_xydata().tolist() == [[4, 17]]
     assert "shop/db does not fit" in figure_texts(figure)
     assert f"In May 2027, a pod of shop/db needs 6Gi, but {lack}" in " ".join(figure_texts(figure))
@@ -196,7 +197,7 @@ def test_a_pool_shows_what_forces_its_purchase_although_memory_is_fuller(plan, r
 
 @pytest.mark.slow
 def test_the_range_is_a_band_around_money_and_demand(owned):
-    money, pool = draw_chart(partial(draw_plan, owned, start=START)).axes[:2]
+    money, pool = draw_chart(partial(draw_plan, owned)).axes[:2]
     assert [ax.collections[0].get_paths()[0].get_extents().ymax for ax in (money, pool)] == [36_000, 37]
 
 

@@ -6,6 +6,7 @@ from pathlib import Path
 
 import numpy as np
 import pytest
+import yaml
 
 import gxsim
 from gxsim.analysis.base.fix_table import list_fixes
@@ -142,7 +143,8 @@ def test_the_earliest_limit_leads(per_day, growth, is_storage_first, verdict, tm
     (tmp_path / "cluster.yaml").write_text(CLUSTER.replace("[2Gi, 2Gi]", f"[{per_day}, {per_day}]") + WEB)
     answer = render(gxsim.forecast([tmp_path / "cluster.yaml"], paths=100, growth=growth))
     assert answer.verdict is verdict
-    assert ("disk of box" if is_storage_first else "quota default/team") in answer.headline
+    assert answer.headline.startswith("The disk of box") is is_storage_first
+    assert answer.blocks[0].title.startswith("Disk of box") is is_storage_first
 
 
 @pytest.mark.slow
@@ -173,6 +175,22 @@ def test_backups_move_off_a_disk_that_lasts_without_them(per_day: str, is_moved:
     result = forecast_with_backups(tmp_path, f"perDay: [{per_day}, {per_day}]")
     tried = [row["options"] for row in result.fixes.rows() if row["label"] == "Fix"]
     assert ("--with off-node-backup=dump" in tried) == is_moved
+
+
+def test_a_resize_that_the_fix_makes_needless_is_no_row_of_the_plan(tmp_path: Path) -> None:
+    forecast_with_backups(tmp_path, "perDay: [200Mi, 200Mi]")
+    web = constrained_deployment("web", 7, cpu="1")
+    result = gxsim.forecast([tmp_path / "cluster.yaml", web], growth="5%/month", horizon_days=180, paths=100)
+    assert "storage" in result.tables["plan_steps"].columns["kind"]
+    assert {row["Step"].split()[0] for row in grid_rows(render(result).table)} == {"add"}
+
+
+def test_the_option_for_an_assumed_growth_changes_it(tmp_path: Path) -> None:
+    (tmp_path / "cluster.yaml").write_text(CLUSTER.replace("source: measured", "source: guess"))
+    cluster = gxsim.cluster(tmp_path / "cluster.yaml")
+    field, value = cluster.forecast(paths=100).answer.assumed_growth.assignment.split("=")
+    changed = cluster.set(f"model:{field}", yaml.safe_load(value)).forecast(paths=100)
+    assert changed.answer.assumed_growth.per_day_bytes == (10**9, 2 * 10**9)
 
 
 def test_only_a_backup_of_the_model_can_move(tmp_path: Path) -> None:
