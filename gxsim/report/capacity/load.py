@@ -18,14 +18,12 @@ from gxsim.analysis.capacity.load.load_result import (
     PathOutage,
     format_multiple,
 )
-from gxsim.analysis.runs.failures import FailureKind
 from gxsim.model.k8s.node_names import with_node_noun
 from gxsim.report.capacity.names import join_names, join_nodes, shared_namespace
 from gxsim.report.common.answer import Essential
 from gxsim.report.common.assumed import format_assumed_value
 from gxsim.report.common.block import Block
 from gxsim.report.text.formatting import counted, listed, plural
-from gxsim.report.text.grid import Heading
 from gxsim.simulation.reasons import brief_text
 from gxsim.simulation.results.overloads import Bottleneck, Resource
 from gxsim.util.sentences import capitalise
@@ -136,25 +134,11 @@ def _name_causes(outage: PathOutage) -> str:
     return listed([name.removeprefix(f"{namespace}/") for name in names], 2)
 
 
-def describe_situation(situation: str, limit: LoadLimit) -> str:
-    """Name the nodes that are down in *situation*, for a table."""
-    if situation == NOW:
-        return "none fails"
-    if limit.failure is None:
-        return f"any {DOMAINS[situation]} down"
-    is_zone = limit.failure.kind is FailureKind.ZONE
-    return f"zone {limit.failure.name} down" if is_zone else f"{join_nodes([limit.failure.name], 22)} down"
-
-
 def bottleneck_cells(limit: LoadLimit) -> tuple[str, str]:
     """Return the workloads that set *limit*, and what limits the worst one."""
     if not limit.overloaded:
         return "–", "–"
     return name_overloaded(limit), name_bottleneck(limit.overloaded[0].bottleneck)
-
-
-def bottleneck_headings() -> tuple[Heading, Heading]:
-    return Heading("First overloaded", keep_if_constant=True), Heading("Limited by", keep_if_constant=True)
 
 
 def describe_coverage(load: LoadLimits) -> str:
@@ -179,21 +163,6 @@ def describe_unseen_limits(load: LoadLimits) -> Iterator[str]:
     }
     if names := list(dict.fromkeys(nouns.get(limit, str(limit)) for limit in load.basis.unseen)):
         yield f"{capitalise(listed(names, 6, conjunction='or'))} may run out at a lower load."
-
-
-def list_load_gaps(load: LoadLimits) -> Iterator[str]:
-    """Yield the failures and workloads that the factors leave out. They belong under ``Not checked``."""
-    if stops := load.list_stops(N_MINUS_1) or load.list_stops(ZONE_DOWN):
-        failures = listed([_name_failure(stop) for stop in stops], 2)
-        yield f"The load that fits ignores the failure of {failures}, which stops requests at any load."
-    for name, what in FAILURES.items():
-        if name in load.limits and (stranded := sorted(map(str, load.limits[name].stranded))):
-            names = join_names(stranded, 44)
-            yield f"The load that fits with {what} down ignores {names}, whose pods cannot move to another node."
-            break
-    if contested := [SITUATIONS[name] for name, limit in load.limits.items() if limit.is_contested]:
-        situations = "" if len(contested) == len(load.limits) else f" with {listed(contested, conjunction='or')}"
-        yield f"The load that fits{situations} depends on where new pods land; the lowest result is shown."
 
 
 def path_outage_block(load: LoadLimits, fixes: Sequence[Fix]) -> Block | None:

@@ -1,7 +1,6 @@
 """Mark the values that rest on assumed usage or rates, and say how to change the assumption."""
 
 from gxsim.analysis.base.assumed_load import AssumedUnit, Assumption
-from gxsim.model.base.notes import A_MODEL
 from gxsim.report.common.answer import Detail
 from gxsim.util.sentences import Sentence, set_in_model, with_remark
 from gxsim.util.units import counted, human_bytes
@@ -22,13 +21,6 @@ def assumed_caveats(assumption: Assumption | None) -> list[str]:
     value, option = format_assumed_value(assumption) + subject, set_in_model(assumption.assignment)
     sources = [Detail(f'The source of {value} is "{assumption.source}".')] if assumption.source else []
     return [Sentence(f"The load is {value}. To change it: ", option), *sources]
-
-
-def describe_assumed(value: str, field: str, source: str, quantity: str = "load") -> list[str]:
-    """Name the assumed *value* of a *quantity*, and the *field* of the Model that sets it. ``-v`` has its *source*."""
-    note = f'The author of the Model noted where {value} comes from: "{source}".'
-    sources = [Detail(note)] if source else []
-    return [f"The {quantity} is {value}. To correct this, set {field} in {A_MODEL}.", *sources]
 
 
 def format_assumed_value(assumption: Assumption) -> str:

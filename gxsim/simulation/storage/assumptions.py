@@ -42,9 +42,8 @@ def find_assumed_growth(
     ]
     for host in model.host_growth:
         if host.name in hosts:
-            entries.append(
-                AssumedGrowth(f"hostGrowth[{host.name}].{PER_DAY}", host.name, hosts[host.name], host.source)
-            )
+            assignment = f"hostGrowth[{host.name}].{PER_DAY}"
+            entries.append(AssumedGrowth(assignment, host.name, hosts[host.name], host.source))
     growing = (entry for entry in entries if entry.per_day_bytes[1])
     fastest = max(growing, key=lambda entry: sum(entry.per_day_bytes), default=None)
     return None if fastest is None or fastest.source.startswith(MEASURED) else fastest

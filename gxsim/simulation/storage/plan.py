@@ -147,8 +147,8 @@ def _growth_hint(state: ClusterState) -> str:
         field, entry = "growth", f'name: data, namespace: "{largest.namespace}", workload: "{largest.workload}"'
     spec = f"{{{field}: [{{{entry}, perDay: [100Mi, 500Mi], source: guess}}]}}"
     model = f"{{apiVersion: {API_VERSION}, kind: Model, metadata: {{name: growth}}, spec: {spec}}}"
-    how = f"Use --prometheus URL, or add {field} with your own perDay to your Model."
-    how += " To create one, run this and add -f growth.yaml"
+    how = "To plan nodes, add a rate such as --growth 3%/month. For disks, use --prometheus URL, "
+    how += "or run this with your own perDay and add -f growth.yaml"
     return f"{how}: echo '{model}' > growth.yaml"
 
 

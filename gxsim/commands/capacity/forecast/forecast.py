@@ -165,7 +165,8 @@ def forecast(
     **Dates.** Nodes are needed on the first day of their month. The demand is checked once a month, so a limit can be
     passed up to a month earlier; lengthen the lead time if you cannot accept that. A calendar quarter such as
     ``@2027-Q3`` means its first month, or its last at the end of a peak or the horizon. An input that is not older than
-    *start* is taken as the cluster of that day. With an older one, steps before *start* are shown as due.
+    *start* is taken as the cluster of that day. With an older one, steps before *start* are shown as due. If neither
+    has a date, times are months from now, but a lead time or a dated event counts from the current day.
 
     **Changes.** A change without a month takes effect first, and one with a month needs no rate. A launch may only add
     objects. Its pods grow from then on, except under *load*, where they keep their replicas and requests. A retiring
@@ -177,7 +178,7 @@ def forecast(
     step *decide* means that no new node would help. A node is an optional spare if only anti-affinity blocks a replica
     after a failure, at least half of the replicas still run, and a quorum store keeps its majority. Optional spares are
     outside the total and the verdict, although ``size`` and ``headroom`` count them. If nodes in the total only restore
-    redundancy, the answer gives the smaller count too.
+    redundancy, the answer says how many; only with ``-v`` if they are fewer than half.
 
     **Failures.** Where capacity is tight, the plan also schedules the displaced pods in other orders, and buys nodes
     until none leaves a pod Pending. With over 100 pods, most months get only the three further orders that are

@@ -103,7 +103,7 @@ def test_an_order_names_the_zone_in_which_it_was_tried(tmp_path):
 
 
 def test_an_order_groups_zones_that_get_equally_many_nodes():
-    nodes = [b.node("a1", zone="a"), b.node("b1", cpu="8", zone="b")]
+    nodes = [b.node("a1", zone="a"), b.node("b1", zone="b")]
     result = gxsim.forecast([*nodes, *zonal_store("ab")], growth="1%/month", horizon_days="1mo")
     assert "(1 in each of the zones a and b)" in list_fixes(result.fixes)[0].text
 

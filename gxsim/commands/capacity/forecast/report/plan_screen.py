@@ -165,10 +165,10 @@ def _list_load_gaps(growth: LoadForecast, plan: CapacityPlan, load: LoadLimits) 
     calendar = Calendar.of(plan)
     if any(step.kind is StepKind.DECIDE and step.cause.shortage for step in plan.steps):
         yield Essential("The plan buys nothing for the workloads whose growth it limits, so they may need more nodes.")
-    if ZONE_DOWN in growth.first_months and not plan.survive.zone:
-        overload = f"A zone failure would overload today's cluster {calendar.at(growth.first_months[ZONE_DOWN])}."
-        yield Sentence(overload, " To plan for it, add ", Option("--survive", "zone"), ".")
     if load.range:
         if (month := growth.timeline.find_month_above(load.range.low, growth.months)) is not None:
             yield f"Usage is extrapolated from a lower load, so the plan becomes uncertain {calendar.at(month)}."
         yield Detail(describe_extrapolation(load.range, "today's cluster"))
+    if ZONE_DOWN in growth.first_months and not plan.survive.zone:
+        overload = f"A zone failure would overload today's cluster {calendar.at(growth.first_months[ZONE_DOWN])}."
+        yield Sentence(overload, " To plan for it, add ", Option("--survive", "zone"), ".")

@@ -187,9 +187,8 @@ def _describe_image_limit(result: StorageForecast) -> Iterator[str]:
 def _list_assumptions(result: StorageForecast, filling: Sequence[int]) -> Iterator[str]:
     """Yield the assumptions behind the date of the first of the rows that are *filling*."""
     if filling and (volumes := result.find_oversized_volumes(result.levels.rows[filling[0]])):
-        yield Essential(
-            f"{join_names(volumes, 40)} is larger than the disk. If it is on another disk, no date applies."
-        )
+        names = join_names(volumes, 40)
+        yield Essential(f"{names} is on this disk, although it is larger. On another disk, the date does not apply.")
     if growth := result.assumed_growth:
         fact = f'The data "{growth.name}" grows by {format_byte_range(*growth.per_day_bytes)} a day'
         fact += ", before backups" if result.retentions else ""
