@@ -6,9 +6,8 @@ from dataclasses import replace
 from gxsim.report.common.answer import Answer
 from gxsim.report.common.block import Block, Foot
 from gxsim.report.common.caveats import detail_grids
-from gxsim.report.common.changed import describe_changes
 from gxsim.report.common.outline import build_outline
-from gxsim.report.common.risk_list import RiskList, risks_grid
+from gxsim.report.common.risk_list import risks_grid
 from gxsim.report.common.spelling import without_screen_options
 from gxsim.report.text.grid import Grid
 from gxsim.report.text.markdown import SIGNS, escape_markdown, table_markdown
@@ -64,20 +63,8 @@ def foot_markdown(foot: Foot, changed: Sequence[str] = ()) -> list[str]:
     return [f"**{label}:** {'<br>'.join(map(escape_markdown, texts))}" for label, texts in by_label.items() if texts]
 
 
-def risks_markdown(risks: RiskList) -> Iterator[str]:
-    """Yield an item of a numbered list for each block of *risks*, and then the table of the others."""
-    yield from blocks_markdown([risk.block for risk in risks.blocks])
-    if (others := risks.summarise_rest()).rows:
-        yield table_markdown(others)
-
-
 def _table(grid: Grid, max_rows: int) -> str:
     table = table_markdown(replace(grid, rows=grid.rows[:max_rows]))
     if len(grid.rows) <= max_rows:
         return table
     return f"{table}\n\nShowing {max_rows} of {len(grid.rows)} rows. Use `-o json` for all."
-
-
-def changes_markdown(answer: Answer) -> list[str]:
-    """Return a paragraph on the changes that were made to the cluster, if there are any."""
-    return foot_markdown(Foot(), describe_changes(answer.changes))

@@ -157,7 +157,7 @@ def test_single_replicas_do_not_use_up_the_searches_of_a_rollout(monkeypatch):
 @pytest.mark.parametrize(("replicas", "is_shared"), [(4, False), (7, True)])
 def test_check_says_that_two_fixes_may_share_nodes(replicas, is_shared):
     answer = render(gxsim.check([k8s.node("a", cpu="6"), k8s.node("b"), *app(replicas, cpu="2")]))
-    assert ("The nodes that an earlier fix adds count towards these" in fixes(answer)) == is_shared
+    assert ("The nodes of an earlier fix count too" in fixes(answer)) == is_shared
 
 
 def test_a_replica_that_would_run_out_of_memory_gets_a_node():

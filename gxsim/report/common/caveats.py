@@ -37,6 +37,7 @@ from gxsim.util.units import counted, plural
 
 NOTES_GRID = "notes"  # JSON has them beside the tables
 MAX_CAVEAT_LENGTH = 110
+MAX_NAMES = 2  # in a sentence
 MAX_SOURCE_LENGTH = 30
 MAX_SUBJECTS = 5  # per row of the notes table
 # Notes with these codes have a rank of their own. The others are ranked by category.
@@ -224,8 +225,7 @@ def _summarise_notes(category: str, notes: Sequence[Note]) -> Foot:
     if notes[0].code in ABOUT_THINGS:
         return Foot(assumed=[f"For {subjects[0]}: {notes[0].reason}."])
     reason = without_full_stop(notes[0].reason)  # in brackets, because a subject may be a noun or a whole clause
-    sentences = [as_sentence(f"{listed(subjects, count)} ({reason})") for count in (3, 2, 1)]
-    return Foot(assumed=[next((text for text in sentences if len(text) <= MAX_CAVEAT_LENGTH), sentences[-1])])
+    return Foot(assumed=[as_sentence(f"{listed(subjects, MAX_NAMES)} (" + reason + ")")])
 
 
 def _group_by_reason(notes: Sequence[Note]) -> list[list[Note]]:

@@ -6,26 +6,22 @@ from gxsim.analysis.scenario.result import Result
 from gxsim.kube.state.timeline import FaultEvent
 from gxsim.model.spec.fault import Fault, FaultSelector
 from gxsim.report.text.formatting import counted, duration, listed, plural, time_of_day
-from gxsim.report.text.wrapping import DEFAULT_WIDTH
 from gxsim.simulation.faults.injections import fault_name
 from gxsim.simulation.faults.kinds import WORKFLOW, find_fault_kind
 
+MAX_NAMED = 3
+
 
 def describe_faults(result: Result) -> str:
-    """Name the faults of a run in one line. If there is space, name the targets that they picked."""
+    """Name the first faults of a run in a sentence, with the targets that they picked."""
     scenario, events = result.case.scenario, result.timeline.fault_events
     if not scenario.faults:
         return f"Simulated {duration(scenario.horizon_s)} without faults."
-    faults, with_picks = [], []
-    for position, fault in enumerate(scenario.faults):
-        faults.append(describe_fault(fault, scenario.clock_s))
-        picks = _describe_picks(fault, fault_name(fault, position), events)
-        with_picks.append(describe_fault(fault, scenario.clock_s, picks))
-    label = plural(len(faults), "Fault", "Faults")
-    candidates = (f"{label}: {listed(texts, count)}." for texts, count in ((with_picks, 3), (faults, 3), (faults, 2)))
-    actions = listed(list(dict.fromkeys(fault.action for fault in scenario.faults)), 3)
-    fallback = f"Simulated {counted(len(faults), 'fault')} ({actions}) in {duration(scenario.horizon_s)}."
-    return next((text for text in candidates if len(text) <= DEFAULT_WIDTH), fallback)
+    faults = [
+        describe_fault(fault, scenario.clock_s, _describe_picks(fault, fault_name(fault, position), events))
+        for position, fault in enumerate(scenario.faults)
+    ]
+    return f"{plural(len(faults), 'Fault', 'Faults')}: {listed(faults, MAX_NAMED)}."
 
 
 def _describe_picks(fault: Fault, name: str, events: Sequence[FaultEvent]) -> str:

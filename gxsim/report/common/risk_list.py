@@ -38,11 +38,6 @@ class RiskList(NamedTuple):
         blocks = list(risks) if max_blocks is None else _choose_blocks(risks, max_blocks)
         return cls(blocks, split_risks(risk for risk in risks if risk not in blocks))
 
-    @property
-    def unnamed_keys(self) -> set[str]:
-        """The keys of the platform tools and the workloads outside production that the screen only counts."""
-        return {key for risk in self._select(Tier.TOOL, Tier.NOT_PRODUCTION) for key in risk.keys}
-
     def summarise_rest(self) -> Grid:
         """Tabulate what else can happen in production, and to whom. Risks with the same outcome share a row."""
         named = [risk for risk in self.rest if self._is_named(risk)]

@@ -1,6 +1,6 @@
 """Show the nodes in a report without their DNS domain. Its fixes have these short names already."""
 
-from collections.abc import Callable, Sequence
+from collections.abc import Callable
 from dataclasses import replace
 from functools import partial
 
@@ -37,12 +37,6 @@ def with_short_node_names(answer: Answer, state: ClusterState) -> Answer:
         second_table=answer.second_table and _shorten_grid(answer.second_table, shorten),
         foot=answer.foot.map(shorten),
     )
-
-
-def with_short_risks(risks: Sequence[Risk], state: ClusterState) -> list[Risk]:
-    """Shorten the nodes of *state* in *risks*."""
-    shorten = _build_shortener(state)
-    return [_shorten_risk(risk, shorten) for risk in risks]
 
 
 def _build_shortener(state: ClusterState) -> Shorten:

@@ -1,7 +1,7 @@
 """Word root causes as risks, for the commands that try every failure: ``survive`` and ``check``."""
 
 import math
-from collections.abc import Collection, Iterator
+from collections.abc import Iterator
 from dataclasses import replace
 from functools import cached_property
 
@@ -12,7 +12,7 @@ from gxsim.analysis.placement.restarts import workload_key
 from gxsim.analysis.targets.assessment import Assessment
 from gxsim.analysis.targets.judge import Judge, Judgement, Status
 from gxsim.analysis.targets.mechanisms import Mechanism
-from gxsim.analysis.targets.risk_records import RiskRecord, is_screened_client, list_zone_causes, record_cause
+from gxsim.analysis.targets.risk_records import RiskRecord, record_cause
 from gxsim.analysis.targets.root_causes import Harm, RootCause
 from gxsim.model.base.object_ref import ObjectRef
 from gxsim.model.spec.suite import UNAVAILABLE, Disruption
@@ -24,14 +24,12 @@ from gxsim.report.failures.risks import describe_record, describe_victims
 from gxsim.report.failures.unknown_starts import describe_unknown_start
 from gxsim.report.text.formatting import UNTIL_REPAIR, approximate_duration, duration
 from gxsim.simulation.dependencies.graph import ENTRY
-from gxsim.util.sentences import NamedNode, Sentence, as_sentence, gxsim_command, join_sentences
+from gxsim.util.sentences import NamedNode, Sentence, as_sentence, join_sentences
 
 NODE_FAILS = "if a node fails"
 # For a failure that was screened on the dependency graph, and not simulated.
 MAY_NEED_OTHERS = "It may need a workload that goes down in that failure."
-NOT_TRACED = Sentence(
-    "That failure takes down its pods or what it needs. ", gxsim_command("lose"), " simulates it, and tells which."
-)
+NOT_TRACED = "That failure takes down its pods or what it needs."
 
 
 class CauseRisks:
@@ -62,12 +60,6 @@ class CauseRisks:
         if suffered.lead.impact.is_estimated:
             risk = replace(risk, remark="".join(self._list_remarks(suffered, "estimated")), shared_remark=remark)
         return with_status(self._judge, risk, suffered)
-
-    def is_screened_client(self, cause: RootCause) -> bool:
-        return is_screened_client(self._assessment, cause)
-
-    def list_zone_risks(self, zones: Collection[str]) -> list[Risk]:
-        return list(map(self.describe, list_zone_causes(self._assessment, zones)))
 
     @cached_property
     def _zone_causes(self) -> dict[tuple[ObjectRef, Harm], RootCause]:

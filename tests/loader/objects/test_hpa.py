@@ -138,7 +138,7 @@ def test_the_default_screen_offers_the_edit_that_keeps_the_requested_replicas(tm
     file = saved(tmp_path, "a.json", node("a"), deployment(), autoscaler(4))
     edit = "shop/hpa/web:spec.maxReplicas=12"
     overridden = gxsim.whatif(file, scale="web=12")
-    assert build_outline(render(overridden)).foot.checked[0].endswith(f"--set {edit}")
+    assert build_outline(render(overridden)).foot.findings[0].endswith(f"--set {edit}")
     assert "as requested" not in screen(gxsim.whatif(file, scale="web=12", set=edit))
     assert "as requested" not in screen(gxsim.whatif(file, scale="web=5"))
 

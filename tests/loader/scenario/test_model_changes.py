@@ -3,6 +3,7 @@
 from dataclasses import fields, is_dataclass
 from itertools import permutations
 from pathlib import Path
+from types import SimpleNamespace
 from typing import get_args, get_origin, get_type_hints
 
 import pytest
@@ -10,7 +11,9 @@ import pytest
 import gxsim
 from gxsim.errors import ScenarioError
 from gxsim.loader.render.options import use_render_options
-from gxsim.loader.scenario.model_changes import MAX_LAYERS
+from gxsim.loader.scenario.kinds import read_kind
+from gxsim.loader.scenario.model_changes import MAX_LAYERS, with_assignments
+from gxsim.model.base import model_options
 from gxsim.model.spec.model import Model
 from tests.support import builders
 from tests.support.answers import foot_of, screen
@@ -71,6 +74,21 @@ def test_an_assignment_keeps_sources_that_affect_the_simulation():
 
 def test_null_removes_every_matching_entry():
     assert list(daily_growth_mb(load("site.yaml", sets=["model:growth[ledger]=null"]))) == [("logs", "web")]
+
+
+def test_an_assignment_appends_to_a_list_and_to_nothing_else():
+    entry = "{name: cache, namespace: shop, workload: db, perDay: [1M, 2M]}"
+    case = load("site.yaml", sets=[f"model:growth+={entry}"])
+    assert [growth.name for growth in case.model.growth] == [*(entry["name"] for entry in GROWTH), "cache"]
+    with pytest.raises(ScenarioError, match="appends to one list"):
+        load("site.yaml", sets=["model:growth[ledger].name+=s"])
+
+
+@pytest.mark.parametrize("name", [name for name in vars(model_options) if name.startswith("ADD_")])
+def test_each_option_to_paste_is_valid(name):
+    option = getattr(model_options, name)
+    model = with_assignments(None, [option.value], SimpleNamespace(needs=(), notes=[]))
+    assert read_kind(model, "Model") != Model()
 
 
 def test_an_assignment_needs_no_model_file():

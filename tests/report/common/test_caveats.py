@@ -104,12 +104,11 @@ def test_a_given_placement_is_on_the_screen_only_if_no_failure_does_harm(verdict
     assert isinstance(caveat, Detail) == is_detail
 
 
-@pytest.mark.parametrize(("excess", "names_both"), [(0, True), (1, False)])
-def test_assumptions_with_one_reason_name_the_subjects_that_fit_a_line(excess, names_both):
-    reason = "x" * (MAX_CAVEAT_LENGTH - len("Web and warehouse-worker ().") + excess)
+def test_assumptions_with_one_reason_share_a_sentence():
+    reason = "not measured"
     notes = [Note(category=ASSUMED, subject=name, reason=reason, first=True) for name in ("web", "warehouse-worker")]
     [caveat] = caveats(begun(CLUSTER, (ORIGIN_SNAPSHOT,), *notes))
-    assert ("warehouse-worker" in caveat) == names_both
+    assert caveat == "Web and warehouse-worker (not measured)."
 
 
 def test_the_details_do_not_repeat_an_assumption_of_the_foot():

@@ -64,5 +64,5 @@ def test_a_cluster_that_lacks_nodes_is_sent_to_size(tmp_path):
 def test_the_screen_says_what_became_of_the_shape(price, is_rejected):
     shape = f"cpu=2,memory=4Gi,price={price}"
     result = gxsim.advise([k8s.deployment("web", 2)], shape, node_shapes="count=2,cpu=4,memory=8Gi,price=1")
-    assert any(shape in sentence for sentence in render(result).foot.checked) == is_rejected
+    assert any(shape in sentence for sentence in render(result).foot.findings) == is_rejected
     assert (shape in result.rejected_shapes, len(result.gains)) == (is_rejected, not is_rejected)

@@ -79,7 +79,7 @@ def test_an_expectation_has_to_hold_in_every_run(tmp_path: Path) -> None:
     first_s = down_s(gxsim.run(scenario(files, KILL)))
     result = gxsim.run(scenario(files, KILL, expect=[f"no_endpoint(shop/web) < {first_s + 0.1:.2f}s"]), runs=20)
     assert (result.verdicts[0].holds, result.passed) == (True, False)
-    assert f"--seed {next(iter(result.failed_seeds.values()))[0]}" in " ".join(render(result).foot.checked)
+    assert f"--seed {next(iter(result.failed_seeds.values()))[0]}" in " ".join(render(result).foot.findings)
 
 
 @pytest.mark.slow

@@ -133,7 +133,7 @@ def test_a_lasting_overload_is_one_problem_without_an_end(tmp_path):
         call_trees.write_shop(tmp_path, call_trees.app("web", 2), PAGE, [WEB], **options), advise=False
     )
     assert [problem.kind for problem in result.problems] == [ProblemKind.OVERLOAD]
-    assert "do not recover" in render(result).foot.checked[0]
+    assert "do not recover" in render(result).foot.findings[0]
 
 
 # ---- assumed service times

@@ -13,7 +13,7 @@ from gxsim.report.common.block import Block
 from gxsim.report.sections.request_grids import NO_VALUE, quantile_cell, success_cell
 from gxsim.report.text.formatting import latency, listed
 from gxsim.report.text.grid import Cell, Grid, Tone, headings, row
-from gxsim.traffic.results.tables import ALL, PATHS, is_endless
+from gxsim.traffic.results.tables import ALL, PATHS
 from gxsim.util.sentences import Option, Sentence
 
 REGIONS = "regions"
@@ -33,17 +33,6 @@ def regions_grid(tables: Tables) -> Grid:
             cells += [_change_cell(trials[users["population"]], name) for name in ("p50", "p99")]
         rows.append(row(users["population"], format_rate(users["rate"]), *cells))
     return Grid(name=REGIONS, title="Latency by region", columns=columns, rows=tuple(rows))
-
-
-def describe_regions(tables: Tables) -> Iterator[str]:
-    """Yield a sentence on the median latency of each population before any fault, the slowest first."""
-    medians = [
-        f"{users['population']} {latency(users['p50_s'])}"
-        for users in _first_phases(tables)
-        if users["p50_s"] is not None and not is_endless(users, "p50")
-    ]
-    if medians:
-        yield f"Median latency by region: {listed(medians, 4)}."
 
 
 def _first_phases(tables: Tables) -> list[Row]:

@@ -7,7 +7,6 @@ import numpy as np
 from gxsim.analysis.scenario.traffic_problems import LOAD_RISES, POOL_SEPARATOR, step_name, table_rows
 from gxsim.commands.traffic.paths.failure_groups import FailureGroup
 from gxsim.commands.traffic.paths.simulate import PathsAnswer
-from gxsim.report.common.caveats import MAX_CAVEAT_LENGTH
 from gxsim.report.text.formatting import approximate_duration, counted, listed, percent, plural, time_of_day
 from gxsim.report.text.grid import Cell, Grid, Heading, row
 from gxsim.traffic.results.callers import NO_POD_AT_CALLER
@@ -46,14 +45,7 @@ def describe_incident(result: PathsAnswer) -> Iterator[str]:
     if counts[-1] and any(queue["endless"] for queue in table_rows(result.tables, "growing_queues")):
         when = f"from {begin} and do not recover"
     triggers = list(dict.fromkeys(find_triggers(result)))
-    if not triggers:
-        yield f"Requests fail {when}."
-        return
-    text = f"Requests fail {when}, after {listed(triggers, 2)}."
-    if len(text) <= MAX_CAVEAT_LENGTH or len(triggers) == 1:
-        yield text
-    else:
-        yield f"Requests fail {when}, after {len(triggers)} faults or load peaks."
+    yield f"Requests fail {when}, after {listed(triggers, 2)}." if triggers else f"Requests fail {when}."
 
 
 def find_triggers(result: PathsAnswer) -> Iterator[str]:

@@ -24,7 +24,6 @@ from gxsim.commands.traffic.paths.report.objectives import (
 from gxsim.commands.traffic.paths.report.regions import (
     REGIONS,
     describe_local_overload,
-    describe_regions,
     local_routing_blocks,
     local_routing_grids,
     regions_grid,
@@ -173,8 +172,6 @@ def _describe_performance(result: PathsAnswer, main: Grid) -> Iterator[str]:
         yield from _describe_processes(result)
     if not (result.assumed_steps or result.traced) and main.name != REGIONS:
         yield from _describe_latency(result)
-    if result.compares_regions and main.name != REGIONS:
-        yield from describe_regions(result.tables)
     yield from describe_local_overload(result.local_overload)
 
 
@@ -244,18 +241,13 @@ def _describe_bottleneck(result: PathsAnswer) -> Iterator[str]:
         yield Essential(f"{capacity}, extrapolated from {format_rate(rates.measured)}.")
         if result.is_within_range:
             yield Essential(INSIDE_RANGE)
-        if unknown:
-            yield f"The workers of {listed(unknown, 2)} are unknown, and may run out first."
-    elif unknown and step and step["bottleneck"]:
-        capacity = f"{format_rate(step['saturation_rate'])} ({step_name(step['step'])})"
-        yield f"Capacity is {capacity}, unless the unknown workers of {listed(unknown, 2)} run out."
-    elif unknown and step:
-        yield f"Capacity is unknown: the input does not give the workers of {listed(unknown, 2)}."
     elif step and step["saturation_rate"] is not None and math.isfinite(step["saturation_rate"]):
         scaling = " before scaling" if step["later_rate"] is not None else ""
         capacity, load = format_rate(step["saturation_rate"]), format_rate(step["offered_rate"])
         basis = f"; {usage.basis}" if (usage := result.assumed_bottleneck_usage) else ""
         yield f"Bottleneck: {step_name(step['step'])} saturates at {capacity}{scaling} (peak load {load}{basis})."
+    if step and unknown:
+        yield Essential(f"The workers of {listed(unknown, 2)} are unknown, and may run out first.")
 
 
 def _describe_processes(result: PathsAnswer) -> Iterator[str]:

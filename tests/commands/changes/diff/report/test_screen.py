@@ -95,7 +95,7 @@ def test_errors_in_other_namespaces_are_a_caveat(diff):
     other = "---\n{apiVersion: v1, kind: Namespace, metadata: {name: blog}}\n"
     answer = diff_answer(diff(FREE + other, ONE_REPLICA + other), "blog")
     assert answer.verdict is Verdict.OK
-    assert "shop" in answer.foot.checked[0]
+    assert "shop" in answer.foot.findings[0]
 
 
 @pytest.mark.slow

@@ -95,7 +95,7 @@ def test_an_undecided_host_names_the_possible_dependency_of_its_backend():
     result = gxsim.diff([*served("web", 2), *rest], [*served("web", 2, env=calls_db), *rest])
     (finding,) = (finding for finding in result.all_findings if finding.severity == "error")
     assert finding.after.endswith("if shop/web needs shop/db")
-    assert finding.fix == "Shorten the outage of shop/db, or declare in the Model whether shop/web needs it"
+    assert finding.fix.startswith("Shorten the outage of shop/db, unless shop/web does not need it.")
 
 
 @pytest.mark.slow

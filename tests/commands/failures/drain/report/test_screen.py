@@ -172,7 +172,7 @@ def test_the_fix_of_an_outage_precedes_unblocking_the_drain(tmp_path):
     database_node = next(pod["node"] for pod in gxsim.place(path).pods().rows() if pod["workload"] == "default/db")
     answer = render(gxsim.drain(path, database_node, timeout_s="2m"))
     assert outcomes(answer)[:2] == [("web", "blocks the drain"), ("db", "down until uncordon")]
-    assert "Once unblocked, the drain does lasting harm to db, so fix that first." in answer.foot.checked
+    assert "Once unblocked, the drain does lasting harm to db, so fix that first." in answer.foot.findings
 
 
 @pytest.mark.slow

@@ -130,7 +130,7 @@ def test_pending_pods_without_a_block_keep_their_node_and_are_named_only_in_prod
 
 def test_a_workload_that_cannot_restart_points_to_check(tmp_path):
     answer = render(gxsim.lose(members(tmp_path, level="baseline"), "c"))
-    assert any("gxsim check" in fact for fact in answer.foot.checked)
+    assert any("gxsim check" in fact for fact in answer.foot.findings)
 
 
 @pytest.mark.slow
@@ -182,7 +182,10 @@ def test_a_namespace_without_an_outage_counts_the_others(tmp_path):
         objects += [*builders.running(builders.deployment(name), on=host), builders.service(name)]
     path = builders.write_list(tmp_path / "cluster.json", builders.snapshot(*objects))
     answer = render(gxsim.lose(path, "a", namespace="blog"))
-    assert (answer.verdict, answer.foot.checked[0]) == (Verdict.OK, "At least 1 Service in other namespaces goes down.")
+    assert (answer.verdict, answer.foot.findings[0]) == (
+        Verdict.OK,
+        "At least 1 Service in other namespaces goes down.",
+    )
 
 
 def test_the_next_command_keeps_an_assumed_fix_and_the_foot_explains_it(write):
@@ -219,13 +222,13 @@ def test_a_useless_forced_deletion_names_its_obstacle(write):
 
 
 @pytest.mark.slow
-def test_a_failover_that_no_service_follows_is_said_not_to_help():
+def test_a_failover_is_not_mentioned_beside_an_outage():
     cluster = gxsim.cluster("gx").set("model:stores[Patroni].inForce", True)
     result = cluster.set("model:stores[independent].inForce", False).lose("srv1089618", advise=False)
     answer = render(result.answer)
-    facts, names = answer.foot.checked, [name for name, _ in outcomes(answer)]
+    facts, names = answer.foot.findings, [name for name, _ in outcomes(answer)]
     assert names.count("cluster DNS") == 1
-    assert "That does not help postgres-primary, since no selector follows the new leader." in facts
+    assert not any("new leader" in fact for fact in facts)
     assert any("redis-0 loses all data" in fact for fact in facts)
 
 

@@ -54,7 +54,7 @@ def test_transcript_of_a_harmless_failure(tmp_path, request):
 def test_the_verdict_rates_the_impact_and_not_the_expectations(tmp_path, node, expectation, verdict, passed):
     answer = render(with_expectations(run_of(tmp_path, *served("cart", node)), expectation))
     assert (answer.verdict, answer.document()["passed"]) == (verdict, passed)
-    assert (expectation in " ".join(answer.foot.checked)) != passed
+    assert (expectation in " ".join(answer.foot.findings)) != passed
 
 
 def test_the_question_does_not_change_the_answer(tmp_path):
@@ -125,7 +125,10 @@ def test_an_outage_in_the_snapshot_is_not_ok(tmp_path):
     pod = store([1]).replace('type: Ready, status: "True"', 'type: Ready, status: "False"')
     cluster = node(0, "a") + node(1, "a", ready="Unknown") + node(2, "a") + pod
     answer = render(run_on(tmp_path, cluster, "node-2"))
-    assert (answer.status_word, answer.headline) == ("OUTAGE", "db is already down; nothing else goes down.")
+    assert (answer.status_word, answer.headline) == (
+        "OUTAGE",
+        "db is already down; nothing else goes down. Fault: node-stop node-2 at 00:10:00 for 10m.",
+    )
 
 
 def test_a_local_volume_is_named_as_the_cause(tmp_path):
