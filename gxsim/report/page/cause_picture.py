@@ -21,6 +21,7 @@ from gxsim.model.spec.suite import UNAVAILABLE, Disruption
 from gxsim.report.common.short_node_names import shorten_nodes
 from gxsim.report.failures.applications import describe_harm, describe_root_cause
 from gxsim.report.failures.dependants import choose_verbs, name_dependants, name_object
+from gxsim.report.page.namespaces import list_namespaces
 from gxsim.report.text.formatting import counted, duration
 from gxsim.simulation.dependencies.graph import ENTRY
 
@@ -63,6 +64,7 @@ class Box:
     names: list[str]
     lines: list[HarmLine]
     is_severe: bool
+    namespaces: list[str]
     clients: list[Clause] = field(default_factory=list)
     users: list[Clause] = field(default_factory=list)
 
@@ -148,6 +150,7 @@ def _build_box(assessment: Assessment, group: Sequence[tuple[RootCause, BranchSt
         names=[name],
         lines=lines,
         is_severe=any(map(_is_severe, causes)),
+        namespaces=list_namespaces(assessment.judge.classifier.model, [main.application], affected),
         clients=_list_clauses(assessment, (item for item in affected if not _reaches_users(item))),
         users=_list_clauses(assessment, filter(_reaches_users, affected)),
     )
@@ -194,7 +197,12 @@ def _merge_alike(boxes: Iterable[Box]) -> list[Box]:
     for position, box in enumerate(boxes):
         likeness = position if box.clients or box.users else (box.source, *box.lines)
         if likeness in merged:
-            merged[likeness].names += box.names
+            first = merged[likeness]
+            first.names += box.names
+            # Without namespaces, a box concerns every team.
+            first.namespaces = (
+                sorted({*first.namespaces, *box.namespaces}) if first.namespaces and box.namespaces else []
+            )
         else:
             merged[likeness] = box
     return list(merged.values())

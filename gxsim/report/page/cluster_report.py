@@ -2,6 +2,7 @@
 
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
+from functools import partial
 from typing import Any, NamedTuple
 
 from gxsim.analysis.base.fix_table import Fix
@@ -20,6 +21,7 @@ from gxsim.report.failures.applications import exceptions_grid
 from gxsim.report.page.cause_picture import CausePicture
 from gxsim.report.page.files import table_files
 from gxsim.report.page.input_name import describe_snapshot_date, name_cluster
+from gxsim.report.page.namespaces import list_namespaces
 from gxsim.report.page.page_blocks import list_blocks, list_first_steps
 from gxsim.report.page.templating import page_context, render_page, with_portable_paths
 from gxsim.report.text.formatting import counted, duration
@@ -63,13 +65,14 @@ class ApplicationRow:
 
 
 class Fullness(NamedTuple):
-    """The pods on some nodes, and their CPU and memory requests as a percentage and as text."""
+    """The pods on some nodes, their namespaces, and their CPU and memory requests as a percentage and as text."""
 
     name: str
     condition: str
     pods: int
     percents: Sequence[int]
     amounts: Sequence[str]
+    namespaces: Sequence[str]
 
 
 def render_report(
@@ -87,13 +90,16 @@ def render_report(
     by_node = [_measure_fullness(node.name, [node], node.condition) for node in nodes if has_sizes]
     has_real_nodes = not has_assumed_nodes(answer.beginning)
     answer = with_portable_paths(answer)
+    blocks = list_blocks(answer, classifier.model)
     return render_page(
         template,
         name=name_cluster(classifier.case),
         subtitle=[*_describe_input(assessment), counted(len(nodes), "node" if has_real_nodes else "assumed node")],
         picture=picture,
-        first_steps=list_first_steps(answer),
-        blocks=list_blocks(answer),
+        first_steps=list_first_steps(blocks),
+        blocks=blocks,
+        list_namespaces=partial(list_namespaces, classifier.model),
+        label_application=assessment.judge.applications.label,
         other_risks=build_outline(answer).risks.summarise_rest(),
         applications=fold_dependants(rows, rank_causes(assessment.judge, assessment.open_causes)),
         namespaces=sorted({row.application.namespace for row in rows} - {""}),
@@ -154,4 +160,5 @@ def _measure_fullness(name: str, nodes: Sequence[NodeContents], condition: str =
     allocatable = [sum(node.offered[resource] for node in nodes if node.offered) for resource in (0, 1)]
     percents = [round(100 * part / whole) if whole else 0 for part, whole in zip(requested, allocatable, strict=True)]
     amounts = [f"{allocatable[0] / 1000:g} CPU", human_bytes(allocatable[1])]
-    return Fullness(name, condition, sum(len(node.blocks) for node in nodes), percents, amounts)
+    pods = [block.namespace for node in nodes for block in node.blocks]
+    return Fullness(name, condition, len(pods), percents, amounts, sorted(set(pods)))

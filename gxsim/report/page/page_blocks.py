@@ -1,22 +1,25 @@
 """The blocks of an answer as a page shows them: the first steps at the top, and a list that can be filtered."""
 
-from collections.abc import Sequence
+from collections.abc import Iterable, Sequence
 from typing import NamedTuple
 
 from gxsim.analysis.base.fix_table import Fix, Label
+from gxsim.model.spec.model import Model
 from gxsim.report.common.answer import Answer
 from gxsim.report.common.block import Block
 from gxsim.report.common.outline import build_outline
 from gxsim.report.common.risk import Risk, split_risks
+from gxsim.report.page.namespaces import list_namespaces
 
 MAX_FIRST_STEPS = 3
 
 
 class FirstStep(NamedTuple):
-    """The first *fix* of the block with *title*."""
+    """The first *fix* of the block with *title*, which concerns *namespaces*."""
 
     title: str
     fix: Fix
+    namespaces: Sequence[str]
 
 
 class ListedBlock(NamedTuple):
@@ -31,31 +34,32 @@ class ListedBlock(NamedTuple):
     is_minor: bool = False
 
 
-def list_first_steps(answer: Answer) -> list[FirstStep]:
-    """List the first action of each leading block, in the order of the blocks."""
+def list_first_steps(blocks: Iterable[ListedBlock]) -> list[FirstStep]:
+    """List the first action of each leading one of *blocks*, in their order."""
     steps = []
-    for block in build_outline(answer).blocks:
-        if fix := next((fix for fix in block.fixes if fix.label is not Label.NO_FIX), None):
-            steps.append(FirstStep(block.title, fix))
+    for listed in blocks:
+        fix = next((fix for fix in listed.block.fixes if fix.label is not Label.NO_FIX), None)
+        if fix and not listed.is_minor:
+            steps.append(FirstStep(listed.block.title, fix, listed.namespaces))
     return steps[:MAX_FIRST_STEPS]
 
 
-def list_blocks(answer: Answer) -> list[ListedBlock]:
+def list_blocks(answer: Answer, model: Model) -> list[ListedBlock]:
     """List the blocks of the default screen, and then one for each of the other risks."""
+
+    def list_risk(risk: Risk, *, is_minor: bool) -> ListedBlock:
+        return ListedBlock(risk.block, list_risk_namespaces(model, [risk]), risk.subjects, is_minor)
+
     leading = build_outline(answer).risks.blocks
-    others = [risk for risk in answer.risks if risk not in leading]
     return [
-        *(_list_risk(risk, is_minor=False) for risk in leading),
+        *(list_risk(risk, is_minor=False) for risk in leading),
         *map(ListedBlock, answer.blocks),
-        *(_list_risk(risk, is_minor=True) for risk in others),
+        *(list_risk(risk, is_minor=True) for risk in answer.risks if risk not in leading),
     ]
 
 
-def _list_risk(risk: Risk, *, is_minor: bool) -> ListedBlock:
-    """List *risk* under the namespaces of its subjects, and of all that go down with them."""
-    parts = split_risks([risk])
-    namespaces = {part.application.namespace for part in parts}
-    if "" in namespaces:  # such as cluster DNS
-        return ListedBlock(risk.block, (), risk.subjects, is_minor)
-    namespaces.update(dependant.application.namespace for part in parts for dependant in part.dependants)
-    return ListedBlock(risk.block, sorted(namespaces - {""}), risk.subjects, is_minor)
+def list_risk_namespaces(model: Model, risks: Iterable[Risk]) -> list[str]:
+    """List the namespaces of the subjects of *risks*, and of all that goes down with them."""
+    parts = split_risks(risks)
+    dependants = (dependant for part in parts for dependant in part.dependants)
+    return list_namespaces(model, (part.application for part in parts), dependants)

@@ -6,11 +6,13 @@ from typing import NamedTuple
 
 from gxsim.analysis.gaps.assumed_cluster import has_assumed_nodes
 from gxsim.analysis.outage.user_harms import HarmKind
+from gxsim.analysis.targets.assessment import Assessment
 from gxsim.commands.failures.survive.result import Survival
 from gxsim.commands.failures.survive.user_outages import UserOutage, find_user_outages
 from gxsim.model.spec.suite import Disruption
 from gxsim.report.common.assumed import mark_assumed
 from gxsim.report.failures.user_harms import describe_request_share, describe_user_harms
+from gxsim.report.page.namespaces import list_namespaces
 from gxsim.report.text.formatting import listed
 
 MAX_USER_BARS, MAX_DATA_BARS = 4, 2
@@ -25,12 +27,17 @@ class HarmBar(NamedTuple):
     percent: int
     label: str
     is_severe: bool
+    namespaces: Sequence[str]
 
 
-def list_harm_bars(result: Survival) -> list[HarmBar]:
-    """List the worst failures for users, then those for data. Failures that do the same harm share a bar."""
+def list_harm_bars(result: Survival, planned: Assessment | None = None) -> list[HarmBar]:
+    """List the worst failures for users, then those for data. Failures that do the same harm share a bar.
+
+    With the assessment *planned*, they are those that remain after a plan.
+    """
+    assessment = planned or result.assessment
     alike: dict[tuple[str, Disruption | None, bool], list[UserOutage]] = {}
-    for outage in find_user_outages(result.assessment):
+    for outage in find_user_outages(assessment):
         # Hosts that certainly go down say little, because what matters most is reached through inferred calls.
         if all(harm.kind is HarmKind.HOSTS for harm in outage.harms) and not result.judge.importance.has_modelled_users:
             continue
@@ -43,7 +50,11 @@ def list_harm_bars(result: Survival) -> list[HarmBar]:
         if harm.share is not None:
             label = mark_assumed(describe_request_share(harm.share), None if harm.is_total else assumption)
         is_severe = first.loses_data or harm.downtime_s == math.inf
-        bar = HarmBar(_name_event(first, result, others), text, round(100 * (harm.share or 0.0)), label, is_severe)
+        impacts = (impact for outage in (first, *others) for harm in outage.harms for impact in harm.impacts)
+        harmed = {assessment.judge.applications.of(impact.object) for impact in impacts}
+        namespaces = list_namespaces(assessment.judge.classifier.model, harmed)
+        percent = round(100 * (harm.share or 0.0))
+        bar = HarmBar(_name_event(first, result, others), text, percent, label, is_severe, namespaces)
         (for_data if first.loses_data else for_users).append(bar)
     return [*for_users[:MAX_USER_BARS], *for_data[:MAX_DATA_BARS]]
 

@@ -19,9 +19,10 @@ from gxsim.report.charts.time_axis import STEPS_S, all_marks, zoom_spans
 from gxsim.report.common.answer import Answer, Essential
 from gxsim.report.common.faults import describe_faults
 from gxsim.report.common.gaps import explain_gaps
+from gxsim.report.common.outline import build_outline
 from gxsim.report.common.recorded import recorded_lines
 from gxsim.report.page.cause_picture import draw_causes
-from gxsim.report.page.page_blocks import list_first_steps
+from gxsim.report.page.page_blocks import ListedBlock, list_first_steps
 from gxsim.report.page.templating import page_context, render_page
 from gxsim.report.text.formatting import duration
 from gxsim.report.text.grid import Grid, drop_constant_columns
@@ -77,7 +78,7 @@ def render(result: Result, loss: LossAnswer | None = None) -> str:
     picture = draw_causes(loss.judged) if loss is not None and loss.judged else None
     context: dict[str, Any] = page_context(answer) | {"picture": picture}
     if picture:  # it stands for the causes, so the fixes follow it at once
-        context["first_steps"] = list_first_steps(answer)
+        context["first_steps"] = list_first_steps(map(ListedBlock, build_outline(answer).blocks))
     is_until_repair = loss is not None and loss.duration_s is None
     details = [grid for grid in context.pop("details") if grid.name != "recorded"]
     details += map(drop_constant_columns, page_details(result))
