@@ -23,7 +23,7 @@ from gxsim.loader.render.options import MODEL_PREFIX, RenderOptions
 from gxsim.loader.render.path_patterns import Exclusions, exclusions_for
 from gxsim.notebook.commands import ClusterCommands, Names, flatten_names, growth_text
 from gxsim.notebook.names import attribute_error
-from gxsim.notebook.python_advice import advising_in_python
+from gxsim.notebook.python_advice import advising_in_python, find_variable
 from gxsim.notebook.reply import Reply, frames_html, notes_frame
 from gxsim.notebook.source import ClusterRecipe, LiveCluster, Prometheus, RecipeStep
 from gxsim.util.atomic_write import check_output_file
@@ -669,7 +669,7 @@ class Cluster(ClusterCommands):
         summary = Answer(headline=repr(self), table=totals_grid(placed), document=dict, beginning=beginning)
         frames = [*CLUSTER_TABLES]
         footer = frames_html([*frames, "devices"] if build_device_table(placed.state) else frames)
-        with advising_in_python():
+        with advising_in_python(find_variable(self)):
             return answer_html(summary, figure=cluster_image(placed), footer=footer)
 
 

@@ -21,7 +21,7 @@ from gxsim.model.k8s.node import zone_of
 from gxsim.model.k8s.node_names import shorten_node_names
 from gxsim.notebook.commands import ClusterCommands
 from gxsim.notebook.explorer_variants import MAX_CACHED, ExplorerQuestion, Settings, Variants
-from gxsim.notebook.explorer_views import VIEWS, ExplorerPage, build_page, find_missing_inputs
+from gxsim.notebook.explorer_views import VIEWS, ExplorerPage, build_page
 from gxsim.notebook.explorer_worker import ExplorerWorker
 from gxsim.report.html import cell_html, collapsed, paragraph, status_html
 
@@ -33,9 +33,9 @@ MAX_GROWTH_PERCENT = 300
 MONTHLY_STEP_PERCENT, MONTHLY_PERCENT, MAX_MONTHLY_PERCENT = 0.5, 3.0, 10.0
 LOAD_STEP, MAX_LOAD = 0.1, 5.0
 MAX_EXTRA_NODES = 10  # or as many as the cluster has
-CONTROL_WIDTH_PX, LETTER_WIDTH_PX = 350, 8  # with the defaults of ipywidgets
-LABEL_WIDTH_PX = 160  # of a control's label and arrow
-LABEL_STYLE = {"description_width": "120px"}
+CONTROL_WIDTH_PX, LETTER_WIDTH_PX = 370, 8  # with the defaults of ipywidgets
+LABEL_WIDTH_PX = 170  # of a control's label and arrow
+LABEL_STYLE = {"description_width": "130px"}
 ANSWER_WIDTH_PX = 700  # in a narrower cell, the controls move above the answer
 MAX_FAIL_ROWS = 8
 HINT = "Ctrl-click or ⌘-click to fail several, or to restore one."
@@ -56,10 +56,10 @@ class Confirmation(NamedTuple):
 
 
 class Explorer[ClusterT: ClusterCommands]:
-    """An answer with its picture, and widgets that change the cluster and its load. Only the visible view is computed.
+    """An answer with its picture, and widgets that change the cluster and its load.
 
-    A move shows its picture first. If other orders of pods or further failures could change the verdict, that is marked
-    as not final until another process has checked it. The attributes and ``repr()`` give the final answer.
+    All views have one headline, which is the worst of their verdicts. A move shows its picture first, and marks the
+    headline as not final until another process has checked the rest. ``repr()`` waits for that.
 
     Attributes
     ----------
@@ -77,7 +77,7 @@ class Explorer[ClusterT: ClusterCommands]:
         if not isinstance(view, str) or view not in VIEWS:
             raise ScenarioError(Argument("view", str(view)), f"unknown view; {suggest_name(view, VIEWS)}")
         self._variants = Variants(cluster, source_of)
-        self._missing_inputs = find_missing_inputs(placed)
+        self._missing_inputs = self._variants.missing_inputs
         self._worker = ExplorerWorker(cluster, source_of) if len(placed.state.pod_names) > MAX_INSTANT_PODS else None
         self._final_pages: dict[tuple[str, Settings], ExplorerPage] = {}  # the oldest first
         self._page, self._error = ExplorerPage("", ""), ""
@@ -99,7 +99,7 @@ class Explorer[ClusterT: ClusterCommands]:
         self.retry.on_click(lambda _: self._update(may_draft=False))
         self._status, self._output, self._details = ipywidgets.HTML(), ipywidgets.HTML(), ipywidgets.HTML()
         self.widget = self._arrange([*demand, self.workload, self.replicas], nodes)
-        self._update(may_draft=False)  # A saved notebook keeps this page.
+        self._update()
 
     def _arrange(self, workloads: list[ipywidgets.Widget], nodes: list[ipywidgets.Widget]) -> ipywidgets.Widget:
         """Put the controls for *workloads* and *nodes* beside the verdict and the picture, and code and tables below.
@@ -164,6 +164,7 @@ class Explorer[ClusterT: ClusterCommands]:
         self.retry = ipywidgets.Button(description="Try again", button_style="primary", layout={"width": "100px"})
         for control in (self.workload, self.replicas, self.growth):
             _set_usable(control, bool(self._replicas))
+        _set_usable(self.load, "load" not in self._missing_inputs)
 
     @property
     def cluster(self) -> ClusterT:
@@ -183,18 +184,18 @@ class Explorer[ClusterT: ClusterCommands]:
     @property
     def answer(self) -> Reply | None:
         """The whole answer of ``command``, or None after an error or if the view lacks its input."""
-        question = self._wait_for_page().question
+        question = self._page.question
         return self._variants.ask(question) if question else None
 
     @property
     def python(self) -> str:
         """The line of Python that reproduces ``answer``."""
-        return self._wait_for_page().python
+        return self._page.python
 
     @property
     def command(self) -> str:
         """The command line that reproduces ``answer``."""
-        return self._wait_for_page().command
+        return self._page.command
 
     @property
     def error(self) -> str:
@@ -215,11 +216,23 @@ class Explorer[ClusterT: ClusterCommands]:
             monthly_growth=f"{self.monthly_growth.value:g}%/month",
         )
 
-    def _repr_mimebundle_(self, **options: Any) -> Any:
+    def _ipython_display_(self) -> None:
+        """Show the widgets at once, and end the cell with the final page, which a saved notebook keeps."""
+        from IPython.display import display
+
+        is_draft = self._confirmation is not None
+        output = display(self._build_bundle(), raw=True, display_id=True)
+        if is_draft:
+            output.update(self._repr_mimebundle_(), raw=True)
+
+    def _repr_mimebundle_(self, **_: Any) -> dict[str, Any]:
         self._wait_for_page()
+        return self._build_bundle()
+
+    def _build_bundle(self) -> dict[str, Any]:
         # Viewers without a kernel show the HTML instead of the widgets.
         html = self._output.value + self._details.value
-        return {**self.widget._repr_mimebundle_(**options), "text/html": html, "text/plain": repr(self)}
+        return {**self.widget._repr_mimebundle_(), "text/html": html, "text/plain": self._page.headline}
 
     def __repr__(self) -> str:
         return self._wait_for_page().headline
@@ -267,29 +280,33 @@ class Explorer[ClusterT: ClusterCommands]:
             if not isinstance(error, ScenarioError):
                 raise
         finally:
-            self._status.value = "" if self.lost.disabled else cell_html(paragraph([HINT], small=True))
+            self._status.value = cell_html(paragraph([HINT], small=True))
 
     def _show_view(self, view: str, settings: Settings, *, may_draft: bool) -> None:
-        """Show the page of *view*. If that is only a draft, have the worker replace it."""
+        """Show the page of *view*. If that is only a draft, replace it once it is confirmed."""
         if self._worker:
             self._worker.cancel()
         if missing := self._missing_inputs.get(view):  # selected from Python
             self._show(ExplorerPage(missing, cell_html(paragraph([missing]))))
         elif known := self._final_pages.get((view, settings)):
             self._show(known)
-        elif self._worker and may_draft:
-            self._show_draft(view, settings, self._worker)
+        elif may_draft:
+            self._show_draft(view, settings)
         else:
             self._show_final(view, settings, build_page(self._variants, view, settings))
 
-    def _show_draft(self, view: str, settings: Settings, worker: ExplorerWorker) -> None:
+    def _show_draft(self, view: str, settings: Settings) -> None:
         with self._variants.drafting() as open_questions:
             page = build_page(self._variants, view, settings)
         if not open_questions:
             self._show_final(view, settings, page)
             return
         self._show(page._replace(above=status_html(CONFIRMING) + page.above))
-        confirmation = self._confirmation = Confirmation(view, settings, worker.start(view, settings))
+        if self._worker is None:
+            self._show_final(view, settings, build_page(self._variants, view, settings))
+            return
+        future = self._worker.start(view, settings, self._variants.verdicts)
+        confirmation = self._confirmation = Confirmation(view, settings, future)
         confirmation.page.add_done_callback(lambda _: self._confirm(confirmation))
 
     def _confirm(self, confirmation: Confirmation) -> None:
@@ -311,6 +328,7 @@ class Explorer[ClusterT: ClusterCommands]:
         return self._page
 
     def _show_final(self, view: str, settings: Settings, page: ExplorerPage) -> None:
+        self._variants.verdicts |= page.verdicts
         self._final_pages[view, settings] = page
         if len(self._final_pages) > MAX_CACHED:
             del self._final_pages[next(iter(self._final_pages))]
@@ -328,14 +346,11 @@ class Explorer[ClusterT: ClusterCommands]:
             part.value = f'<div style="width:0;min-width:100%">{html}</div>'
 
     def _mark_view(self) -> None:
-        """Highlight the button of the view, and hide the controls that have no effect on it."""
+        """Highlight the button of the view, and show the controls for growth only with their views."""
         view = self.view.value
         for name, button in self._view_buttons.items():
             button.button_style = "primary" if name == view else ""
-        is_forecast = view in ("storage", "plan")
-        _set_usable(self.lost, not is_forecast)
-        _set_usable(self.load, not is_forecast and "load" not in self._missing_inputs)
-        _set_usable(self.workload_growth, view == "limits")
+        _set_usable(self.workload_growth, view == "limits" or bool(self.workload_growth.value))  # for the headline
         _set_usable(self.monthly_growth, view == "plan")
 
 

@@ -9,14 +9,25 @@ from weakref import WeakValueDictionary
 
 from gxsim.analysis.base.arguments import name_nodes
 from gxsim.analysis.base.verdict import Verdict
+from gxsim.analysis.placement.place import Placed
 from gxsim.analysis.runs.races import in_one_order
+from gxsim.analysis.utilisation.meter import has_load, has_requests
 from gxsim.commands.capacity.headroom.fullness import FullnessMeter
+from gxsim.errors import ScenarioError
+from gxsim.loader.node_pools.node_sets import find_nodes
 from gxsim.notebook.commands import ClusterCommands
+from gxsim.notebook.pictures import cluster_image, failure_image
 from gxsim.notebook.reply import Reply
 from gxsim.notebook.source import ClusterRecipe
+from gxsim.report.capacity.names import join_nodes
 from gxsim.report.common.answer import Answer
+from gxsim.simulation.storage.plan import has_storage_growth
 
 MAX_CACHED = 16  # changed clusters, and answers
+MAX_FAILURE_LENGTH = 40
+NEEDS_USAGE = "Load factor needs usage: pass usage= or prometheus= to gxsim.cluster, or add a Model with usage."
+NEEDS_REQUESTS = "Latency needs requests: add traces to gxsim.cluster, or a Model with populations, paths and stations."
+NEEDS_GROWTH = "Storage needs the growth of data: pass prometheus= to gxsim.cluster, or add a Model with growth."
 Changes = tuple[tuple[Any, ...], ...]  # each is the name of a method of the cluster, followed by its arguments
 
 
@@ -47,12 +58,16 @@ class Settings(NamedTuple):
 
 
 class ExplorerQuestion(NamedTuple):
-    """A ``command`` about the cluster after ``changes``, with its ``growth``. ``paths`` stands for its load sweep."""
+    """A ``command`` about the cluster after ``changes``, with its ``growth``."""
 
     command: str
     changes: Changes
     targets: tuple[str, ...] = ()
     growth: str = ""
+    has_sweep: bool = False  # of the load, for ``paths``
+
+
+type Verdicts = dict[ExplorerQuestion, Answer]
 
 
 class Variants[ClusterT: ClusterCommands]:
@@ -61,10 +76,12 @@ class Variants[ClusterT: ClusterCommands]:
     def __init__(self, cluster: ClusterT, source_of: Callable[[ClusterT], ClusterRecipe]):
         self._first, self._source_of = cluster, source_of
         self.get_cluster = lru_cache(MAX_CACHED)(self._change)
+        self.draw_nodes = lru_cache(1)(_draw_nodes)  # for a page that differs only in its headline
         self.get_meter = lru_cache(MAX_CACHED)(self._build_meter)
         self._get_reply = lru_cache(MAX_CACHED)(self._ask)
         self._get_loss_draft = lru_cache(MAX_CACHED)(self._lose_in_one_order)
         self._answered = WeakValueDictionary[ExplorerQuestion, Reply[Any]]()  # those that ``_get_reply`` still holds
+        self.verdicts: Verdicts = {}  # These are small, and the worker shares them.
         self._open_questions: list[ExplorerQuestion] | None = None  # None unless drafting
 
     @contextmanager
@@ -82,36 +99,73 @@ class Variants[ClusterT: ClusterCommands]:
             reply = self._answered[question] = self._get_reply(question)
             return reply
         draft, is_final = self._get_loss_draft(question)
-        if not is_final:
+        if is_final:
+            self.verdicts[question] = _summarise(draft)
+        else:
             self._open_questions.append(question)
         return draft
 
     def find_verdict(self, question: ExplorerQuestion) -> Answer | None:
-        """Return the report on a *question* that adds only its verdict to a view. A draft gets None."""
-        if self._open_questions is not None and question not in self._answered:
-            self._open_questions.append(question)
-            return None
-        reply = self.ask(question)
-        # What settles an UNKNOWN is shown too, and that is among the fixes.
-        return reply._report if reply.verdict is Verdict.UNKNOWN else reply._findings
+        """Return the verdict and the headline of *question*. A draft gets None if that takes a simulation."""
+        if question not in self.verdicts:
+            is_quick = question.command == "place" or question in self._answered
+            if self._open_questions is not None and not is_quick:
+                self._open_questions.append(question)
+                return None
+            try:
+                self.verdicts[question] = _summarise(self.ask(question))
+            except ScenarioError as error:  # The other views can still be shown.
+                self.verdicts[question] = Answer(verdict=Verdict.UNKNOWN, headline=str(error), document=dict)
+        return self.verdicts[question]
+
+    @property
+    def is_draft(self) -> bool:
+        """True if a question has been left open."""
+        return bool(self._open_questions)
+
+    def get_placed(self, changes: Changes) -> Placed:
+        placed: Placed = self.ask(ExplorerQuestion("place", changes)).answer
+        return placed
+
+    @cached_property
+    def missing_inputs(self) -> dict[str, str]:
+        """Each view that lacks its input, and ``load`` if that control does, with a sentence on what to add."""
+        placed, missing = self.get_placed(()), {}
+        model = placed.case.model
+        if not has_load(model, placed.state):
+            missing["load"] = NEEDS_USAGE
+        if not has_requests(model):
+            missing["latency"] = NEEDS_REQUESTS
+        if not has_storage_growth(placed.state, model):
+            missing["storage"] = NEEDS_GROWTH
+        return missing
 
     @cached_property
     def has_hpas(self) -> bool:
         return bool(self._first.case.cluster.autoscalers)
 
+    def select_simulated(self, settings: Settings) -> Settings:
+        """Return the settings to simulate. Without HPAs, load moves no pod, so one run serves every load."""
+        return settings if self.has_hpas else settings._replace(load=1.0)
+
     def list_failed_nodes(self, settings: Settings) -> tuple[str, ...]:
         """Return the names of the nodes that fail, with those of the chosen pools and zones."""
         return tuple(name_nodes(self.get_cluster(settings.changes).case, settings.failed_nodes))
 
+    def name_failure(self, settings: Settings) -> str:
+        """Name what fails as it was chosen, so a pool or a zone is not named by its nodes."""
+        cluster = self.get_cluster(settings.changes).case.cluster
+        return join_nodes([find_nodes(cluster, text).label for text in settings.failed_nodes], MAX_FAILURE_LENGTH)
+
     def format_python(self, question: ExplorerQuestion) -> str:
-        arguments = "load_sweep=True" if question.command == "paths" else ", ".join(map(repr, question.targets))
+        arguments = "load_sweep=True" if question.has_sweep else ", ".join(map(repr, question.targets))
         if question.growth:
             arguments = f"growth={question.growth!r}"
         return f"{self._source_of(self.get_cluster(question.changes)).python}.{question.command}({arguments})"
 
     def format_command(self, question: ExplorerQuestion) -> str:
         """Return the command line that asks *question*, or an empty string if none can."""
-        arguments = ("--sweep",) if question.command == "paths" else question.targets
+        arguments = ("--sweep",) if question.has_sweep else question.targets
         if question.growth:
             arguments = ("--growth", question.growth)
         return shlex.join(self._source_of(self.get_cluster(question.changes)).command(question.command, *arguments))
@@ -124,7 +178,7 @@ class Variants[ClusterT: ClusterCommands]:
         return changed
 
     def _build_meter(self, changes: Changes, growth: str) -> FullnessMeter:
-        return FullnessMeter(self.get_cluster(changes).place().answer, growth)
+        return FullnessMeter(self.get_placed(changes), growth)
 
     def _lose_in_one_order(self, question: ExplorerQuestion) -> tuple[Reply[Any], bool]:
         """Return the answer to *question*, and True if no other order can change it."""
@@ -140,9 +194,22 @@ class Variants[ClusterT: ClusterCommands]:
             case "lose":
                 return cluster.lose(*question.targets, advise=False)
             case "paths":
-                return cluster.paths(load_sweep=True, advise=False)
+                return cluster.paths(load_sweep=question.has_sweep, advise=False)
             case "headroom":
                 return cluster.headroom(growth=question.growth or ())
             case "forecast":
                 return cluster.forecast(growth=question.growth or None)
         return cluster.place()
+
+
+def _summarise(reply: Reply[Any]) -> Answer:
+    """Return the verdict and the headline of *reply*, without trying its fixes. Only an UNKNOWN keeps a block."""
+    # What settles an UNKNOWN is among the fixes.
+    is_unknown = reply.verdict is Verdict.UNKNOWN
+    report = reply._report if is_unknown else reply._findings or reply._report
+    blocks = report.blocks[:1] if is_unknown else ()
+    return Answer(verdict=report.verdict, status=report.status, headline=report.headline, blocks=blocks, document=dict)
+
+
+def _draw_nodes(reply: Reply[Any]) -> str:
+    return cluster_image(reply.answer) if isinstance(reply.answer, Placed) else failure_image(reply.answer)

@@ -7,14 +7,14 @@ import os
 import pickle
 from collections.abc import Callable
 from concurrent.futures import Future
-from functools import cached_property, lru_cache
+from functools import cached_property, lru_cache, partial
 from typing import Any
 
 from joblib.externals.loky import ProcessPoolExecutor
 from joblib.externals.loky.backend.reduction import dumps
 
 from gxsim.notebook.commands import ClusterCommands
-from gxsim.notebook.explorer_variants import Settings, Variants
+from gxsim.notebook.explorer_variants import Settings, Variants, Verdicts
 from gxsim.notebook.explorer_views import ExplorerPage, build_page
 from gxsim.notebook.source import ClusterRecipe
 from gxsim.util.process_pool import exit_with_parent, without_ctrl_c
@@ -30,13 +30,13 @@ class ExplorerWorker:
         self._pool: ProcessPoolExecutor | None = None
         self._last: Future[ExplorerPage] | None = None
 
-    def start(self, view: str, settings: Settings) -> Future[ExplorerPage]:
-        """Start on the page of *view*, and give up any earlier one."""
+    def start(self, view: str, settings: Settings, verdicts: Verdicts) -> Future[ExplorerPage]:
+        """Start on the page of *view*, and give up any earlier one. The known *verdicts* are not computed again."""
         self.cancel()
-        packed = self._packed
+        build = partial(_build_page, os.getpid(), self._packed, view, settings, dict(verdicts))
         with without_ctrl_c():
             self._pool = self._pool or ProcessPoolExecutor(1, timeout=IDLE_TIMEOUT_S)
-            future: Future[ExplorerPage] = self._pool.submit(_build_page, os.getpid(), packed, view, settings)
+            future: Future[ExplorerPage] = self._pool.submit(build)
         self._last = future
         return future
 
@@ -51,9 +51,11 @@ class ExplorerWorker:
         return bytes(dumps((self._cluster, self._source_of)))
 
 
-def _build_page(parent: int, packed: bytes, view: str, settings: Settings) -> ExplorerPage:
+def _build_page(parent: int, packed: bytes, view: str, settings: Settings, verdicts: Verdicts) -> ExplorerPage:
     exit_with_parent(parent)
-    return build_page(_unpack(packed), view, settings)
+    variants = _unpack(packed)
+    variants.verdicts |= verdicts
+    return build_page(variants, view, settings)._replace(verdicts=variants.verdicts)
 
 
 @lru_cache(maxsize=1)

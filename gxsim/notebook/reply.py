@@ -13,7 +13,7 @@ from gxsim.commands.report.render import render, render_findings
 from gxsim.errors import ScenarioError
 from gxsim.model.base.table import Table
 from gxsim.notebook.names import attribute_error
-from gxsim.notebook.python_advice import advising_in_python
+from gxsim.notebook.python_advice import VARIABLE, advising_in_python
 from gxsim.notebook.table_attributes import TableAttributes
 from gxsim.util.gc_tuning import collector_paused
 
@@ -68,9 +68,10 @@ class Reply[ResultT: Result](TableAttributes):
         sides: tuple[Placed, Placed] | None = None,
         after: Cluster | None = None,
         build_after: Callable[[FinalState], Cluster] | None = None,
+        variable: str = VARIABLE,
         **render_options: Any,
     ):
-        self.answer = answer
+        self.answer, self._variable = answer, variable  # the name of the cluster in the advice
         if after is not None:
             build_after = partial(_keep_cluster, after)
         self._sides, self._build_after, self._render_options = sides, build_after, render_options
@@ -204,11 +205,11 @@ class Reply[ResultT: Result](TableAttributes):
         if "_report" in vars(self) or _is_in_output_widget() or self._findings is None:
             display(self._build_bundle(), raw=True)
             return
-        output = display(_build_draft(self._findings, TRYING_FIXES), raw=True, display_id=True)
+        output = display(_build_draft(self._findings, self._variable, TRYING_FIXES), raw=True, display_id=True)
         try:
             output.update(self._build_bundle(), raw=True)
         except BaseException:  # such as an interrupt
-            output.update(_build_draft(self._findings, NO_FIXES), raw=True)
+            output.update(_build_draft(self._findings, self._variable, NO_FIXES), raw=True)
             raise
 
     def _build_bundle(self) -> dict[str, str]:
@@ -220,7 +221,7 @@ class Reply[ResultT: Result](TableAttributes):
 
         names = [name for name, table in self.answer.tables.items() if table.is_deferred or len(table)]
         footer = frames_html(names) + (paragraph([AFTER_HINT], small=True) if self._build_after else "")
-        with advising_in_python():
+        with advising_in_python(self._variable):
             return answer_html(self._report, footer=footer)
 
 
@@ -237,10 +238,10 @@ def _is_in_output_widget() -> bool:
     return any(widget["model_name"] == "OutputModel" and widget["state"].get("msg_id") for widget in widgets)
 
 
-def _build_draft(findings: Answer, status: str) -> dict[str, str]:
+def _build_draft(findings: Answer, variable: str, status: str) -> dict[str, str]:
     from gxsim.report.html import draft_html
 
-    with advising_in_python():
+    with advising_in_python(variable):
         return {"text/plain": f"{findings.verdict_line} {status}", "text/html": draft_html(findings, status)}
 
 

@@ -7,11 +7,12 @@ import pytest
 
 import gxsim
 from gxsim.notebook import explorer as explorer_module
-from gxsim.notebook import explorer_views, explorer_worker
+from gxsim.notebook import explorer_worker
 from gxsim.notebook.explorer import CONFIRMING
 from gxsim.notebook.explorer_variants import ExplorerQuestion, Settings, Variants
 from gxsim.notebook.explorer_views import ExplorerPage
 from gxsim.notebook.explorer_worker import ExplorerWorker
+from gxsim.report.common.answer import Answer
 from tests.support import builders
 
 HEADROOM, PLACE = ExplorerQuestion("headroom", ()), ExplorerQuestion("place", ())
@@ -74,33 +75,34 @@ def test_only_a_draft_goes_without_a_verdict(variants):
     assert variants.find_verdict(LOSE_C) is not None
 
 
-@pytest.mark.parametrize("load", [1.0, 1.5])
-def test_the_verdict_of_headroom_leads_the_limits_only_at_the_current_load(variants, monkeypatch, load):
-    monkeypatch.setattr(explorer_views, "fullness_html", lambda *_, **__: "")
-    settings = UNCHANGED._replace(load=load)
-    with variants.drafting():
-        draft = explorer_views.show_limits(variants, settings)
-    final = explorer_views.show_limits(variants, settings)
-    assert final.headline == (variants.find_verdict(HEADROOM).verdict_line if load == 1 else draft.headline)
-    assert final.above != draft.above
+def test_a_cell_shows_the_draft_at_once_and_keeps_the_final_page(cluster, pages, monkeypatch):
+    display = Mock()
+    monkeypatch.setattr("IPython.display.display", display)
+    monkeypatch.setattr(explorer_module, "wait", lambda _: pages[0].set_result(ExplorerPage("final", "final")))
+    cluster.explore()._ipython_display_()
+    first, kept = display.call_args.args[0], display.return_value.update.call_args.args[0]
+    assert [CONFIRMING in bundle["text/html"] for bundle in (first, kept)] == [True, False]
 
 
-def test_the_first_page_is_final(cluster, pages):
-    assert (repr(cluster.explore()), pages) == ("own", [])
+def test_the_verdicts_of_the_worker_are_not_left_open_again(cluster, pages):
+    explorer, verdict = cluster.explore(), Answer(headline="from the worker", document=dict)
+    pages[0].set_result(ExplorerPage("final", "final", verdicts={HEADROOM: verdict}))
+    with explorer._variants.drafting() as open_questions:
+        assert (explorer._variants.find_verdict(HEADROOM), open_questions) == (verdict, [])
 
 
 def test_only_the_page_of_the_last_move_replaces_the_draft(cluster, pages):
     explorer = cluster.explore()
     explorer.lost.value = ("a",)
     explorer.lost.value = ("b",)
-    pages[0].set_result(ExplorerPage("stale", "stale"))
+    pages[-2].set_result(ExplorerPage("stale", "stale"))
     assert CONFIRMING in explorer._output.value
-    pages[1].set_result(ExplorerPage("fresh", "fresh"))
+    pages[-1].set_result(ExplorerPage("fresh", "fresh"))
     assert (CONFIRMING in explorer._output.value, repr(explorer)) == (False, "fresh")
 
 
 def test_python_waits_for_the_final_page(cluster, pages, monkeypatch):
-    monkeypatch.setattr(explorer_module, "wait", lambda _: pages[0].set_result(ExplorerPage("final", "final")))
+    monkeypatch.setattr(explorer_module, "wait", lambda _: pages[-1].set_result(ExplorerPage("final", "final")))
     explorer = cluster.explore()
     explorer.lost.value = ("a",)
     assert repr(explorer) == "final"
@@ -112,7 +114,7 @@ def test_the_process_is_kept_only_after_it_has_finished_a_page(monkeypatch, outc
     pool.submit.return_value = page
     monkeypatch.setattr(explorer_worker, "ProcessPoolExecutor", Mock(return_value=pool))
     worker = ExplorerWorker(None, None)
-    worker.start("pods", UNCHANGED)
+    worker.start("pods", UNCHANGED, {})
     if outcome == "failed":
         page.set_exception(MemoryError())
     elif outcome == "finished":

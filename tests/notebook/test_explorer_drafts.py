@@ -6,10 +6,11 @@ import pytest
 
 import gxsim
 from gxsim.notebook import explorer as explorer_module
+from gxsim.notebook import explorer_worker
 from gxsim.notebook.cluster import Cluster
 from gxsim.notebook.explorer import CONFIRMING
 from gxsim.notebook.explorer_views import ExplorerPage
-from gxsim.notebook.explorer_worker import ExplorerWorker
+from gxsim.notebook.explorer_worker import ExplorerWorker, _build_page
 from tests.support.builders import deployment, node, service
 
 pytestmark = pytest.mark.slow
@@ -22,9 +23,19 @@ def small_clusters_get_drafts(monkeypatch):
 
 @pytest.fixture
 def pages(monkeypatch):
-    """The pages that the worker was asked for, which the test finishes."""
+    """The pages that the worker was asked for after the first, which the test finishes."""
     futures = []
-    monkeypatch.setattr(ExplorerWorker, "start", lambda *_: futures.append(Future()) or futures[-1])
+
+    def start(worker, view, settings, verdicts):
+        future = Future()
+        if settings.failed_nodes or settings.changes:
+            futures.append(future)
+        else:
+            future.set_result(_build_page(0, worker._packed, view, settings, verdicts))
+        return future
+
+    monkeypatch.setattr(explorer_worker, "exit_with_parent", lambda _: None)
+    monkeypatch.setattr(ExplorerWorker, "start", start)
     return futures
 
 

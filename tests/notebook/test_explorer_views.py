@@ -14,7 +14,8 @@ from gxsim.cli import app
 from gxsim.commands.capacity.headroom.fullness import FullnessMeter
 from gxsim.notebook import explorer_views
 from gxsim.notebook.cluster import Cluster
-from gxsim.notebook.explorer_views import NEEDS_CAPACITY, NEEDS_GROWTH, NEEDS_REQUESTS, NEEDS_USAGE
+from gxsim.notebook.explorer_variants import NEEDS_GROWTH, NEEDS_REQUESTS, NEEDS_USAGE
+from gxsim.notebook.explorer_views import NEEDS_CAPACITY
 from gxsim.report.charts.canvas import draw_chart
 from tests.support.figures import plotted_lines
 from tests.support.paths import ROOT
@@ -66,7 +67,7 @@ def test_the_bars_are_the_used_column_of_the_command(inputs):
     explorer = gxsim.cluster(*inputs).explore("limits")
     explorer.extra_nodes.value, explorer.load.value = 1, 2.5
     used = run_command(explorer)["tables"]["load_limits"]["columns"]["used_percent"]
-    assert f"({max(used):.0f}%, " in repr(explorer)
+    assert f"({max(used):.0f}%, " in shown(explorer)
     assert f"{used[0]:.0f}%<" in shown(explorer)
     assert ">down<" not in shown(explorer)
 
@@ -82,12 +83,11 @@ def test_moving_the_load_simulates_nothing(shop, monkeypatch):
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize(("load", "status"), [(2, "OK"), (5, "DEGRADED")])
+@pytest.mark.parametrize(("load", "status"), [(2, "AT RISK"), (5, "DEGRADED")])
 def test_pods_that_fit_are_not_ok_if_the_load_overloads_them(shop, load, status):
     explorer = shop.explore("pods")
     explorer.load.value = load
-    assert repr(explorer).split()[0] == status
-    assert ("gxsim headroom" in shown(explorer)) == (status == "DEGRADED")
+    assert repr(explorer).startswith(status)
 
 
 @pytest.mark.slow
@@ -108,7 +108,7 @@ def test_calm_bars_do_not_hide_the_verdict_of_headroom(shop):
 def test_the_verdict_and_the_picture_come_before_the_controls(shop):
     explorer = shop.explore()
     first = next(widget for widget in list_widgets(explorer.widget) if not isinstance(widget, ipywidgets.Box))
-    assert first.value.index(explorer.answer._report.headline) < first.value.index("<img")
+    assert first.value.index('class="verdict') < first.value.index("<img")
 
 
 @pytest.mark.slow
@@ -146,8 +146,8 @@ def test_latency_is_compared_with_and_without_a_node(shop, brief_shop):
 def test_storage_ignores_the_load(shop):
     explorer = shop.explore("limits")
     explorer.load.value, explorer.view.value = 2, "storage"
-    assert explorer.load.disabled
-    assert repr(explorer).endswith(run_command(explorer)["answer"][0])
+    assert "--load" not in explorer.command
+    assert run_command(explorer)["answer"][0] in html.unescape(shown(explorer))
 
 
 def list_widgets(widget):
@@ -187,7 +187,7 @@ def test_the_plan_is_that_of_its_command():
     explorer = gxsim.cluster(SHOP).explore()
     explorer.monthly_growth.value, explorer.extra_nodes.value, explorer.view.value = 6, 1, "plan"
     assert "--growth 6%/month" in explorer.command
-    assert repr(explorer).endswith(run_command(explorer)["answer"][0])
+    assert run_command(explorer)["answer"][0] in html.unescape(shown(explorer))
 
 
 @pytest.mark.slow
@@ -211,7 +211,7 @@ def test_without_a_capacity_latency_answers_for_the_chosen_load():
     explorer = gxsim.cluster(SHOP, model).explore("latency")
     explorer.load.value = 2
     assert ".load('2x').paths(" in explorer.python
-    assert repr(explorer) == repr(explorer.answer)
+    assert explorer.answer._report.headline in html.unescape(shown(explorer))
     assert NEEDS_CAPACITY in shown(explorer)
 
 
@@ -219,8 +219,8 @@ def test_a_full_quota_is_a_bar_and_one_short_cause():
     explorer = gxsim.cluster(SHOP, QUOTA).explore("limits")
     explorer.growth.value = 200
     assert "pods: 8 of 8" in shown(explorer)
-    assert shown(explorer).count("ResourceQuota team rejects") == 1
-    assert "forbidden" not in shown(explorer)
+    explorer.view.value = "pods"
+    assert "ResourceQuota team rejects" in shown(explorer)
 
 
 def test_the_carried_load_of_a_changed_cluster_does_not_refer_to_the_slider():

@@ -75,6 +75,12 @@ def test_the_advice_of_an_answer_runs(cluster):
     assert eval(advice).nodes.cost_per_month.notna().all()  # noqa: S307
 
 
+def test_the_advice_calls_the_cluster_by_the_name_that_it_has_in_the_notebook(cluster, monkeypatch):
+    for name, value in (("_", cluster), ("other", cluster.scale("shop/web", 3)), ("shop", cluster)):
+        monkeypatch.setattr(sys.modules["__main__"], name, value, raising=False)
+    assert ">shop.set(" in cluster.capacity()._repr_html_()
+
+
 @pytest.mark.slow
 @pytest.mark.parametrize(("replicas", "is_at_risk"), [(2, False), (6, True)])
 def test_size_says_how_to_find_the_nodes_for_a_failure(cluster, replicas, is_at_risk):

@@ -8,6 +8,7 @@ import subprocess
 from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path
+from tempfile import TemporaryDirectory
 from typing import Any
 
 import pytest
@@ -31,13 +32,14 @@ def in_chromium(page: str, script: str, folder: Path, *options: str) -> dict[str
 @contextmanager
 def open_page(page: str) -> Iterator[Any]:
     """Yield Playwright's tab with *page*, which takes real clicks and keys. An error in a script fails the test."""
-    with pytest.importorskip("playwright.sync_api").sync_playwright() as playwright:
+    with pytest.importorskip("playwright.sync_api").sync_playwright() as playwright, TemporaryDirectory() as folder:
         browser = playwright.chromium.launch(executable_path=_find_chromium(), timeout=1000 * TIMEOUT_S)
         tab = browser.new_page(viewport={"width": 1280, "height": 720})
         errors: list[Exception] = []
         tab.on("pageerror", lambda error: errors.append(error))
         tab.set_default_timeout(1000 * TIMEOUT_S)
-        tab.set_content(page)
+        Path(folder, "report.html").write_text(page)
+        tab.goto(Path(folder, "report.html").as_uri())
         yield tab
         assert not errors
 

@@ -199,10 +199,8 @@ def _merge_alike(boxes: Iterable[Box]) -> list[Box]:
         if likeness in merged:
             first = merged[likeness]
             first.names += box.names
-            # Without namespaces, a box concerns every team.
-            first.namespaces = (
-                sorted({*first.namespaces, *box.namespaces}) if first.namespaces and box.namespaces else []
-            )
+            concerns_all = not (first.namespaces and box.namespaces)
+            first.namespaces = [] if concerns_all else sorted({*first.namespaces, *box.namespaces})
         else:
             merged[likeness] = box
     return list(merged.values())

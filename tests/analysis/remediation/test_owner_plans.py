@@ -6,7 +6,6 @@ import pytest
 
 import gxsim
 from gxsim.analysis.remediation.owner_plans import split_by_owner, split_minor_steps
-from gxsim.commands.failures.survive.report.page import survive_files
 from gxsim.commands.failures.survive.report.written_plan import plan_files
 from gxsim.commands.failures.survive.written_plan import write_plan
 from gxsim.report.failures.plan import name_owner
@@ -67,7 +66,7 @@ def test_patches_for_staging_are_minor(managed):
     assert {step.target.namespace for step in minor} == {"a-staging"}
 
 
-def test_the_pull_request_and_the_page_have_these_sections_although_no_source_is_edited(managed):
+def test_the_pull_request_has_these_sections_although_no_source_is_edited(managed):
     result, written = managed
     assert not written.change.written
     summary = plan_files(result, written)["pull-request.md"]
@@ -75,9 +74,6 @@ def test_the_pull_request_and_the_page_have_these_sections_although_no_source_is
     assert "| shop/tax | replicas 1 → 2" in summary
     assert "2 of the 4 patches matter" in summary
     assert re.search(r"^> \*\*shop/tax: down for .* Its only replica runs on b\.", summary, re.MULTILINE)
-    page = survive_files(result, written)["report.html"]
-    assert re.findall(r'scope="rowgroup" colspan="2">(.*?) <span', page) == ORDER
-    assert re.search(r"Today: down for [^<]* Its only replica runs on b\.", page)
 
 
 def test_without_a_source_or_a_release_the_summary_still_compares_the_plan(tmp_path):

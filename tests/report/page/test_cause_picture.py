@@ -6,7 +6,6 @@ import gxsim
 from gxsim.commands.failures.drain.report.drain_timeline import build_timeline
 from gxsim.commands.failures.drain.report.page import drain_files
 from gxsim.commands.failures.survive.report.page import application_rows, survive_files
-from gxsim.commands.failures.survive.written_plan import write_plan
 from gxsim.commands.report import write as writing
 from gxsim.report.page.cause_picture import FIRST_BOXES, BranchStart, draw_causes
 from gxsim.report.page.cluster_report import fold_dependants
@@ -76,7 +75,7 @@ def test_an_accepted_cause_is_not_drawn():
 def test_what_to_do_first_begins_with_the_first_cause_of_the_picture(tmp_path):
     path = b.write_yaml(tmp_path / "shop.yaml", [*shop(), *component("shop/cart", "cart", 1)])
     survival = gxsim.survive(path, suite=suite("unavailable(*) < 2m"), sizes=1, zones=False, score=False)
-    first_steps = survive_files(survival, write_plan(survival))["report.html"].partition("<h2>Do first")[2]
+    first_steps = survive_files(survival)["report.html"].partition("<h2>Do first")[2]
     assert first_steps.index("<b>shop/db: ") < first_steps.index("<b>shop/cart: ") < first_steps.index("</ol>")
 
 

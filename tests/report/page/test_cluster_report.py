@@ -153,8 +153,8 @@ def test_a_row_of_survive_opens_to_its_fix(survival, written, tmp_path):
     seen = in_chromium(survive_files(survival, written)["report.html"], EXPLORE, tmp_path)
     assert (seen["errors"], seen["overflow"], seen["closed"], seen["isExpanded"]) == ([], 0, 0, "true")
     assert (seen["first"], seen["inNamespace"], seen["found"]) == (["cart"], ["cart", "web"], [])
-    assert seen["sections"][:5] == ["risks", "applications", "plan", "nodes", "capacity"]
-    assert "replicas 1 → 2" in seen["opened"][0]
+    assert seen["sections"][:5] == ["plan", "remains", "risks", "applications", "nodes"]
+    assert "of the plan" in seen["opened"][0]
 
 
 @pytest.mark.slow

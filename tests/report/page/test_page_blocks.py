@@ -6,6 +6,7 @@ import gxsim
 from gxsim.analysis.base.fix_table import Fix, Label
 from gxsim.commands.failures.survive.report.page import survive_files
 from gxsim.commands.report.render import render
+from gxsim.model.spec.model import Model
 from gxsim.report.common.block import Block
 from gxsim.report.html import block_html
 from gxsim.report.page.page_blocks import list_blocks, list_first_steps
@@ -30,16 +31,16 @@ def survival():
 
 
 def test_a_risk_is_listed_for_its_own_namespace_and_for_those_of_its_clients(survival):
-    listed = {entry.subjects[0]: entry for entry in list_blocks(render(survival)) if entry.subjects}
+    listed = {entry.subjects[0]: entry for entry in list_blocks(render(survival), Model()) if entry.subjects}
     assert listed["data/orders"].namespaces == ["data", "shop"]
     assert listed["mail/relay"].namespaces == ["mail"]
     assert [name for name, entry in listed.items() if entry.is_minor] == ["staging/preview"]
 
 
 def test_the_first_steps_follow_the_blocks(survival):
-    answer = render(survival)
-    titles = [step.title for step in list_first_steps(answer)]
-    assert titles == [entry.block.title for entry in list_blocks(answer) if not entry.is_minor]
+    blocks = list_blocks(render(survival), Model())
+    titles = [step.title for step in list_first_steps(blocks)]
+    assert titles == [entry.block.title for entry in blocks if not entry.is_minor]
 
 
 def test_destructive_commands_are_collapsed_and_follow_their_safeguard():
@@ -54,6 +55,7 @@ def test_destructive_commands_are_collapsed_and_follow_their_safeguard():
 def test_typing_and_choosing_a_namespace_narrow_the_risks(survival):
     with open_page(survive_files(survival)["report.html"]) as tab:
         section, search, namespace = tab.locator("#risks"), tab.locator("#search"), tab.get_by_label("Namespace").first
+        first = tab.locator(".first")
         risks = section.locator("li:visible:not([data-subjects='']) > strong")
 
         def list_subjects():
@@ -65,9 +67,10 @@ def test_typing_and_choosing_a_namespace_narrow_the_risks(survival):
         search.clear()
         namespace.select_option("shop")
         assert list_subjects() == ["data/orders"]
+        assert ("data/orders" in first.inner_text(), "mail/relay" in first.inner_text()) == (True, False)
         search.press_sequentially("relay")
         assert list_subjects() == []
-        assert "0 of 4 match." in section.inner_text()
+        assert "Nothing here matches" in section.inner_text()
         search.clear()
         namespace.select_option("")
         section.get_by_role("button", name="Show 1 more").click()

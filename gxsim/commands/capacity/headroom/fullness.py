@@ -165,5 +165,6 @@ def _read_level(placement: LoadPlacement, table: Utilisation, rows: list[int], l
         return Level(None)
     share = saturation = float(table.saturation[rows].max())
     if table.limit(rows[0]).resource is Resource.NODE_CPU:  # Other pods take the idle CPU too as the load rises.
-        share = max(share, placement.measure_busiest_node(rows, load))
+        # A full node is no overload yet, because the requests of these pods protect their share of it.
+        share = max(share, min(placement.measure_busiest_node(rows, load), 1.0))
     return Level(share, saturation > FULL)

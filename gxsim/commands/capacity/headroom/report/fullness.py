@@ -43,11 +43,14 @@ def describe_fullest_pool(fullness: Fullness) -> str:
     return f"Fullest pool {when}: {fullest.pool} ({REQUESTS[fullest.column]}, {_format_share(fullest.shares[-1])})."
 
 
-def fullness_html(fullness: Fullness, *, has_outage: bool) -> str:
-    """Tabulate *fullness*. If the failure *has_outage*, its bars are grey, because less load arrives."""
+def fullness_html(fullness: Fullness, failure: str, *, has_outage: bool) -> str:
+    """Tabulate *fullness* with and without the nodes that *failure* names.
+
+    If that *has_outage*, its bars are grey, because less load arrives.
+    """
     titles, rows, notes = ["No node fails"], [], []
     if fullness.failed_nodes:
-        titles.append(f"Without {join_nodes(fullness.failed_nodes, MAX_NAMES_LENGTH)}")
+        titles.append(f"Without {failure}")
     has_outage = has_outage or bool(fullness.stopped_paths)
     if fullness.limits:
         rows += [_heading("Limit on load", *titles, "Basis"), *_load_rows(fullness, has_outage=has_outage)]

@@ -8,7 +8,7 @@ from pathlib import Path
 from gxsim.analysis.base.fix_table import Fix, list_fixes, select_fixes
 from gxsim.analysis.outage.effects import Effect
 from gxsim.analysis.outage.outages import API
-from gxsim.analysis.targets.applications import Application
+from gxsim.analysis.targets.applications import Application, ApplicationKind
 from gxsim.analysis.targets.assessment import ApplicationOutcome, Assessment
 from gxsim.analysis.targets.judge import Judgement
 from gxsim.analysis.targets.root_causes import rank_duration
@@ -133,18 +133,22 @@ def _outcome_cells(assessment: Assessment, application: Application, kinds: Sequ
         elif only_pauses({kind: outcome}):
             cells.append(Cell(f"{outcome_cell(assessment, outcome).text} (background)", "quiet"))
         else:
-            cells.append(_add_own_downtime(outcome_cell(assessment, outcome), outcome))
+            cells.append(_format_outcome(assessment, outcome))
     return cells
 
 
-def _add_own_downtime(cell: Cell, outcome: ApplicationOutcome) -> Cell:
+def _format_outcome(assessment: Assessment, outcome: ApplicationOutcome) -> Cell:
     """If a dependency causes the worst *outcome*, add the application's own downtime, which is what its fix cuts."""
-    parts = (part for judgement in outcome.judgements for part in judgement.parts or (judgement,))
-    outages = (part for part in parts if part.impact.is_felt and not part.impact.dependency)
+    cell, application = outcome_cell(assessment, outcome), outcome.application
+    if not (outcome.worst.impact.dependency and application.kind is ApplicationKind.APP):
+        return cell
+    judgements = (item for item in assessment.judgements if item.application == application)
+    parts = (part for item in judgements if item.failure is outcome.failure for part in item.parts or (item,))
+    outages = (part for part in parts if part.impact.is_down and not part.impact.dependency)
     own = max(outages, key=rank_duration, default=None)
-    if own and outcome.worst.impact.dependency and describe_harm(own) != cell.text:
-        return cell._replace(text=f"{cell.text} ({describe_harm(own)} by itself)")
-    return cell
+    if own is None or describe_harm(own) == cell.text:
+        return cell
+    return cell._replace(text=f"{cell.text} ({describe_harm(own)} by itself)")
 
 
 def _list_findings(

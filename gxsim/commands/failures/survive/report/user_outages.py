@@ -16,7 +16,7 @@ from gxsim.report.page.namespaces import list_namespaces
 from gxsim.report.text.formatting import listed
 
 MAX_USER_BARS, MAX_DATA_BARS = 4, 2
-MAX_BAR_TEXT_LENGTH = 90
+MAX_BAR_TEXT_LENGTH = 130
 
 
 class HarmBar(NamedTuple):
