@@ -17,7 +17,7 @@ from gxsim.loader.files.fields import suggest_name
 from gxsim.loader.node_pools.membership import name_pools
 from gxsim.loader.node_pools.node_sets import PREFIXES, NodeSetKind, describe_node_set
 from gxsim.model.k8s.names import split_key
-from gxsim.model.k8s.node import zone_of
+from gxsim.model.k8s.node import REGION_LABELS, zone_of
 from gxsim.model.k8s.node_names import shorten_node_names
 from gxsim.notebook.commands import ClusterCommands
 from gxsim.notebook.explorer_variants import MAX_CACHED, ExplorerQuestion, Settings, Variants
@@ -64,8 +64,8 @@ class Explorer[ClusterT: ClusterCommands]:
     Attributes
     ----------
     view, load, lost, extra_nodes, like, workload, replicas, growth, reset, retry
-        The controls. ``lost`` takes nodes, ``"pool/NAME"`` and ``"zone/NAME"``, which stay down until repair. Extra
-        nodes are copies of the node or pool ``like``.
+        The controls. ``lost`` takes nodes, ``"pool/NAME"``, ``"zone/NAME"`` and ``"region/NAME"``, which stay down
+        until repair. Extra nodes are copies of the node or pool ``like``.
         ``growth`` adds replicas, as ``--grow`` does. ``retry`` appears after an interrupt.
     workload_growth, monthly_growth
         The controls for ``--growth``, in percent: in total for the view of limits, and a month for the plan.
@@ -361,11 +361,13 @@ def _describe_error(error: BaseException) -> str:
 
 
 def _list_node_choices(placed: Placed) -> tuple[list[Choice], list[Choice], list[Choice]]:
-    """Return the choices for pools, for zones, and for the nodes by pool. A single pool or zone is no choice."""
+    """Return the choices for pools, for zones and regions, and for the nodes by pool. A single one is no choice."""
     nodes = placed.state.nodes
     pool_names, short_names = name_pools(nodes, placed.state.cluster), shorten_node_names(node.name for node in nodes)
     pools = _list_sets(NodeSetKind.POOL, pool_names)
     zones = _list_sets(NodeSetKind.ZONE, [zone_of(node) for node in nodes])
+    regions = [next(filter(None, map(node.labels.get, REGION_LABELS)), "") for node in nodes]
+    zones += _list_sets(NodeSetKind.REGION, regions)
     by_pool = []
     for pool, node in sorted(zip(pool_names, nodes, strict=True), key=lambda member: member[0]):
         by_pool.append((f"{pool}: {short_names[node.name]}" if pools else short_names[node.name], node.name))

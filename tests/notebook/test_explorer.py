@@ -135,6 +135,12 @@ def test_pools_and_zones_come_first_and_nodes_are_grouped_by_pool(pooled):
     assert {"pool db", "pool web"} <= {text.get_text() for text in ax.texts}
 
 
+def test_regions_can_fail_too():
+    regions = {"a": "eu", "b": "eu", "c": "us"}
+    nodes = [node(name, labels={"topology.kubernetes.io/region": region}) for name, region in regions.items()]
+    assert [value for _, value in gxsim.cluster(nodes).explore().lost.options] == ["region/eu", "region/us", *"abc"]
+
+
 @pytest.mark.parametrize(("lost", "rows"), [("pool/web", {0, 2}), ("zone/a", {0, 1})])
 def test_a_pool_or_a_zone_fails_in_each_view(pooled, lost, rows):
     explorer = pooled.explore()

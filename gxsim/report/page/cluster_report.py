@@ -53,6 +53,7 @@ class ApplicationRow:
     application: Application
     outcomes: Sequence[Cell]
     planned: Sequence[Cell] = ()
+    planned_cause: str = ""
     cause: str = ""
     findings: Sequence[Finding] = ()
     fixes: Sequence[Fix] = ()

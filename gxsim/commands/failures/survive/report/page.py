@@ -96,6 +96,7 @@ def application_rows(
             application=application,
             outcomes=_outcome_cells(today, application, today.kinds),
             planned=_outcome_cells(after, successor, today.kinds) if after else (),
+            planned_cause=_explain_remainder(after, successor) if after else "",
             target=status_cell(today, application),
             cause=doubt or (explain_outcome(today, next(iter(outcomes.values()))) if outcomes else ""),
             findings=_list_findings(today, judgements, failures),
@@ -140,15 +141,26 @@ def _outcome_cells(assessment: Assessment, application: Application, kinds: Sequ
 def _format_outcome(assessment: Assessment, outcome: ApplicationOutcome) -> Cell:
     """If a dependency causes the worst *outcome*, add the application's own downtime, which is what its fix cuts."""
     cell, application = outcome_cell(assessment, outcome), outcome.application
-    if not (outcome.worst.impact.dependency and application.kind is ApplicationKind.APP):
+    if not (_is_indirect(outcome.worst) and application.kind is ApplicationKind.APP):
         return cell
     judgements = (item for item in assessment.judgements if item.application == application)
     parts = (part for item in judgements if item.failure is outcome.failure for part in item.parts or (item,))
-    outages = (part for part in parts if part.impact.is_down and not part.impact.dependency)
+    outages = (part for part in parts if part.impact.is_down and not _is_indirect(part))
     own = max(outages, key=rank_duration, default=None)
     if own is None or describe_harm(own) == cell.text:
         return cell
     return cell._replace(text=f"{cell.text} ({describe_harm(own)} by itself)")
+
+
+def _is_indirect(judgement: Judgement) -> bool:
+    """Return True if a dependency causes or prolongs the impact."""
+    return bool(judgement.impact.dependency or judgement.impact.own_outage)
+
+
+def _explain_remainder(after: Assessment, application: Application) -> str:
+    """Name the dependency that the worst outcome after the plan rests on, because no step of *application* shows it."""
+    outcome = next(iter(after.outcomes.get(application, {}).values()), None)
+    return describe_cause(after, outcome.worst) if outcome and _is_indirect(outcome.worst) else ""
 
 
 def _list_findings(

@@ -12,6 +12,12 @@ from tests.support.chromium import open_page
 
 pytestmark = pytest.mark.slow
 
+SPREAD = {
+    "topologyKey": b.HOSTNAME,
+    "maxSkew": 1,
+    "whenUnsatisfiable": "ScheduleAnyway",
+    "labelSelector": {"matchLabels": {"app": "relay"}},
+}
 HOSTILE = '"><img src=x onerror=alert(1)>&namespace=mail#'
 
 
@@ -24,7 +30,10 @@ def survival(tmp_path_factory):
     objects = [b.node("a", cpu="8"), b.node("b", cpu="4"), b.node("c", cpu="2")]
     objects += [database, b.service("data/orders", 5432), b.storage_class("local")]
     objects += [b.deployment("shop/web", 1, containers=[b.container(image="nginx:1")]), b.service("shop/web")]
-    objects += [b.deployment("mail/relay", 1, containers=[b.container(image="nginx:1")]), b.service("mail/relay")]
+    objects += [
+        b.deployment("mail/relay", 1, pod_spec={"topologySpreadConstraints": [SPREAD]}),
+        b.service("mail/relay"),
+    ]
     objects += [b.deployment("lab/probe", 1, pod_spec={"nodeName": "c"}), b.service("lab/probe")]
     objects += [b.document("Model", needs=[{"from": "shop/Deployment/web", "to": "data/orders", "source": "test"}])]
     return gxsim.survive(b.write_yaml(tmp_path_factory.mktemp("plan") / "cluster.yaml", objects), sizes=1, score=False)
@@ -55,6 +64,7 @@ def test_a_replaced_store_has_the_downtime_of_the_new_one_and_its_client_also_it
     rows = {row.application.name: row for row in application_rows(survival, written)}
     assert (rows["orders"].planned[0].tone, rows["relay"].planned[0].tone) == ("warn", "good")
     assert ["by itself" in rows[name].outcomes[0].text for name in ("web", "relay")] == [True, False]
+    assert ("orders" in rows["web"].planned_cause, rows["probe"].planned_cause) == (True, "")
 
 
 def test_the_filter_narrows_every_section_and_stands_in_the_url(survival, written):
