@@ -23,11 +23,11 @@ const knownNamespaces = new Set([...namespace.options].map(option => option.valu
 // The row of a plain table concerns the namespaces of the objects that it names, or else of the row that it continues.
 function findRowNamespaces(row) {
   if (!row.cells[0].textContent && row.previousElementSibling) return findRowNamespaces(row.previousElementSibling);
-  const words = [...row.cells].flatMap(cell => cell.textContent.split(/[\s,;()]+/));
-  const applications = applicationsByLabel.get(row.cells[0].textContent) ?? [];
+  const cells = [...row.cells].map(cell => cell.textContent), words = cells.join(" ").split(/[\s,;()]+/);
   const prefixes = words.filter(word => word.includes("/")).map(word => word.replace(/^app:/, "").split("/")[0]);
-  const named = [...prefixes, ...[...row.cells].map(cell => cell.textContent)].filter(name => knownNamespaces.has(name));
-  return [...named, ...applications.flatMap(readNamespaces)];
+  const applications = words.flatMap(word => applicationsByLabel.get(word) ?? []).map(readNamespaces);
+  if (applications.some(namespaces => !namespaces.length)) return [];
+  return [...prefixes, ...cells].filter(name => knownNamespaces.has(name)).concat(...applications);
 }
 
 const filterable = all(ENTRY).map(element => ({

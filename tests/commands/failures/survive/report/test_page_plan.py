@@ -12,12 +12,6 @@ from tests.support.chromium import open_page
 
 pytestmark = pytest.mark.slow
 
-SPREAD = {
-    "topologyKey": b.HOSTNAME,
-    "maxSkew": 1,
-    "whenUnsatisfiable": "ScheduleAnyway",
-    "labelSelector": {"matchLabels": {"app": "relay"}},
-}
 HOSTILE = '"><img src=x onerror=alert(1)>&namespace=mail#'
 
 
