@@ -24,10 +24,10 @@ def survival(tmp_path_factory):
     objects = [b.node("a", cpu="8"), b.node("b", cpu="4"), b.node("c", cpu="2")]
     objects += [database, b.service("data/orders", 5432), b.storage_class("local")]
     objects += [b.deployment("shop/web", 1, containers=[b.container(image="nginx:1")]), b.service("shop/web")]
-    objects += [
-        b.deployment("mail/relay", 1, pod_spec={"topologySpreadConstraints": [SPREAD]}),
-        b.service("mail/relay"),
-    ]
+    spread = {"topologyKey": b.HOSTNAME, "maxSkew": 1, "whenUnsatisfiable": "ScheduleAnyway"}
+    spread["labelSelector"] = {"matchLabels": {"app": "relay"}}  # so that it shares no step with web
+    objects += [b.deployment("mail/relay", 1, pod_spec={"topologySpreadConstraints": [spread]})]
+    objects += [b.service("mail/relay")]
     objects += [b.deployment("lab/probe", 1, pod_spec={"nodeName": "c"}), b.service("lab/probe")]
     objects += [b.document("Model", needs=[{"from": "shop/Deployment/web", "to": "data/orders", "source": "test"}])]
     return gxsim.survive(b.write_yaml(tmp_path_factory.mktemp("plan") / "cluster.yaml", objects), sizes=1, score=False)
