@@ -2,7 +2,7 @@
 
 from gxsim.analysis.capacity.sizing.idle_table import IdlePart
 from gxsim.analysis.capacity.sizing.result import Sizing
-from gxsim.commands.capacity.size.report.idle import IdleUnit, describe_withheld, group_by_part, name_part
+from gxsim.commands.capacity.size.report.idle import IdleUnit, group_by_part, name_part
 from gxsim.report.charts.bar_rows import Bar, BarRow, Key, draw_bar_chart
 from gxsim.report.charts.canvas import Canvas
 
@@ -44,7 +44,6 @@ def draw_idle(result: Sizing, canvas: Canvas) -> None:
     saving = unit.format(unit.sum(parts[IdlePart.REMOVABLE])) if IdlePart.REMOVABLE in parts else "none"
     subject = "With the new requests, idle capacity" if result.requests else "Idle capacity"
     canvas.title = f"{subject} is worth {worth}, of which {saving} can go now."
-    canvas.notes.extend(describe_withheld(idle))
     if unit.is_money and result.prices.spot:
         canvas.notes.append("Spot nodes are counted at on-demand prices.")
     ax = draw_bar_chart(canvas, rows, f"idle, in {per_month if unit.is_money else 'nodes'}")
