@@ -196,7 +196,7 @@ def test_an_objective_that_the_change_tightens_is_judged(tmp_path):
     assert (result.expected.columns["verdict"], result.fails) == (["as before"], False)
 
 
-@pytest.mark.parametrize(("bound", "command"), [("1s", "lose"), ("100ms", "paths")])
+@pytest.mark.parametrize(("bound", "command"), [("1s", "survive"), ("100ms", "paths")])
 def test_headroom_passes_the_suite_on_to_the_next_command(tmp_path, bound, command):
     case = builders.write_yaml(tmp_path / "shop.yaml", shop(rate=10))
     file = builders.write_yaml(tmp_path / "suite.yaml", [suite(f"p99(all) < {bound}")])

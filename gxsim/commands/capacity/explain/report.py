@@ -175,6 +175,7 @@ def _failure_answer(result: ExplainedFailure) -> Answer:
         document=lambda: tables_document("ExplainResult", result.tables.values(), **fields),
         beginning=result.beginning,
         about=ABOUT_OUTAGES,
+        reports_baseline=True,
         is_namespace_filtered=True,
     )
 

@@ -52,7 +52,7 @@ def test_each_condition_keeps_its_nodes(tmp_path, objects):
         ("web", "stranded"): (None, 73),
     }
     assert len(result.idle) == 10
-    rows = [(row["Cost (USD/month)"], row["In which pools"]) for row in grid_rows(render(result).second_table)]
+    rows = [(row["Cost (USD/month)"], row["In which pools"]) for row in grid_rows(render(result).table)]
     assert rows == [("292", "web"), ("146", "web"), ("438", "db"), ("73", "web")]
     assert_fits_screen(screen(result))
 
@@ -67,7 +67,7 @@ def test_each_reason_names_only_its_own_nodes(tmp_path, objects):
 def test_without_prices_idle_capacity_is_counted_in_nodes(tmp_path):
     nodes = [b.node(f"web-{number}", cpu="8" if number else "4", labels={POOL: "web"}) for number in range(14)]
     result = size(tmp_path, [*nodes, *build_app("web", [0], "500m", "1Gi")])
-    assert grid_rows(render(result).second_table)[0]["Size (in nodes)"] == "12.0"
+    assert grid_rows(render(result).table)[0]["Size (in nodes)"] == "12.0"
 
 
 @pytest.mark.slow
@@ -88,8 +88,8 @@ def test_a_shortage_in_one_pool_withholds_the_saving_of_another(tmp_path, object
 def test_a_cluster_that_only_lacks_nodes_keeps_idle_capacity_off_the_screen(tmp_path, objects):
     batch = [*build_pool("batch", [4, 4]), *build_app("batch", [0, 1], "3", "2Gi")]
     result = size(tmp_path, batch)
-    assert (read_parts(result), render(result).second_table) == ({("batch", "stranded"): (None, 292)}, None)
-    assert render(size(tmp_path, [*objects, *batch])).second_table
+    assert (read_parts(result), render(result).table) == ({("batch", "stranded"): (None, 292)}, None)
+    assert render(size(tmp_path, [*objects, *batch])).table
 
 
 @pytest.mark.slow

@@ -58,7 +58,7 @@ def test_plans_give_the_range_and_say_when_the_load_is_inside_it(tmp_path):
     near, far = (" ".join(caveats(gxsim.forecast(case, load=rate, horizon_days=365))) for rate in rates)
     assert ("3.8 to 9.5" in near, "uncertain" in near, "uncertain" in far) == (True, False, True)
     assert "3 to 7.6 times" in unwrapped(screen(gxsim.size(case, load="4x")))
-    assert "uncertain" in screen(gxsim.headroom(gxsim.cluster(case).load(4)))
+    assert "likely 0.94 to 2.4" in unwrapped(screen(gxsim.headroom(gxsim.cluster(case).load(4))))
 
 
 def test_a_cpu_time_that_the_model_states_gets_no_range(tmp_path):

@@ -71,7 +71,7 @@ def qualify_counts(result: Headroom) -> Foot:
         checked.append(f"Autoscalers can add {counted(pools.new_nodes, 'node')}; then {why}.")
     if fits.now.is_lower_bound or (pools and pools.bound is Bound.SEARCH_LIMIT):
         more.append(Sentence("Raise ", Option("--max-limit"), " to count further."))
-    elif limit_text(fits.now) and not result.is_about_load:
+    elif limit_text(fits.now) and (result.is_default_pod or fits.now.is_quota) and not result.is_about_load:
         checked.append(f"The number of new pods is limited by {limit_text(fits.now).rstrip('.')}.")
     for measure, label in ((USAGE, "usage"), (VOLUMES, "disk space")):
         other = None if result.is_about_load else result.fits_by(measure)

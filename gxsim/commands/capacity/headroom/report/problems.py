@@ -61,7 +61,7 @@ def _list_pending(result: Headroom) -> Iterator[CapacityProblem]:
         failures = set(filter(None, result.pending_pods.columns["failure"])) - {pending.lost}
         if failures:
             nodes = counted(len(failures), "other node" if pending.lost else "node")
-            why.append(f"The failure of {'any of ' if len(failures) > 1 else ''}{nodes} also leaves pods Pending.")
+            why.append(f"Pods also stay Pending if {'one of ' if len(failures) > 1 else ''}{nodes} fails.")
         if result.may_grow and not result.pending_fix:
             why.append("An autoscaler may add a node.")
         if result.redundancy_saving:

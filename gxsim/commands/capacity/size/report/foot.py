@@ -27,6 +27,7 @@ from gxsim.report.text.formatting import counted, listed
 from gxsim.util.sentences import Option, Sentence, gxsim_command
 
 MAX_DRAINED_NODES = 3  # that a suggested command names
+NO_NODES = Sentence("The input has no nodes, so the pods may not fit. Add them, or ", Option("--shape"), ".")
 
 
 def build_foot(result: Sizing) -> Foot:

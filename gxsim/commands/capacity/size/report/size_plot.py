@@ -1,8 +1,8 @@
 """Draw the answer of ``size``: the recommended nodes, or the price of each level of resilience."""
 
 from gxsim.analysis.capacity.sizing.result import Rows, Sizing
+from gxsim.commands.capacity.size.report.foot import NO_NODES
 from gxsim.commands.capacity.size.report.idle_plot import draw_idle
-from gxsim.commands.capacity.size.report.size_changes import NO_NODES
 from gxsim.commands.capacity.size.report.size_levels import (
     FAILURES,
     Level,

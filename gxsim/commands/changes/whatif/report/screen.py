@@ -401,7 +401,7 @@ def _removal_caveats(result: WhatIf, verdict: Verdict) -> Iterator[str]:
     """Say that manifests are deployed before a node is removed, if data is lost because of that."""
     removed = result.before.state.node_index.keys() - result.after.state.node_index.keys()
     if removed and verdict is Verdict.DATA_LOSS and not result.before.case.cluster.pods:
-        yield "Pods run on the node before it is removed. If it never existed, delete it in a Scenario's patches."
+        yield "Pods run on the node before it is removed."
 
 
 def _pool_caveats(result: WhatIf, review: DiffResult) -> Iterator[str]:

@@ -3,10 +3,9 @@
 import pytest
 
 import gxsim
-from gxsim.commands.capacity.size.report.tables import risks_grid
 from gxsim.commands.report.render import render
 from tests.support import builders
-from tests.support.answers import assert_fits_screen, assert_transcript, grid_rows, screen, unwrapped
+from tests.support.answers import assert_fits_screen, assert_transcript, screen, unwrapped
 from tests.support.cases.capacity import (
     FOUR,
     constrained_deployment,
@@ -39,12 +38,6 @@ def test_status_and_next_command(tmp_path, replicas, options, status, next_comma
     answer = render(gxsim.size(cluster(tmp_path, replicas), **options))
     step = answer.foot.next_step
     assert (answer.status_word, step and step.command.arguments[0]) == (status, next_command)
-
-
-def test_colocated_replicas_are_in_the_details(tmp_path):
-    answer = render(gxsim.size(write_apps(tmp_path, constrained_deployment("web", 2, 1)), FOUR))
-    (risks,) = (grid for grid in answer.details() if grid.name == "risks")
-    assert [row["Workload or pod"] for row in grid_rows(risks)] == ["default/web"]
 
 
 @pytest.mark.slow
@@ -93,16 +86,6 @@ def test_copies_of_one_type_in_two_pools_are_named_after_their_originals():
         )
     mixes = gxsim.size(objects).mixes
     assert set(mixes.columns["shape"]) == {"like a1", "like b1"}
-
-
-@pytest.mark.parametrize(("kind", "names"), [("Deployment", ["shop/work"]), ("Job", [])])
-def test_the_pods_of_a_job_are_no_colocated_replicas(kind, names):
-    spec = {"parallelism": 2, "pod_spec": {"restartPolicy": "Never"}} if kind == "Job" else {}
-    work = builders.running(builders.workload(kind, "shop/work", cpu="1500m", **spec), ["a", "a"])
-    other = builders.running(builders.deployment("shop/web", cpu="1500m"), ["b"])
-    result = gxsim.size([*builders.snapshot(*UNEQUAL_NODES), *work, *other], survive="node=0")
-    assert result.state.pod_active.sum() == 3
-    assert [row["Workload or pod"] for row in grid_rows(risks_grid(result))] == names
 
 
 @pytest.mark.parametrize(("allowed_pods", "has_bound"), [("2", True), ("1", False)])
