@@ -8,6 +8,7 @@ for ``forecast`` one month of a plan, and for a fix the failures that it must en
 import math
 from collections import defaultdict
 from collections.abc import Callable, Sequence
+from functools import partial
 from typing import NamedTuple, Protocol
 
 import numpy as np
@@ -43,10 +44,10 @@ def gallop(possible: int, too_many: int, min_step: int = 1) -> int:
 def approach_from_below(possible: int, too_many: int) -> int:
     """Prefer a mix that is probably too small, for a cluster that is checked thoroughly.
 
-    Such a trial ends at its first shortage. To accept a mix takes every failure in all its orders, and about eight
-    times as long. For that ratio, a split at a fifth of the range takes the least time.
+    Such a trial ends at its first shortage. To accept a mix takes every failure in all its orders, and ten to twenty
+    times as long. For that ratio, a split at about an eighth of the range takes the least time.
     """
-    return too_many - max(1, (too_many - possible) // 5)
+    return too_many - max(1, (too_many - possible) // 8)
 
 
 class ReserveCut(NamedTuple):
@@ -86,6 +87,10 @@ class NodeBuyer:
 
     *costs* has the cost of one node of each offer.
 
+    Unless the search *is_exact*, it may keep a few nodes that the mix could do without, and takes far fewer trials. It
+    assumes that only a node which a Pending pod can use helps that pod, and stops at the ``PRECISION`` of the whole
+    cluster. Any mix that it returns has been scheduled and is enough.
+
     Attributes
     ----------
     best
@@ -94,13 +99,26 @@ class NodeBuyer:
         The outcome of each mix that was scheduled.
     largest
         The largest mix that ``buy`` found too small.
+    needs
+        By offer, the first shortage for which ``buy`` considered it.
     """
 
-    def __init__(self, cluster: Expansion, market: NodeMarket, costs: Floats, reserve_cuts: Sequence[ReserveCut] = ()):
+    def __init__(
+        self,
+        cluster: Expansion,
+        market: NodeMarket,
+        costs: Floats,
+        reserve_cuts: Sequence[ReserveCut] = (),
+        *,
+        is_exact: bool = True,
+    ):
         self._cluster, self._market, self._costs, self._reserve_cuts = cluster, market, costs, reserve_cuts
+        self._is_exact = is_exact
+        self._shortage_cuts: list[Cut] = []  # each asks for more of the nodes that the pods of a shortage can use
         self.best: Counts | None = None
         self.largest: Counts | None = None
         self.shortages: dict[Counts, PendingPods | None] = {}
+        self.needs: dict[int, PendingPods] = {}
         self._wrong_zone: set[int] = set()  # offers that some Pending pod could use only in another zone
 
     def buy(self, start: Counts) -> Counts | None:
@@ -164,6 +182,8 @@ class NodeBuyer:
 
     def may_suffice(self, counts: Counts) -> bool:
         """Return True if the mix *counts* keeps the reserves, and is not too small by a cheap test."""
+        if any(cut.is_violated_by(np.array(counts)) for cut in self._shortage_cuts):
+            return False
         return not (self._find_violated_cut(counts) or self._cluster.is_ruled_out(counts))
 
     def is_enough(self, counts: Counts) -> bool:
@@ -221,6 +241,7 @@ class NodeBuyer:
             self.largest = counts
             is_surviving = np.array([not shortage.zone or offer.zone != shortage.zone for offer in market.offers], bool)
             useful = self._cluster.select_offers((market.max_counts > counts) & is_surviving, shortage)
+            self.needs = dict.fromkeys(np.flatnonzero(useful).tolist(), shortage) | self.needs
             for offers in market.shapes:
                 if not shortage.zone and useful[list(offers)].any():
                     self._wrong_zone.update(offer for offer in offers if not useful[offer])
@@ -230,9 +251,12 @@ class NodeBuyer:
             is_stalled = len(tries) >= MIN_TRIES and len(set(tries[-MAX_STALLED_TRIES:])) == 1
             if not useful.any() or is_stalled or sum(counts) >= MAX_NODES:
                 return
+            if not self._is_exact:
+                self._shortage_cuts.append(Cut(useful.astype(float), float(useful @ counts) + 1))
             estimates = self._estimate_nodes(shortage) * 2 ** max(0, len(tries) - 2)
             needed = np.minimum(estimates, market.max_counts - counts) * useful
-            if len(tries) <= SINGLE_SHAPE_TRIES or has_helped:  # each further shape takes trials to remove again
+            # Each further shape takes trials to remove again.
+            if len(tries) <= SINGLE_SHAPE_TRIES or has_helped or not self._is_exact:
                 counts = market.add_cheapest(counts, useful, needed * self._costs, needed)
             else:
                 counts = tuple((needed + counts).tolist())
@@ -240,12 +264,14 @@ class NodeBuyer:
 
     def _estimate_nodes(self, shortage: PendingPods) -> Ints:
         """Estimate, for each offer, how many of its nodes would hold the Pending pods."""
-        state = shortage.state
-        requests = state.requests_of(shortage.pods).sum(axis=0)
-        free = np.maximum(self._market.free[:, : len(requests)], 1)
-        nodes = np.maximum(np.ceil(requests / free).max(axis=1), _estimate_from_load(shortage, free))
+        free = self._measure_free(shortage)
+        nodes = np.maximum(_count_filled_nodes(shortage, free), _estimate_from_load(shortage, free))
         nodes = np.minimum(nodes, len(shortage.pods))
-        return np.asarray(np.maximum(nodes, _min_step(int(state.node_exists.sum()))), np.int64)
+        return np.asarray(np.maximum(nodes, _min_step(int(shortage.state.node_exists.sum()))), np.int64)
+
+    def _measure_free(self, shortage: PendingPods) -> Ints:
+        """Return what a new node has free of the resources in the state of *shortage*, by offer."""
+        return np.maximum(self._market.free[:, : shortage.state.allocatable.shape[1]], 1)
 
     # ---- taking nodes back
 
@@ -266,19 +292,34 @@ class NodeBuyer:
             fewer = sum(start) - sum(counts)
             if 0 < fewer < too_many and self.shortages.get(self._market.adjust(start, offers, -fewer)):
                 too_many = fewer
-        min_step = _min_step(sum(start))
+        min_step = _min_step(sum(start) if self._is_exact else self._market.present + sum(start))
+        if min_step > 1 and choose_step is not approach_from_below:
+            choose_step = partial(gallop, min_step=min_step)
         while too_many - possible > min_step:
-            fewer = gallop(possible, too_many, min_step) if min_step > 1 else choose_step(possible, too_many)
+            fewer = choose_step(possible, too_many)
             counts = self._market.adjust(start, offers, -fewer)
             if self.is_enough(counts):
                 possible, self.best = fewer, counts
             else:
-                too_many = fewer
+                too_many = max(possible + 1, fewer - self._count_hopeless_nodes(counts))
+
+    def _count_hopeless_nodes(self, counts: Counts) -> int:
+        """Return how many nodes the mix *counts* could gain and still be too small for the sum of its Pending pods."""
+        shortage = self.shortages.get(counts)
+        if self._is_exact or shortage is None:
+            return 0
+        nodes = _count_filled_nodes(shortage, self._measure_free(shortage))[self._market.max_counts > 0]
+        return max(0, int(nodes.min()) - 1)
 
 
 def _min_step(nodes: int) -> int:
     """Return the smallest change in node count that is worth trying in a cluster of *nodes* nodes."""
     return max(1, int(PRECISION * nodes))
+
+
+def _count_filled_nodes(shortage: PendingPods, free: Ints) -> Floats:
+    """Count, for each offer, the nodes that the Pending pods would fill. *free* has shape (offers, resources)."""
+    return np.asarray(np.ceil(shortage.state.requests_of(shortage.pods).sum(axis=0) / free).max(axis=1), float)
 
 
 def _estimate_from_load(shortage: PendingPods, free: Ints) -> Floats:

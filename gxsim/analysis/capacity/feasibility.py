@@ -26,7 +26,7 @@ from gxsim.analysis.runs.trial_scheduler import TrialScheduler
 from gxsim.analysis.targets.suite import Suite
 from gxsim.errors import Argument, ScenarioError
 from gxsim.kube.controllers.volume.attach_detach import VolumeHolders
-from gxsim.kube.scheduler import SchedulerProfile
+from gxsim.kube.scheduler import SchedulerProfile, trial_state
 from gxsim.kube.state import ORIGIN_SNAPSHOT, PENDING, ClusterState
 from gxsim.loader.case import Case
 from gxsim.model.spec import suite
@@ -90,11 +90,11 @@ def find_shortage(
     """
     if pods := [pod for pod in state.pending_pods() if state.pod_key(pod) not in ignored]:
         return PendingPods(state, profile, pods)
-    for nodes, zone in enumerate_failures(state, survive):
-        shortage = find_shortage_after(state, profile, nodes, zone)
-        if shortage and respond:
-            shortage = respond(shortage)
-        if shortage and (remaining := shortage.without(ignored)):
+    if not any(survive):
+        return None
+    scheduler = TrialScheduler(trial_state(state), profile)
+    for shortage in find_shortages(scheduler, enumerate_failures(state, survive), ()):
+        if remaining := (respond(shortage) if respond else shortage).without(ignored):
             return remaining
     return None
 

@@ -7,6 +7,7 @@ many. The first few put such a pod last, which finds most shortages even if ther
 
 from collections import Counter
 from collections.abc import Callable, Iterator, Mapping, Sequence
+from itertools import islice
 from typing import NamedTuple
 
 import numpy as np
@@ -37,13 +38,17 @@ ShortageFilter = Callable[[PendingPods], PendingPods | None]
 
 
 class TightFailure(NamedTuple):
-    """The ``search`` among the orders of the pods that are ``moving`` in one failure. Some of them are ``tight``."""
+    """The ``search`` among the orders of the pods that are ``moving`` in one failure. Some of them are ``tight``.
+
+    ``untried`` yields the orders that the search has left.
+    """
 
     nodes: Nodes
     zone: str
     moving: Sequence[int]
     tight: Sequence[int]
     search: OrderSearch
+    untried: Iterator[int]
 
 
 class OrderTrial:
@@ -73,7 +78,8 @@ class OrderTrial:
         if tight and len(set(state.pod_template[moving].tolist())) > 1:  # Equal pods have only one order.
             search = OrderSearch(self._budget, WORK_PER_ORDER + len(moving) + len(state.pod_names) // PODS_PER_WORK)
             search.record(frozenset(), is_tight=True)
-            self.tight_failures[nodes, zone] = TightFailure(nodes, zone, moving, _sort_by_size(state, tight), search)
+            tight = _sort_by_size(state, tight)
+            self.tight_failures[nodes, zone] = TightFailure(nodes, zone, moving, tight, search, iter(search))
         return None
 
     def _list_tight_pods(self, after: Rescheduling, originals: Mapping[int, int]) -> list[int]:
@@ -84,9 +90,17 @@ class OrderTrial:
             tight = list_pods_without_slack(framework, tight, after.nodes)
         return [originals[pod] for pod in dict.fromkeys([*tight, *after.preemptors]) if pod in originals]
 
+    def try_worst_orders(self, nodes: Nodes, zone: str) -> PendingPods | None:
+        """Try the few orders that a tight failure gets on any budget now, instead of when its turn comes."""
+        if failure := self.tight_failures.get((nodes, zone)):
+            for order in islice(failure.untried, MIN_RUNS - 1):
+                if shortage := self._try_order(failure, order):
+                    return shortage
+        return None
+
     def try_other_orders(self) -> Iterator[PendingPods]:
         """Yield the Pending pods of each order that has any. The failures take turns, and so share the budget."""
-        remaining = {key: iter(failure.search) for key, failure in self.tight_failures.items()}
+        remaining = {key: failure.untried for key, failure in self.tight_failures.items()}
         while remaining:
             for key, orders in list(remaining.items()):
                 if (order := next(orders, None)) is None:

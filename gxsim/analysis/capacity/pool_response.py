@@ -30,14 +30,16 @@ def let_pools_respond(shortage: PendingPods, autoscaled_nodes: Collection[int], 
     """
     if not shortage.state.cluster.node_pools:
         return shortage
-    state, profile = trial_state(shortage.state), shortage.profile
+    state, profile, pods = trial_state(shortage.state), shortage.profile, shortage.pods
     if not shortage.zone:
         assume_repairs(state, [node for node in shortage.nodes if node in autoscaled_nodes])
         activity = state.records.get_or_create(PoolActivity)
         replacements, activity.starting = activity.starting, []
         for launch in replacements:
             add_node(state, launch.node, profile, state.nodes[launch.replaces].name)
-    shortage = shortage._replace(state=state, pods=TrialScheduler(state, profile).place_pending(shortage.pods))
+        if replacements:
+            pods = TrialScheduler(state, profile).place_pending(pods)
+    shortage = shortage._replace(state=state, pods=pods)
     while shortage.pods and (smaller := _scale_up(shortage, list_offers(shortage))):
         shortage = smaller
     return shortage

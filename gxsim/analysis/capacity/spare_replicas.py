@@ -95,15 +95,30 @@ class SpareReplicas:
         needed = [pod for pod in shortage.pods if shortage.state.pod_key(pod) not in workloads]
         return shortage._replace(pods=needed), {workloads[key] for key in pending & workloads.keys()}
 
-    def _is_spare(self, state: ClusterState, pod: int, is_serving: PodMask) -> bool:
-        """Return True if the pods in *is_serving* do the work of *pod*, behind each of its Services."""
-        owner = pod_top_owner(state, pod)
+    def may_excuse(self, shortage: PendingPods) -> bool:
+        """Return False if *shortage* has a pod that ``excuse`` would keep after any failure. True is inconclusive."""
+        state = shortage.state
+        owners = pod_top_owners(state)
+        for owner in set(owners[shortage.pods].tolist()):
+            is_voter = any(owner in voters for voters, _ in self._quorums)
+            has_peers = is_voter or np.count_nonzero(state.pod_active & (owners == owner)) > 1
+            if not (has_peers and self._can_have_spares(state, owner)):
+                return False
+        return bool(shortage.lost)
+
+    def _can_have_spares(self, state: ClusterState, owner: int) -> bool:
         if owner == NO_OWNER or owner in self._owners_without_spares:
             return False
         workload = state.owners[owner]
         # The pods of one stand-in represent many workloads, so they are no peers.
-        if workload.kind in BATCH_KINDS or is_stand_in(workload.key):
+        return workload.kind not in BATCH_KINDS and not is_stand_in(workload.key)
+
+    def _is_spare(self, state: ClusterState, pod: int, is_serving: PodMask) -> bool:
+        """Return True if the pods in *is_serving* do the work of *pod*, behind each of its Services."""
+        owner = pod_top_owner(state, pod)
+        if not self._can_have_spares(state, owner):
             return False
+        workload = state.owners[owner]
         if not self.has_enough_replicas(state, owner, state.template_of(pod), pod_top_owners(state)[is_serving]):
             return False
         for service in state.cluster.services:

@@ -5,10 +5,11 @@ their usage, or its memory at their peak. It stays if the next pod of an idle Cr
 any node lacks memory at the peak.
 """
 
+import math
 from collections import Counter
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from functools import cache, partial
-from itertools import batched
+from itertools import batched, compress
 from typing import NamedTuple
 
 import numpy as np
@@ -17,8 +18,10 @@ from gxsim.analysis.binpacking.groups import PackingProblem
 from gxsim.analysis.binpacking.kinds import FailureTolerance
 from gxsim.analysis.binpacking.patterns import Floats
 from gxsim.analysis.buying.shortage import PendingPods
+from gxsim.analysis.buying.trial_nodes import add_copies
 from gxsim.analysis.capacity.feasibility import find_overload, find_shortage, find_unattached_pods
 from gxsim.analysis.capacity.future_pods import describe_lost_capacity, explain_next_pods
+from gxsim.analysis.capacity.order_trial import OrderTrial
 from gxsim.analysis.capacity.reserves import NO_RESERVES, RemovalGuard, Reserves
 from gxsim.analysis.capacity.sizing.fewest_nodes import COST_ROUNDING, ConsolidationSearch
 from gxsim.analysis.capacity.sizing.orders import CheckedPlan, OrderScreen
@@ -30,6 +33,7 @@ from gxsim.analysis.inputs.input_summary import rejected_pods_table
 from gxsim.analysis.outage.effects import Effect
 from gxsim.analysis.placement.movable import find_removable_nodes
 from gxsim.analysis.placement.starved_pods import find_cpu_shortages
+from gxsim.analysis.runs.parallel import Nodes
 from gxsim.analysis.runs.pinned_pods import can_be_emptied
 from gxsim.analysis.runs.reschedule import (
     NodeDisruption,
@@ -38,10 +42,12 @@ from gxsim.analysis.runs.reschedule import (
     pods_on_nodes,
     simulate_rescheduling,
 )
-from gxsim.analysis.runs.work_budget import DEFAULT_WORK, estimate_work
+from gxsim.analysis.runs.trial_scheduler import TrialScheduler
+from gxsim.analysis.runs.work_budget import DEFAULT_WORK, WorkBudget, estimate_work
 from gxsim.analysis.state.pdb_eviction import eviction_blocker
 from gxsim.kube.controllers.admission.admission import Admission, AdmissionError, find_webhook_denial
 from gxsim.kube.controllers.admission.observed_admission import apply_webhook_mutations, find_observed_denial
+from gxsim.kube.scheduler import Framework, trial_state
 from gxsim.kube.state import CPU, MEMORY, ClusterState, pod_workload_key
 from gxsim.kube.state.usage import find_worst_overuse
 from gxsim.loader.case import Case
@@ -81,6 +87,18 @@ class RemovalPlan(NamedTuple):
         if self.bound is None and self.shortage:
             return f"a failure already leaves pods of {self.shortage.workload} Pending"
         return f"with one node fewer, {self.refusal}" if self.refusal else ""
+
+
+class _OrderObstacle(NamedTuple):
+    """A ``shortage`` that only some orders of pods have."""
+
+    shortage: PendingPods
+
+    def __str__(self) -> str:
+        return f"losing {self.shortage.lost} leaves {self.shortage.workload} Pending in some orders of pods"
+
+
+Obstacle = PendingPods | _OrderObstacle | SavingViolation | str  # what rules out a removal
 
 
 def plan_node_removal(
@@ -172,7 +190,10 @@ def _try_packed_nodes(plan: RemovalPlan, search: RemovalSearch, packings: Consol
     """Retry the removal *search* on the nodes that bin packing frees. Return the better of its result and *plan*."""
     for _ in search.remove_nodes(plan.packed or packings.removed, packings.bound):
         pass
-    other, costs = search.verified_plan(), search.costs
+    costs = search.costs
+    if search.saved <= costs[plan.nodes].sum() * COST_ROUNDING:
+        return plan
+    other = search.verified_plan()
     if (saved := costs[other.nodes].sum()) <= costs[plan.nodes].sum() * COST_ROUNDING:
         return plan
     saves_less_than_packing = saved * COST_ROUNDING < costs[list(plan.packed)].sum()
@@ -185,6 +206,9 @@ class RemovalSearch:
     With *simulates*, each removal must also pass a full simulation, as in ``whatif``. Only ``verified_plan`` needs the
     *verifier* and the *orders*. ``shortage`` has kept a node since the last removal, and ``blocker`` is the latest
     other reason for keeping one.
+
+    Without *simulates*, the nodes are drained together in the end, which places their pods differently and is costly.
+    The search then leaves more slack in each failure that has once left pods Pending, and checks those failures first.
     """
 
     def __init__(
@@ -203,6 +227,7 @@ class RemovalSearch:
     ):
         self._unsafe, self._verifier, self._guard, self._orders = unsafe, verifier, guard, orders
         self._kept: set[int] = set()  # nodes whose removal the verifier has rejected
+        self._tight_failures: dict[tuple[Nodes, str], None] = {}
         self._revisions = (
             [Revision.first(case, known_state=state)] if simulates else []
         )  # by the number of removed nodes
@@ -238,7 +263,7 @@ class RemovalSearch:
         count, shortage, blocker = len(self._removed), self.shortage, self.blocker
         if len(nodes) > 1:
             removals = list(self._remove_each(nodes, max_saved, FailureTolerance()))
-            if not (removals and find_shortage(removals[-1][1], self.case.profile, self.survive, self.ignored)):
+            if not (removals and self._find_shortage(removals[-1][1], self.survive)):
                 return removals
             del self._removed[count:], self._revisions[count + 1 :]
             self.shortage, self.blocker = shortage, blocker
@@ -256,7 +281,7 @@ class RemovalSearch:
                 continue
             drained = simulate_rescheduling(state, [node], profile, disruption=NodeDisruption.DRAIN)
             after = _delete_node(drained.state, node)
-            if failure := find_shortage(after, profile, survive, self.ignored):
+            if failure := self._find_shortage(after, survive):
                 self.shortage = self.shortage or failure
                 continue
             if miss := self._guard.find_miss(after):
@@ -278,6 +303,21 @@ class RemovalSearch:
             state, self.shortage = after, None
             removed.append(node)
             yield node, state
+
+    def _find_shortage(self, state: ClusterState, survive: FailureTolerance) -> PendingPods | None:
+        """Return pods that lack a node in *state*: after a failure to *survive*, or a tight one in its worst orders."""
+        profile = self.case.profile
+        failures = [(nodes, zone) for nodes, zone in self._tight_failures if state.node_exists[list(nodes)].all()]
+        if failures:
+            select = partial(PendingPods.without, ignored=self.ignored)
+            trial = OrderTrial(TrialScheduler(trial_state(state), profile), select, WorkBudget(0))
+            for failure in reversed(failures):
+                if shortage := trial.try_first_order(*failure) or trial.try_worst_orders(*failure):
+                    return shortage
+        shortage = find_shortage(state, profile, survive, self.ignored)
+        if shortage and shortage.lost and not self._revisions:
+            self._tight_failures[shortage.nodes, shortage.zone] = None
+        return shortage
 
     def _describe_idle_workload(self, state: ClusterState) -> str:
         """Describe a CronJob or other idle workload whose next pod fits today but not in *state*, or return ""."""
@@ -301,26 +341,62 @@ class RemovalSearch:
     def verified_plan(self, fallback: RemovalPlan | None = None) -> RemovalPlan:
         """Return a plan with as many of the removals so far as pass all checks, or else *fallback*, which has fewer.
 
-        It steps back through the saved states, in growing strides once the verifier has rejected some.
+        It steps back through the saved states, in growing strides once a costly check has rejected some.
         """
         best = fallback or RemovalPlan([], self._states[0], None, None)
+        outcomes = {} if self._revisions else self._keep_needed_nodes()
         counts = sorted(count for count in self._states if count >= len(best.nodes))
-        obstacle: PendingPods | SavingViolation | str = self.shortage or self.blocker
+        obstacle: Obstacle = self.shortage or self.blocker
         low, high, rejections = 0, len(counts), 0
         while high - low > 1:
             position = max(high - 2 ** max(rejections - 1, 0), (low + high) // 2)
-            outcome = self._check(counts[position])
+            outcome = outcomes.get(counts[position]) or self._check(counts[position])
             if isinstance(outcome, RemovalPlan):
                 low, best = position, outcome
             else:
                 high, obstacle = position, outcome
-                rejections += isinstance(outcome, SavingViolation)
+                rejections += isinstance(outcome, SavingViolation) or not self._revisions
         if isinstance(obstacle, PendingPods):
             return best._replace(shortage=obstacle, refusal=self.blocker if high == len(counts) else "", violation=None)
         violation = obstacle if isinstance(obstacle, SavingViolation) else None
         return best._replace(shortage=None, refusal=str(obstacle), violation=violation)
 
-    def _check(self, count: int) -> RemovalPlan | PendingPods | SavingViolation | str:
+    def _keep_needed_nodes(self) -> dict[int, RemovalPlan | Obstacle]:
+        """Take back ever more of the nodes that Pending pods could use, until the drain of the others leaves none.
+
+        Stepping back instead would also give up all later removals, in other pools and zones. Return the outcome of
+        ``_check`` for the number of removals that remain.
+        """
+        stride = 1
+        while self._removed:
+            outcome = self._check(len(self._removed))
+            shortage = outcome.shortage if isinstance(outcome, _OrderObstacle) else outcome
+            usable = self._list_usable_nodes(shortage) if isinstance(shortage, PendingPods) else []
+            if not usable:
+                return {len(self._removed): outcome}
+            self._take_back(usable[-stride:])
+            self.shortage, stride = shortage, 2 * stride
+        return {}
+
+    def _list_usable_nodes(self, shortage: PendingPods) -> list[int]:
+        """Return the removed nodes whose copy would take the first pod of *shortage*, in order of removal."""
+        state, nodes = trial_state(shortage.state), [self._states[0].nodes[node] for node in self._removed]
+        rows = add_copies(state, nodes, shortage.profile)
+        return list(compress(self._removed, Framework(state, shortage.profile).feasible(shortage.pods[0])[rows]))
+
+    def _take_back(self, nodes: Sequence[int]) -> None:
+        """Undo the removal of *nodes*, and repeat the later removals as far as they still succeed."""
+        count = max(count for count in self._states if count <= self._removed.index(nodes[0]))
+        later = [node for node in self._removed[count:] if node not in nodes]
+        self._step_back(count)
+        for _ in self.remove_nodes(later, math.inf):
+            pass
+
+    def _step_back(self, count: int) -> None:
+        del self._removed[count:], self._revisions[count + 1 :]
+        self._states = {removed: state for removed, state in self._states.items() if removed <= count}
+
+    def _check(self, count: int) -> RemovalPlan | Obstacle:
         """Return the plan with the first *count* removals, or what rules it out. The cheap checks come first."""
         nodes, revision = self._removed[:count], self._revisions[count] if self._revisions else None
         if revision is None:
@@ -338,7 +414,7 @@ class RemovalSearch:
             return obstacle
         orders = self._orders.check(state) if self._orders else None
         if isinstance(orders, PendingPods):
-            return f"losing {orders.lost} leaves {orders.workload} Pending in some orders of pods"
+            return _OrderObstacle(orders)
         verification = self._verifier.verify(changed, self.survive)
         return verification.added or RemovalPlan(nodes, state, None, None, verification=verification, orders=orders)
 
@@ -359,8 +435,7 @@ class RemovalSearch:
         if not plan.violation or plan.violation.impact.effect not in (Effect.DOWN, Effect.AT_RISK):
             return plan
         self._kept.add(self._removed[count])
-        del self._removed[count:], self._revisions[count + 1 :]
-        self._states = {removed: state for removed, state in self._states.items() if removed <= count}
+        self._step_back(count)
         self.shortage, self.blocker = None, plan.refusal
         for _ in self.remove_nodes(set(nodes) - self._kept - set(plan.nodes), max_saved):
             pass

@@ -25,6 +25,7 @@ from gxsim.util.units import human_bytes, human_cpu
 
 # Assumed: even zones are worth more than a small difference in price, but not a shape that costs half as much again.
 MAX_PRICE_RATIO = 1.5
+MAX_SMALL_PODS = 100
 NO_WORKERS = Note(category=ASSUMED, subject="no new nodes", reason="no worker to copy; give --shape", first=True)
 
 
@@ -78,6 +79,11 @@ class PlannedCluster:
         self._homes = {
             pod_workload_key(self.state, pod): self.pool_of.get(self.state.pod_node.item(pod)) for pod in bound
         }
+
+    @property
+    def is_small(self) -> bool:
+        """True if there are so few pods that every month can afford an exact search, and all orders of pods."""
+        return len(self.state.pod_names) + len(self.floating) <= MAX_SMALL_PODS
 
     @contextmanager
     def schedule(self) -> Iterator[TrialScheduler]:

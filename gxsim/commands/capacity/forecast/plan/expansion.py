@@ -29,7 +29,6 @@ from gxsim.kube.scheduler import trial_state
 from gxsim.kube.state import CPU, MEMORY, ClusterState, pod_workload_key
 
 ORDERS_WORK = 400  # for one mix; it pays all orders of a few tight failures
-MAX_SMALL_PODS = 100  # up to which that is cheap enough for every month
 
 # Given the states before and after a failure, it selects those of the Pending pods that need no node.
 OptionalSelector = Callable[[ClusterState, ClusterState, Sequence[int]], Sequence[int]]
@@ -56,9 +55,11 @@ class MonthExpansion:
     """The *cluster* of a plan with its present demand, which must *survive* these failures.
 
     Unless it *is_thorough*, a large cluster is checked against a sample of them, and a tight failure only in the worst
-    few orders of pods. If it *skips_autoscaled*, failures of only autoscaled nodes are left out. The pods of a workload
-    do not count under a kind of failure if that pair is in *unhelped*. Nor do those that *select_optional* returns, or
-    that *spares* excuses.
+    few orders of pods. If it *skips_autoscaled*, failures of only autoscaled nodes are left out, and so are the Pending
+    pods of their pools. The pods of a workload do not count under a kind of failure if that pair is in *unhelped*. Nor
+    do those that *select_optional* returns, or that *spares* excuses.
+
+    Those failures are also left out of each state for which *can_replace_nodes* is True.
     """
 
     def __init__(
@@ -71,16 +72,18 @@ class MonthExpansion:
         is_thorough: bool,
         skips_autoscaled: bool = False,
         spares: SpareReplicas | None = None,
+        can_replace_nodes: Callable[[ClusterState], bool] | None = None,
     ):
         self._cluster, self._survive, self._unhelped, self._is_thorough = cluster, survive, unhelped, is_thorough
         self._select_optional, self._skips_autoscaled, self._spares = select_optional, skips_autoscaled, spares
+        self._can_replace_nodes = can_replace_nodes
         self.nothing: Counts = (0,) * len(cluster.offers)
         self._trials: dict[Counts, MonthTrial] = {}
         self._shortages: dict[Counts, PendingPods] = {}  # of the mixes whose trials were discarded
 
     @cached_property
     def market(self) -> NodeMarket:
-        cluster, probe = self._cluster, trial_state(self.try_mix(self.nothing).scheduled)
+        cluster, probe = self._cluster, trial_state(self._cluster.state)
         offers = [entry.offer for entry in cluster.offers]
         add_offered_nodes(probe, offers, cluster.profile)
         return NodeMarket(offers, probe, np.array([offer.max_nodes - cluster.bought[offer.shape] for offer in offers]))
@@ -113,6 +116,7 @@ class MonthExpansion:
             is_thorough=self._is_thorough,
             skips_autoscaled=self._skips_autoscaled,
             spares=self._spares,
+            can_replace_nodes=self._can_replace_nodes,
         )
         expansion._trials[self.nothing] = replace(trial, cluster=self._cluster)
         return expansion
@@ -126,32 +130,35 @@ class MonthExpansion:
             del self._trials[counts]
         return shortage
 
-    def has_pending_pods(self, counts: Counts) -> bool:
-        """Return True if pods lack a node with the mix *counts* although none has failed."""
-        with self._cluster.with_nodes(counts).schedule() as scheduler:
-            return bool(self._select_helpable(scheduler.state, scheduler.state.pending_pods(), ""))
-
     def is_ruled_out(self, counts: Counts) -> bool:
         """Return False. Sums prove nothing here, because autoscaled pools grow after a failure."""
         return False
 
     def select_offers(self, candidates: OfferMask, shortage: PendingPods | None) -> OfferMask:
         """Return the preferred shape among the *candidates* whose new node would take the first pod of *shortage*."""
-        cluster, useful, home = self._cluster, np.flatnonzero(candidates).tolist(), ""
-        if shortage:
-            is_accepting = find_accepting_offers(shortage, [cluster.offers[index].offer for index in useful])
-            useful = list(compress(useful, is_accepting))
-            home = cluster.home_of(shortage.state, shortage.pods[0])
+        cluster, untried = self._cluster, np.flatnonzero(candidates).tolist()
+        home = cluster.home_of(shortage.state, shortage.pods[0]) if shortage else ""
         selected = np.zeros(len(candidates), bool)
-        if chosen := cluster.choose_offer([cluster.offers[index] for index in useful], home):
-            same_shape = self.market.find_same_shape(cluster.offers.index(chosen))
-            selected[[index for index in useful if index in same_shape]] = True
+        # Trial nodes are costly, and those of the preferred pool usually take the pod.
+        while preferred := cluster.choose_offer([cluster.offers[index] for index in untried], home):
+            useful = [index for index in untried if cluster.offers[index].pool == preferred.pool]
+            untried = [index for index in untried if index not in useful]
+            if shortage:
+                is_accepting = find_accepting_offers(shortage, [cluster.offers[index].offer for index in useful])
+                useful = list(compress(useful, is_accepting))
+            if chosen := cluster.choose_offer([cluster.offers[index] for index in useful], home):
+                same_shape = self.market.find_same_shape(cluster.offers.index(chosen))
+                selected[[index for index in useful if index in same_shape]] = True
+                break
         return selected
 
     def _find_first_shortage(self, trial: MonthTrial, scheduler: TrialScheduler) -> PendingPods | None:
         """Return pods that lack a node now or after a failure, even though pools add and replace nodes."""
         cluster, state = trial.cluster, trial.scheduled
-        if pods := self._select_helpable(state, state.pending_pods(), ""):
+        pods = self._select_helpable(state, state.pending_pods(), "")
+        if self._skips_autoscaled:
+            pods = [pod for pod in pods if not cluster.is_autoscaled(cluster.home_of(state, pod))]
+        if pods:
             return self._narrow_to_one_pool(PendingPods(state, cluster.profile, pods))
         shortage = self._find_shortage_after_failures(trial, scheduler)
         if shortage is None:
@@ -160,14 +167,15 @@ class MonthExpansion:
         return self._narrow_to_one_pool(shortage)
 
     def _find_shortage_after_failures(self, trial: MonthTrial, scheduler: TrialScheduler) -> PendingPods | None:
-        is_small = len(trial.scheduled.pod_names) <= MAX_SMALL_PODS
-        budget = WorkBudget(ORDERS_WORK if self._is_thorough or is_small else 0)
+        budget = WorkBudget(ORDERS_WORK if self._is_thorough or trial.cluster.is_small else 0)
         orders = OrderTrial(scheduler, partial(self._select_needed, trial), budget)
         for nodes, zone in self._list_failures(trial):
             if shortage := orders.try_first_order(nodes, zone):
                 return shortage
             if not trial.cluster.has_fixed_node(nodes):  # An autoscaled pool adds a node for whichever pod comes last.
                 orders.tight_failures.pop((nodes, zone), None)
+            if nodes == self._cluster.last_failure and (shortage := orders.try_worst_orders(nodes, zone)):
+                return shortage
         return next(orders.try_other_orders(), None)
 
     def _select_needed(self, trial: MonthTrial, shortage: PendingPods) -> PendingPods | None:
@@ -211,7 +219,7 @@ class MonthExpansion:
             failures = list(enumerate_failures(state, self._survive))
         else:
             failures = list(sample_failures(trial.cluster, state, self._survive))
-        if self._skips_autoscaled:
+        if self._skips_autoscaled or (self._can_replace_nodes and self._can_replace_nodes(state)):
             failures = [(nodes, zone) for nodes, zone in failures if zone or trial.cluster.has_fixed_node(nodes)]
         if last and max(last) < len(state.nodes):  # It may name a node of a larger mix.
             failures.insert(0, (last, ""))

@@ -96,6 +96,18 @@ class PoolPeaks:
         for name, total in sizes.items():
             self._peaks[month][name] |= total
 
+    def is_far_from_limits(self, state: ClusterState) -> bool:
+        """Return True if every group in *state* could replace all of its nodes within the known limits."""
+        sizes = measure_pools(state)
+        for group in self._groups:
+            limits = [(group.name, resource, limit) for resource, limit in (group.limits or {}).items()]
+            for name, resource in CLUSTER_RESOURCES.items():
+                if resource in group.cluster_maxima:
+                    limits.append((name, resource, group.cluster_maxima[resource]))
+            if any(2 * sizes[name][resource] > limit for name, resource, limit in limits):
+                return False
+        return True
+
     def plan(self, rate: GrowthRate, months: int) -> Iterator[PlanStep]:
         """Yield the raises of the groups' limits. Beyond *months*, sizes are extended at *rate*."""
         maxima: dict[str, int] = {}

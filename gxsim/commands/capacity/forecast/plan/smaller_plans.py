@@ -50,6 +50,7 @@ class _BusiestMonths:
 
     def __init__(self, planner: CapacityPlanner, months: Sequence[MonthExpansion]):
         self._months, self._automatic = months, planner.count_purchases(StepKind.AUTOSCALE)
+        self._is_small = planner.cluster.is_small
         self.planned = planner.count_purchases(StepKind.NODES)
 
     def build_buyer(self, reserves: Reserves) -> NodeBuyer:
@@ -59,7 +60,7 @@ class _BusiestMonths:
         if reserves:
             for trial in self.try_mix(self.planned):
                 cuts += find_reserve_cuts(market, reserves, trial.scheduled, self.planned)
-        return NodeBuyer(self, market, np.ones(len(self.planned)), cuts)
+        return NodeBuyer(self, market, np.ones(len(self.planned)), cuts, is_exact=self._is_small)
 
     def try_mix(self, counts: Counts) -> list[MonthTrial]:
         return [month.try_mix(self._with_automatic(counts)) for month in self._months]
@@ -67,9 +68,6 @@ class _BusiestMonths:
     def find_shortage(self, counts: Counts) -> PendingPods | None:
         shortages = (month.find_shortage(self._with_automatic(counts)) for month in self._months)
         return next(filter(None, shortages), None)
-
-    def has_pending_pods(self, counts: Counts) -> bool:
-        return any(month.has_pending_pods(self._with_automatic(counts)) for month in self._months)
 
     def _with_automatic(self, counts: Counts) -> Counts:
         return tuple(np.add(counts, self._automatic).tolist())
@@ -110,7 +108,7 @@ def find_redundancy_saving(
         months.append(planner.expand_month(cluster, is_thorough=True, skips_autoscaled=True, spares=spares))
     busiest = _BusiestMonths(planner, months)
     # The pods of all months are placed at once here, which can pack them worse than the plan did.
-    if busiest.has_pending_pods(busiest.planned):
+    if busiest.find_shortage(busiest.planned):
         return None
     counts = busiest.build_buyer(reserves).trim(busiest.planned)
     if counts == busiest.planned:

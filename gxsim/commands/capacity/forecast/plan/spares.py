@@ -35,7 +35,7 @@ class OptionalReplicas:
 
     def __init__(self, cluster: PlannedCluster):
         self._cluster = cluster
-        self._spares = SpareReplicas(cluster.state, cluster.case.model)
+        self.spares = SpareReplicas(cluster.state, cluster.case.model)
 
     def select(
         self, before: ClusterState, after: ClusterState, pods: Sequence[int], *, needed: Collection[str] = ()
@@ -58,9 +58,7 @@ class OptionalReplicas:
         """Return True if enough replicas of the workload of *pod* still run *after* the failure."""
         is_running = after.pod_active & (after.pod_node != PENDING) & surviving_nodes(after)[after.pod_node]
         owner = pod_top_owner(after, pod)
-        return self._spares.has_enough_replicas(
-            before, owner, after.template_of(pod), pod_top_owners(after)[is_running]
-        )
+        return self.spares.has_enough_replicas(before, owner, after.template_of(pod), pod_top_owners(after)[is_running])
 
     def _is_blocked_only_by_anti_affinity(self, state: ClusterState, pod: int) -> bool:
         """Return True if anti-affinity keeps *pod* off every node that its other rules allow, however empty."""
