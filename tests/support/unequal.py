@@ -74,3 +74,16 @@ def unequal_cluster(rng: random.Random) -> list[Object]:
     if rng.random() < 0.5:
         objects += zonal_store(rng.choice(["a", "ab"]))
     return objects
+
+
+def crowded_cluster(rng: random.Random, load: float) -> list[Object]:
+    """Build an ``unequal_cluster`` whose pods, some tied to a zone, request *load* times the CPU of its workers."""
+    objects = unequal_cluster(rng)
+    workers = [obj for obj in objects if obj["kind"] == "Node" and obj["metadata"]["name"].startswith("w")]
+    wanted_milli = load * 1000 * sum(int(worker["status"]["allocatable"]["cpu"]) for worker in workers)
+    while wanted_milli > 0:
+        cpu_milli, replicas = rng.choice([300, 700, 1100, 1500]), rng.randint(1, 3)
+        pod_spec = {"nodeSelector": {b.ZONE: "a"}} if rng.random() < 0.3 else {}
+        objects.append(b.deployment(f"shop/app{len(objects)}", replicas, cpu=f"{cpu_milli}m", pod_spec=pod_spec))
+        wanted_milli -= cpu_milli * replicas
+    return objects

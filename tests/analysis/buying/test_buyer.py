@@ -2,7 +2,7 @@
 
 import random
 from collections import Counter
-from itertools import product
+from itertools import compress, product
 
 import numpy as np
 import pytest
@@ -15,7 +15,7 @@ from gxsim.analysis.capacity.sizing import mix_search
 from gxsim.commands.capacity.forecast.plan.cluster import PlannedCluster
 from gxsim.commands.capacity.forecast.plan.expansion import MonthExpansion
 from tests.support import builders as b
-from tests.support.unequal import tainted_pool, zonal_store
+from tests.support.unequal import crowded_cluster, tainted_pool, zonal_store
 
 NODES = [b.node("a", zone="a"), b.node("small", cpu="2", zone="a"), b.node("b", zone="b")]
 
@@ -179,3 +179,51 @@ def test_trimming_tries_the_smallest_reduction_first(one_offer, needed, sizes):
     need = CountedNeed(one_offer, needed)
     assert NodeBuyer(need, one_offer.market, np.ones(1)).trim((40,)) == (needed,)
     assert need.sizes == sizes
+
+
+@pytest.mark.slow
+def test_an_inexact_search_buys_about_as_few_nodes_in_fewer_trials():
+    nodes, trials = Counter(), Counter()
+    for seed in range(8):
+        placed = gxsim.place(crowded_cluster(random.Random(seed), load=1.2))
+
+        def expand(placed=placed):
+            cluster = PlannedCluster(placed.case, placed.state)
+            return MonthExpansion(cluster, FailureTolerance(nodes=1), (), is_thorough=True)
+
+        bought = {}
+        for is_exact in (True, False):
+            expansion = expand()
+            buyer = NodeBuyer(expansion, expansion.market, np.ones(len(expansion.nothing)), is_exact=is_exact)
+            bought[is_exact] = buyer.buy(expansion.nothing)
+            nodes[is_exact] += sum(bought[is_exact])
+            trials[is_exact] += len(buyer.shortages)
+        assert expand().find_shortage(bought[False]) is None
+        assert sum(bought[False]) <= sum(bought[True]) + 1
+    assert nodes[False] <= 1.1 * nodes[True]
+    assert trials[False] < trials[True]
+
+
+@pytest.mark.parametrize(("is_exact", "tried"), [(True, [{"a"}, {"b"}]), (False, [{"a"}])])
+def test_only_an_exact_search_tries_a_zone_that_the_pod_cannot_use(is_exact, tried):
+    in_a = b.deployment("shop/db", 9, cpu="1", pod_spec={"nodeSelector": {b.ZONE: "a"}})
+    nodes = [b.node("a", zone="a"), b.node("a2", zone="a"), b.node("b", zone="b")]
+    placed = gxsim.place([*nodes, in_a])
+    expansion = MonthExpansion(PlannedCluster(placed.case, placed.state), FailureTolerance(), (), is_thorough=True)
+    market = expansion.market
+    buyer = NodeBuyer(expansion, market, np.ones(len(market.offers)), is_exact=is_exact)
+    buyer.buy(market.nothing)
+    zones = [{offer.zone for offer in compress(market.offers, counts)} for counts in buyer.shortages if any(counts)]
+    assert zones == tried
+    assert {market.offers[offer].zone: need.workload for offer, need in buyer.needs.items()} == {"a": "shop/db"}
+
+
+def test_an_inexact_search_skips_the_counts_that_the_pending_pods_rule_out(write):
+    placed = gxsim.place(write(b.node("a"), b.deployment("shop/web", 44, cpu="1")))
+    sizes = {}
+    for is_exact in (True, False):
+        expansion = MonthExpansion(PlannedCluster(placed.case, placed.state), FailureTolerance(), (), is_thorough=True)
+        buyer = NodeBuyer(expansion, expansion.market, np.ones(1), is_exact=is_exact)
+        assert buyer.reduce((12,), choose_step=approach_from_below) == (10,)
+        sizes[is_exact] = [sum(counts) for counts in buyer.shortages]
+    assert sizes == {True: list(range(11)), False: [0, 10]}

@@ -3,7 +3,8 @@
 import pytest
 
 import gxsim
-from gxsim.analysis.capacity.spare_replicas import RedundancySaving
+from gxsim.analysis.capacity.feasibility import find_shortage_after
+from gxsim.analysis.capacity.spare_replicas import RedundancySaving, SpareReplicas
 from gxsim.report.capacity.spare_replicas import describe_redundancy_saving
 from tests.support import builders as b
 from tests.support.unequal import zonal_store
@@ -74,6 +75,22 @@ def test_forecast_keeps_its_count_and_gives_the_smaller_one(zones, nodes, expect
     objects = [*ZONES, *zonal_store(zones), b.deployment("shop/web", 2, cpu="100m")]
     demand = gxsim.forecast(objects, growth="shop=5%/month", horizon_days=62).capacity.demand
     assert (demand.plan.budget.nodes, demand.redundancy_saving) == (nodes, expected)
+
+
+@pytest.mark.parametrize(
+    ("objects", "may_excuse"),
+    [
+        (app("web", "abc", "3"), True),
+        ([*app("web", "abc", "3"), b.hpa("shop/web", 5)], False),
+        ([*app("web", "ab", "3"), *app("db", "c", "3")], False),
+    ],
+)
+def test_only_replicas_with_peers_may_be_excused(objects, may_excuse):
+    placed = gxsim.place(b.snapshot(*NODES, *objects))
+    state = placed.state
+    shortage = find_shortage_after(state, placed.case.profile, (state.node_index["c"],), "")
+    spares = SpareReplicas(state, placed.case.model)
+    assert spares.may_excuse(shortage) == may_excuse == (not spares.excuse(state, shortage)[0].pods)
 
 
 def test_the_sentence_counts_the_optional_nodes():

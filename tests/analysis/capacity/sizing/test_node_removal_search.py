@@ -3,10 +3,12 @@
 import math
 
 import numpy as np
+import pytest
 
 import gxsim
 from gxsim.analysis.binpacking.kinds import FailureTolerance
 from gxsim.analysis.capacity.reserves import NO_RESERVES, RemovalGuard
+from gxsim.analysis.capacity.sizing import node_removal_search
 from gxsim.analysis.capacity.sizing.node_removal_search import RemovalSearch
 from gxsim.analysis.placement.place import place_case
 from tests.support import builders as b
@@ -36,3 +38,19 @@ def test_a_node_that_a_failure_needs_does_not_end_a_long_search(monkeypatch):
         case, state, costs, FailureTolerance(nodes=1), (), unsafe={}, simulates=False, verifier=None, guard=guard
     )
     assert [node for node, _ in search.remove_nodes([spare, small], math.inf)] == [small]
+
+
+@pytest.mark.parametrize(("filler_cpu", "removed"), [("3", ["cheap"]), ("500m", ["cheap", "dear"])])
+def test_a_node_that_some_order_needs_does_not_keep_those_of_other_pools(monkeypatch, filler_cpu, removed):
+    monkeypatch.setattr(node_removal_search, "DRAIN_WORK", 0)
+    monkeypatch.setattr(node_removal_search, "_is_heterogeneous", lambda *_: False)  # no second search
+    objects = []
+    for pool, nodes, cpu in [("dear", 4, "4"), ("cheap", 3, "2")]:
+        price = {"annotations": {"gxsim/price": f"{cpu} EUR"}}
+        objects += [b.node(f"{pool}-{n}", cpu=cpu, labels={"pool": pool}, metadata=price) for n in range(nodes)]
+    pods = {"big": ("dear-0", "3"), "small": ("dear-0", "1"), "one": ("dear-1", "1"), "filler": ("dear-2", filler_cpu)}
+    for name, (node, cpu) in (pods | {"other": ("cheap-0", "1")}).items():
+        in_pool = {"nodeSelector": {"pool": node.partition("-")[0]}}
+        objects += b.running(b.deployment(f"shop/{name}", cpu=cpu, pod_spec=in_pool), [node])
+    rows = gxsim.size(b.snapshot(*objects), survive="node").rows_of("remove")
+    assert sorted({row["shape"].partition("-")[0] for row in rows}) == removed
