@@ -49,7 +49,7 @@ from gxsim.simulation.reasons import Cause, Reason, ReasonCode
 from gxsim.simulation.reasons.broken_components import blames_stopped_component
 from gxsim.simulation.results.cached_images import find_cached_image_recoveries
 from gxsim.simulation.results.events import is_out_of_memory
-from gxsim.simulation.results.node_pools import pool_tables, uncertain_workloads
+from gxsim.simulation.results.node_pools import recorded_refusals, refusal_table, uncertain_workloads
 from gxsim.simulation.results.services import service_table
 from gxsim.util.units import listed
 
@@ -152,8 +152,8 @@ def find_endpoint_losses(failure: SimulatedFailure) -> dict[Vertex, EndpointLoss
 
 def find_uncertain_workloads(failure: SimulatedFailure) -> frozenset[str]:
     """Return the workloads whose Pending pods may get a node from a pool that is not fully known."""
-    _, refusals = pool_tables(failure.state) or (None, None)
-    return uncertain_workloads(refusals)
+    state = failure.state
+    return uncertain_workloads(refusal_table(state, recorded_refusals(state)) if state.cluster.node_pools else None)
 
 
 def find_uncertain_recoveries(failure: SimulatedFailure) -> set[Vertex]:

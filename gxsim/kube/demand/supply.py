@@ -59,11 +59,12 @@ class CpuSupply:
 
 @dataclass(frozen=True, slots=True, eq=False)
 class InitialCpuColumns:
-    """State record of ``rows`` and ``limit`` of the CpuModel for *demand*. A copy of the state only adds its pods."""
+    """State record of the columns of the CpuModel for *demand*. A copy of the state only adds its pods."""
 
     demand: CpuDemand | None = None
     rows: NDArray[np.int64] = field(default_factory=lambda: np.zeros(0, np.int64))
     limit: NDArray[np.float64] = field(default_factory=lambda: np.zeros(0))
+    unshared_milli: NDArray[np.float64] = field(default_factory=lambda: np.zeros(0))
 
 
 class CpuModel:
@@ -108,13 +109,20 @@ class CpuModel:
         return np.minimum(self.limit, np.append(self.demand.process_milli, np.inf)[self.rows])
 
     @cached_property
-    def _own_milli(self) -> NDArray[np.float64]:
-        """The usage of each pod that is hot or does not share work, before load factors. It is NaN for all others."""
-        usage, own = PodUsage(self.demand.configured), np.full(len(self.rows), np.nan)
-        measured = self.state.cluster.measured
+    def unshared_milli(self) -> NDArray[np.float64]:
+        """The usage of each pod that does not share work, before load factors. It is NaN for all others."""
+        usage, measured = PodUsage(self.demand.configured), self.state.cluster.measured
+        first = len(self._initial.unshared_milli)
+        used_milli = np.append(self._initial.unshared_milli, np.full(len(self.rows) - first, np.nan))
         if self.demand.configured or measured.pods or measured.workloads or measured.table:
-            for pod in np.flatnonzero(~self._is_shared).tolist():
-                own[pod] = usage.cpu_milli(self.state, pod)
+            for pod in (first + np.flatnonzero(~self._is_shared[first:])).tolist():
+                used_milli[pod] = usage.cpu_milli(self.state, pod)
+        return used_milli
+
+    @cached_property
+    def _own_milli(self) -> NDArray[np.float64]:
+        """Like ``unshared_milli``, but also with the usage of each hot pod."""
+        own = self.unshared_milli.copy()
         is_active = self.state.pod_active
         for row, entry in enumerate(self.demand.entries):
             if entry.pod_milli:
@@ -253,7 +261,7 @@ def keep_initial_cpu_columns(state: ClusterState, model: Model) -> None:
     """Store the parts of the CPU model of *state* that stay valid for its copies."""
     if get_demand(state, model.usage):
         cpu = build_cpu_model(state, model)
-        state.records.store(InitialCpuColumns(cpu.demand, cpu.rows, cpu.limit))
+        state.records.store(InitialCpuColumns(cpu.demand, cpu.rows, cpu.limit, cpu.unshared_milli))
 
 
 def _capacity_milli(node: Node) -> float:

@@ -24,16 +24,18 @@ from gxsim.model.k8s.network_policy import ADMIN, BASELINE, CNI_TIER, NetworkPol
 from gxsim.model.k8s.node import K3S_ARGUMENTS
 from gxsim.model.k8s.snapshot_header import CLUSTER_NAMESPACE
 from gxsim.model.k8s.webhook import NAMESPACE_LABEL
+from gxsim.util.sharing import SharedResults
 from gxsim.util.units import listed
 
 SUBJECT = "network policies"
+_PLUGINS = SharedResults[type, set[str]]()  # Each node that joins makes a new Cluster with the same pods.
 
 
 def enforcement_note(cluster: Cluster) -> Note | None:
     """Return a note if a snapshot's policies are not enforced or their enforcement is assumed, else None."""
     if cluster.taken_unix_s is None:
         return None
-    plugins = set(_plugins(cluster))
+    plugins = _PLUGINS.get(Cluster, (cluster.workloads, cluster.pods), lambda: set(_plugins(cluster)))
     own_kinds = sorted(plugins & set(WITH_OWN_KINDS))
     if own_kinds and not _has_plugin_policies(cluster):
         reason = f"snapshots omit {own_kinds[0].title()} policy kinds; assumed to have none"

@@ -2,6 +2,7 @@
 
 import math
 from collections.abc import Sequence
+from functools import cache
 
 import numpy as np
 
@@ -30,6 +31,7 @@ from gxsim.model.k8s.node_pool import (
     Scaler,
     find_pool,
 )
+from gxsim.model.k8s.selectors import NodeSelector
 
 # A pod that is still Pending after this many nodes were launched for it will not run on another one either.
 MAX_LAUNCHES_PER_POD = 5
@@ -68,7 +70,6 @@ class NodePoolController:
         self._health_seen: tuple[object, ...] = ()
         self._pods_seen: tuple[object, ...] = ()
         self._repairs_s: dict[int, float] = {}  # node -> when its pool gives up on it
-        self._refused_volumes: dict[int, list[Volume]] = {}  # pod -> its volumes when the pools last refused it
 
     @property
     def is_active(self) -> bool:
@@ -171,7 +172,7 @@ class NodePoolController:
         planned_for = set(pods)
         activity.refusals = {pod: refusals for pod, refusals in activity.refusals.items() if pod not in planned_for}
         activity.refusals |= plan.refusals
-        self._refused_volumes |= {pod: _list_volumes(state, pod) for pod in plan.refusals}
+        activity.refused_volumes |= {pod: _list_volumes(state, pod) for pod in plan.refusals}
         for position, planned in enumerate(plan.nodes):
             is_staggered = state.cluster.is_replay and planned.pool.scaler is Scaler.KARPENTER
             delay_s = planned.delay_s + (position * STAGGER_S if is_staggered else 0.0)
@@ -187,18 +188,27 @@ class NodePoolController:
         if not activity.refusals:
             return pods
         starting = {launch.pool for launch in activity.starting}
-        full = {pool.name for pool in self._pools if PoolUsage(state, pool, activity.draining).is_full}
+        pools = {pool.name: pool for pool in self._pools}
+        is_full = cache(lambda name: PoolUsage(state, pools[name], activity.draining).is_full)
+
+        @cache
+        def is_in_failed_zone(affinity: NodeSelector) -> bool:
+            zones = {zone_of(state.nodes[row]) for row in state.node_lookup.selected(affinity)}
+            return bool(zones) and all(map(activity.is_zone_down, zones))
 
         def still_holds(pod: int, refusal: PoolRefusal) -> bool:
             if refusal.cause is RefusalCause.MISMATCH:
                 constraint = refusal.violations[0].constraint if refusal.violations else None
                 if constraint in VOLUME_CONSTRAINTS:
-                    return self._refused_volumes.get(pod) == _list_volumes(state, pod)
+                    return activity.refused_volumes.get(pod) == _list_volumes(state, pod)
                 return constraint in STATIC_CONSTRAINTS
+            if refusal.cause is RefusalCause.ZONE_DOWN:  # A spread rule may come to allow another zone; a volume not.
+                affinities = (volume.node_affinity for volume in _list_volumes(state, pod))
+                return any(map(is_in_failed_zone, filter(None, affinities)))
             if refusal.pool in starting:
                 return False
             return refusal.cause is RefusalCause.FIXED_SIZE or (
-                refusal.cause is RefusalCause.AT_LIMIT and refusal.pool in full
+                refusal.cause is RefusalCause.AT_LIMIT and is_full(refusal.pool)
             )
 
         def is_refused(pod: int) -> bool:
@@ -295,8 +305,9 @@ class NodePoolController:
         return bool(ended)
 
 
-def _list_volumes(state: ClusterState, pod: int) -> list[Volume]:
-    return [volume for key in state.template_of(pod).claim_keys for volume in state.storage.volumes_for_claim(key)]
+def _list_volumes(state: ClusterState, pod: int) -> tuple[Volume, ...]:
+    keys = state.template_of(pod).claim_keys
+    return tuple(volume for key in keys for volume in state.storage.volumes_for_claim(key))
 
 
 def handles_notices(state: ClusterState, pool: NodePool | None) -> bool:

@@ -9,6 +9,7 @@ from gxsim.kube.node_pools.trial import PodFit, Trial, required_node_labels
 from gxsim.kube.scheduler import DEFAULT_PROFILE, SchedulerProfile
 from gxsim.kube.state import NO_OWNER, PENDING, ClusterState
 from gxsim.kube.state.node_pools import NO_NODE, Launch, PoolActivity
+from gxsim.kube.state.selection import pods_of_templates
 from gxsim.model.k8s.fit_error import CAPACITY_CONSTRAINTS, NODE_AFFINITY_CONSTRAINTS, Constraint, Violation
 from gxsim.model.k8s.node import ARCH, Node
 from gxsim.model.k8s.node_pool import (
@@ -58,6 +59,14 @@ class ScaleUpPlan:
     def is_uncertain(self) -> bool:
         """True if a pool might take a refused pod, because its limit, node shape or zone is unknown."""
         return any(refusal.cause.is_unknown for refusals in self.refusals.values() for refusal in refusals)
+
+
+@dataclass(slots=True)
+class AutoscalerTemplates:
+    """State record of the template ``rows`` of an autoscaler's pods, among the first ``seen`` of its namespace."""
+
+    rows: tuple[int, ...] = ()
+    seen: int = 0
 
 
 def plan_scale_up(
@@ -145,10 +154,12 @@ def is_running(state: ClusterState, autoscaler: NodeAutoscaler) -> bool:
     """Return True if *autoscaler* has a working pod, or runs outside the cluster."""
     if not autoscaler.workload:
         return True
-    namespace, pods = autoscaler.workload.partition("/")[0], state.pod_running.nonzero()[0]
-    serving = set(state.pod_template[pods[state.are_serving(pods)]].tolist())
-    rows = serving.intersection(state.templates_in(namespace))
-    return any(autoscaler.pod_selector.matches(state.templates[row].labels) for row in rows)
+    templates = state.templates
+    rows = state.templates_in(autoscaler.workload.partition("/")[0])
+    known = state.records.get_or_create(AutoscalerTemplates, name=autoscaler.workload)
+    known.rows += tuple(row for row in rows[known.seen :] if autoscaler.pod_selector.matches(templates[row].labels))
+    known.seen = len(rows)
+    return bool(state.are_serving(pods_of_templates(state, known.rows).nonzero()[0]).any())
 
 
 def name_new_node(state: ClusterState, pool: NodePool, number: int) -> str:

@@ -6,6 +6,7 @@ from dataclasses import dataclass, field
 from typing import ClassVar, NamedTuple
 
 from gxsim.kube.state.records import LogCursor
+from gxsim.model.k8s.cluster import Volume
 from gxsim.model.k8s.node import Node
 from gxsim.model.k8s.node_pool import Offering, PoolRefusal
 
@@ -81,6 +82,7 @@ class PoolActivity:
     launch_count: int = 0
     launches_by_pod: Counter[int] = field(default_factory=Counter)
     refusals: dict[int, tuple[PoolRefusal, ...]] = field(default_factory=dict)  # From the last plan for each pod.
+    refused_volumes: dict[int, tuple[Volume, ...]] = field(default_factory=dict)  # Those of each pod in that plan.
     plan_s: float = math.inf  # When the autoscalers next look at the Pending pods.
     batch_s: float = math.inf  # When the first of the changes that this plan answers happened.
     planned_for: tuple[object, ...] = ()  # The situation that was last seen.

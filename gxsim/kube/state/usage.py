@@ -55,8 +55,9 @@ class PodUsage:
         measured = state.cluster.measured
         if not (self._entries or measured.pods or measured.workloads):
             return None
-        workload = pod_workload_key(state, pod)
-        return self._in_model(workload) or measured.pods.get(state.pod_key(pod)) or measured.workloads.get(workload)
+        if self._entries and (configured := self._in_model(pod_workload_key(state, pod))):
+            return configured
+        return measured.pods.get(state.pod_key(pod)) or measured.workloads.get(pod_workload_key(state, pod))
 
     def for_pods(self, state: ClusterState, pods: Sequence[int] | None = None) -> NDArray[np.int64]:
         """Return the mean CPU and memory of *pods* (by default all) with shape (pods, 2); 0 where it is unknown."""

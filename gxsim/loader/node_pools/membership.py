@@ -9,6 +9,7 @@ import re
 from collections import Counter, defaultdict
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
+from functools import partial
 from typing import NamedTuple
 
 import numpy as np
@@ -25,6 +26,7 @@ from gxsim.model.k8s.node import SAVED_POOL, Node, Taint, is_extended, is_per_no
 from gxsim.model.k8s.node_pool import NODE_POOL_LABEL, NodePool, find_pool, is_instance_label, is_spot
 from gxsim.model.k8s.pod import PodTemplate
 from gxsim.model.k8s.selectors import Requirement
+from gxsim.util.sharing import SharedResults
 
 CONTROL_PLANE, WORKERS = "control-plane", "workers"  # the names of pools that no label names
 TOPOLOGY_KEY = re.compile(r"(topology|failure-domain)\..*/(zone|region)")  # such as topology.ebs.csi.aws.com/zone
@@ -132,6 +134,14 @@ class _Membership(NamedTuple):
     part: str = ""
 
 
+class _PodNeeds(NamedTuple):
+    requirements: set[Requirement]
+    resources: set[str]
+
+
+_POD_NEEDS = SharedResults[type, _PodNeeds]()  # Each node that joins makes a new Cluster with the same pods.
+
+
 def _build_pool(state: ClusterState, name: str, rows: Sequence[int]) -> Pool:
     nodes = [state.nodes[row] for row in rows]
     return Pool(
@@ -149,8 +159,8 @@ def _assign_nodes(nodes: Sequence[Node], cluster: Cluster) -> list[_Membership]:
 
     A node made from a shape has no group label. It joins the largest named pool that takes the same pods.
     """
-    requirements = _find_node_requirements(cluster)
-    rules = [rule for rule in requirements if _can_split_pools(rule.key)]
+    needs = _POD_NEEDS.get(Cluster, (cluster.workloads, cluster.pods), partial(_find_pod_needs, cluster))
+    rules = [rule for rule in needs.requirements if _can_split_pools(rule.key)]
     kinds = [_NodeKind(_find_blocking_taints(node), _find_selecting_rules(node, rules)) for node in nodes]
     names = [_read_pool_name(node, cluster.node_pools) for node in nodes]
     is_control_plane = [is_tainted_control_plane(node, cluster) for node in nodes]
@@ -167,7 +177,7 @@ def _assign_nodes(nodes: Sequence[Node], cluster: Cluster) -> list[_Membership]:
     group_members = defaultdict[str, list[Node]](list)
     for index in named_workers:
         group_members[names[index]].append(nodes[index])
-    zonal_groups = _find_zonal_groups(group_members, cluster, requirements)
+    zonal_groups = _find_zonal_groups(group_members, cluster, needs)
     taken = {CONTROL_PLANE, *names, *(group.family for group in cluster.node_pools)}
     joint_names = merge_zonal_groups(zonal_groups, taken)
     memberships = []
@@ -201,13 +211,10 @@ def _name_by_kind(nodes: Sequence[tuple[Node, _NodeKind]]) -> list[str]:
     return names
 
 
-def _find_zonal_groups(
-    members: Mapping[str, Sequence[Node]], cluster: Cluster, requirements: Collection[Requirement]
-) -> list[ZonalGroup]:
-    """Describe those node groups that lie in one zone, given the *members* of each and the pods' *requirements*."""
+def _find_zonal_groups(members: Mapping[str, Sequence[Node]], cluster: Cluster, needs: _PodNeeds) -> list[ZonalGroup]:
+    """Describe those node groups that lie in one zone, given the *members* of each and the *needs* of pods."""
     # A pod that selects an instance type tells groups apart, although it does not split one.
-    rules = [rule for rule in requirements if _can_split_pools(rule.key) or _is_size_label(rule.key)]
-    requested = {resource for template in cluster.templates for resource in template.requests} if members else set()
+    rules = [rule for rule in needs.requirements if _can_split_pools(rule.key) or _is_size_label(rule.key)]
     zonal_groups = []
     for name, nodes in members.items():
         managers = [group for group in cluster.node_pools if group.family == name]
@@ -217,7 +224,7 @@ def _find_zonal_groups(
             continue
         selecting = frozenset.intersection(*(_find_selecting_rules(node, rules) for node in nodes))
         offered = {resource for node in nodes for resource, amount in node.allocatable.items() if amount}
-        devices = frozenset(filter(is_extended, offered & requested))
+        devices = frozenset(filter(is_extended, offered & needs.resources))
         shapes = frozenset((round_shape(node), is_spot(node)) for node in nodes)
         is_autoscaled = any(group.autoscaler for group in managers)
         admits = find_common_taints(nodes), selecting, devices
@@ -252,12 +259,15 @@ def find_common_taints(nodes: Sequence[Node]) -> tuple[Taint, ...]:
     return tuple(sorted(set.intersection(*(set(_find_blocking_taints(node)) for node in nodes))))
 
 
-def _find_node_requirements(cluster: Cluster) -> set[Requirement]:
+def _find_pod_needs(cluster: Cluster) -> _PodNeeds:
     """Collect what pods require of nodes. DaemonSets are left out, as they follow the nodes that there are."""
     templates = [workload.template for workload in cluster.workloads if workload.kind != "DaemonSet"]
     templates += [pod.template for pod in cluster.pods if not (pod.owner and pod.owner.kind == "DaemonSet")]
     selective = (template for template in templates if template.node_selector or template.node_affinity)
-    return {rule for template in selective for rule in list_node_requirements(template)}
+    return _PodNeeds(
+        {rule for template in selective for rule in list_node_requirements(template)},
+        {resource for template in cluster.templates for resource in template.requests},
+    )
 
 
 def _can_split_pools(key: str) -> bool:

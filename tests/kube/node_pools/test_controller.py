@@ -258,6 +258,29 @@ def test_a_pod_whose_volume_no_pool_reaches_is_not_planned_for_again(simulate, m
     assert planned.count("api") > plans_with_same_volume
 
 
+@pytest.mark.parametrize(("duration", "launched"), [({}, []), ({"duration": "15m"}, [("a",)])])
+def test_a_pod_whose_volume_is_in_a_failed_zone_is_planned_for_again_only_once_that_is_back(
+    simulate, monkeypatch, duration, launched
+):
+    in_zone = {"matchExpressions": [{"key": "topology.kubernetes.io/zone", "operator": "In", "values": ["a"]}]}
+    disk = local_pv("disk", "a", bound_to="shop/data", nodeAffinity={"required": {"nodeSelectorTerms": [in_zone]}})
+    volume = {"volumes": [{"name": "data", "persistentVolumeClaim": {"claimName": "data"}}]}
+    objects = [karpenter_node("a"), karpenter_node("b", zone="b"), node_pool(), pvc("shop/data", bound_to="disk"), disk]
+    planned, plan_scale_up = [], controller.plan_scale_up
+
+    def record_plan(state, pods, *arguments, **options):
+        if state.records.read(controller.PoolActivity).is_zone_down("a"):
+            planned.extend(state.template_of(pod).labels["app"] for pod in pods)
+        return plan_scale_up(state, pods, *arguments, **options)
+
+    monkeypatch.setattr(controller, "plan_scale_up", record_plan)
+    faults = fault("node-drain", "a", at="90s"), fault("zone-outage", "a", kind="ZoneChaos", at="90s", **duration)
+    later_drain = fault("node-drain", "b", at="600s")
+    result = simulate([*objects, *app("api", "a", pod_spec=volume), *app("web", "b")], *faults, later_drain)
+    assert (planned.count("api"), "web" in planned) == (1, True)
+    assert new_nodes(result, "zone") == [("b",), *launched]
+
+
 @pytest.mark.parametrize(
     ("options", "is_planned_again"), [({"pod_spec": {"nodeSelector": {"disk": "ssd"}}}, False), ({"cpu": "3"}, True)]
 )
