@@ -5,7 +5,7 @@ objects however often they are made, so they stay, and still correct an earlier 
 """
 
 import re
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from functools import cached_property
 from typing import Any, NamedTuple
@@ -14,7 +14,6 @@ from gxsim.analysis.base.change import WITH, Change
 from gxsim.analysis.edits.edits import parse_edits
 from gxsim.analysis.edits.node_totals import NodeCounter, count_new_nodes, drop_new_nodes
 from gxsim.analysis.edits.plans import OrderedStep, list_steps_in_order
-from gxsim.analysis.inputs.edit import Documents
 from gxsim.analysis.remediation.changes import list_changes
 from gxsim.analysis.remediation.control_plane import ControlPlaneLayout
 from gxsim.analysis.remediation.fixes import Shorthand, parse_fixes, replicated_workloads
@@ -70,6 +69,13 @@ def sets_limit(change: Change) -> bool:
     return change.option == "set" and RAISED_FIELD.match(change.value) is not None
 
 
+class _Effect(NamedTuple):
+    """The documents that a change has *edited* or added, each after its present value or None."""
+
+    edited: list[tuple[Any, Document]]
+    deletes: bool
+
+
 class _Inspector:
     """Tells whether the cluster *case* has what a change would give it."""
 
@@ -78,35 +84,37 @@ class _Inspector:
         self._documents = list(case.objects)
         self._by_identity = {document.identity: document for document in self._documents}
         self._known = set(self._documents)
+        self._effects: dict[Change, _Effect] = {}
 
     @cached_property
     def _start(self) -> SimulationStart:
         return SimulationStart(self._case)
 
-    def _apply(self, change: Change) -> Documents:
-        [edit] = parse_edits([change], self._variables)
-        return edit.apply(self._documents)
-
-    def _pair_edited(self, documents: Documents) -> Iterator[tuple[Any, Document]]:
-        """Yield each of *documents* that is new or edited, after its present value, which is None if it has none."""
-        for new in documents:
-            if new not in self._known:
-                old = self._by_identity.get(new.identity)
-                yield old and old.value, new
+    def _find_effect(self, change: Change) -> _Effect:
+        """Make *change* to the present documents, once. Raises ScenarioError."""
+        if change not in self._effects:
+            [edit] = parse_edits([change], self._variables)
+            documents, edited = edit.apply(self._documents), []
+            for new in documents:
+                if new not in self._known:
+                    old = self._by_identity.get(new.identity)
+                    edited.append((old and old.value, new))
+            self._effects[change] = _Effect(edited, deletes=len(documents) < len(self._documents))
+        return self._effects[change]
 
     def changes_nothing(self, change: Change) -> bool:
         """Return True if *change* only sets fields, and these have its values."""
         if change.option not in ("set", "scale", "apply"):
             return False
         try:
-            documents = self._apply(change)
+            edited, deletes = self._find_effect(change)
         except ScenarioError:
             return False
-        if len(documents) < len(self._documents):
+        if deletes:
             return False
         if change.option == "apply":  # the API server adds defaults to a manifest
-            return all(_includes(old, new.value) for old, new in self._pair_edited(documents))
-        return all(_includes(old, new.value) and _includes(new.value, old) for old, new in self._pair_edited(documents))
+            return all(_includes(old, new.value) for old, new in edited)
+        return all(_includes(old, new.value) and _includes(new.value, old) for old, new in edited)
 
     def is_obsolete(self, change: Change, *, is_named: bool) -> bool:
         """Return True if *change* is done, and would fail or undo something if it were made again."""
@@ -117,7 +125,7 @@ class _Inspector:
                 return self._has_shorthand(change.value)
             # Only a step that was written by hand has no name, and it may mean to lower a limit.
             if is_named and sets_limit(change):
-                edited = self._pair_edited(self._apply(change))
+                edited = self._find_effect(change).edited
                 return all(_includes(old, new.value, or_more=True) for old, new in edited)
         return False
 
@@ -186,7 +194,7 @@ class _Inspector:
     def _shows_stage(self, stage: OrderedStep, *, trusts_absence: bool) -> bool:
         applied = [change for change in stage.changes if change.option == "apply"]
         try:
-            edited = [pair for change in applied for pair in self._pair_edited(self._apply(change))]
+            edited = [pair for change in applied for pair in self._find_effect(change).edited]
         except ScenarioError:
             return False
         # The new store may have been tuned since, or rendered from a chart of which the plan has only a preview.

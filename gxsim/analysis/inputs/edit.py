@@ -2,7 +2,7 @@
 
 from collections.abc import Callable, Iterable, Sequence
 from dataclasses import dataclass, field
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, NamedTuple
 
 from gxsim.analysis.base.change import Change
 from gxsim.analysis.base.patch import Patch
@@ -20,6 +20,13 @@ Documents = list[Document]
 WITH_SOURCE = "--with"  # the ``file`` of the documents and patches that its values stand for
 
 
+class ReadFiles(NamedTuple):
+    """The *documents* of one ``--apply``, and those of them that are gxsim's *patches*."""
+
+    documents: Documents
+    patches: set[Document]
+
+
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Edit:
     """A named change. ``apply`` returns the changed documents or raises ScenarioError.
@@ -35,6 +42,7 @@ class Edit:
 
     name: str
     apply: Callable[..., Documents] = list
+    read: Callable[[Documents], ReadFiles] | None = None  # what it applies, so that a batch is merged only once
     expand: Callable[[SimulationStart, Sequence[str]], Sequence[Edit]] | None = None
     edit_model: Callable[[Model], Model] | None = None
     amend: Callable[[Case], Case] | None = None

@@ -9,6 +9,7 @@ from typer.testing import CliRunner
 
 import gxsim
 from gxsim.analysis.base.change import WITH, Change
+from gxsim.analysis.edits import edits
 from gxsim.analysis.edits.edits import CHANGE_ORDER
 from gxsim.analysis.edits.plans import OrderedStep, list_rounds
 from gxsim.analysis.edits.revisions import Revision
@@ -70,6 +71,18 @@ def test_a_missing_or_circular_need_is_refused_by_name(steps, problem):
 def test_two_steps_cannot_share_a_name():
     with pytest.raises(gxsim.ScenarioError, match="two steps are named web"):
         replay(SHOP, step("web", "scale shop/web=3"), step("web", "scale shop/web=4"))
+
+
+def test_the_stages_of_one_round_are_merged_together(monkeypatch):
+    batch_counts, merge = [], edits.merge_documents
+    monkeypatch.setattr(
+        edits, "merge_documents", lambda batches, *others: batch_counts.append(len(batches)) or merge(batches, *others)
+    )
+    for name, replicas in (("mail", 1), ("search", 3)):
+        k8s.write_yaml(f"{name}.yaml", [k8s.deployment(f"shop/{name}", replicas, cpu="100m")])
+    stages = [step(name, f"apply {name}.yaml", effort="Migration") for name in ("mail", "search")]
+    assert count_replicas(replay(SHOP, *stages)) == {"web": 2, "cart": 1, "mail": 1, "search": 3}
+    assert batch_counts == [1, 1, 2]  # each is first compared with the cluster by itself
 
 
 def test_a_step_follows_its_needs_wherever_it_is_listed():
