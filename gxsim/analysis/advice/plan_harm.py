@@ -12,7 +12,7 @@ from typing import NamedTuple
 
 import numpy as np
 
-from gxsim.analysis.advice.plan_nodes import SHORTAGES, find_nodes_for_failures
+from gxsim.analysis.advice.plan_nodes import SHORTAGES, find_nodes_for_failures, list_crowded_nodes
 from gxsim.analysis.advice.trial import Trial
 from gxsim.analysis.inputs.input_summary import rejected_pods_table
 from gxsim.analysis.outage.comparison import (
@@ -67,12 +67,13 @@ EXEMPTIONS = (
 class PlanHarm(NamedTuple):
     """A clause on what is worse, and the failure or drain that is its *witness*. Without one, it needs neither.
 
-    It *is_shortage* if running pods lack memory or CPU.
+    It *is_shortage* if running pods lack memory or CPU. *crowded* names the nodes that run out of memory.
     """
 
     text: str
     witness: FailureKey | None = None
     is_shortage: bool = False
+    crowded: frozenset[str] = frozenset()
 
 
 class TradeOff(NamedTuple):
@@ -150,7 +151,7 @@ class PlanComparison:
         """Yield only what is worse in the run of *witness*. That may blame a step, but must not accept a plan."""
         if witness is None:
             yield from map(PlanHarm, self._compare_baselines())
-            yield from (PlanHarm(text, is_shortage=True) for text in self._compare_usage())
+            yield from self._compare_usage()
         elif witness.kind == DRAIN and witness.name in self.after.start.state.node_index:
             yield from self._compare_drain(witness.name, _find_stranded(self.after.sweep, witness.name))
         elif failure := self.after.failures.get(witness):
@@ -189,11 +190,14 @@ class PlanComparison:
         return contested
 
     def _compare_failures(self, kind: str, damages: Sequence[Damage]) -> Iterator[PlanHarm]:
-        for regression in self._find_regressions(kind, damages):
-            if not (kind == ZONE and self._is_traded(regression)):
-                witness = _find_witness(damages, regression)
-                text = f"worse for {regression.after.name} if {witness.label} fails: {describe_change(regression)}"
-                yield PlanHarm(text, witness, regression.after.effect in SHORTAGES)
+        regressions = self._find_regressions(kind, damages)
+        regressions = [item for item in regressions if not (kind == ZONE and self._is_traded(item))]
+        # One repair relieves all nodes, since like tenants have like shortages, and the rounds of repair are few.
+        crowded = list_crowded_nodes(regression.after for regression in regressions)
+        for regression in regressions:
+            witness = _find_witness(damages, regression)
+            text = f"worse for {regression.after.name} if {witness.label} fails: {describe_change(regression)}"
+            yield PlanHarm(text, witness, regression.after.effect in SHORTAGES, crowded)
         if kind == ZONE and self._is_zone_short:
             return
         was_pending, _ = count_pending(self.before.damages(kind), self.grown)
@@ -248,15 +252,18 @@ class PlanComparison:
         if down:
             yield f"it takes down {listed(down, 2)}"
 
-    def _compare_usage(self) -> Iterator[str]:
+    def _compare_usage(self) -> Iterator[PlanHarm]:
         """Describe the CPU and memory that pods newly lack without any failure."""
         before, after = self.before, self.after
-        yield from find_cpu_shortages(before.start.state, after.start.state, before.start.case.model)
+        for text in find_cpu_shortages(before.start.state, after.start.state, before.start.case.model):
+            yield PlanHarm(text, is_shortage=True)
         was_killed, killed = (
             detect_out_of_memory(ObservedRun(side.start, side.sweep.baseline, 0.0)) for side in (before, after)
         )
-        for regression in compare_sweeps(SweepImpacts(list(was_killed)), SweepImpacts(list(killed))):
-            yield f"pods of {regression.after.name} run out of memory"
+        regressions = compare_sweeps(SweepImpacts(list(was_killed)), SweepImpacts(list(killed)))
+        crowded = list_crowded_nodes(regression.after for regression in regressions)
+        for regression in regressions:
+            yield PlanHarm(f"pods of {regression.after.name} run out of memory", is_shortage=True, crowded=crowded)
 
     def _may_stall(self, node: str) -> bool:
         """Return False if a drain of *node* leaves no pod Pending, and no PDB on it rests on a changed workload."""

@@ -3,12 +3,13 @@
 Each function gives, for each new node, the name of the node in the input that it copies.
 """
 
-from collections.abc import Collection, Sequence
+from collections.abc import Collection, Iterable, Sequence
 
 from gxsim.analysis.advice.trial import ANY_KIND, Trial
 from gxsim.analysis.buying.copy_market import CopyMarket
 from gxsim.analysis.gaps.assumed_cluster import has_assumed_nodes
-from gxsim.analysis.outage.effects import Effect
+from gxsim.analysis.outage.effects import Effect, MemoryKills
+from gxsim.analysis.outage.impact import Impact
 from gxsim.analysis.remediation.causes import Unavailability
 from gxsim.analysis.remediation.proposal import Proposal
 from gxsim.analysis.remediation.remedy import Remedy
@@ -17,7 +18,7 @@ from gxsim.analysis.remediation.unblock import Unblocker, can_use_new_node
 from gxsim.kube.state import NO_OWNER, PENDING, ClusterState, pod_top_owner, pod_workload_key
 from gxsim.loader.scenario.targets import ObjectTarget
 
-SHORTAGES = (Effect.OUT_OF_MEMORY, Effect.OVERLOADED)  # what ``find_relief_node`` may end
+SHORTAGES = (Effect.OUT_OF_MEMORY, Effect.OVERLOADED)  # what ``find_relief_nodes`` may end
 
 
 def find_nodes_for_pods(trial: Trial, targets: Sequence[ObjectTarget]) -> list[str]:
@@ -69,17 +70,28 @@ def find_nodes_for_failures(
     return _list_originals(trial, proposal)
 
 
-def find_relief_node(trial: Trial, workloads: Collection[str]) -> list[str]:
-    """Return one node like those that *workloads* run on, if they have any.
+def find_relief_nodes(trial: Trial, workloads: Collection[str], crowded: Collection[str] = ()) -> list[str]:
+    """Return a copy of each *crowded* node, or else one node like those that *workloads* run on, if they have any.
 
-    Pods that use more than they request run out of memory or CPU although the scheduler has placed them all. Only a
-    simulation tells whether the node is enough for them.
+    Pods that use more than they request run out of memory or CPU although the scheduler has placed them all. It would
+    prefer an empty twin of their node, which every rule allows. Only a simulation tells whether that is enough.
     """
     state = trial.start.state
-    rows = {
-        int(state.pod_node[pod]) for pod in state.bound_pods().tolist() if pod_workload_key(state, pod) in workloads
-    }
-    like = CopyMarket(state, [state.nodes[row] for row in sorted(rows)], trial.case.profile).buy_one() if rows else None
+    rows = (state.node_index[name] for name in sorted(crowded) if name in state.node_index)
+    if twins := [like for row in rows for like in _choose_copy(trial, [row])]:
+        return twins
+    pods = (pod for pod in state.bound_pods().tolist() if pod_workload_key(state, pod) in workloads)
+    return _choose_copy(trial, sorted({int(state.pod_node[pod]) for pod in pods}))
+
+
+def list_crowded_nodes(impacts: Iterable[Impact]) -> frozenset[str]:
+    """Name the nodes on which *impacts* kill or evict pods for lack of memory."""
+    return frozenset(impact.payload.node for impact in impacts if isinstance(impact.payload, MemoryKills))
+
+
+def _choose_copy(trial: Trial, rows: Sequence[int]) -> list[str]:
+    state = trial.start.state
+    like = CopyMarket(state, [state.nodes[row] for row in rows], trial.case.profile).buy_one() if rows else None
     return _find_originals(trial, [like.name]) if like else []
 
 

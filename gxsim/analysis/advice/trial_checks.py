@@ -31,7 +31,8 @@ lazy from gxsim.analysis.advice.plan_nodes import (
     find_nodes_against_preemption,
     find_nodes_for_failures,
     find_nodes_for_pods,
-    find_relief_node,
+    find_relief_nodes,
+    list_crowded_nodes,
 )
 
 TRIAL_NOISE = Tolerance(share=0.1)  # the recovery from a long outage varies by more than the usual noise
@@ -263,7 +264,8 @@ class ClusterChecks:
         if objection := self.compare_impacts(old.impacts, new.impacts):
             find_nodes = partial(find_nodes_for_failures, self._new, [Unavailability(new.failure.nodes)], self._moved)
             if any(impact.effect in SHORTAGES for impact in new.impacts):
-                find_nodes = partial(find_relief_node, self._new, self._workloads)
+                crowded = list_crowded_nodes(new.impacts) - list_crowded_nodes(old.impacts)
+                find_nodes = partial(find_relief_nodes, self._new, self._workloads, crowded)
             text = f"it is worse for {objection.object} if {node} fails"
             return Setback(Objection(ObjectionCode.HARMFUL, text), find_nodes=find_nodes)
         return None

@@ -15,7 +15,7 @@ from typing import NamedTuple
 from gxsim.analysis.advice.fix_sentences import Attempt
 from gxsim.analysis.advice.missing_capacity import count_missing_capacity
 from gxsim.analysis.advice.plan_harm import PlanBaseline, PlanComparison, PlanHarm, TradeOff
-from gxsim.analysis.advice.plan_nodes import find_nodes_for_failures, find_relief_node
+from gxsim.analysis.advice.plan_nodes import find_nodes_for_failures, find_relief_nodes
 from gxsim.analysis.advice.plan_steps import NamedStep, arrange_steps
 from gxsim.analysis.advice.question import ChangedCluster, Question, TrialReply
 from gxsim.analysis.advice.trial import Trial
@@ -269,7 +269,7 @@ def _with_stages(batch: Sequence[Edit], stages: Mapping[tuple[Change, ...], Migr
 def _find_nodes(trial: Trial, comparison: PlanComparison, harm: PlanHarm) -> list[str]:
     """Name the nodes to copy against *harm*. Neither its failure nor that of a full node may leave pods Pending."""
     if harm.is_shortage:
-        return find_relief_node(trial, comparison.grown)
+        return find_relief_nodes(trial, comparison.grown, harm.crowded)
     failures = [Unavailability((trial.start.state.node_index[node],)) for node in trial.costliest_nodes]
     if failure := harm.witness and comparison.after.failures.get(harm.witness):
         failures.insert(0, Unavailability(failure.nodes, failure.kind == ZONE))

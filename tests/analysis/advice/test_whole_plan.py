@@ -16,7 +16,7 @@ from gxsim.analysis.base.change import WITH, Change
 from gxsim.analysis.base.fix_table import Fix, Label, Measure, MeasuredFinding, TreatedRisk, list_fixes
 from gxsim.analysis.edits.revisions import apply_changes
 from gxsim.analysis.outage.failure_sweep import FailureSweep
-from gxsim.analysis.remediation.fixes import ObjectionCode
+from gxsim.analysis.remediation.fixes import ObjectionCode, find_copied_node
 from gxsim.analysis.remediation.outcomes import NODE
 from gxsim.analysis.runs.runner import SimulationStart
 from gxsim.cli import app
@@ -79,6 +79,21 @@ def test_a_cluster_without_risks_gets_no_plan_and_loses_an_earlier_one(tmp_path)
     assert (out / "plan.yaml").exists()
     write_out(tmp_path, served("shop/web", "ab"), "survive")
     assert not (out / "plan.yaml").exists()
+
+
+def test_replicas_that_run_out_of_memory_get_copies_of_their_own_nodes():
+    zones = "abcde"  # more than the rounds of repair
+    objects = [k8s.node("idle", cpu="1", memory="2Gi", zone="f"), *served("shop/web", ["idle"])]
+    for zone in zones:
+        in_zone = {"nodeSelector": {"topology.kubernetes.io/zone": zone}}
+        database = k8s.deployment(f"db/{zone}", 1, cpu="1", pod_spec=in_zone)
+        objects += [k8s.node(zone, memory="8Gi", zone=zone), *k8s.running(database, [zone])]
+    usage = [{"namespace": "db", "workload": zone, "cpu": "100m", "memory": "5Gi"} for zone in zones]
+    case = gxsim.load([*k8s.snapshot(*objects), k8s.document("Model", usage=usage)])
+    steps = [step(f"Scale {zone}.", (Change("scale", f"db/{zone}=2"),)) for zone in zones]
+    plan = prepare_checker(case).build(steps)
+    assert plan.left_out == ()
+    assert set(filter(None, map(find_copied_node, plan.changes))) == set(zones)
 
 
 def test_a_step_that_makes_a_failure_worse_is_left_out():

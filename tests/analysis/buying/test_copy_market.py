@@ -3,7 +3,7 @@
 import pytest
 
 import gxsim
-from gxsim.analysis.advice.plan_nodes import find_relief_node
+from gxsim.analysis.advice.plan_nodes import find_relief_nodes
 from gxsim.analysis.advice.trial import Trial
 from gxsim.analysis.buying.copy_market import CopyMarket
 from gxsim.analysis.remediation.causes import Unschedulable
@@ -49,7 +49,16 @@ def test_the_first_step_names_the_node_that_the_search_buys():
 def test_a_relief_node_copies_only_nodes_that_the_workload_uses():
     web = b.running(b.deployment("shop/web", 2, cpu="100m"), ["large", "medium"])
     trial = Trial(gxsim.load(b.snapshot(*SIZES, *web)), ())
-    assert (find_relief_node(trial, ["shop/web"]), find_relief_node(trial, [])) == (["medium"], [])
+    assert (find_relief_nodes(trial, ["shop/web"]), find_relief_nodes(trial, [])) == (["medium"], [])
+
+
+@pytest.mark.parametrize(
+    ("crowded", "likes"), [({"small", "large"}, ["large", "small"]), ({"launched-in-the-run"}, ["medium"])]
+)
+def test_each_node_that_runs_out_of_memory_gets_a_twin(crowded, likes):
+    web = b.running(b.deployment("shop/web", 2, cpu="100m"), ["large", "medium"])
+    trial = Trial(gxsim.load(b.snapshot(*SIZES, *web)), ())
+    assert find_relief_nodes(trial, ["shop/web"], crowded) == likes
 
 
 def test_a_rare_shape_is_copied_only_if_no_common_one_will_do(monkeypatch):
