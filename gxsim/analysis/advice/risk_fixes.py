@@ -27,7 +27,7 @@ from gxsim.analysis.targets.assessment import Assessment
 from gxsim.analysis.targets.mechanisms import DELAY_CODES
 from gxsim.analysis.targets.risk_records import RiskRecord, defer_repeats, has_like_victims, rank_records
 from gxsim.analysis.targets.root_causes import Harm, RootCause
-from gxsim.analysis.targets.tiers import MAX_BLOCKS, Tier, choose_leading
+from gxsim.analysis.targets.tiers import MAX_BLOCKS, Tier, choose_leading, find_leading_tiers
 from gxsim.model.base.table import Table
 from gxsim.model.spec.suite import Disruption
 
@@ -67,17 +67,16 @@ class RiskFixes:
     def groups(self) -> list[list[RiskRecord]]:
         """The risks that share a fix, most important first."""
         if not self.is_brief:
-            return self._group(self.risks, len(self.risks))
-        tiers = sorted({risk.stake.tier for risk in self.risks})
-        shown = {tiers[position] for position in choose_leading(tiers, len(tiers))}
-        return self._group([risk for risk in self.risks if risk.stake.tier in shown], MAX_BRIEF_GROUPS)
+            return self.group_risks(self.risks, len(self.risks))
+        shown = find_leading_tiers(risk.stake.tier for risk in self.risks)
+        return self.group_risks([risk for risk in self.risks if risk.stake.tier in shown], MAX_BRIEF_GROUPS)
 
     @property
     def fills_screen(self) -> bool:
         """True if there are more groups of risks than blocks."""
-        return len(self.groups) > MAX_BLOCKS or len(self._group(self.risks, MAX_BLOCKS + 1)) > MAX_BLOCKS
+        return len(self.groups) > MAX_BLOCKS or len(self.group_risks(self.risks, MAX_BLOCKS + 1)) > MAX_BLOCKS
 
-    def _group(self, risks: Iterable[RiskRecord], max_per_tier: int) -> list[list[RiskRecord]]:
+    def group_risks(self, risks: Iterable[RiskRecord], max_per_tier: int) -> list[list[RiskRecord]]:
         """Return the first groups of each tier. A risk that resembles none of them needs no proposal."""
         groups: list[list[RiskRecord]] = []
         by_likeness: dict[Hashable, list[list[RiskRecord]]] = {}

@@ -96,6 +96,7 @@ def drain(
     autoscaling: bool = True,
     suite: SuiteInput = None,
     max_downtime: float | str | None = None,
+    brief: bool = False,
 ) -> DrainPlan:
     """Simulate draining nodes one after another.
 
@@ -129,6 +130,8 @@ def drain(
         Suites with recovery targets and exceptions, besides those in *case*.
     max_downtime : float or str, optional
         The recovery target for this drain wherever no suite has one. Seconds, or text such as ``2m``.
+    brief : bool, default False
+        Propose fixes only for the risks that can get a block. The default screen of the command does so.
 
     Returns
     -------
@@ -195,7 +198,7 @@ def drain(
         namespace=namespace,
         suite=suite,
     )
-    return with_drain_fixes(plan, drain_again, fixed.pod_order)
+    return with_drain_fixes(plan, drain_again, fixed.pod_order, is_brief=brief)
 
 
 def _collect_metrics(plan: DrainPlan) -> dict[MetricKey, float | None]:

@@ -75,7 +75,7 @@ def list_notable_impacts(plan: Plan) -> list[Impact]:
 
 
 def with_drain_fixes[AnyPlan: (DrainPlan, UpgradePlan)](
-    plan: AnyPlan, drain_again: DrainAgain, pod_order: int
+    plan: AnyPlan, drain_again: DrainAgain, pod_order: int, *, is_brief: bool
 ) -> AnyPlan:
     """Return *plan* with its fixes, which are tried on first access. Its input has this *pod_order*."""
     advice = plan.advice
@@ -84,12 +84,20 @@ def with_drain_fixes[AnyPlan: (DrainPlan, UpgradePlan)](
     start, run_work = advice.start.in_order(pod_order), count_work(advice.health.timeline)
     if isinstance(plan, UpgradePlan):  # once a fix has unblocked it, it drains every node, and in several orders
         run_work = max(run_work, MIN_UPGRADE_RUNS * len(start.state.nodes) * estimate_work(start.state))
-    fixes = LazyFixes(partial(_find_fixes, plan, start, drain_again, run_work), advice.advise)
+    fixes = LazyFixes(
+        partial(_find_fixes, plan, start, drain_again, run_work, is_brief=is_brief and not advice.advise), advice.advise
+    )
     return replace(plan, lazy_fixes=fixes, advice=with_fixes(advice, fixes))
 
 
 def _find_fixes(
-    plan: Plan, start: SimulationStart, drain_again: DrainAgain, run_work: int, budget: TrialBudget | None
+    plan: Plan,
+    start: SimulationStart,
+    drain_again: DrainAgain,
+    run_work: int,
+    budget: TrialBudget | None,
+    *,
+    is_brief: bool,
 ) -> list[Fix]:
     outcome, nodes, for_pending = _summarise(plan), None, None
     if isinstance(plan, DrainPlan):
@@ -107,7 +115,7 @@ def _find_fixes(
             proposals[risk.key] = proposal
     adviser = Adviser(outcome.judged.judge, event=nodes, for_pending=for_pending, budget=budget)
     budget = budget or choose_budget(run_work)
-    fixes = RiskFixes(risks, outcome.judged, adviser, trials, budget, proposals, plan.advice)
+    fixes = RiskFixes(risks, outcome.judged, adviser, trials, budget, proposals, plan.advice, is_brief)
     races = races_in_namespace(plan.races, plan.namespace)
     return fixes.find([*fixes.list_pool_findings(plan.pool_refusals), *fixes.list_race_findings(races)])
 

@@ -1,6 +1,6 @@
 """The groups in which risks are shown. ``Stake.tier`` in ``stakes`` assigns them."""
 
-from collections.abc import Sequence
+from collections.abc import Iterable, Sequence
 from enum import IntEnum
 
 MAX_BLOCKS = 5
@@ -35,3 +35,9 @@ def choose_leading(tiers: Sequence[Tier], most: int = MAX_BLOCKS) -> list[int]:
         surplus = set(urgent[min(MAX_URGENT_BLOCKS, max(most - 1, 1)) :])
         chosen = [position for position in chosen if position not in surplus]
     return chosen[:most]
+
+
+def find_leading_tiers(tiers: Iterable[Tier]) -> set[Tier]:
+    """Return those of the *tiers* of an answer's risks that can get a block."""
+    ranked = sorted(set(tiers))
+    return {ranked[position] for position in choose_leading(ranked, len(ranked))}

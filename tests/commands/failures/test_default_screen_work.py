@@ -1,10 +1,13 @@
-"""The default screens of ``survive`` and ``lose`` skip what they would hide. Verdicts and other outputs stay."""
+"""The default screens of the failure commands skip what they would hide. Verdicts and other outputs stay."""
+
+from functools import partial
 
 import pytest
 from typer.testing import CliRunner
 
 import gxsim
 from gxsim import cli
+from gxsim.analysis.base.fix_table import list_fixes
 from gxsim.analysis.outage.damage import TWO_NODES, EvaluationMethod
 from gxsim.analysis.runs.work_budget import WorkBudget
 from gxsim.commands.failures.survive.report.table import coverage_caveats
@@ -61,6 +64,15 @@ def test_races_that_can_change_the_verdict_are_never_skipped(tmp_path, monkeypat
     assert (result.verdict.is_error, limits) == (False, [])
 
 
+@pytest.mark.parametrize("ask", [gxsim.check, partial(gxsim.drain, nodes="a")], ids=["check", "drain"])
+@pytest.mark.parametrize("brief", [True, False])
+def test_a_brief_answer_has_no_fix_for_a_risk_without_a_block(tmp_path, ask, brief):
+    staging = [*b.running(b.deployment("staging/api", 1), "a"), b.service("staging/api")]
+    fixes = list_fixes(ask(load(tmp_path, *app("web", "a"), *staging), brief=brief).fixes)
+    advised = {name for name in ("shop/web", "staging/api") if any(name in fix.workloads for fix in fixes)}
+    assert advised == ({"shop/web"} if brief else {"shop/web", "staging/api"})
+
+
 def test_a_limit_never_raises_a_budget():
     budget = WorkBudget(100, spent=30)
     budget.limit_to(500)
@@ -69,7 +81,7 @@ def test_a_limit_never_raises_a_budget():
     assert budget.remaining == 20
 
 
-@pytest.mark.parametrize("arguments", [["lose", "a"], ["headroom"]])
+@pytest.mark.parametrize("arguments", [["lose", "a"], ["headroom"], ["check"], ["drain", "a"], ["drain", "--all"]])
 @pytest.mark.parametrize(
     ("options", "is_brief"), [([], True), (["-v"], False), (["-o", "json"], False), (["--out", "report"], False)]
 )
@@ -82,6 +94,9 @@ def test_only_the_default_screen_is_brief(tmp_path, monkeypatch, arguments, opti
 
     monkeypatch.setattr("gxsim.commands.failures.lose.lose.lose", stop)
     monkeypatch.setattr("gxsim.commands.capacity.headroom.headroom.headroom", stop)
+    monkeypatch.setattr("gxsim.commands.changes.check.check.check", stop)
+    monkeypatch.setattr("gxsim.analysis.drain.drain.drain", stop)
+    monkeypatch.setattr("gxsim.analysis.drain.upgrade.upgrade", stop)
     monkeypatch.chdir(tmp_path)
     path = b.write_list(tmp_path / "cluster.json", b.snapshot(b.node("a"), *app("web", "a")))
     CliRunner().invoke(cli.app, [*arguments, "-f", str(path), *options])

@@ -1,5 +1,6 @@
 """Choose the fixes of ``check``, and try those of its leading problems. Start with ``fix_check``."""
 
+from collections import Counter
 from collections.abc import Hashable, Iterable, Mapping, Sequence
 from dataclasses import replace
 from functools import cached_property
@@ -9,7 +10,7 @@ from gxsim.analysis.advice.candidate import TrialFinding
 from gxsim.analysis.advice.failure_trials import FailureTrials
 from gxsim.analysis.advice.fix_sentences import describe_untried
 from gxsim.analysis.advice.question import ChangedCluster, Question, TrialReply
-from gxsim.analysis.advice.risk_fixes import RiskFixes
+from gxsim.analysis.advice.risk_fixes import MAX_BRIEF_GROUPS, RiskFixes
 from gxsim.analysis.advice.try_fix import explain_budget, try_fix
 from gxsim.analysis.base.fix_table import Fix, Label, Measure
 from gxsim.analysis.base.result import tables_by_name
@@ -19,9 +20,10 @@ from gxsim.analysis.remediation.proposal import Proposal
 from gxsim.analysis.remediation.remedy import Remedy
 from gxsim.analysis.targets.risk_records import find_repeats
 from gxsim.analysis.targets.root_causes import ROOT_CAUSES, root_causes_table
-from gxsim.analysis.targets.tiers import MAX_BLOCKS, choose_leading
+from gxsim.analysis.targets.tiers import MAX_BLOCKS, Tier, choose_leading, find_leading_tiers
 from gxsim.commands.changes.check.problems import CheckProblem, Problems, assess_failures
 from gxsim.commands.changes.check.rule_run import RuleRun
+from gxsim.commands.changes.check.rules.workload_rules import PINNED
 from gxsim.commands.changes.review.finding_stakes import find_subject
 from gxsim.commands.changes.review.findings import ACCEPTED, ERROR, FINDINGS, Finding, worst_verdict
 from gxsim.commands.changes.review.fixes import (
@@ -40,9 +42,14 @@ MAX_RECHECKED_PODS = 60  # in a larger cluster, a trial repeats only the rules a
 Group = Sequence[CheckProblem]  # these share a fix
 
 
-def fix_check(run: RuleRun, problems: Problems) -> list[Fix]:
-    """Return the fixes for the *problems* that *run* has found, and for its other findings that need one."""
-    fixes = _CheckFixes(run, problems).find() if problems.ranked else []
+def fix_check(run: RuleRun, problems: Problems, *, is_brief: bool = False) -> list[Fix]:
+    """Return the fixes for the *problems* that *run* has found, and for its other findings that need one.
+
+    If the answer *is_brief*, only the problems that can get a block on the default screen get fixes.
+    """
+    fixes = _CheckFixes(run, problems).find(is_brief=is_brief) if problems.ranked else []
+    if is_brief:
+        return fixes
     advised = {subject for fix in fixes for subject in fix.subjects}
     others = (item for item in problems.findings if item.needs_action or (item.fix and item.severity != ACCEPTED))
     return [*fixes, *list_untried_fixes(finding for finding in others if finding.key not in advised)]
@@ -55,10 +62,14 @@ class _CheckFixes:
         self._has_assumed_nodes = run.scheduled is not run.inspection
         self._rechecks_all = self._has_assumed_nodes or run.inspection.state.pod_active.sum() <= MAX_RECHECKED_PODS
 
-    def find(self) -> list[Fix]:
-        records = [problem.record for problem in self._problems.ranked if problem.record]
-        repeats = find_repeats(records)
-        groups = [*self._group_causes(), *self._group_findings()]
+    def find(self, *, is_brief: bool) -> list[Fix]:
+        problems = self._problems.ranked
+        repeats = find_repeats([problem.record for problem in problems if problem.record])
+        max_per_tier = MAX_BRIEF_GROUPS if is_brief else len(problems)
+        if is_brief:
+            shown = find_leading_tiers(problem.stake.tier for problem in problems)
+            problems = [item for item in problems if item.stake.tier in shown or item.finding.severity == ERROR]
+        groups = [*self._group_causes(problems, max_per_tier), *self._group_findings(problems, max_per_tier)]
         groups.sort(key=lambda group: (group[0].stake.tier, group[0].record in repeats, group[0].stake.rank))
         leading = choose_leading([group[0].stake.tier for group in groups])
         errors = [at for at, group in enumerate(groups) if group[0].finding.severity == ERROR and at not in leading]
@@ -71,29 +82,37 @@ class _CheckFixes:
                 fixes.append(describe_untried(finding.candidates[0], [finding], why))
         return fixes
 
-    def _group_causes(self) -> list[Group]:
+    def _group_causes(self, problems: Iterable[CheckProblem], max_per_tier: int) -> list[Group]:
         """Group the problems that a failure sets off as ``survive`` does."""
-        by_record = {problem.record: problem for problem in self._problems.ranked if problem.record}
-        groups = RiskFixes(list(by_record), self._problems.failures, self._adviser).groups
+        by_record = {problem.record: problem for problem in problems if problem.record}
+        groups = RiskFixes(list(by_record), self._problems.failures, self._adviser).group_risks(by_record, max_per_tier)
         return [[by_record[record] for record in group] for group in groups]
 
-    def _group_findings(self) -> list[Group]:
+    def _group_findings(self, problems: Iterable[CheckProblem], max_per_tier: int) -> list[Group]:
         """Group the other problems that have the same harm, the same reason and the same kind of fix."""
         groups: list[list[CheckProblem]] = []
         by_likeness: dict[Hashable, list[list[CheckProblem]]] = {}
-        for problem in self._problems.ranked:
+        counts = Counter[Tier]()
+        for problem in problems:
             if problem.record:
                 continue
-            finding, stake, proposal = problem.finding, problem.stake, self._propose(problem.finding)
+            finding, stake = problem.finding, problem.stake
             harm = min(filter(None, [finding.problem, finding.message]), key=len)
             likeness = finding.rule, finding.severity, harm, stake.tier, stake.rating.importance_class
             alike = by_likeness.setdefault((*likeness, *list_reason_codes(finding.why)), [])
-            if group := next((group for group in alike if self._propose(group[0].finding).is_like(proposal)), None):
+            if group := next((group for group in alike if self._may_share_fix(group[0].finding, finding)), None):
                 group.append(problem)
-            else:
+            elif counts[stake.tier] < max_per_tier:
+                counts[stake.tier] += 1
                 groups.append([problem])
                 alike.append(groups[-1])
         return list(groups)
+
+    def _may_share_fix(self, lead: Finding, other: Finding) -> bool:
+        first, second = self._propose(lead), self._propose(other)
+        if lead.rule == PINNED:  # each is pinned to its own node
+            first, second = (replace(item, details={**item.details, "node": ""}) for item in (first, second))
+        return first.is_like(second)
 
     def _propose(self, finding: Finding) -> Proposal:
         if isinstance(finding.fix, Proposal):

@@ -11,6 +11,8 @@ from gxsim.analysis.base.fix_table import Label, list_fixes
 from gxsim.analysis.base.verdict import Verdict
 from gxsim.analysis.edits.revisions import apply_changes
 from gxsim.commands.changes.check import fixes
+from gxsim.commands.changes.check.report.screen import check_answer
+from gxsim.commands.changes.check.rules.workload_rules import PINNED
 from gxsim.commands.changes.review.findings import ERROR, WARNING, Downtime, Finding
 from gxsim.commands.changes.review.fixes import find_new_harm
 from tests.support import builders as b
@@ -32,6 +34,15 @@ def test_a_fix_gains_what_it_says(objects, measure, max_pods, monkeypatch):
     assert read_measure(measured, checked.tables) == before > 0
     assert read_measure(measured, gxsim.check(apply_changes(case, fix.changes)).tables) == 0
     assert set(checked.findings.columns["fix"]) == {fix.text.removesuffix(".")}
+
+
+def test_workloads_that_are_pinned_to_different_nodes_share_a_block():
+    def pin(name, node, **spec):
+        return b.deployment(f"shop/{name}", 1, pod_spec={"nodeSelector": {b.HOSTNAME: node}, **spec})
+
+    checked = gxsim.check([*NODES, pin("web", "a"), pin("api", "b"), pin("agent", "c", hostNetwork=True)])
+    pinned = [risk.subjects for risk in check_answer(checked).risks if risk.cause_key == PINNED]
+    assert sorted(map(sorted, pinned)) == [["shop/agent"], ["shop/api", "shop/web"]]
 
 
 def test_the_verdict_needs_no_trial():

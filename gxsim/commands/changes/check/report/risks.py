@@ -8,6 +8,7 @@ from gxsim.analysis.base.fix_table import Fix
 from gxsim.commands.changes.check.check import CheckResult
 from gxsim.commands.changes.check.problems import CheckProblem
 from gxsim.commands.changes.check.rules.access_rules import ESCALATION
+from gxsim.commands.changes.check.rules.workload_rules import PINNED
 from gxsim.commands.changes.review.findings import Finding
 from gxsim.commands.changes.review.report.finding_risks import finding_risk
 from gxsim.commands.changes.review.report.findings import format_location
@@ -36,8 +37,9 @@ def list_risks(checked: CheckResult, fixes: Sequence[Fix]) -> list[FindingRisk]:
             risk = replace(words.describe_record(problem.record), level=problem.finding.severity)
         else:
             risk = finding_risk(failures.judge, problem.finding, failures.mechanisms)
-        if problem.finding.rule == ESCALATION:  # paths that one step closes share a block, however they begin
-            risk = replace(risk, cause_key=ESCALATION)
+        # Those with one fix share a block, however their paths begin, or whichever node they are pinned to.
+        if problem.finding.rule in (ESCALATION, PINNED):
+            risk = replace(risk, cause_key=problem.finding.rule)
         risk = replace(risk, fixes=tuple(by_subject.get(problem.subjects[0], ())))
         risks.append(FindingRisk(replace(risk, place=_locate(checked, problem, risk)), problem.finding))
     return sorted(risks, key=lambda item: item.risk.stake.rank)
