@@ -108,6 +108,7 @@ def time_move_s(file: str, move: str) -> float:
     view, control, choose_value = MOVES[move]
     explorer = gxsim.cluster(file).explore(view)
     value = choose_value(explorer)
+    repr(explorer)  # waits for the first verdict
     with patch("gxsim.notebook.explorer_worker.ExplorerWorker.start"):
         began_s = time.process_time()
         getattr(explorer, control).value = value

@@ -122,6 +122,7 @@ def run_in_jupyterlab(source: str) -> Iterator[Page]:
 def screenshot_explorer(image: Path) -> None:
     with run_in_jupyterlab(EXPLORER_CELL) as page:
         page.locator(".widget-html table").first.wait_for()
+        page.get_by_text("Not final").wait_for(state="hidden")
         page.locator(".jp-OutputArea-output .widget-vbox").first.screenshot(path=image)
 
 

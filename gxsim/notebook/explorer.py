@@ -26,6 +26,8 @@ from gxsim.notebook.explorer_worker import ExplorerWorker
 from gxsim.report.html import cell_html, collapsed, paragraph, status_html
 
 if TYPE_CHECKING:
+    from IPython.display import DisplayHandle
+
     from gxsim.notebook.reply import Reply
     from gxsim.notebook.source import ClusterRecipe
 
@@ -82,6 +84,7 @@ class Explorer[ClusterT: ClusterCommands]:
         self._final_pages: dict[tuple[str, Settings], ExplorerPage] = {}  # the oldest first
         self._page, self._error = ExplorerPage("", ""), ""
         self._confirmation: Confirmation | None = None  # of the page that is shown, until it is final
+        self._unfinished_output: DisplayHandle | None = None  # of the cell, while that holds a draft
         self._lock = threading.Lock()  # the worker's page arrives in another thread
         self._replicas = _scalable_replicas(placed)
         self._scaled: dict[str, int] = {}  # in the order of the changes
@@ -217,13 +220,14 @@ class Explorer[ClusterT: ClusterCommands]:
         )
 
     def _ipython_display_(self) -> None:
-        """Show the widgets at once, and end the cell with the final page, which a saved notebook keeps."""
+        """Show the widgets at once. The first final page replaces the draft that a saved notebook would keep."""
         from IPython.display import display
 
-        is_draft = self._confirmation is not None
-        output = display(self._build_bundle(), raw=True, display_id=True)
-        if is_draft:
-            output.update(self._repr_mimebundle_(), raw=True)
+        if not _has_user():  # The notebook may be saved as soon as the cell ends.
+            self._wait_for_page()
+        with self._lock:
+            output = display(self._build_bundle(), raw=True, display_id=True)
+            self._unfinished_output = output if self._confirmation else None
 
     def _repr_mimebundle_(self, **_: Any) -> dict[str, Any]:
         self._wait_for_page()
@@ -333,6 +337,9 @@ class Explorer[ClusterT: ClusterCommands]:
         if len(self._final_pages) > MAX_CACHED:
             del self._final_pages[next(iter(self._final_pages))]
         self._show(page)
+        if output := self._unfinished_output:
+            self._unfinished_output = None
+            output.update(self._build_bundle(), raw=True)
 
     def _show_error(self, error: BaseException) -> None:
         message = _describe_error(error)
@@ -352,6 +359,14 @@ class Explorer[ClusterT: ClusterCommands]:
             button.button_style = "primary" if name == view else ""
         _set_usable(self.workload_growth, view == "limits" or bool(self.workload_growth.value))  # for the headline
         _set_usable(self.monthly_growth, view == "plan")
+
+
+def _has_user() -> bool:
+    """Return False if a tool such as nbconvert runs the cell. Those allow no input."""
+    from IPython import get_ipython
+
+    kernel = getattr(get_ipython(), "kernel", None)
+    return bool(kernel and kernel.get_parent().get("content", {}).get("allow_stdin"))
 
 
 def _describe_error(error: BaseException) -> str:

@@ -75,13 +75,19 @@ def test_only_a_draft_goes_without_a_verdict(variants):
     assert variants.find_verdict(LOSE_C) is not None
 
 
-def test_a_cell_shows_the_draft_at_once_and_keeps_the_final_page(cluster, pages, monkeypatch):
+@pytest.mark.parametrize(("has_user", "are_drafts"), [(True, [True, False]), (False, [False])])
+def test_only_a_user_sees_the_draft_and_the_cell_keeps_the_final_page(
+    cluster, pages, monkeypatch, has_user, are_drafts
+):
     display = Mock()
     monkeypatch.setattr("IPython.display.display", display)
+    monkeypatch.setattr(explorer_module, "_has_user", lambda: has_user)
     monkeypatch.setattr(explorer_module, "wait", lambda _: pages[0].set_result(ExplorerPage("final", "final")))
-    cluster.explore()._ipython_display_()
-    first, kept = display.call_args.args[0], display.return_value.update.call_args.args[0]
-    assert [CONFIRMING in bundle["text/html"] for bundle in (first, kept)] == [True, False]
+    explorer = cluster.explore()
+    explorer._ipython_display_()
+    assert repr(explorer) == "final"
+    calls = [display.call_args, *display.return_value.update.call_args_list]
+    assert [CONFIRMING in call.args[0]["text/html"] for call in calls] == are_drafts
 
 
 def test_the_verdicts_of_the_worker_are_not_left_open_again(cluster, pages):

@@ -20,14 +20,19 @@ const readNamespaces = element => JSON.parse(element.dataset.namespaces);
 const applicationsByLabel = Map.groupBy(all("[data-label]"), row => row.dataset.label);
 const knownNamespaces = new Set([...namespace.options].map(option => option.value).filter(Boolean));
 
-// The row of a plain table concerns the namespaces of the objects that it names, or else of the row that it continues.
+// List the namespaces that *text* names: as such, before a slash, or by one of their applications.
+function findNamespaces(text) {
+  const words = text.split(/[\s,;()]+/);
+  const prefixes = words.filter(word => word.includes("/")).map(word => word.replace(/^app:/, "").split("/")[0]);
+  const applications = words.flatMap(word => applicationsByLabel.get(word) ?? []);
+  return [text, ...prefixes].filter(name => knownNamespaces.has(name)).concat(applications.flatMap(readNamespaces));
+}
+
+// The row of a plain table concerns what it names, unless its subject is in no namespace, such as a node.
 function findRowNamespaces(row) {
   if (!row.cells[0].textContent && row.previousElementSibling) return findRowNamespaces(row.previousElementSibling);
-  const cells = [...row.cells].map(cell => cell.textContent), words = cells.join(" ").split(/[\s,;()]+/);
-  const prefixes = words.filter(word => word.includes("/")).map(word => word.replace(/^app:/, "").split("/")[0]);
-  const applications = words.flatMap(word => applicationsByLabel.get(word) ?? []).map(readNamespaces);
-  if (applications.some(namespaces => !namespaces.length)) return [];
-  return [...prefixes, ...cells].filter(name => knownNamespaces.has(name)).concat(...applications);
+  const named = [...row.cells].map(cell => findNamespaces(cell.textContent));
+  return named[0].length ? named.flat() : [];
 }
 
 const filterable = all(ENTRY).map(element => ({

@@ -66,8 +66,9 @@ def test_the_filter_narrows_every_section_and_stands_in_the_url(survival, writte
         search, namespace = tab.locator("#search"), tab.get_by_label("Namespace").first
 
         def find_sections(name):
-            sections = ("causes", "steps", "remains", "risks", "applications", "details")
-            texts = {section: tab.locator(f"#{section}:visible").all_inner_texts() for section in sections}
+            sections = {section: f"#{section}" for section in ("causes", "steps", "remains", "risks", "applications")}
+            sections["details"] = "#details td:first-child"  # The rows about nodes stay.
+            texts = {key: tab.locator(f"{selector}:visible").all_inner_texts() for key, selector in sections.items()}
             return [section for section in sections if name in " ".join(texts[section])]
 
         assert tab.locator("ol:visible:not(.harms, .branch ol)").count() == 0
