@@ -104,6 +104,8 @@ def _default_screen(answer: Answer, screen: Screen) -> list[list[Line]]:
         outline = _build_outline(answer, screen, max_blocks, foot_lines, allowance.full_blocks)
         max_lines = None if shows_all else allowance.table_lines
         others = [_table_lines(grid, screen, None, max_lines) for grid in _list_others(outline)]
+        if allowance.full_blocks is not None and others[1:]:  # the findings follow the other risks without a header
+            others = [[*others[0], *others[1][1:]]]
         tables = [_table_lines(grid, screen, pointers, max_lines) for grid in answer.grids]
         opening = [verdict_lines(answer, screen.width), *_lay_out_blocks(answer, outline, screen)]
         parts = [*opening, *others, *tables, _foot_lines(outline, screen.width)]

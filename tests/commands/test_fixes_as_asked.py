@@ -109,7 +109,9 @@ def test_survive_shows_a_spot_outage_of_production(namespace, names):
     result = gxsim.survive([*MIXED, *app(3, "shop/api"), *on_spot], sizes=1, score=False)
     answer = render(result)
     assert [impact.name for impact in result.spot_outages] == names
-    assert any("Spot reclaim" in fact for fact in answer.foot.sentences) == bool(names)
+    assert any(f"{name}: down in a Spot reclaim" == block.title for name in names for block in answer.blocks) == bool(
+        names
+    )
     assert "on-demand nodes" in fixes(answer)
 
 

@@ -319,7 +319,7 @@ def _add_redundancy(cause: TooFewPods, state: ClusterState, model: Model) -> Pro
         sites = "a third and a fourth zone or site" if len(cause.pods) == 4 else THIRD_SITE
         third_site = Proposal(Remedy.THIRD_SITE, name, {"sites": sites})
         if known := _find_quorum_remedy(cause, workload, state):
-            return replace(third_site, remains=f"Then {known.action}. {_describe_downside(known)}")
+            return replace(third_site, remains=Aside(f"Then {known.action}. {_describe_downside(known)}"))
         return third_site
     if objection := check_replaceable(state, pod, workload):
         if known := _find_quorum_remedy(cause, workload, state):

@@ -4,7 +4,7 @@ from bisect import bisect
 from collections.abc import Hashable, Iterable, Sequence
 from dataclasses import replace
 
-from gxsim.analysis.base.fix_table import Fix
+from gxsim.analysis.base.fix_table import Fix, Label
 from gxsim.analysis.outage.effects import Effect
 from gxsim.analysis.outage.user_harms import DOWNTIME_CLASSES_S
 from gxsim.analysis.targets.risk_records import defer_repeats, has_like_victims
@@ -24,11 +24,13 @@ VERB_EFFECTS = (
 
 
 def attach_fixes(risks: Iterable[Risk], fixes: Sequence[Fix]) -> list[Risk]:
-    """Give each of *risks* its rows of *fixes*, and then rank and merge them."""
+    """Give each of *risks* its rows of *fixes*, without a change twice. Then rank and merge them."""
     by_subject: dict[str, list[Fix]] = {}
     for fix in fixes:
         for subject in fix.subjects:
-            by_subject.setdefault(subject, []).append(fix)
+            earlier = by_subject.setdefault(subject, [])
+            if not (fix.label is Label.TO_DO and fix.changes and any(fix.changes == item.changes for item in earlier)):
+                earlier.append(fix)
     return merge_risks(replace(risk, fixes=tuple(by_subject.get(risk.key, ()))) for risk in risks)
 
 

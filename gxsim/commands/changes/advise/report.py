@@ -81,7 +81,7 @@ def advise_answer(result: Improvements, *, out_options: Sequence[Option] | None 
         blocks=blocks,
         table=_change_grid([gain for gain in gains if not _is_in_block(gain, in_blocks)]),
         foot=Foot(
-            findings=list(_list_findings(result, fixes)),
+            findings=list(_list_findings(result)),
             assumed=list(_list_assumptions(result)),
             not_checked=list(_list_gaps(result)),
             more=list(_list_options(result)),
@@ -222,12 +222,10 @@ def _target(gain: Row) -> str:
     return name_in(gain["workload"] or gain["object"]) or "nodes"
 
 
-def _list_findings(result: Improvements, fixes: Sequence[Fix]) -> Iterator[str]:
+def _list_findings(result: Improvements) -> Iterator[str]:
     yield from _describe_drawbacks(result.drawbacks)
     for shape, why in result.rejected_shapes.items():
         yield f"Nodes of the shape {shape} are not advised: {why}."
-    if (unfixed := _outages_without_fix(result, fixes)) and any(fix.label is Label.FIX for fix in fixes):
-        yield f"No change that was tried prevents the outage of {listed(unfixed, 2)}."
     if result.is_by_usage and result.too_low:
         yield f"Usage exceeds the requests of {listed(result.too_low, 2)}."
 

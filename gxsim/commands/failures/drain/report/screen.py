@@ -385,10 +385,11 @@ def _describe_stops(plan: UpgradePlan) -> Iterator[str]:
         first, reason = stops[0], STOP_REASONS.get(stops[0]["outcome"], "an eviction is blocked")
         if first["blocked"] and first["provider"]:
             reason = f"{first['provider']} gives up on a drain after {duration(first['timeout_s'])}"
+        again = f" and at {counted(len(stops) - 1, 'later node')}" if stops[1:] else ""
         yield Sentence(
             "The drain stops at ",
             NamedNode(first["node"]),
-            f" (node {nodes.index(first) + 1} of {len(nodes)}): {reason}.",
+            f" (node {nodes.index(first) + 1} of {len(nodes)}){again}: {reason}.",
         )
     if forced := [node for node in nodes if node["forced"]]:
         names, wait = (
@@ -396,8 +397,6 @@ def _describe_stops(plan: UpgradePlan) -> Iterator[str]:
             duration(forced[0]["timeout_s"]),
         )
         yield f"{forced[0]['provider']} waits {wait} for {names}, and then ignores PDBs."
-    if stops[1:]:
-        yield f"It would stop again at {join_nodes(_shorten(plan, [node['node'] for node in stops[1:]]), 70)}."
 
 
 def _describe_upgrade_time(plan: UpgradePlan) -> Iterator[str]:
