@@ -109,8 +109,8 @@ def budget_foot(plan: CapacityPlan) -> Foot:
         not_checked.append(Essential(f"The plan ends {end}, because later demand is too large to simulate."))
     if not any(plan.survive):
         not_checked.append(Sentence("To keep capacity for a failure, add ", Option("--survive", "node"), "."))
-    elif all(step.kind is not StepKind.DECIDE for step in plan.steps):
-        checked.append(f"The plan allows for the failure of {describe_failure(plan.survive)}.")
+    elif not any(step.kind is StepKind.DECIDE or plan.is_late(step) for step in plan.steps):
+        checked.append(f"With this plan, capacity suffices even after the failure of {describe_failure(plan.survive)}.")
     if plan.start and (rises := [peak for peak in plan.timeline.peaks if peak.last is None]):
         month = f"{first_day_of(rises[0].first, plan.start):%Y-%m}"
         assumed.append(Essential(f"The rise in {month} is permanent. For one month, write @{month}..{month}."))
