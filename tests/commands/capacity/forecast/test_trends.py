@@ -94,7 +94,9 @@ def test_a_leak_leads_the_forecast(tmp_path, options):
     assert (result.verdict, result.is_trend_first) == (Verdict.AT_RISK, True)
     lines = plotted_lines(result.plot())
     days, peaks_gib = lines["probable peak"].get_data()
-    assert np.interp(lines["limit"].get_ydata()[0], peaks_gib, days) == pytest.approx(4)
+    if result.origin:  # A plan has a calendar.
+        days = (days - np.datetime64(result.origin)) / np.timedelta64(1, "D")
+    assert np.interp(lines["limit"].get_ydata()[0], peaks_gib, days) == pytest.approx(4, abs=1e-3)
     assert lines["measured"].get_ydata()[-1] == pytest.approx(760 / 1024, rel=0.01)
 
 

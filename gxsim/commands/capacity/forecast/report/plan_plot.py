@@ -17,6 +17,7 @@ from gxsim.commands.capacity.forecast.plan.spending import (
     list_spending,
 )
 from gxsim.commands.capacity.forecast.plan.steps import CapacityPlan, CauseKind, PlanStep, PodGap, PoolMonth
+from gxsim.commands.capacity.forecast.report.budget import format_purchases
 from gxsim.commands.capacity.forecast.report.plan import CONDITIONS, describe_cause
 from gxsim.commands.capacity.forecast.report.plan_page import format_total_range
 from gxsim.commands.capacity.forecast.wording.months import Calendar
@@ -124,18 +125,16 @@ def _draw_money(ax: Axes, spending: Spending) -> None:
 
 
 def _describe_money(spending: Spending, plan: CapacityPlan) -> str:
-    total = format_money(spending.total, spending.currency)
     if spending.kind is SpendingKind.PURCHASES:
-        bound = "at least " if plan.budget.unpriced_pools else ""
         bounds = f" (range: {format_total_range(spending, plan)})" if spending.range_ends else ""
-        return f"The orders add up to {bound}{total}{bounds}."
+        return f"The orders add up to {format_purchases(plan)}{bounds}."
     subject = "The monthly bill" if spending.kind is SpendingKind.BILL else "The monthly bill for new nodes"
     first, highest = spending.by_month[0], max(spending.by_month)
     amount, when = format_money(highest, spending.currency), Calendar.of(plan).at(spending.by_month.index(highest))
     if highest == first:
-        return f"{subject} is at most {amount}. The total is {total}."
+        return f"{subject} is at most {amount}."
     rise = f"from {format_money(first, '')} to" if first else "to"
-    return f"{subject} rises {rise} {amount} {when}. The total is {total}."
+    return f"{subject} rises {rise} {amount} {when}."
 
 
 # ---- pools

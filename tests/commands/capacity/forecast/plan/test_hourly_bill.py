@@ -62,7 +62,7 @@ def test_each_hour_has_the_nodes_of_its_pods(tmp_path, option):
     assert result.plan.budget.bill == (2.5 + 4.5) * NODE_COST
     answer = forecast_answer(result)
     assert "511 EUR" in answer.headline
-    assert [*grid_rows(answer.table)[0].values()] == ["months 1–2", "apps", "1", "3.0", "8", "438 EUR"]
+    assert [*grid_rows(answer.table)[0].values()] == ["Mar–Apr 2026", "apps", "1", "3.0", "8", "438 EUR"]
 
 
 def test_weekends_count(tmp_path):

@@ -6,6 +6,7 @@ import pytest
 
 import gxsim
 from gxsim.commands.capacity.forecast.plan.steps import CauseKind, StepKind
+from gxsim.commands.capacity.forecast.wording.months import Calendar
 from tests.support import builders as b
 from tests.support.answers import screen
 from tests.support.cases import objectives
@@ -64,7 +65,7 @@ def test_an_objective_is_dated_and_its_station_raised(tmp_path):
     assert (first.kind, first.cause.kind) == (StepKind.REPLICAS, CauseKind.OBJECTIVE)
     assert first.month == month_above(limit.factor) < month_above(2)  # at which one pod alone is overloaded
     assert 0 < first.cause.shortage.busy_share < 1
-    assert f"p99(all) < 450ms: at risk in {first.month} months" in screen(result)
+    assert f"p99(all) < 450ms: at risk {Calendar.of(result.plan).at(first.month)}" in screen(result)
 
 
 def test_an_undecided_objective_is_named(tmp_path):
