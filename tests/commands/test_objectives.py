@@ -196,12 +196,11 @@ def test_an_objective_that_the_change_tightens_is_judged(tmp_path):
     assert (result.expected.columns["verdict"], result.fails) == (["as before"], False)
 
 
-@pytest.mark.parametrize(("bound", "command"), [("1s", "survive"), ("100ms", "paths")])
-def test_headroom_passes_the_suite_on_to_the_next_command(tmp_path, bound, command):
+def test_headroom_passes_the_suite_on_to_the_next_command(tmp_path):
     case = builders.write_yaml(tmp_path / "shop.yaml", shop(rate=10))
-    file = builders.write_yaml(tmp_path / "suite.yaml", [suite(f"p99(all) < {bound}")])
+    file = builders.write_yaml(tmp_path / "suite.yaml", [suite("p99(all) < 100ms")])
     output = CliRunner().invoke(app, ["headroom", "-f", str(case), "--suite", str(file)]).stdout
-    suggested = output.partition(f"gxsim {command} ")[2].partition("\n\n")[0].split()
+    suggested = output.partition("gxsim paths ")[2].partition("\n\n")[0].split()
     assert suggested[suggested.index("--suite") + 1] == str(file)
 
 

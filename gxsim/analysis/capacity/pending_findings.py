@@ -1,7 +1,7 @@
 """Put the fix for Pending pods into the form that ``try_fix`` takes, for ``headroom`` and ``size``."""
 
 from collections import Counter, defaultdict
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Hashable, Iterator, Mapping, Sequence
 from dataclasses import replace
 from typing import Any
 
@@ -139,9 +139,9 @@ def _build_candidate(proposal: Proposal, state: ClusterState) -> Fix:
 
 def describe_copies(nodes: Sequence[Node], state: ClusterState) -> Sentence:
     """Name new nodes like *nodes* and their cost: "1 node like n1 (m6i.xlarge) in zone a for 140 USD a month"."""
-    alike = defaultdict[tuple[str, str], list[Node]](list)
+    alike = defaultdict[Hashable, list[Node]](list)
     for node, pool in zip(nodes, name_pools(nodes, state.cluster), strict=True):
-        alike[pool, machine_type_of(node.labels) or node.name].append(node)
+        alike[pool, machine_type_of(node.labels), frozenset(node.allocatable.items())].append(node)
     short_names, kinds = shorten_node_names(node.name for node in state.nodes), []
     for copies in alike.values():
         name, machine_type = copies[0].name, machine_type_of(copies[0].labels)

@@ -80,7 +80,7 @@ def _scheduling_headline(result: Explained, nodes: Sequence[Row]) -> str:
     names = shorten_node_names(filter(None, [result.runs_on, result.chosen]))
     current = f"{result.pod} {verb} on {names[result.runs_on]}"
     if result.chosen not in ("", result.runs_on):
-        return f"{current}. If it restarts, the scheduler would choose {names[result.chosen]}."
+        return f"{current}. A replacement pod would go to {names[result.chosen]}."
     again = "would need a new node to restart" if result.new_nodes else "would not fit again"
     return f"{current}." if result.chosen else f"{current}, {conjunction} {again}."
 

@@ -94,7 +94,7 @@ def _advise_on_addition(result: Sizing, question: SizeQuestion) -> Iterator[Fix]
         yield Fix(Label.TO_DO, action + ".", subjects, changes=changes)
         return
     measured = MeasuredFinding(ADDED_NODES, max(entry["nodes"] for entry in added), 0)
-    text = action + (" (then no more nodes are needed)." if result.unplaceable else " (then the pods fit).")
+    text = action + f" (then no more {'workers' if result.control_plane_workloads else 'nodes'} are needed)."
     yield Fix(Label.FIX, text, subjects, changes=changes, findings=(measured,))
 
 

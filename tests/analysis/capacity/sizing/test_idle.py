@@ -67,7 +67,7 @@ def test_each_reason_names_only_its_own_nodes(tmp_path, objects):
 def test_without_prices_idle_capacity_is_counted_in_nodes(tmp_path):
     nodes = [b.node(f"web-{number}", cpu="8" if number else "4", labels={POOL: "web"}) for number in range(14)]
     result = size(tmp_path, [*nodes, *build_app("web", [0], "500m", "1Gi")])
-    assert grid_rows(render(result).table)[0]["Size (in nodes)"] == "12.0"
+    assert grid_rows(render(result).second_table)[0]["Size (in nodes)"] == "12.0"
 
 
 @pytest.mark.slow

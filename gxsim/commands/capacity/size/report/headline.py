@@ -10,10 +10,10 @@ from gxsim.analysis.capacity.sizing.result import REMOVED, SCHEDULED, Rows, Sizi
 from gxsim.analysis.placement.cost import REMOVED as REPLACED
 from gxsim.analysis.placement.cost import summarise_cost
 from gxsim.commands.capacity.size.concerns import SizeConcern
-from gxsim.commands.capacity.size.resilience_table import describe_mix, format_mix, format_monthly_cost
+from gxsim.commands.capacity.size.resilience_table import describe_mix, format_mix, format_monthly_cost, is_mix_brief
 from gxsim.loader.nodes.prices import format_money
 from gxsim.report.capacity.added_demand import describe_floors
-from gxsim.report.capacity.names import first_that_fits, join_names
+from gxsim.report.capacity.names import join_names
 from gxsim.report.capacity.problems import MAX_NAMES_LENGTH, name_pending
 from gxsim.report.text.formatting import counted, plural
 from gxsim.util.sentences import join_sentences
@@ -32,7 +32,7 @@ def describe_plan(result: Sizing, fixes: Sequence[Fix], *, follows_problem: bool
         if follows_problem and result.is_enough:
             plan = f"Apart from that, {plan[0].lower()}{plan[1:]}"
         elif result.added:
-            plan = f"For this growth, {plan[0].lower()}{plan[1:]}"
+            plan = f"{'Even with' if result.is_enough else 'For'} this growth, {plan[0].lower()}{plan[1:]}"
     return join_sentences([plan, *_list_provisos(result)])
 
 
@@ -72,7 +72,7 @@ def _describe_action(result: Sizing, fixes: Sequence[Fix]) -> str:
             return f"Remove {pool}; the other pools are enough {goal}."
         return f"Replace {pool} with {format_mix([{**entry, 'zone': ''} for entry in added])} {goal}."
     verb = "Add" if result.present else "Use"
-    return first_that_fits(f"{verb} {describe_mix(added)} {goal}.", f"{verb} {count_nodes(added)} {goal}.")
+    return f"{verb} {describe_mix(added) if is_mix_brief(added) else count_nodes(added)} {goal}."
 
 
 def _remark_price(result: Sizing) -> str:

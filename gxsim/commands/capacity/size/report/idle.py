@@ -68,6 +68,8 @@ def idle_grid(result: Sizing, idle: Table) -> Grid:
     unit, rows = IdleUnit.of(idle), []
     has_pools = len(set(idle.columns["pool"])) > 1
     for part, entries in group_by_part(idle).items():
+        if not round(unit.sum(entries), 1):
+            continue
         pools = [f"{entry['pool']} ({unit.format(entry[unit.column])})" for entry in entries]
         where = listed(pools, MAX_POOLS) if entries[1:] else entries[0]["pool"]
         why = f": {entries[0]['why']}" if part is IdlePart.WITHHELD and not result.lacks_n_minus_1 else ""

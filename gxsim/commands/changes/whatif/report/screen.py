@@ -123,10 +123,11 @@ def whatif_answer(result: WhatIf, namespace: str = "", *, with_fixes: bool = Tru
         table = _summary_grid(finding for finding in review.all_findings if finding.key not in explained)
     elif not risks:
         table = next(iter(moves_grids(difference.moves.rows())), None)
+    names_outages = risks or (not review.allowed_downtime and find_change_harms(difference, result.after))
     findings = [
         *(in_other_namespaces(result.difference, namespace) if namespace else ()),
         *describe_pool_response(None, difference.pool_refusals),
-        *(() if risks else _describe_brief_outages(difference)),
+        *(() if names_outages else _describe_brief_outages(difference)),
         *_describe_held(difference),
     ]
     checked = [
