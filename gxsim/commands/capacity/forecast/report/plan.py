@@ -16,7 +16,7 @@ from gxsim.model.k8s.node_pool import NODE_COUNT
 from gxsim.report.capacity.load import name_bottleneck
 from gxsim.report.capacity.names import join_names
 from gxsim.report.text.formatting import counted, listed
-from gxsim.report.text.grid import Cell, Grid, Heading, Wrapping, row
+from gxsim.report.text.grid import Cell, Grid, Heading, Tone, Wrapping, row
 from gxsim.simulation.storage.forecast import ALERT_SHARE
 
 MAX_ROWS = 12
@@ -42,7 +42,8 @@ def plan_grid(plan: CapacityPlan, max_rows: int = MAX_ROWS) -> Grid:
     has_one_shape = len({step.shape for step in steps if step.nodes}) == 1
     rows = []
     for group in groups:
-        first, tone = group[0], "warn" if plan.is_urgent(group[0]) else ""
+        first = group[0]
+        tone: Tone = "warn" if plan.is_urgent(first) else ""
         cells = [Cell(format_order_day(plan, first), tone)] if has_lead_time else []
         cells += row(
             Cell(calendar.format_period(first.month, group[-1].month), tone),
