@@ -76,9 +76,7 @@ def test_only_a_draft_goes_without_a_verdict(variants):
 
 
 @pytest.mark.parametrize(("has_user", "are_drafts"), [(True, [True, False]), (False, [False])])
-def test_only_a_user_sees_the_draft_and_the_cell_keeps_the_final_page(
-    cluster, pages, monkeypatch, has_user, are_drafts
-):
+def test_only_a_user_sees_the_draft_and_the_final_page_is_kept(cluster, pages, monkeypatch, has_user, are_drafts):
     display = Mock()
     monkeypatch.setattr("IPython.display.display", display)
     monkeypatch.setattr(explorer_module, "_has_user", lambda: has_user)
