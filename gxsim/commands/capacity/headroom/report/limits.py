@@ -99,7 +99,8 @@ def explain_limit(load: LoadLimits, first: FirstLimit, throttled: Container | No
     user, resource = f"a pod of {cause.subject}" if first.workloads[1:] else "a pod", RESOURCES[cause.resource]
     if throttled and cause.workload:
         resource = f"its limit of {human_cpu(throttled.limits['cpu'])} CPU"
-        user = f"container {throttled.name} of {user}" if long_running_containers(cause.workload.template)[1:] else user
+        if long_running_containers(cause.workload.template)[1:]:
+            user = f"the {throttled.name} container in {user}"
     entry = next((row for row in load.rows if any(other[:2] == cause[:2] for other in row.causes)), None)
     usage = f"uses {format_used(entry)} of" if entry else "runs out of"
     when = f"At {load.reference} with all nodes up" if entry else "At that load"
