@@ -2,8 +2,7 @@
 
 from gxsim.analysis.utilisation.extrapolation import CapacityRange
 
-MEASURE_AGAIN = "Measure at a higher load."
-INSIDE_RANGE = f"This load is inside that range, so the answer is uncertain. {MEASURE_AGAIN}"
+INSIDE_RANGE = "This load is inside that range, so the answer is uncertain. Measure at a higher load."
 
 
 def describe_extrapolation(extent: CapacityRange, subject: str) -> str:

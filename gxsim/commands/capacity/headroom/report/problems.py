@@ -87,7 +87,7 @@ def _list_count_problems(result: Headroom) -> Iterator[CapacityProblem]:
         cause = "the control plane" if failure["losses_of_control_plane"] else "an admission webhook"
         node = NamedNode(failure["worst_loss"])
         title: str = Sentence("Node ", node, ": no new pod can start if it fails")
-        lead = Sentence("No new pod can start if ", node, " fails.")
+        lead: str = Sentence("No new pod can start if ", node, " fails.")
         yield CapacityProblem((HeadroomConcern.FATAL_FAILURE,), Verdict.AT_RISK, title, f"It takes down {cause}.", lead)
     if fits.now.is_quota and not fits.now.count:
         why = f"It has too little left of {fits.now.quota_resources}."
@@ -142,8 +142,8 @@ def _list_usage_problems(result: Headroom) -> Iterator[CapacityProblem]:
         yield CapacityProblem((HeadroomConcern.FULL_NODE,), Verdict.WARNING, title, why, lead)
     if result.p95 is not None and result.fits_by(USAGE) is None:
         why = "The input holds no measured usage of pods."
-        lead = "Headroom by usage is unknown."
-        yield CapacityProblem((HeadroomConcern.NO_USAGE,), Verdict.UNKNOWN, "Usage: unknown", why, lead)
+        keys = (HeadroomConcern.NO_USAGE,)
+        yield CapacityProblem(keys, Verdict.UNKNOWN, "Usage: unknown", why, "Headroom by usage is unknown.")
     why = "The scheduler counts requests, not usage. Low requests crowd the nodes, and high ones keep them idle."
     yield CapacityProblem((HeadroomConcern.REQUESTS,), Verdict.OK, "Resource requests: far from what the pods use", why)
 

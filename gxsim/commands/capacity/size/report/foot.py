@@ -49,7 +49,7 @@ def build_foot(result: Sizing) -> Foot:
 def describe_right_sizing(result: Sizing) -> Foot:
     """Say why requests are withheld, and where the usage behind the new ones is thin."""
     findings = [f"Some requests stay as they are; otherwise {violation}." for violation in result.withheld[-1:]]
-    not_checked = []
+    not_checked: list[str] = []
     if result.requests and (thin := sum(not known for known in result.requests.columns["has_history"])):
         samples = f"under {MIN_P95_SAMPLES} samples of usage"
         not_checked.append(Essential(f"With {samples}, the peaks of {counted(thin, 'workload')} may be higher."))
