@@ -272,7 +272,7 @@ def _uncertainties(beginning: InputSummary, about: Collection[str]) -> Foot:
     """Describe simulated pod placement, assumed network delays and unknown dependencies."""
     foot = Foot()
     is_simulated = beginning.placed and not (beginning.running or beginning.given)
-    if ABOUT_START_UPS in about and (is_simulated or beginning.keeps_simulated_nodes):
+    if ABOUT_START_UPS in about and (is_simulated or beginning.keeps_simulated_nodes or beginning.lacks_pods):
         foot += Foot(assumed=["Pod placement is simulated, so other nodes may matter in your cluster."])
     for note in beginning.notes:
         if ABOUT_DELAYS in about and note.about == ABOUT_DELAYS:

@@ -437,9 +437,8 @@ def _connection_facts(result: LossAnswer) -> Iterator[str]:
 
 def _list_assumed(result: LossAnswer) -> Iterator[str]:
     cluster, has_nodes = result.state.cluster, any(target.nodes for target in result.targets)
-    if has_nodes and pods_on_unknown_nodes(result.state).any():
-        lacking = "has no pods" if cluster.lacks("Pod") else "has the pods of some namespaces only"
-        yield f"The snapshot {lacking}, so gxsim placed the missing ones."
+    if has_nodes and pods_on_unknown_nodes(result.state).any() and not cluster.lacks("Pod"):
+        yield "The snapshot has the pods of some namespaces only, so gxsim placed the missing ones."
     if result.partly_evicted:
         yield "Evictions pause when too many nodes are down, so other pods may move in your cluster."
 

@@ -488,8 +488,6 @@ def _list_assumed(result: Survival, risks: Sequence[Risk]) -> Iterator[str]:
     has_block = any(impact.is_overload for risk in risks[:MAX_BLOCKS] for impact in risk.impacts)
     sentences = assumed_caveats(_find_assumption(result))
     yield from sentences if has_block or not risks else map(Detail, sentences)
-    if result.beginning is not None and result.beginning.lacks_pods:
-        yield "The snapshot has no pods, so gxsim placed them, and other nodes may matter in your cluster."
 
 
 def _list_unchecked(result: Survival) -> Iterator[str]:
