@@ -22,7 +22,6 @@ class PendingPods(NamedTuple):
     pods: list[int]
     lost: str = ""
     zone: str = ""
-    pinned: int = 0  # further pods that are pinned to the failed nodes, which more capacity would not help
     nodes: Nodes = ()  # that have failed
 
     @property

@@ -30,7 +30,6 @@ from gxsim.kube.scheduler import SchedulerProfile, trial_state
 from gxsim.kube.state import ORIGIN_SNAPSHOT, PENDING, ClusterState
 from gxsim.loader.case import Case
 from gxsim.model.spec import suite
-from gxsim.simulation.results.pod_reasons import owner_blocker
 from gxsim.util.rng import Streams
 lazy from gxsim.analysis.capacity.load.load_limits import find_lasting_overload
 
@@ -169,9 +168,7 @@ def describe_shortage(
     if not after.pending:
         return None
     nodes, pods = after.nodes, [decision.pod for decision in after.pending]
-    staying = set(pods_on_nodes(state, nodes)).difference(list_displaced_pods(state, nodes, zone))
-    pinned = sum(not owner_blocker(state, pod) for pod in staying)
-    return PendingPods(after.state, profile, pods, name_failure(state, nodes, zone), zone, pinned, nodes)
+    return PendingPods(after.state, profile, pods, name_failure(state, nodes, zone), zone, nodes)
 
 
 def has_spare_node(state: ClusterState, profile: SchedulerProfile, names: Collection[str]) -> bool:

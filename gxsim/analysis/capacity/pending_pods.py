@@ -72,7 +72,7 @@ def find_pending_after(state: ClusterState, profile: SchedulerProfile, failed_no
     after = simulate_rescheduling(state, failed_nodes, profile, moving=list_pods_needing_nodes(state, failed_nodes))
     lost = " and ".join(state.nodes[node].name for node in failed_nodes)
     pods = [decision.pod for decision in list_unplaced_pods(after)]
-    return PendingPods(after.state, profile, pods, lost, pinned=len(after.pending) - len(pods), nodes=failed_nodes)
+    return PendingPods(after.state, profile, pods, lost, nodes=failed_nodes)
 
 
 def propose_for_pending(unblocker: Unblocker, waiting: Sequence[int], worst_failure: Nodes) -> Proposal | None:
