@@ -263,7 +263,7 @@ def _with_stages(batch: Sequence[Edit], stages: Mapping[tuple[Change, ...], Migr
     if not staged:
         return list(batch)
     apply = partial(apply_stages, [stages[edit.changes] for edit in staged], staged[0].unread)
-    return [*(edit for edit in batch if edit.changes not in stages), replace(staged[0], apply=apply)]
+    return [*(edit for edit in batch if edit.changes not in stages), replace(staged[0], apply=apply, read=None)]
 
 
 def _find_nodes(trial: Trial, comparison: PlanComparison, harm: PlanHarm) -> list[str]:
