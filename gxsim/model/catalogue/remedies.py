@@ -150,7 +150,7 @@ REDIS = (
         name="redis-ha",
         when=RemedyCondition(images=("redis",)),
         effort=MIGRATION,
-        action="move the data to a new release of DandyDeveloper's chart redis-ha",
+        action="move the data to a new release of the chart redis-ha (Redis Sentinel)",
         set={"replicas": 3},
         scales="replicas",
         preconditions=(_THREE_NODES_OR_PENDING, _FREE_VOLUMES),

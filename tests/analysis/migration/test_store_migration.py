@@ -247,6 +247,13 @@ def test_the_new_name_is_free_unless_the_migration_has_begun(tmp_path):
     assert list_documents(find_migration(installed), *Role) == list_documents(remedy, *Role)
 
 
+@pytest.mark.slow
+def test_diff_accepts_that_the_policy_of_the_first_stage_selects_no_pod_yet(tmp_path):
+    case = load(*old_store(POSTGRES), DENY_ALL)
+    prepared = apply_changes(case, {"apply": write_stages(find_migration(case), tmp_path)[:1]})
+    assert "selects no pod" not in " ".join(gxsim.diff(case, prepared).findings.columns["message"])
+
+
 def test_a_direction_that_is_open_gets_no_policy():
     assert index_policies(find_migration(load(*old_store(POSTGRES)))) == {}
     policies = index_policies(find_migration(load(*old_store(POSTGRES), network_policy("shop/deny", egress=[]))))

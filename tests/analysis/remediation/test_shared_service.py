@@ -6,7 +6,7 @@ import gxsim
 from gxsim.analysis.base.fix_table import Label, list_fixes
 from gxsim.analysis.edits.revisions import apply_changes
 from gxsim.analysis.placement.place import place_case
-from gxsim.analysis.remediation.shared_service import plan_shared_service
+from gxsim.analysis.remediation.shared_service import list_equivalent_members, plan_shared_service
 from gxsim.errors import ScenarioError
 from gxsim.simulation.dependencies.build import get_graph
 from tests.support import builders as b
@@ -58,6 +58,12 @@ def test_the_service_selects_the_peers_of_one_organisation():
     assert service["spec"]["selector"] == {"app": "peer", "org": "Org1MSP"}
     [container] = patch["spec"]["template"]["spec"]["containers"]
     assert container["env"] == [{"name": "PEER_ENDPOINT", "value": "org1msp-gateway.fabric.svc.cluster.local:7051"}]
+
+
+def test_a_peer_of_another_organisation_is_no_substitute():
+    cluster = gxsim.load([*BASE, *peer("peer0"), *peer("peer1"), *peer("other", "Org2MSP")]).cluster
+    [member] = cluster.find_workloads("fabric/peer0")
+    assert [item.name for item in list_equivalent_members(member, cluster)] == ["peer0", "peer1"]
 
 
 def test_a_config_map_gets_only_the_new_address():

@@ -130,9 +130,9 @@ def test_a_workload_without_a_service_counts_as_an_outage(tmp_path):
 @pytest.mark.slow
 def test_pairs_are_counted_as_additional_and_a_leftover_service_is_no_application(tmp_path):
     path = written(tmp_path, [*pinned_app("db", on="a"), *pinned_app("web", replicas=2), *pinned_app("leftover")[1:]])
-    facts = " ".join(render(gxsim.survive(path, score=False)).foot.checked)
-    assert "additional outages" in facts
-    assert "1 of 2 applications has no outage" in facts
+    foot = render(gxsim.survive(path, score=False)).foot
+    assert "additional outages" in " ".join(foot.findings)
+    assert "1 of 2 applications has no outage" in " ".join(foot.checked)
 
 
 @pytest.mark.slow
