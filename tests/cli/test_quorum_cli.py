@@ -12,7 +12,7 @@ from gxsim.analysis.scenario.result import Result
 from gxsim.analysis.scenario.simulate import simulate
 from gxsim.cli import app
 from gxsim.commands.failures.quorum.quorum import quorum
-from gxsim.commands.failures.run.report.consensus import consensus_grids
+from gxsim.commands.failures.run.report.details import consensus_grids
 from gxsim.errors import ScenarioError
 from tests.support.answers import grid_rows
 from tests.support.paths import ROOT

@@ -3,12 +3,13 @@
 from collections import Counter
 from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from functools import cached_property, partial
+from itertools import pairwise
 from typing import NamedTuple
 
-from gxsim.analysis.advice.both_stores import BothStores, list_both_stores
 from gxsim.analysis.advice.question import ChangedCluster, Question
 from gxsim.analysis.advice.trial import ANY_KIND, Trial
 from gxsim.analysis.base.fix_table import Effort, Fix
+from gxsim.analysis.edits.revisions import Revision
 from gxsim.analysis.gaps.assumed_cluster import has_assumed_nodes
 from gxsim.analysis.inputs.input_summary import rejected_pods_table
 from gxsim.analysis.inputs.rollout_notes import STALLED
@@ -16,12 +17,15 @@ from gxsim.analysis.outage.comparison import Exemption, SweepImpacts, Tolerance,
 from gxsim.analysis.outage.effects import Effect
 from gxsim.analysis.outage.failure_sweep import FailureSweep
 from gxsim.analysis.outage.impact import Impact
+from gxsim.analysis.placement.increments import find_pod_creators
 from gxsim.analysis.placement.required_quotas import RequiredQuotas, find_required_quotas, join_quotas
+from gxsim.analysis.placement.rollout_bounds import find_rollout_bounds
 from gxsim.analysis.remediation.causes import Unavailability
 from gxsim.analysis.remediation.fixes import Objection, ObjectionCode, list_new_nodes
 from gxsim.analysis.runs.failures import Failure, fail_nodes
+from gxsim.analysis.runs.runner import SimulationStart
 from gxsim.analysis.targets.applications import Applications
-from gxsim.kube.state import PENDING, pod_top_owner
+from gxsim.kube.state import NO_OWNER, PENDING, pod_top_owner
 from gxsim.loader.scenario.targets import ObjectTarget
 from gxsim.model.catalogue.reservations import is_placeholder
 from gxsim.model.k8s.names import namespace_in, split_key
@@ -47,6 +51,24 @@ EXEMPTIONS = (
 )
 CLAIM_RESOURCES = ("persistentvolumeclaims", "requests.storage")  # of a quota, also behind the name of a StorageClass
 MAX_RECEIVERS = 4  # nodes with new pods whose failure is rescheduled, besides the fullest
+
+
+class BothStores(NamedTuple):
+    """The cluster at *start*, just before old stores in the *namespaces* are deleted."""
+
+    start: SimulationStart
+    namespaces: Collection[str]
+
+    def find_required_quotas(self) -> RequiredQuotas:
+        """Return the limits that admit both stores, and then still any one rollout or run of a CronJob."""
+        state, extra_pods = self.start.state, []
+        creators = find_pod_creators(state)
+        for row, owner in enumerate(state.owners):
+            if owner.parent == NO_OWNER and not owner.deleted and owner.namespace in self.namespaces:
+                surge, _ = find_rollout_bounds(owner.workload, owner.replicas, self.start.case.model)
+                if pods := 1 if owner.kind == "CronJob" else surge:
+                    extra_pods.append((int(creators[row]), pods))
+        return find_required_quotas(state, extra_pods)
 
 
 class Setback(NamedTuple):
@@ -168,7 +190,7 @@ class ClusterChecks:
 
     @cached_property
     def _installed(self) -> list[BothStores]:
-        return list_both_stores(self._changed.revision, self._old.origin)
+        return _list_both_stores(self._changed.revision, self._old.origin)
 
     def _check_broken_pods(self) -> Setback | None:
         """Check that no spread rule gets credit for replacing broken pods. New pods are assumed to work."""
@@ -331,3 +353,14 @@ def _find_stalled(trial: Trial) -> set[str]:
 
 def _count_rejected(trial: Trial) -> int:
     return sum(rejected_pods_table(trial.start.state).columns["missing"])
+
+
+def _list_both_stores(last: Revision, first: Revision) -> list[BothStores]:
+    """Return the cluster before each revision after *first*, up to *last*, that deletes a replaced store."""
+    moments = []
+    for before, after in pairwise(last.since(first) or last.since(last.origin) or ()):
+        if replacements := before.case.cluster.replacements:
+            old, new = ({workload.key for workload in side.case.cluster.workloads} for side in (before, after))
+            if namespaces := {item.namespace for item in replacements if item.old_key in old - new}:
+                moments.append(BothStores(before.start, namespaces))
+    return moments

@@ -10,14 +10,13 @@ Values that are given together share one rollout, as the patches of a plan do. T
 5. Running pods get shorter tolerations.
 """
 
-from collections.abc import Callable, Iterable, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from dataclasses import replace
 from functools import partial
 
 from gxsim.analysis.base.change import WITH
 from gxsim.analysis.base.stage import MigrationStage
 from gxsim.analysis.edits.documents import merge_documents
-from gxsim.analysis.edits.node_shorthands import add_worker, mark_ready, uncordon
 from gxsim.analysis.edits.workload_shorthands import describe_effect, patch_workloads, shorten_tolerations
 from gxsim.analysis.gaps.assumed_cluster import lacks_nodes, with_nodes_assumed
 from gxsim.analysis.inputs.edit import WITH_SOURCE, Documents, Edit, apply_in_turn
@@ -36,20 +35,27 @@ from gxsim.analysis.remediation.known_remedies import KnownRemedy
 from gxsim.analysis.remediation.remedy import Remedy
 from gxsim.analysis.remediation.remedy_edits import edit_for_remedy
 from gxsim.analysis.remediation.remedy_finder import RemedyFinder
-from gxsim.analysis.remediation.rewind import restore_nodes
+from gxsim.analysis.remediation.rewind import FAILURE_TAINTS, restore_nodes
 from gxsim.analysis.remediation.volume_moves import find_destination_nodes, move_pod_and_volumes
 from gxsim.analysis.runs.runner import SimulationStart
 from gxsim.errors import Argument, ScenarioError
-from gxsim.kube.apiserver.admission_context import object_namespace
+from gxsim.kube.apiserver.admission_context import object_name, object_namespace
+from gxsim.kube.controllers.node.node_lifecycle import UNSCHEDULABLE_KEY
 from gxsim.kube.state.volume_nodes import pinning_volumes
 from gxsim.loader.case import Case
+from gxsim.loader.control_plane.nodes import is_control_plane_label
 from gxsim.loader.files.documents import Document
 from gxsim.loader.files.fields import suggest_name
+from gxsim.loader.nodes.cloned_nodes import clone_node_documents, documents_by_name
+from gxsim.loader.nodes.node_manifest import build_node_manifest
+from gxsim.loader.scenario.field_paths import with_value_at
 from gxsim.loader.scenario.targets import find_node, find_pods
 from gxsim.model.base.notes import ASSUMED, Note, NoteCode
+from gxsim.model.k8s.node import Node
 from gxsim.model.spec.model import Model
 from gxsim.model.spec.node_pools import DeclaredPool
 from gxsim.simulation.dependencies.build import get_graph
+from gxsim.util.nested_fields import list_at, mapping_at
 from gxsim.util.units import listed
 lazy from gxsim.analysis.remediation.shared_service import plan_shared_service
 
@@ -119,7 +125,7 @@ def _restore_nodes(fixes: Sequence[Shorthand], start: SimulationStart) -> Edit:
     effect = "makes it Ready again, with its pods and without their replacements"
     return replace(
         _start_edit(fixes),
-        apply=partial(mark_ready, names),
+        apply=partial(_mark_ready, names),
         amend=partial(_with_restored_nodes, names),
         is_in_place=True,
         notes=tuple(_note(f"Node {name}", effect) for name in names),
@@ -163,7 +169,7 @@ def _edit_documents(known: Remedies, fixes: Sequence[Shorthand], start: Simulati
     for fix in fixes:
         name = fix.target.name
         if fix.kind is Remedy.ADD_NODE:
-            steps.append(partial(add_worker, nodes[name]))
+            steps.append(partial(_add_worker, nodes[name]))
             notes.append(_note(f"Node {name}", "adds a worker like it"))
         elif fix.kind is Remedy.UNCORDON:
             steps.append(partial(uncordon, name))
@@ -325,3 +331,42 @@ SINGLE_STEPS: dict[Remedy, Expansion] = {
     Remedy.OFF_DISK_BACKUP: _move_backups,
     Remedy.SHARED_SERVICE: _share_service,
 }
+
+
+def _add_worker(like: Node, documents: Documents) -> Documents:
+    """Return *documents* plus a copy of the node *like*, without its role in the control plane and its images."""
+    # A node that gxsim assumes, or that an autoscaler has added, has no document.
+    original = documents_by_name(documents, "Node").get(like.name) or Document(build_node_manifest(like), WITH_SOURCE)
+    labels = {key: value for key, value in like.labels.items() if not is_control_plane_label(key, value)}
+    status = {name: part for name, part in mapping_at(original.value, "status").items() if name != "images"}
+    worker = {**original.value, "metadata": {**original.value["metadata"], "labels": labels}, "status": status}
+    return [*documents, *clone_node_documents(documents, original.with_value(worker), 1)]
+
+
+def uncordon(name: str, documents: Documents) -> Documents:
+    """Return *documents* with the Node *name* schedulable."""
+
+    def edit(node: Document) -> Document:
+        return _without_taints(with_value_at(node, ("spec", "unschedulable"), False), [UNSCHEDULABLE_KEY])
+
+    return [edit(document) if _is_node(document, [name]) else document for document in documents]
+
+
+def _mark_ready(names: Collection[str], documents: Documents) -> Documents:
+    """Return *documents* with the Nodes *names* Ready, and without the taints of their failure."""
+
+    def edit(node: Document) -> Document:
+        others = [item for item in list_at(node.value, "status", "conditions") if item.get("type") != "Ready"]
+        conditions = [*others, {"type": "Ready", "status": "True"}]
+        return _without_taints(with_value_at(node, ("status", "conditions"), conditions), FAILURE_TAINTS)
+
+    return [edit(document) if _is_node(document, names) else document for document in documents]
+
+
+def _is_node(document: Document, names: Collection[str]) -> bool:
+    return document.kind == "Node" and object_name(document.value) in names
+
+
+def _without_taints(node: Document, keys: Collection[str]) -> Document:
+    taints = [taint for taint in list_at(node.value, "spec", "taints") if taint.get("key") not in keys]
+    return with_value_at(node, ("spec", "taints"), taints)

@@ -7,8 +7,9 @@ import math
 from collections import defaultdict
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace
+from functools import cached_property
 from itertools import pairwise
-from typing import Any
+from typing import Any, NamedTuple
 
 from gxsim.analysis.base.verdict import Verdict
 from gxsim.analysis.outage.effects import DeniedLink, Effect, Meaning, OtherRuns, Overloaded
@@ -24,7 +25,6 @@ from gxsim.analysis.outage.impact import (
 )
 from gxsim.analysis.outage.impact_classes import ImpactClassifier, Route
 from gxsim.analysis.outage.roles import may_follow_role
-from gxsim.analysis.outage.startup_waits import StartupWaits
 from gxsim.analysis.runs.races import (
     JUDGED_OUTAGES,
     SERVICE_OUTCOMES,
@@ -53,6 +53,7 @@ from gxsim.simulation.dependencies.propagation import FAILS, MAY_FAIL, is_select
 from gxsim.simulation.dependencies.root_cause import CausalStep, RootCauseFinder, immediate_reason
 from gxsim.simulation.reasons import Reason, ReasonCode
 from gxsim.simulation.results import ranges
+from gxsim.simulation.results.pod_reasons import PodReasons
 from gxsim.simulation.results.scope import is_in_scope
 
 MIN_PROLONGATION_S = 60.0  # assumed: a shorter wait for a dependency is part of starting up
@@ -66,6 +67,39 @@ OTHER_RUN_VERDICTS = {
     ranges.MAY_FAIL_FOR: Verdict.UNKNOWN,
     ranges.FAILED: Verdict.WARNING,
 }
+
+
+class StartupWait(NamedTuple):
+    """The *target* for which a pod waits, and the time at which that pod got its node."""
+
+    target: Vertex
+    bound_s: float
+
+
+class StartupWaits:
+    """The pods that still wait at the end of the run of *health*."""
+
+    def __init__(self, health: Health):
+        self._health = health
+
+    def find(self, vertex: Vertex) -> StartupWait | None:
+        """Return what keeps a pod of the Service or workload *vertex* from starting, if that is a dependency."""
+        health = self._health
+        if vertex.kind != SERVICE and vertex not in health.graph.workloads:
+            return None
+        for pod in health.intrinsic.pods(vertex):
+            for dependency in health.graph.direct_dependencies(health.intrinsic.pod_workloads[pod]):
+                if not dependency.blocks_startup or health.states.overall(dependency.target).states[-1] != FAILS:
+                    continue
+                reason = self._reasons.explain_pod(pod) if health.timeline.state.pod_exists[pod] else None
+                if reason and reason.code is ReasonCode.STARTUP_DEPENDENCY_DOWN:
+                    times_s, nodes = health.timeline.changes("pod_node").for_row(pod)
+                    return StartupWait(dependency.target, float(times_s[nodes >= 0][0]))
+        return None
+
+    @cached_property
+    def _reasons(self) -> PodReasons:
+        return PodReasons(self._health.timeline, self._health)
 
 
 def find_impacts(observed: Iterable[Impact], classifier: ImpactClassifier, namespace: str = "") -> tuple[Impact, ...]:

@@ -18,6 +18,6 @@ This package decides:
 - Does a workload get a second replica or a spread constraint? ``list_redundancy_fixes`` in ``redundancy``.
 - Which of several PDBs stays with a pod, and what becomes of the others? ``overlapping_pdbs``.
 - Is there evidence that a workload can run twice? ``needs_confirmation`` in ``second_replica``.
-- Is a known remedy safe here, and does this version have its keys? ``preconditions`` and ``installed_versions``.
+- Is a known remedy safe here, and does this version have its keys? ``preconditions`` and ``remedy_finder``.
 - Which remedy ends a root cause? ``RemedyChooser`` in ``chooser``. All remedies are members of ``remedy.Remedy``.
 """

@@ -8,10 +8,9 @@ from dataclasses import replace
 from fnmatch import fnmatchcase
 from functools import cached_property
 from itertools import chain
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, NamedTuple
 
 from gxsim.analysis.migration.files import InputObjects
-from gxsim.analysis.remediation.installed_versions import find_chart_version, find_installed
 from gxsim.analysis.remediation.known_remedies import KnownRemedy
 from gxsim.analysis.remediation.preconditions import RemedySubject, apply_preconditions
 from gxsim.analysis.remediation.safety import list_replica_objections
@@ -33,6 +32,7 @@ from gxsim.model.catalogue.lookup import (
     identify_software,
     list_image_names,
     read_chart_name,
+    read_chart_version,
 )
 from gxsim.model.catalogue.remedies import BY_OWNER, INCLUDED_CHARTS
 from gxsim.model.catalogue.store_rules import Promoter
@@ -49,6 +49,7 @@ from gxsim.model.k8s.remedy_entry import (
     STORAGE_CLASS_KEY,
     STUCK_POD,
     VOLUME_DOWN,
+    CheckedVersions,
     RemedyCondition,
     RemedyEntry,
 )
@@ -60,6 +61,7 @@ if TYPE_CHECKING:  # the capacity commands do not load the simulator
     from gxsim.analysis.targets.applications import Applications
     from gxsim.analysis.targets.judge import Judgement
     from gxsim.analysis.targets.root_causes import RootCause
+
 
 RELEASE_LABELS = ("app.kubernetes.io/instance", "release")
 EDITABLE_KINDS = ("Deployment", "StatefulSet")
@@ -74,6 +76,23 @@ RISKS_BY_REASON = {
 # Why a remedy cannot be simulated. Each follows "not simulated, because".
 NO_STAND_IN = "gxsim has no model of the result"
 NO_WORKLOAD = "its operator creates the pods itself"
+
+
+class InstalledVersion(NamedTuple):
+    """The *version* in the input, or "" if it is unknown, and those that were *checked*, if an entry lists any."""
+
+    checked: CheckedVersions | None = None
+    version: str = ""
+
+    @property
+    def is_too_old(self) -> bool:
+        return self.checked is not None and self.checked.is_too_old(self.version)
+
+    @property
+    def checked_with(self) -> str:
+        """The last version that was checked, unless the installed one is covered or there is no key to check."""
+        has_key = self.checked is not None and self.checked.first
+        return str(self.checked) if self.checked and has_key and not self.checked.covers(self.version) else ""
 
 
 class RemedyFinder:
@@ -345,13 +364,13 @@ class RemedyFinder:
         document = resource or (self._input.find(_refer_to(workload)) if workload else None)
         dependencies = document.chart_dependencies if document else {}
         chart, is_listed = dependencies.get(name_in_labels, name_in_labels), name_in_labels in dependencies
-        installed = find_chart_version(entry, chart, labels)
+        installed = _find_chart_version(entry, chart, labels)
         # A chart that is older than its key still leaves the field that this key would set.
         has_chart_key = chart in entry.chart_keys and not installed.is_too_old
         is_chart_value = has_chart_key or bool(entry.when.charts and not (entry.resource or entry.action))
         if not is_chart_value:
             workloads = chain([workload] if workload else [], self._state.cluster.workloads)
-            installed = find_installed(entry, self._find_operator(group) if group else None, workloads)
+            installed = _find_installed(entry, self._find_operator(group) if group else None, workloads)
         if installed.is_too_old:
             return None
         if workload and (is_chart_value or resource is None):
@@ -446,3 +465,26 @@ def _lacks_spare_copy(provider: VolumeProvider) -> bool:
     """Return True if a volume or a pool that the input describes stops with any one of its failure domains."""
     is_described = provider.settings.layout == REPLICAS or provider.name in provider.group.pools
     return is_described and provider.settings.layout != SERVER and provider.sufficient == len(provider.domains)
+
+
+def _find_chart_version(entry: RemedyEntry, chart: str, labels: Mapping[str, str]) -> InstalledVersion:
+    """Return the version of *chart* in the *labels* of an object, and what *entry* says about that chart."""
+    checked = next((versions for versions in entry.versions if versions.chart == chart), None)
+    return InstalledVersion(checked, read_chart_version(labels))
+
+
+def _find_installed(entry: RemedyEntry, operator: Workload | None, workloads: Iterable[Workload]) -> InstalledVersion:
+    """Return the version that matters if *entry* changes no installed chart: that of its operator or product.
+
+    The first of *workloads* with the product's image shows it. A chart that the entry installs has no version yet.
+    """
+    for checked in entry.versions:
+        if checked.chart in (*entry.chart_keys, *entry.when.charts):
+            continue
+        if checked.image:
+            images = (container.image for workload in workloads for container in workload.template.containers)
+            image = next((image for image in images if f"/{checked.image}:" in f"/{image}"), "")
+        else:
+            image = operator.template.containers[0].image if operator and checked.software else ""
+        return InstalledVersion(checked, image.partition("@")[0].rpartition("/")[2].partition(":")[2])
+    return InstalledVersion()

@@ -3,17 +3,20 @@
 The step follows from the nodes that the pod may use, because the scheduler's message also counts all others.
 """
 
-from collections.abc import Iterable, Sequence
+from collections import defaultdict
+from collections.abc import Collection, Iterable, Sequence
 from dataclasses import replace
 from itertools import product
 
+import numpy as np
+
 from gxsim.analysis.buying.copy_market import choose_node_to_copy
+from gxsim.analysis.buying.trial_nodes import add_copies
 from gxsim.analysis.placement.blocker_labels import describe_blockers, resource_label
 from gxsim.analysis.remediation.causes import Confined, Unschedulable
 from gxsim.analysis.remediation.changes import list_changes
 from gxsim.analysis.remediation.fixes import Shorthand, Shorthands, target_of
 from gxsim.analysis.remediation.neighbours import find_neighbour
-from gxsim.analysis.remediation.node_copies import find_allowed_by_pod_rules, find_large_enough
 from gxsim.analysis.remediation.node_pressure import find_pressure, propose_for_condition
 from gxsim.analysis.remediation.outdated_pods import propose_for_outdated_pod
 from gxsim.analysis.remediation.pool_limits import find_refusal_at_limit, is_in_pool, propose_pool_limits
@@ -31,7 +34,11 @@ from gxsim.analysis.remediation.unbound_claims import propose_for_unbound_claim
 from gxsim.analysis.remediation.usable_nodes import find_usable_nodes, lacks_on_demand_node, list_untolerated_keys
 from gxsim.analysis.runs.reschedule import pods_on_nodes
 from gxsim.kube.controllers.admission.node_name import allowed_nodes
+from gxsim.kube.controllers.volume.ephemeral_claims import create_trial_pod
+from gxsim.kube.scheduler import DEFAULT_PROFILE, Framework, SchedulerProfile, trial_state
+from gxsim.kube.scheduler.plugins.inter_pod_affinity import InterPodAffinity
 from gxsim.kube.scheduler.plugins.node_ports import ports_conflict
+from gxsim.kube.scheduler.plugins.pod_topology_spread import PodTopologySpread
 from gxsim.kube.scheduler.plugins.taint_toleration import first_untolerated
 from gxsim.kube.state import ClusterState, pod_workload_key, pod_workload_kind
 from gxsim.kube.state.ownership import pods_by_top_owner
@@ -49,7 +56,7 @@ from gxsim.model.catalogue.startup_taints import STARTUP_TAINTS
 from gxsim.model.k8s.cluster import Volume
 from gxsim.model.k8s.fit_error import INTER_POD_CONSTRAINTS, Constraint, FitError
 from gxsim.model.k8s.names import split_key
-from gxsim.model.k8s.node import Node
+from gxsim.model.k8s.node import Node, is_per_node_label
 from gxsim.model.k8s.node_pool import PoolRefusal
 from gxsim.model.k8s.pod import PodTemplate
 from gxsim.model.spec.model import Model
@@ -93,6 +100,8 @@ WITHOUT_OWN_CAUSE = (  # their sentences do not say what blocks the pod
     Remedy.CONTROL_PLANE_NODE,
     Remedy.SCHEDULING_RULES,
 )
+
+INTER_POD_RULES = SchedulerProfile(filters=(InterPodAffinity.name, PodTopologySpread.name), scores={})
 
 
 def propose_for_unschedulable(cause: Unschedulable, state: ClusterState, model: Model) -> Proposal:
@@ -325,10 +334,10 @@ def _propose_first_node(cause: Unschedulable, state: ClusterState, model: Model,
     workers = {row for row in models if not is_tainted_control_plane(state.nodes[row], state.cluster)}
     if not workers:
         return _propose_control_plane_node(cause, state)
-    models = find_large_enough(cause, state, workers)
+    models = _find_large_enough(cause, state, workers)
     if not models:
         return _propose_larger_node(cause, state)
-    models = find_allowed_by_pod_rules(cause, state, models)
+    models = _find_allowed_by_pod_rules(cause, state, models)
     if not models:
         return Proposal(Remedy.POD_RULES, name)
     nodes, refusal = [state.nodes[row] for row in sorted(models)], find_refusal_at_limit(cause, state)
@@ -444,3 +453,36 @@ def _describe_missing_label(template: PodTemplate, nodes: Sequence[Node]) -> str
         if value not in values:
             return f"No node has the label {key}={value}" + (f", only {listed(values, 3)}" if values else "")
     return ""
+
+
+def _find_large_enough(cause: Unschedulable, state: ClusterState, nodes: Collection[int]) -> set[int]:
+    """Return those of *nodes* whose copy has capacity for the pod beside its DaemonSet pods."""
+    requests = state.request_vector(cause.template, cause.template.requests)
+    free = state.allocatable.copy()
+    for pod in _find_daemon_pods(state, nodes):
+        free[state.pod_node[pod]] -= state.requests_of(pod)
+    return {node for node in nodes if (np.maximum(free[node], 0) >= requests).all()}
+
+
+def _find_allowed_by_pod_rules(cause: Unschedulable, state: ClusterState, nodes: Collection[int]) -> set[int]:
+    """Return those of *nodes* whose copy meets the pod's affinity, anti-affinity and topology spread constraints."""
+    if cause.fit_error.constraints.isdisjoint(INTER_POD_CONSTRAINTS):
+        return set(nodes)
+    alike = defaultdict[frozenset[tuple[str, str]], list[int]](list)  # their copies lie in the same domains
+    for node in sorted(nodes):
+        labels = state.nodes[node].labels.items()
+        alike[frozenset(label for label in labels if not is_per_node_label(label[0]))].append(node)
+    trial = trial_state(state, with_history=False)
+    copies = add_copies(trial, [state.nodes[rows[0]] for rows in alike.values()], DEFAULT_PROFILE)
+    for pod in pods_on_nodes(state, cause.failed):
+        trial.delete(pod)
+    is_feasible = Framework(trial, INTER_POD_RULES).feasible(create_trial_pod(trial, "probe", cause.template))
+    return {node for rows, copy in zip(alike.values(), copies, strict=True) if is_feasible[copy] for node in rows}
+
+
+def _find_daemon_pods(state: ClusterState, nodes: Collection[int]) -> list[int]:
+    """Return the pods of *nodes* that their copies would also run. A copy is a worker, and has no static pods."""
+    rows = [row for row, owner in enumerate(state.owners) if owner.kind == "DaemonSet"]
+    is_daemon = state.pod_active & np.isin(state.pod_owner, rows)
+    pods: list[int] = np.flatnonzero(is_daemon & np.isin(state.pod_node, list(nodes))).tolist()
+    return pods

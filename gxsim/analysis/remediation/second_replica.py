@@ -10,18 +10,26 @@ from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import replace
 from typing import Any
 
-from gxsim.analysis.remediation.embedded_databases import list_database_objections
 from gxsim.analysis.remediation.fixes import Objection, ObjectionCode, find_replicated_workload
 from gxsim.errors import Argument
 from gxsim.kube.datastores.catalog import command_line
+from gxsim.kube.datastores.container_settings import ContainerSettings, SettingsReader
 from gxsim.kube.datastores.roles import find_dataless_role
 from gxsim.loader.case import Case
 from gxsim.loader.objects.rbac import bootstrap_policy, parse_roles_and_bindings
+from gxsim.model.catalogue.embedded_databases import (
+    EMBEDDED_DEFAULTS,
+    EMBEDDED_SETTINGS,
+    SHARED_DATABASE,
+    EmbeddedDefault,
+)
 from gxsim.model.catalogue.lookup import (
     find_chart_name,
+    find_container_software,
     find_declared_software,
     find_software,
     find_store_guess,
+    has_image_pattern,
     list_software,
 )
 from gxsim.model.catalogue.software import Category, Datastore, SecondReplica, Software
@@ -114,7 +122,7 @@ def is_declared_redundant(cluster: Cluster, workload: Workload) -> bool:
 def _list_signs(cluster: Cluster, workload: Workload) -> Iterator[Objection]:
     """Yield the signs of a datastore, a controller, or work that must happen once, in ports, names and permissions."""
     template = workload.template
-    yield from list_database_objections(cluster, template)
+    yield from _list_database_objections(cluster, template)
     names = " ".join([workload.name, *(container.image_name for container in template.containers[:1])])
     guess = find_store_guess(template, _list_undeclared_ports(cluster, template), find_chart_name(workload))
     if guess:
@@ -223,3 +231,29 @@ def _granted_rules(cluster: Cluster, template: PodTemplate) -> Iterator[RbacRule
     for role in (*roles, *bootstrap_policy()):
         if isinstance(role, Role) and role.full_key in keys:
             yield from role.rules
+
+
+def _list_database_objections(cluster: Cluster, template: PodTemplate) -> Iterator[Objection]:
+    """Yield objections if a second pod of *template* would not share the database, or must not share it."""
+    reader, spec = SettingsReader(cluster.configurations), template.manifest.get("spec") or {}
+    for container, fields in zip(template.containers, spec.get("containers") or (), strict=False):
+        if find_container_software(container):  # a known sidecar may keep its own position in SQLite
+            continue
+        known = next((entry for entry in EMBEDDED_DEFAULTS if has_image_pattern(container.image, entry.images)), None)
+        if known and known.runs_alone:
+            yield Objection(ObjectionCode.SINGLE_OPERATOR, known.name)
+        if objection := _check_settings(known, reader.read(fields, spec, template.namespace)):
+            yield objection
+
+
+def _check_settings(known: EmbeddedDefault | None, settings: ContainerSettings) -> Objection | None:
+    if known and known.development_command in settings.command.split():
+        return Objection(ObjectionCode.DEVELOPMENT_MODE, f"{known.name} with {known.development_command}")
+    lines = [settings.command, *(f"{name}={value}" for name, value in settings.variables.items() if value)]
+    for database, pattern in EMBEDDED_SETTINGS.items():
+        if any(map(pattern.search, lines)):
+            return Objection(ObjectionCode.EMBEDDED_DATABASE, database)
+    if known is None or any(not missing.is_one_key for missing in settings.missing):
+        return None  # a ConfigMap or Secret that the input lacks may name the database
+    has_shared_database = any(map(SHARED_DATABASE.search, [*lines, *settings.unresolved, *settings.files.values()]))
+    return None if has_shared_database else Objection(ObjectionCode.EMBEDDED_DATABASE, known.database)

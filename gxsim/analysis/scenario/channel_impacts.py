@@ -1,4 +1,4 @@
-"""The impacts on a Fabric channel that only its simulated writes show. ``measured_outages.py`` adds the stalls."""
+"""The impacts on a Fabric channel that only its simulated writes show. ``impacts.py`` adds the stalls."""
 
 from collections.abc import Iterator, Mapping
 from typing import Any

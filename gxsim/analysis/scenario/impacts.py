@@ -2,15 +2,18 @@
 
 import math
 from collections import defaultdict
-from collections.abc import Iterator, Sequence
+from collections.abc import Collection, Iterator, Sequence
 from dataclasses import replace
 from typing import Any
 
+import numpy as np
+
 from gxsim.analysis.base.result import tables_by_name
 from gxsim.analysis.base.verdict import Verdict
+from gxsim.analysis.outage.channel_stalls import extend_outage, find_channel_outage, with_channel_stalls
 from gxsim.analysis.outage.connection_errors import NO_TARGETS, ErrorTolerance, RunErrors
 from gxsim.analysis.outage.detectors import detect_run
-from gxsim.analysis.outage.effects import DeniedLink, Effect, FailedJob, FailedRequests, OomKill
+from gxsim.analysis.outage.effects import DeniedLink, Effect, FailedJob, FailedRequests, MeasuredStall, OomKill
 from gxsim.analysis.outage.find_impacts import WITHOUT_OUTAGE, find_impacts, judge_preexisting, outage_impacts
 from gxsim.analysis.outage.impact import Impact, impacts_table
 from gxsim.analysis.outage.impact_classes import ImpactClassifier
@@ -19,14 +22,13 @@ from gxsim.analysis.outage.out_of_memory import find_memory_kills
 from gxsim.analysis.outage.slow_etcd import find_slow_etcd
 from gxsim.analysis.runs.runner import SimulationStart
 from gxsim.analysis.scenario.downtimes import downtimes_table
-from gxsim.analysis.scenario.measured_outages import with_measured_outages
 from gxsim.analysis.scenario.result import Result
 from gxsim.analysis.scenario.side_effects import find_side_effects, optional_rows
 from gxsim.analysis.state.service_status import ServiceStatus, find_planned_paths
 from gxsim.kube.state.selection import workloads_without_service
 from gxsim.model.base.object_ref import ObjectRef
 from gxsim.model.base.table import SOONEST_S, Table
-from gxsim.simulation.dependencies.graph import ENTRY, PATH, SERVICE, Vertex
+from gxsim.simulation.dependencies.graph import CHANNEL, ENTRY, PATH, SERVICE, Vertex
 from gxsim.simulation.dependencies.health import Health
 from gxsim.simulation.dependencies.outages import Outage, OutageKind
 from gxsim.simulation.reasons import Cause, Reason, ReasonCode
@@ -35,6 +37,9 @@ from gxsim.simulation.results.uptime import services_without_pods
 from gxsim.simulation.results.workloads import summarize_ready_pods
 
 SYMPTOMS = (Cause.DEPENDENCY, Cause.ORDER, Cause.DAEMON_SET)  # of another pod or a node being down
+
+MAX_FAILED_PERCENT = 5.0  # users have recovered once no more than this fail beyond the usual share
+NOISE_SIGMAS = 4.0
 
 
 def with_impacts(result: Result) -> Result:
@@ -62,7 +67,7 @@ def _observe(result: Result, classifier: ImpactClassifier, tolerance: ErrorToler
     detected += find_slow_etcd(run.health)
     observed = list(judge_preexisting(outages.find(), outages.statuses, result.case.cluster, SOONEST_S))
     observed += [*detected, *find_side_effects(result, detected, outages.explained_workloads)]
-    observed = with_measured_outages(observed, result, run.health)
+    observed = _with_measured_outages(observed, result, run.health)
     errors = RunErrors(run, detected, classifier, tolerance)
     measured = set[ObjectRef]()  # the simulated requests have extended these outages already
     if result.traffic:
@@ -177,3 +182,85 @@ class _OutageImpacts:
     def _backends(self, outage: Outage) -> Sequence[Vertex]:
         """Return the workloads behind the Service that is down, or else the affected object itself."""
         return self.health.graph.backends.get(outage.vertex, [outage.vertex])
+
+
+def _with_measured_outages(impacts: Sequence[Impact], result: Result, health: Health) -> list[Impact]:
+    """Return *impacts* with the downtimes that the data plane of *result* shows for channels and users."""
+    if result.ledgers:
+        impacts = _with_write_impacts(_with_simulated_stalls(impacts, result), result)
+    else:
+        impacts = with_channel_stalls(impacts, health, SOONEST_S, result.seed)
+    is_felt = any(impact.is_down and impact.object.kind in (PATH, ENTRY) for impact in impacts)
+    return list(_with_failed_requests(impacts, result)) if result.traffic and is_felt else impacts
+
+
+def _with_simulated_stalls(impacts: Sequence[Impact], result: Result) -> list[Impact]:
+    from gxsim.fabric.backlog import STALLED  # start-up time: most runs have no ledger
+
+    impacts = list(impacts)
+    for series in result.ledgers:
+        if not (longest := series.longest_pause(STALLED)):
+            continue
+        measured = MeasuredStall(int(series.most_outbox.max()))
+        stalls_s = tuple((pause.from_s, pause.to_s) for pause in series.pauses if pause.state == STALLED)
+        if down := find_channel_outage(impacts, series.name):
+            impacts.remove(down)
+            impacts.append(
+                replace(extend_outage(down, np.array(stalls_s), result.timeline.horizon_s), payload=measured)
+            )
+        elif not any(item.effect is Effect.DOWN and item.vertex == (CHANNEL, "", series.name) for item in impacts):
+            channel = ObjectRef(CHANNEL, "", series.name)
+            impacts.append(
+                Impact(channel, Effect.STALLS, "", measured, downtime_s=longest.duration_s, stalls_s=stalls_s)
+            )
+    return impacts
+
+
+def _with_write_impacts(impacts: Sequence[Impact], result: Result) -> list[Impact]:
+    """Add what the simulated writes show, unless the dependency graph has found it already."""
+    from gxsim.analysis.scenario.channel_impacts import find_write_impacts  # start-up time: most runs have no ledger
+
+    known = {(impact.object, impact.effect) for impact in impacts}
+    measured = (impact for series in result.ledgers for impact in find_write_impacts(result, series))
+    return [*impacts, *(impact for impact in measured if (impact.object, impact.effect) not in known)]
+
+
+def _with_failed_requests(impacts: Sequence[Impact], result: Result) -> Iterator[Impact]:
+    from gxsim.analysis.scenario.traffic_problems import all_users  # start-up time: most runs have no traffic
+
+    for impact in impacts:
+        if impact.is_down and impact.object.kind == ENTRY and (failing := _find_failing(result, [impact.name])):
+            windows = np.array([(row["from_s"], row["to_s"]) for row in failing])
+            yield extend_outage(impact, windows, result.timeline.horizon_s)
+        elif impact.effect is Effect.REQUESTS_FAIL and (
+            failing := _find_failing(result, all_users(result.tables["paths"]))
+        ):
+            answered = np.average([row["answered_percent"] for row in failing], weights=[*map(_count_sent, failing)])
+            has_ended = failing[-1]["to_s"] < result.timeline.horizon_s
+            failed = impact.payload_as(FailedRequests)._replace(
+                failed_percent=100 - float(answered), is_measured=has_ended
+            )
+            yield replace(impact, payload=failed, downtime_s=sum(row["to_s"] - row["from_s"] for row in failing))
+        else:
+            yield impact
+
+
+def _find_failing(result: Result, populations: Collection[str]) -> list[dict[str, Any]]:
+    """Return the rows of ``traffic_over_time`` in which *populations* fail more often than before the faults."""
+    rows = [
+        row for row in result.tables["traffic_over_time"].rows() if row["population"] in populations and row["rate"]
+    ]
+    before = [row for row in rows if row["phase"] == "before"]
+    if not before:
+        return []
+    usual = float(np.average([row["answered_percent"] for row in before], weights=[*map(_count_sent, before)]))
+
+    def is_failing(row: dict[str, Any]) -> bool:
+        noise = NOISE_SIGMAS * math.sqrt(max(usual * (100 - usual), 0.0) / _count_sent(row))
+        return row["phase"] != "before" and usual - row["answered_percent"] > max(MAX_FAILED_PERCENT, noise)
+
+    return list(filter(is_failing, rows))
+
+
+def _count_sent(row: dict[str, Any]) -> float:
+    return float(row["rate"] * (row["to_s"] - row["from_s"]))

@@ -3,7 +3,7 @@
 import pytest
 
 import gxsim
-from gxsim.analysis.edits.node_shorthands import uncordon
+from gxsim.analysis.edits.shorthands import uncordon
 from gxsim.loader.files.documents import Document
 from tests.support import builders as b
 

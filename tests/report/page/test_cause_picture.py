@@ -3,8 +3,7 @@
 import pytest
 
 import gxsim
-from gxsim.commands.failures.drain.report.drain_timeline import build_timeline
-from gxsim.commands.failures.drain.report.page import drain_files
+from gxsim.commands.failures.drain.report.page import build_timeline, drain_files
 from gxsim.commands.failures.survive.report.page import application_rows, survive_files
 from gxsim.commands.report import write as writing
 from gxsim.report.page.cause_picture import FIRST_BOXES, BranchStart, draw_causes

@@ -8,9 +8,9 @@ import pytest
 
 from gxsim.report.common.answer import Answer
 from gxsim.report.terminal import Screen, terminal_lines
-from gxsim.report.text.column_widths import wrap_cell
 from gxsim.report.text.grid import Grid, Heading, drop_constant_columns, row
 from gxsim.report.text.paragraphs import wrap_sentence
+from gxsim.report.text.terminal_table import wrap_cell
 from gxsim.report.text.wrapping import display_width, wrap_text
 from gxsim.util.sentences import Code, Sentence
 

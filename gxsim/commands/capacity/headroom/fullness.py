@@ -1,8 +1,10 @@
 """Measure how full each limit is at one load, with all nodes up and right after some have failed."""
 
+import math
 from collections import defaultdict
-from collections.abc import Hashable, Sequence
+from collections.abc import Hashable, Mapping, Sequence
 from dataclasses import dataclass
+from fractions import Fraction
 from functools import cache, cached_property
 from typing import NamedTuple
 
@@ -18,18 +20,46 @@ from gxsim.analysis.edits.load import LoadScope
 from gxsim.analysis.inputs.case import with_settled_hpas
 from gxsim.analysis.inputs.input_summary import InputSummary
 from gxsim.analysis.placement.place import Placed, place
+from gxsim.analysis.placement.pool_requests import PoolMeter
 from gxsim.analysis.runs.failures import fail_nodes
 from gxsim.analysis.runs.parallel import Nodes
 from gxsim.analysis.runs.reschedule import reschedule_stranded_pods
 from gxsim.analysis.runs.runner import SimulationStart
 from gxsim.analysis.runs.work_budget import WorkBudget
 from gxsim.analysis.utilisation.table import Load, Utilisation
-from gxsim.commands.capacity.headroom.reservations import NodeRequests, QuotaUse, measure_node_requests, measure_quotas
+from gxsim.kube.apiserver.pod_requests import Quantities
+from gxsim.kube.controllers.admission.admission import Admission
+from gxsim.kube.state import CPU, MEMORY, PODS, ClusterState
 from gxsim.model.base.notes import Action
 from gxsim.simulation.results.overloads import FULL, Resource
+from gxsim.util.units import Quantity
 
 MAX_GROUPS = 7  # after the fullest of each resource, further ones fill the list up to this length
 MAX_TIGHT_GROUPS = 10  # the same for those with little margin or none
+
+
+class QuotaUse(NamedTuple):
+    """The amount of one ``resource`` that pods and PVCs use of a ResourceQuota."""
+
+    namespace: str
+    name: str
+    resource: str
+    used: Quantity
+    hard: Quantity
+
+    @property
+    def share(self) -> float:
+        return _divide(float(self.used.value), float(self.hard.value))
+
+
+class NodeRequests(NamedTuple):
+    """The requests for the resource in ``column``, as ``shares`` of a ``pool``: now, and then after a failure."""
+
+    pool: str
+    column: int
+    shares: Sequence[float]
+    fullest_node: str
+    fullest_share: float
 
 
 class Level(NamedTuple):
@@ -71,10 +101,10 @@ class FullnessMeter:
         case = placed.case
         if case.model.populations and not case.cluster.pods and (settled := with_settled_hpas(case)) is not case:
             case, placed = settled, place(settled)
-        self._quotas = measure_quotas(placed.state)
+        self._quotas = _measure_quotas(placed.state)
         if growth:  # The grown Case has raised quotas, so usage is compared with those of today.
             case, added = grow_case(case, [growth])
-            self._quotas, placed = measure_quotas(placed.state, added.quota_usage), place(case)
+            self._quotas, placed = _measure_quotas(placed.state, added.quota_usage), place(case)
         self._state = reschedule_stranded_pods(placed.state, placed.framework.profile)
         self._placed = Placed(case=case, state=self._state, framework=placed.framework)
         self._placer = LoadPlacer(self._state, case.model, placed.framework.profile, LoadScope(), case.began_unix_s)
@@ -168,3 +198,42 @@ def _read_level(placement: LoadPlacement, table: Utilisation, rows: list[int], l
         # A full node is no overload yet, because the requests of these pods protect their share of it.
         share = max(share, min(placement.measure_busiest_node(rows, load), 1.0))
     return Level(share, saturation > FULL)
+
+
+def _measure_quotas(state: ClusterState, grown: Mapping[str, Quantities] | None = None) -> list[QuotaUse]:
+    """Return the fullest resource of each quota that is in use, fullest first. *grown* replaces its usage."""
+    state = state.copy()
+    admission, fullest = Admission(state), []
+    for namespace, quotas in list(admission.quotas.items()):
+        usage = admission.quota_usage(state, namespace, math.inf)
+        for name, quota in quotas.items():
+            used = dict(usage.get(name, {}))
+            for resource, amount in (grown or {}).get(f"{namespace}/{name}", {}).items():
+                unit = Fraction(2**20) if quota.hard[resource].family == "binary" else Fraction(1, 1000)
+                used[resource] = Quantity(round(amount.value / unit) * unit, quota.hard[resource].family)
+            uses = [QuotaUse(namespace, name, key, used[key], hard) for key, hard in quota.hard.items() if key in used]
+            if uses:
+                fullest.append(max(uses, key=lambda use: use.share))
+    return sorted(fullest, key=lambda use: -use.share)
+
+
+def measure_node_requests(state: ClusterState, failed_nodes: Nodes = ()) -> list[list[NodeRequests]]:
+    """Sum the requests for CPU, memory and pod slots in each pool but the control plane, fullest pool first."""
+    meter, by_pool = PoolMeter(state), []
+    failures = [None, fail_nodes(state, failed_nodes)] if failed_nodes else [None]
+    by_node = state.requested / np.maximum(state.allocatable, 1)
+    for pool in [pool for pool in meter.pools if not pool.is_control_plane] or meter.pools:
+        totals, requests = [meter.measure(pool, failure) for failure in failures], []
+        for column in (CPU, MEMORY, PODS):
+            fullest = max(pool.nodes, key=by_node[:, column].__getitem__)
+            shares = [total.share(column) for total in totals]
+            node_share = float(by_node[fullest, column])
+            requests.append(NodeRequests(pool.name, column, shares, state.nodes[fullest].name, node_share))
+        by_pool.append(requests)
+    return sorted(by_pool, key=lambda requests: -max(max(entry.shares) for entry in requests))
+
+
+def _divide(used: float, available: float) -> float:
+    if available:
+        return used / available
+    return math.inf if used else 0.0

@@ -27,9 +27,10 @@ from gxsim.analysis.edits.edits import list_changes
 from gxsim.analysis.edits.revisions import Revision
 from gxsim.analysis.inputs.gap_needs import list_gap_needs
 from gxsim.analysis.placement.admission_denials import describe_quota_limits
+from gxsim.analysis.placement.cost import compute_saving, summarise_cost
 from gxsim.analysis.placement.place import place_case
+from gxsim.analysis.placement.scale_down import predict_remaining_nodes
 from gxsim.analysis.remediation.remedy import Remedy
-from gxsim.commands.capacity.size.autoscaler_saving import advise_on_scale_down
 from gxsim.commands.capacity.size.concerns import SizeConcern
 from gxsim.commands.capacity.size.large_pod_fixes import advise_on_large_pods
 from gxsim.commands.capacity.size.preconditions import (
@@ -46,7 +47,10 @@ from gxsim.commands.capacity.size.resilience_table import (
     list_new_nodes,
 )
 from gxsim.loader.case import Case
+from gxsim.loader.node_pools.membership import name_pools
+from gxsim.loader.nodes.prices import format_money
 from gxsim.util.sentences import NamedNode, Option, Sentence, gxsim_command, join_sentences
+from gxsim.util.units import counted
 
 ADDED_NODES = Measure(MIXES.name, "nodes", (("plan", SCHEDULED),))
 
@@ -69,7 +73,7 @@ def find_fixes(result: Sizing, question: SizeQuestion) -> list[Fix]:
     elif result.rows_of(SCHEDULED) or result.replaced_pool:
         fixes += _advise_on_addition(result, question)
     if result.rows_of(REMOVED):
-        scale_down = advise_on_scale_down(result)
+        scale_down = _advise_on_scale_down(result)
         fixes += [scale_down] if scale_down else [*list_steps_before_removal(result), _advise_on_removal(result)]
     fixes += [*advise_on_large_pods(result), *advise_on_prices(result), *list_gap_needs(result.beginning)]
     return fixes if result.state is None else shorten_nodes_in_fixes(fixes, result.state)
@@ -220,3 +224,33 @@ def _advise_on_removal(result: Sizing) -> Fix:
         changes=changes,
         findings=tuple(MeasuredFinding(measure, 1, 0) for measure in measures),
     )
+
+
+def _advise_on_scale_down(result: Sizing) -> Fix | None:
+    """Return the advice to remove no node by hand, if autoscalers shrink one of the same pools and save more."""
+    case = result.changed
+    if case is None or not any(pool.autoscaler for pool in case.cluster.node_pools):
+        return None
+    nodes = case.cluster.nodes
+    pool_of = dict(zip((node.name for node in nodes), name_pools(nodes, case.cluster), strict=True))
+    planned = [{**entry, "pool": pool_of[entry["shape"]]} for entry in result.rows_of(REMOVED)]
+    settled = predict_remaining_nodes(place_case(case))
+    staying = {node.name for node in settled}
+    shrinking_pools = {pool for name, pool in pool_of.items() if name not in staying}
+    if shrinking_pools.isdisjoint(entry["pool"] for entry in planned):  # The savings add up.
+        return None
+    saved_nodes, saved_cost = compute_saving(nodes, settled)
+    if saved_cost is None:
+        saves_more = saved_nodes > sum(entry["nodes"] for entry in planned)
+        saving = counted(saved_nodes, "node")
+    else:
+        saves_more = saved_cost > round(sum(entry["cost_per_month"] for entry in planned))
+        saving = f"{format_money(saved_cost, summarise_cost(nodes)['currency'])} a month"
+    if not saves_more:
+        return None
+    text = (
+        f"Remove no node by hand: the autoscaler's own scale-down saves more ({saving}). Unlike this plan, it "
+        "keeps no capacity for a failure."
+    )
+    subjects = (SizeConcern.REMOVAL, SizeConcern.SCALE_DOWN)
+    return Fix(Label.TO_DO, text, subjects, commands=() if result.requests else (gxsim_command("whatif"),))

@@ -1,9 +1,12 @@
 """Choose and try the fixes for the findings on a change, for ``diff`` and ``whatif``. Start with ``ChangeFixes``."""
 
+import json
+import re
 from collections import Counter
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import replace
 from math import inf
+from typing import Any
 
 from gxsim.analysis.advice.candidate import TrialFinding
 from gxsim.analysis.advice.fix_sentences import describe_gains, describe_untried
@@ -12,6 +15,7 @@ from gxsim.analysis.advice.try_fix import TrialBudget, choose_budget, try_fix
 from gxsim.analysis.base.change import WITH, Change
 from gxsim.analysis.base.fix_table import Fix, Label, MeasuredFinding
 from gxsim.analysis.edits.revisions import Revision
+from gxsim.analysis.remediation.changes import set_field
 from gxsim.analysis.remediation.fixes import find_copied_node
 from gxsim.analysis.remediation.proposal import MAX_CANDIDATES, Proposal
 from gxsim.analysis.remediation.remedy import Remedy
@@ -24,9 +28,18 @@ from gxsim.commands.changes.diff.finding_order import (
     order_by_cause,
     order_findings,
 )
-from gxsim.commands.changes.diff.old_values import propose_old_values
 from gxsim.commands.changes.diff.result import DiffResult
-from gxsim.commands.changes.review.findings import ERROR, INFO, Finding, align_quota_fixes
+from gxsim.commands.changes.review.base.edits import MINOR_FIELDS, ObjectEdits, at_path
+from gxsim.commands.changes.review.base.object_changes import SENSITIVE_FIELDS, ObjectChange, is_public_kind
+from gxsim.commands.changes.review.findings import (
+    ERROR,
+    INFO,
+    FieldPath,
+    Finding,
+    Key,
+    align_quota_fixes,
+    qualified_name,
+)
 from gxsim.commands.changes.review.fixes import (
     as_plain_candidate,
     build_trial_finding,
@@ -35,10 +48,20 @@ from gxsim.commands.changes.review.fixes import (
     list_untried_fixes,
     tabulate_measures,
 )
-from gxsim.util.units import counted
+from gxsim.loader.files.documents import dotted_path
+from gxsim.loader.objects.objects import pod_spec_path
+from gxsim.model.base.object_ref import ObjectRef
+from gxsim.model.k8s.cluster import SCALABLE_KINDS
+from gxsim.util.units import counted, listed
 
 # Each trial repeats the whole review, so there are fewer of them than of the rollouts that other commands get.
 ROLLOUTS_UP_TO_PODS = {60: 7, 150: 3, inf: 2}
+
+REPLICAS = ("spec", "replicas")
+CONTAINER_LISTS = ("containers", "initContainers")
+MAX_SETTINGS = 2  # such as minAvailable and maxUnavailable; more would undo edits that may be harmless
+PLAIN_KEY = re.compile(r"[\w-]+")
+JSON_SCALAR = re.compile(r"true|false|null|-?[\d.]+")
 
 
 class ChangeFixes:
@@ -184,3 +207,88 @@ def _comes_too_late(finding: Finding, candidate: Fix) -> bool:
 def _scales(finding: Finding) -> bool:
     steps = finding.fix.steps if isinstance(finding.fix, Proposal) else ()
     return any(step.replicas or any(fix.kind is Remedy.REPLICA for fix in step.fixes) for step in steps)
+
+
+def propose_old_values(finding: Finding, edits: ObjectEdits, changes: Sequence[ObjectChange]) -> Fix | None:
+    """Return the candidate that undoes the edit behind *finding*, or None unless that is an evident, public setting."""
+    change = next((change for change in changes if change.key == finding.cause), None)
+    if change is None or change.written_kind or not is_public_kind(change.key[0]):
+        return None
+    old, new = edits[change.key]
+    if old is None or new is None:
+        return None
+    paths = _choose_paths(change, finding.path)
+    if not 0 < len(paths) <= MAX_SETTINGS:
+        return None
+    values = {path: at_path(old.value, path) for path in paths}
+    for path, value in values.items():
+        is_same_container = at_path(old.value, _name_path(path)) == at_path(new.value, _name_path(path))
+        if not (is_same_container and SENSITIVE_FIELDS.isdisjoint([*path, *_list_keys(value)])):
+            return None
+    options = tuple(_assign(change.key, path, value) for path, value in values.items())
+    workloads = frozenset(map(qualified_name, finding.workloads))
+    return Fix(Label.TO_DO, _describe(change.key, values), changes=options, workloads=workloads)
+
+
+def _choose_paths(change: ObjectChange, blamed: FieldPath) -> list[FieldPath]:
+    """Return a path for each edited setting below *blamed*, or else for all. Labels and images do not count."""
+    by_setting: dict[FieldPath, list[FieldPath]] = {}
+    for field in change.fields:
+        if set(MINOR_FIELDS).isdisjoint(field.path):
+            by_setting.setdefault(_find_setting(change.key[0], field.path), []).append(field.path)
+    related = [setting for setting in by_setting if setting[: len(blamed)] == blamed[: len(setting)]]
+    paths = []
+    for setting in related or by_setting:
+        leaf, *others = by_setting[setting]
+        is_plain = all(isinstance(step, str) and PLAIN_KEY.fullmatch(step) for step in leaf[len(setting) :])
+        paths.append(leaf if is_plain and not others else setting)
+    return paths
+
+
+def _find_setting(kind: str, path: FieldPath) -> FieldPath:
+    """Return the start of *path* that names one field of a container, of the pod spec or of the spec."""
+    prefix = pod_spec_path(kind)
+    if not prefix or path[: len(prefix)] != prefix or path == prefix:
+        return path[:2]
+    return path[: len(prefix) + (3 if path[len(prefix)] in CONTAINER_LISTS else 1)]
+
+
+def _name_path(path: FieldPath) -> FieldPath:
+    """Return the path of the name of the container that *path* lies in, or else that of the object's kind."""
+    for position, step in enumerate(path):
+        if step in CONTAINER_LISTS:
+            return (*path[: position + 2], "name")
+    return ("kind",)
+
+
+def _list_keys(value: Any) -> Iterator[str]:
+    if isinstance(value, dict):
+        yield from value
+    if isinstance(value, dict | list):
+        for item in value.values() if isinstance(value, dict) else value:
+            yield from _list_keys(item)
+
+
+def _assign(key: Key, path: FieldPath, value: Any) -> Change:
+    kind, namespace, name = key
+    if path == REPLICAS and kind in SCALABLE_KINDS and value is not None:  # --scale would override a --set
+        return Change("scale", f"{namespace}/{kind.lower()}/{name}={value}")
+    needs_quotes = isinstance(value, str) and JSON_SCALAR.fullmatch(value)
+    return set_field(ObjectRef(*key), dotted_path(path), json.dumps(value) if needs_quotes else value)
+
+
+def _describe(key: Key, values: dict[FieldPath, Any]) -> str:
+    name = qualified_name(key) if pod_spec_path(key[0]) else f"{key[0]} {qualified_name(key)}"
+    [(path, value), *others] = values.items()
+    fields = listed([_name_field(key[0], path) for path in values])
+    if others or isinstance(value, dict | list):
+        return f"Keep the old {fields} of {name}"
+    if value is None:
+        return f"Do not set {fields} in {name}"
+    if path == REPLICAS:
+        return f"Keep {counted(value, 'replica')} of {name}"
+    return f"Keep {fields} of {name} at {value if isinstance(value, str) else json.dumps(value)}"
+
+
+def _name_field(kind: str, path: FieldPath) -> str:
+    return dotted_path(path[len(_find_setting(kind, path)) - 1 :])

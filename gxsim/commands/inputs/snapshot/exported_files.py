@@ -9,14 +9,15 @@ from gxsim.analysis.inputs.case import resolve_case
 from gxsim.commands.inputs.snapshot.anonymise import is_supported_kind
 from gxsim.commands.inputs.snapshot.custom_resources import SavedResources, select_fields, without_driver_config
 from gxsim.commands.inputs.snapshot.node_pools import is_pool_object, reduce_pool_object
-from gxsim.commands.inputs.snapshot.pod_sources import reduce_pod_source
 from gxsim.commands.inputs.snapshot.release_paths import reduce_release
 from gxsim.commands.inputs.snapshot.saved_dependencies import annotate_dependencies, with_metadata
 from gxsim.errors import ScenarioError
 from gxsim.kube.apiserver.kinds import unqualified_kind
+from gxsim.loader.custom_resources import cloudnative_pg, keda
 from gxsim.loader.custom_resources.embedded_specs import find_embedded_specs
 from gxsim.loader.custom_resources.generated import with_generated_objects
-from gxsim.loader.custom_resources.operator_workloads import TEMPLATES
+from gxsim.loader.custom_resources.operator_workloads import TEMPLATES, has_lost_spec
+from gxsim.loader.custom_resources.read_fields import ReadFields, index_read_fields
 from gxsim.loader.files.documents import Document, find_headers
 from gxsim.loader.files.list_metadata import find_empty_kinds
 from gxsim.loader.files.live_releases import build_release_marks, is_live_release
@@ -36,9 +37,10 @@ from gxsim.loader.snapshot.same_cluster import check_same_cluster
 from gxsim.loader.snapshot.saved_gaps import save_gap
 from gxsim.model.base.notes import UNKNOWN, Action, Note
 from gxsim.model.k8s.cluster import CONFIGURING_KINDS, RUNNING_KINDS
+from gxsim.model.k8s.pod import STORE_ANNOTATION
 from gxsim.model.k8s.replacement import REPLACES
 from gxsim.model.k8s.snapshot_header import SnapshotHeader
-from gxsim.util.credentials import mask_setting
+from gxsim.util.credentials import mask_setting, mask_text
 from gxsim.util.nested_fields import field_at, list_at, text_at
 
 # Kinds that are read from an export but not listed in a running cluster, with the fields to keep.
@@ -47,6 +49,15 @@ SPEC_FIELDS: dict[str, dict[str, None]] = {
 }
 # Fields of the Prometheus Operator's resources that may hold credentials in the clear.
 OPAQUE_FIELDS = ("containers", "initContainers", "headers", "bearerToken", "volumes")
+
+_IDENTITY = ("name", "namespace", "uid", "resourceVersion", "creationTimestamp", "labels", "ownerReferences")
+_ANNOTATIONS = (STORE_ANNOTATION, REPLACES, cloudnative_pg.HIBERNATION, *keda.PAUSED)
+_COMMON_FIELDS = {
+    *("apiVersion", "kind"),
+    *(f"metadata.{name}" for name in _IDENTITY),
+    *(f"metadata.annotations.{name}" for name in _ANNOTATIONS),
+}
+_POSTGRES_FIELDS = {f"spec.{name}" for name in (*cloudnative_pg.READ_FIELDS, "managed.services")}
 
 
 def read_exported_objects(paths: Sequence[Path], *, anonymise: bool) -> tuple[list[dict[str, Any]], SnapshotHeader]:
@@ -163,7 +174,7 @@ def _reduce_pod_sources(documents: Sequence[Document], resources: SavedResources
             continue
         if not (document.is_live and has_live_workloads):  # otherwise the export has the generated objects
             more_paths = resources.paths.get(resource_name(document.value), ())
-            reduced[id(document.value)] = reduce_pod_source(document, more_paths)
+            reduced[id(document.value)] = _reduce_pod_source(document, more_paths)
     return reduced
 
 
@@ -204,3 +215,33 @@ def _without_credentials(value: Any, field: str = "") -> Any:
     if isinstance(value, list):
         return [_without_credentials(part, field) for part in value]
     return mask_setting(field, value) if isinstance(value, str) and field not in ("expr", "key") else value
+
+
+def _reduce_pod_source(document: Document, more_paths: Sequence[str] = ()) -> dict[str, Any] | None:
+    """Return the fields from which objects are generated, and those at *more_paths*, with credentials masked.
+
+    Return None if nothing is generated from *document*.
+    """
+    read = _find_read_fields(document)
+    if read is None or has_lost_spec(document):
+        return None
+    kept = ReadFields({*read.copied, *more_paths, *_COMMON_FIELDS}, read.tested).select(document.value)
+    return {**kept, "spec": _mask_texts(kept.get("spec") or {})}
+
+
+def _find_read_fields(document: Document) -> ReadFields | None:
+    if document.identity is None:
+        return None
+    if not document.is_live and cloudnative_pg.is_postgres_cluster(document):
+        return ReadFields(_POSTGRES_FIELDS)
+    if bounds := keda.find_bounds(document):
+        return ReadFields({"spec.scaleTargetRef", *(".".join(("spec", *path)) for path in bounds.values())})
+    return index_read_fields().get(document.identity[:2])
+
+
+def _mask_texts(value: Any) -> Any:
+    if isinstance(value, dict):
+        return {name: _mask_texts(part) for name, part in value.items()}
+    if isinstance(value, list):
+        return [_mask_texts(part) for part in value]
+    return mask_text(value) if isinstance(value, str) else value

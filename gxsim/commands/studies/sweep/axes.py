@@ -1,15 +1,17 @@
 """Resolve the axes of a Study: their fields, names and values."""
 
 import json
+import math
+import re
 from collections import Counter
-from collections.abc import Sequence
+from collections.abc import Callable, Iterator, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, replace
+from functools import partial
 from itertools import combinations
-from typing import Any
+from typing import Any, NamedTuple
 
 from gxsim.analysis.edits.lookup import find_document
-from gxsim.commands.studies.sweep.amounts import INTEGER_NOTATION, Notation, detect_notation
 from gxsim.commands.studies.sweep.settings import CONFIG_TARGETS, NODE_SHAPE, FieldRef
 from gxsim.commands.studies.sweep.tables import NUMBER, RESERVED_COLUMNS
 from gxsim.errors import Argument, ScenarioError
@@ -18,6 +20,7 @@ from gxsim.loader.files.documents import Document
 from gxsim.loader.files.fields import as_list
 from gxsim.loader.scenario.field_paths import with_field
 from gxsim.model.spec.study import GRID, Axis, Study
+from gxsim.util.units import cpu_milli, duration_s, exact_duration, format_quantity, parse_bytes
 
 DEFAULT_STEPS, MAX_INTEGER_STEPS = 5, 10  # for a grid range without ``steps``
 # fields at or below these keys are Kubernetes quantities
@@ -27,6 +30,15 @@ INTEGER_PERCENT_FIELDS = {
     "maxUnavailable",
     "minAvailable",
 }  # IsValidPercent in apimachinery/pkg/util/validation
+
+_WITH_UNIT = re.compile(r"([+-]?[\d.]+) ?(%|[a-z]*(?:bit|bps))")
+
+
+class Notation(NamedTuple):
+    """How to *read* values of one kind as seconds, cores, bytes or plain numbers, and how to *write* them back."""
+
+    read: Callable[[Any], float]
+    write: Callable[[float], Any]
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -101,7 +113,7 @@ def _resolve_axis(axis: Axis, *, is_grid: bool) -> ResolvedAxis:
     fields = tuple(map(FieldRef.parse, as_list(axis.field)))
     values, words = axis.values or (axis.first, axis.last), fields[0].words
     is_quantity = words[0] not in CONFIG_TARGETS and not QUANTITIES.isdisjoint(words)
-    notation = detect_notation(values, is_quantity=is_quantity, is_cpu=words[-1].lower().endswith("cpu"))
+    notation = _detect_notation(values, is_quantity=is_quantity, is_cpu=words[-1].lower().endswith("cpu"))
     if notation and words[-1] in INTEGER_PERCENT_FIELDS and str(values[-1]).endswith("%"):
         notation = notation._replace(write="{:.0f}%".format)
     if duplicates := [text for text, count in Counter(map(format_axis_value, values)).items() if count > 1]:
@@ -145,3 +157,51 @@ def _candidate_names(field: FieldRef) -> list[str]:
     """Return candidate axis names for *field*, shortest first."""
     words = [word for word in field.words if not word.isdecimal()]
     return [words[-1], ".".join(words[-2:]), f"{field.target.rpartition('/')[2]}.{words[-1]}", field.text]
+
+
+def _detect_notation(values: Sequence[Any], *, is_quantity: bool, is_cpu: bool) -> Notation | None:
+    """Return the first notation that parses all *values*, or None if they are not amounts.
+
+    ``5m`` is read as a duration unless the field is a Kubernetes quantity.
+    """
+    if not all(type(value) in (int, float, str) for value in values):
+        return None
+    for notation in _candidate_notations(values, is_quantity=is_quantity, is_cpu=is_cpu):
+        with suppress(ValueError, OverflowError):
+            if all(math.isfinite(notation.read(value)) for value in values):
+                return notation
+    return None
+
+
+def _candidate_notations(values: Sequence[Any], *, is_quantity: bool, is_cpu: bool) -> Iterator[Notation]:
+    """Yield the notations that *values* may have, in order of preference."""
+    if is_cpu:
+        yield Notation(lambda text: cpu_milli(text) / 1000, lambda cores: f"{round(1000 * cores)}m")
+    if not any(isinstance(value, str) for value in values):
+        yield INTEGER_NOTATION if all(isinstance(value, int) for value in values) else Notation(float, _rounded)
+        return
+    if not is_quantity:
+        yield Notation(duration_s, exact_duration)
+    if is_quantity or all(str(value).endswith((*"kMGTPiB", "0")) for value in values):
+        yield Notation(parse_bytes, _format_bytes)
+    if match := _WITH_UNIT.fullmatch(str(values[-1])):
+        yield Notation(partial(_without_unit, match[2]), lambda number: f"{number:g}{match[2]}")
+
+
+def _without_unit(unit: str, text: Any) -> float:
+    """Parse *text* as a number that may end in *unit*."""
+    return float(str(text).removesuffix(unit))
+
+
+def _rounded(number: float) -> float:
+    """Round *number* to six significant digits."""
+    return float(f"{number:.6g}")
+
+
+def _format_bytes(amount: float) -> str:
+    """Format *amount* as a whole number of the largest binary unit of which it has at least 100."""
+    unit = max((1024**power for power in range(5) if 100 * 1024**power <= amount), default=1)
+    return format_quantity(round(amount / unit) * unit, "binary")
+
+
+INTEGER_NOTATION = Notation(float, round)

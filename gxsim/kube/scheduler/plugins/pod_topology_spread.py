@@ -24,10 +24,11 @@ from gxsim.kube.scheduler.plugin import (
     PodFilter,
     PodScore,
 )
-from gxsim.kube.scheduler.plugins.default_selector import default_selector
 from gxsim.kube.scheduler.plugins.node_affinity import required_nodes
 from gxsim.kube.scheduler.plugins.taint_toleration import first_untolerated
 from gxsim.kube.scheduler.status import ALL, UNRESOLVABLE, UNSCHEDULABLE, FilterVerdict, Rejection, Rows
+from gxsim.kube.state import NO_OWNER, ClusterState, Owner
+from gxsim.kube.state.selection import get_service_lookup
 from gxsim.model.k8s.fit_error import Constraint
 from gxsim.model.k8s.node import HOSTNAME
 from gxsim.model.k8s.pod import PodTemplate, TopologySpreadConstraint
@@ -38,6 +39,10 @@ from gxsim.util.kernels.spread import constraint_score, global_minimum, rounded
 _MAX_PREPARED = 512
 
 SpreadSelector = tuple[LabelSelector | None, bool]  # (constraint's selector, whether it matches the incoming pod)
+
+_HASH = "pod-template-hash"
+_SELECTING = ("ReplicationController", "ReplicaSet", "StatefulSet")
+_PER_POD_LABELS = ("controller-revision-hash", "statefulset.kubernetes.io/pod-name", "apps.kubernetes.io/pod-index")
 
 
 class DomainLayout(Struct, frozen=True, kw_only=True, eq=False):
@@ -262,7 +267,9 @@ class PodTopologySpread(PodFilter, PodScore):
         template = demand.template
         if template.topology_spread_constraints:
             selectors = [_resolve_selector(rule, template) for rule in template.topology_spread_constraints]
-        elif self._profile.default_spread and (selector := default_selector(self._nodes.state, template, demand.owner)):
+        elif self._profile.default_spread and (
+            selector := _default_selector(self._nodes.state, template, demand.owner)
+        ):
             selectors = [selector]
         else:
             return ()
@@ -376,3 +383,39 @@ def _resolve_selector(rule: TopologySpreadConstraint, template: PodTemplate) -> 
     if not label_matches:
         return rule.selector
     return LabelSelector(label_matches + (rule.selector.requirements if rule.selector else ()))
+
+
+def _default_selector(state: ClusterState, template: PodTemplate, owner: int) -> LabelSelector | None:
+    """Combine the selectors of the pod's Services and its controller, or return None if there are none."""
+    requirements: list[Requirement] = []
+    for service in get_service_lookup(state).find_selecting(template):
+        if service.selector is not None:
+            requirements += service.selector.requirements
+    if owner != NO_OWNER:
+        requirements += _controller_requirements(state.owners[owner], template)
+    return LabelSelector(tuple(dict.fromkeys(requirements))) if requirements else None
+
+
+def _controller_requirements(owner: Owner, template: PodTemplate) -> tuple[Requirement, ...]:
+    """Return the controller's selector requirements, including the template hash for a Deployment."""
+    if owner.kind not in _SELECTING:
+        return ()
+    if owner.workload.selector is None:
+        return _inferred_requirements(owner)
+    requirements = owner.workload.selector.requirements
+    if owner.workload.kind == "Deployment" and _HASH in template.labels:
+        return (*requirements, Requirement(_HASH, "In", (template.labels[_HASH],)))
+    return requirements
+
+
+def _inferred_requirements(owner: Owner) -> tuple[Requirement, ...]:
+    """Approximate the selector of a controller that is missing from the input by its pods' shared labels.
+
+    kube-scheduler ignores controllers of other kinds (DefaultSelector in kubernetes
+    pkg/scheduler/framework/plugins/helper/spread.go).
+    """
+    reference = owner.workload.owner
+    if reference is None or reference.kind not in _SELECTING:
+        return ()
+    labels = owner.template.labels.items()
+    return tuple(Requirement(name, "In", (value,)) for name, value in labels if name not in _PER_POD_LABELS)

@@ -3,7 +3,7 @@
 import pytest
 
 import gxsim
-from gxsim.commands.capacity.size.report.node_count import describe_node_count
+from gxsim.commands.capacity.size.report.problems import describe_node_count
 from tests.support import builders as b
 from tests.support.gpus import gpu_app, gpu_node
 

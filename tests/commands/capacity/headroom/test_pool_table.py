@@ -3,8 +3,8 @@
 import pytest
 
 import gxsim
+from gxsim.commands.capacity.headroom.fullness import measure_node_requests
 from gxsim.commands.capacity.headroom.report.screen import headroom_answer
-from gxsim.commands.capacity.headroom.reservations import measure_node_requests
 from gxsim.kube.state import CPU
 from tests.support.builders import CONTROL_PLANE, deployment, document, node, write_list
 

@@ -1,10 +1,13 @@
 """List the blocks of ``size``: what stands in the way of its plan, the plan itself, and what it leaves open."""
 
+from collections import defaultdict
 from collections.abc import Iterator, Sequence
 
 from gxsim.analysis.base.fix_table import Fix, select_fixes
 from gxsim.analysis.base.verdict import Verdict
 from gxsim.analysis.capacity.capacity_fixes import Concern
+from gxsim.analysis.capacity.sizing.limit import RULE
+from gxsim.analysis.capacity.sizing.node_count_table import CountReason
 from gxsim.analysis.capacity.sizing.orders import OrderShortage
 from gxsim.analysis.capacity.sizing.result import REMOVED, SCHEDULED, Sizing
 from gxsim.analysis.capacity.sizing.verification import list_new_overloads
@@ -17,12 +20,13 @@ from gxsim.commands.capacity.size.report.headline import (
     is_left_to_autoscaler,
 )
 from gxsim.commands.capacity.size.report.idle import describe_kept_nodes
-from gxsim.commands.capacity.size.report.node_count import describe_node_count
+from gxsim.commands.capacity.size.report.size_levels import limit_label
 from gxsim.commands.capacity.size.report.verification import (
     describe_new_overloads,
     describe_other_harm,
     describe_problem,
 )
+from gxsim.model.base.table import Table
 from gxsim.report.capacity.large_pods import EVEN_GAPS, describe_large_pods, title_large_pods
 from gxsim.report.capacity.load import describe_shortfall, name_bottleneck
 from gxsim.report.capacity.names import join_names
@@ -39,6 +43,15 @@ from gxsim.report.capacity.spare_replicas import describe_redundancy_saving
 from gxsim.report.common.scheduler_reasons import overuse_sentences
 from gxsim.report.text.formatting import counted, listed, plural
 from gxsim.util.sentences import join_sentences
+
+PURPOSES = {
+    CountReason.REQUESTS: "for requests",
+    CountReason.DAEMON_SETS: "for DaemonSets",
+    CountReason.PACKING: "for gaps too small for a pod",
+    CountReason.CONSTRAINTS: "for placement rules",
+    CountReason.LARGE_POD: "for large pods",
+    CountReason.KEPT: "in reserve",
+}
 
 
 def list_obstacles(result: Sizing) -> list[CapacityProblem]:
@@ -272,3 +285,34 @@ def list_leftovers(result: Sizing, fixes: Sequence[Fix]) -> Iterator[CapacityPro
     if not result.lacks_usage and select_fixes(fixes, [SizeConcern.USAGE]):
         why = "The usage is too short to show the peaks, so these requests stay as they are."
         yield CapacityProblem((SizeConcern.USAGE,), Verdict.WARNING, "Requests: may be too high", why)
+
+
+def describe_node_count(result: Sizing) -> str:
+    """Sum up the pools that get nodes: "It takes 18 nodes in all: 13.1 for CPU requests, 0.8 for DaemonSets, ..."."""
+    counts = result.sized_node_count
+    if not counts or result.state is None:
+        return ""
+    by_reason = defaultdict[str, float](float)
+    for entry in counts.rows():
+        by_reason[entry["reason"]] += entry["nodes"]
+    purposes, parts, total = _name_purposes(result, counts, by_reason), [], 0.0
+    for reason in CountReason:
+        amount = round(total + by_reason[reason], 1) - round(total, 1)  # so that the parts add up as printed
+        total += by_reason[reason]
+        if amount:
+            parts.append(f"{round(amount, 1):g} {purposes[reason]}")
+    is_whole = round(total) == result.state.node_exists.sum()
+    scope = "in all" if is_whole else f"in pool {join_names(counts.columns['pool'], 44)}"
+    return f"It takes {counted(round(total), 'node')} {scope}: {listed(parts, len(parts))}."
+
+
+def _name_purposes(result: Sizing, counts: Table, by_reason: dict[str, float]) -> dict[CountReason, str]:
+    """Word each reason, with the resource or the rule that binds."""
+    purposes, limit = PURPOSES | {CountReason.FAILURE: f"for {describe_failures(result)}"}, result.limit
+    resources = {entry["why"] for entry in counts.rows() if entry["reason"] == CountReason.REQUESTS and entry["nodes"]}
+    if len(resources) == 1:
+        purposes[CountReason.REQUESTS] = f"for {resources.pop()} requests"
+    if limit and limit.kind == RULE:  # A rule may bind only after the failure.
+        reason = CountReason.CONSTRAINTS if by_reason[CountReason.CONSTRAINTS] else CountReason.FAILURE
+        purposes[reason] += f" ({limit_label(limit)} of {join_names([limit.workload], 36)})"
+    return purposes

@@ -2,19 +2,25 @@
 
 from collections import defaultdict
 from collections.abc import Iterator, Sequence
+from dataclasses import replace
+from typing import NamedTuple
 
-from gxsim.analysis.base.fix_table import list_fixes
+from gxsim.analysis.base.fix_table import Fix, list_fixes
 from gxsim.analysis.base.verdict import Verdict
 from gxsim.analysis.targets.assessment import Assessment
 from gxsim.analysis.targets.stakes import Urgency
 from gxsim.analysis.targets.tiers import Tier
 from gxsim.commands.changes.check.check import CheckResult
-from gxsim.commands.changes.check.report.risks import FindingRisk, list_risks
-from gxsim.commands.changes.review.findings import ACCEPTED, ERROR, UNRENDERED, WARNING
+from gxsim.commands.changes.check.problems import CheckProblem
+from gxsim.commands.changes.check.rules.access_rules import ESCALATION
+from gxsim.commands.changes.check.rules.workload_rules import PINNED
+from gxsim.commands.changes.review.findings import ACCEPTED, ERROR, UNRENDERED, WARNING, Finding
+from gxsim.commands.changes.review.report.finding_risks import finding_risk
 from gxsim.commands.changes.review.report.findings import (
     count_severities,
     findings_grid,
     format_headline,
+    format_location,
     idle_exceptions,
     name_suites,
     suite_document,
@@ -34,6 +40,7 @@ from gxsim.report.common.risk_list import RiskList
 from gxsim.report.common.short_node_names import name_node, with_short_node_names
 from gxsim.report.failures.arrange_risks import merge_risks
 from gxsim.report.failures.cause_headlines import describe_leading_failures, name_lose_target
+from gxsim.report.failures.cause_risks import CauseRisks
 from gxsim.report.failures.risks import GENERATED_SUFFIX
 from gxsim.report.text.grid import Grid, Heading, row
 from gxsim.util.sentences import Option, Sentence, gxsim_command
@@ -50,11 +57,18 @@ ONLY_HIDE_FINDINGS = (
 MAX_ROLLOUT_NAMES_WIDTH = 72
 
 
+class FindingRisk(NamedTuple):
+    """A *risk*, and the *finding* behind it."""
+
+    risk: Risk
+    finding: Finding
+
+
 def check_answer(checked: CheckResult, *, with_fixes: bool = True) -> Answer:
     """Report the errors and warnings of *checked* as risks. A headline alone needs no fixes, whose trials take time."""
     failures = checked.problems.failures
     state = failures.judge.classifier.state
-    ranked = list_risks(checked, list_fixes(checked.fixes) if with_fixes else ())
+    ranked = _list_risks(checked, list_fixes(checked.fixes) if with_fixes else ())
     scope = counted(checked.workloads, "workload") + (f" in {checked.namespace}" if checked.namespace else "")
     headline = _headline(checked, failures, ranked) if ranked else f"No errors or warnings in {scope}."
     bound = ""
@@ -245,3 +259,33 @@ def _pod_security_grid(checked: CheckResult) -> Grid:
         columns=(Heading("Level"), Heading("Check"), Heading("Workloads", numeric=True), Heading("Example")),
         rows=tuple(row(*key, str(len(names)), names[0]) for key, names in sorted(workloads.items())),
     )
+
+
+def _list_risks(checked: CheckResult, fixes: Sequence[Fix]) -> list[FindingRisk]:
+    """Return a risk for each problem of *checked*, with its rows of *fixes*, most important first."""
+    failures = checked.problems.failures
+    words = CauseRisks(failures, checked.beginning)
+    by_subject: dict[str, list[Fix]] = {}
+    for fix in fixes:
+        for subject in fix.subjects:
+            by_subject.setdefault(subject, []).append(fix)
+    risks = []
+    for problem in checked.problems.ranked:
+        if problem.record:
+            risk = replace(words.describe_record(problem.record), level=problem.finding.severity)
+        else:
+            risk = finding_risk(failures.judge, problem.finding, failures.mechanisms)
+        # Those with one fix share a block, however their paths begin, or whichever node they are pinned to.
+        if problem.finding.rule in (ESCALATION, PINNED):
+            risk = replace(risk, cause_key=problem.finding.rule)
+        risk = replace(risk, fixes=tuple(by_subject.get(problem.subjects[0], ())))
+        risks.append(FindingRisk(replace(risk, place=_locate(checked, problem, risk)), problem.finding))
+    return sorted(risks, key=lambda item: item.risk.stake.rank)
+
+
+def _locate(checked: CheckResult, problem: CheckProblem, risk: Risk) -> str:
+    """Give the file and line of the finding, if it is about the subject of *risk*. Nobody edits a snapshot."""
+    finding = problem.finding
+    if checked.beginning.running or (problem.record and finding.object not in risk.keys):
+        return ""
+    return format_location(finding.file, finding.line)

@@ -1,25 +1,24 @@
 """Warn of the trouble that the cluster itself reports. ``BAD_CONDITIONS`` lists what counts."""
 
 from collections import defaultdict
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from typing import NamedTuple
 
 from gxsim.analysis.remediation.node_pressure import propose_for_condition
 from gxsim.analysis.remediation.proposal import Proposal
-from gxsim.commands.changes.check.rules.eviction_causes import (
-    describe_evictions,
-    find_evicting_condition,
-    is_limit_raised,
-)
 from gxsim.commands.changes.check.rules.hpa_rules import find_missing_requests
 from gxsim.commands.changes.review.base.inspection import Inspection
 from gxsim.commands.changes.review.findings import CONDITION, WARNING, Finding, Key, qualified_name
 from gxsim.kube.controllers.workloads.cron_schedule import Schedule
+from gxsim.kube.kubelet.pressure import DISK_PRESSURE
+from gxsim.kube.kubelet.storage_limits import STORAGE, ephemeral_storage_limit
+from gxsim.kube.state import ClusterState
 from gxsim.model.k8s.cluster import Workload
-from gxsim.model.k8s.conditions import FAILING, HPA, NODE, ReportedCondition
-from gxsim.model.k8s.pod import Pod
+from gxsim.model.k8s.conditions import EVICTED, FAILING, HPA, NODE, BadCondition, ReportedCondition
+from gxsim.model.k8s.eviction_message import OWN_LIMITS, EvictionCause, KubeletEviction, parse_eviction_message
+from gxsim.model.k8s.pod import Pod, PodTemplate
 from gxsim.simulation.bootstrap.snapshot import to_simulation_time_s
-from gxsim.util.units import counted, human_duration
+from gxsim.util.units import counted, human_duration, listed
 
 RULE = CONDITION
 # Assumed thresholds, below which an eviction or a failed run is routine.
@@ -28,6 +27,45 @@ MIN_FAILED_RUNS, MIN_FAILING_S = 2, 3600.0
 # Source: computeStatusForResourceMetric and its sibling in kubernetes pkg/controller/podautoscaler/horizontal.go.
 METRIC_FAILURES = ("FailedGetResourceMetric", "FailedGetContainerResourceMetric")
 MAX_RUN_S = 24 * 3600.0  # of a Job that keeps its CronJob from starting the next ones
+
+MAX_NODES = 3
+
+
+class _EvictionText(NamedTuple):
+    problem: str
+    fix: str
+
+
+_TEXTS = {
+    EvictionCause.EMPTY_DIR_LIMIT: _EvictionText(
+        "emptyDir {part} exceeded its sizeLimit",
+        "Raise the sizeLimit of emptyDir {part} in {name} above {amount}, or write less to it",
+    ),
+    EvictionCause.CONTAINER_STORAGE_LIMIT: _EvictionText(
+        "ephemeral-storage limit exceeded",
+        "Raise the ephemeral-storage limit of container {part} in {name} above {amount}, or write fewer logs and files",
+    ),
+    EvictionCause.POD_STORAGE_LIMIT: _EvictionText(
+        "ephemeral-storage limit exceeded",
+        "Raise the ephemeral-storage limits of {name} above {amount} in total, or write less. emptyDirs count too",
+    ),
+    EvictionCause.NODE_MEMORY: _EvictionText(
+        "node low on memory",
+        "Raise the memory requests of the pods on {nodes} that exceed them, or reserve more memory for the system",
+    ),
+    EvictionCause.NODE_DISK: _EvictionText(
+        "node low on disk space", "Enlarge the disk of {nodes}, or free space there"
+    ),
+    EvictionCause.NODE_INODES: _EvictionText(
+        "node low on inodes", "Delete small files and unused images on {nodes}, or enlarge the file system"
+    ),
+    EvictionCause.NODE_PIDS: _EvictionText(
+        "node low on process IDs", "Find the pod that starts too many processes on {nodes}, and set podPidsLimit"
+    ),
+}
+_ABOVE_MEMORY_REQUEST = "Raise the memory request of container {part} in {name} above the {amount} that it used"
+_ABOVE_DISK_REQUEST = "Give {name} an ephemeral-storage request that covers its usage"
+_ALSO_POD_LIMIT = "The emptyDir also counts against the pod's ephemeral-storage limit"
 
 
 class _Report(NamedTuple):
@@ -114,14 +152,14 @@ def _eviction_reports(inspection: Inspection) -> Iterator[_Report]:
     for pod in (*cluster.pods, *cluster.pods_of_absent_nodes):
         if pod.eviction and _age_s(inspection, pod.eviction.since_unix_s) <= RECENT_EVICTION_S:
             owner = _find_top_owner(pod, workloads)
-            if not (owner in workloads and is_limit_raised(pod, workloads[owner].template)):
+            if not (owner in workloads and _is_limit_raised(pod, workloads[owner].template)):
                 evictions[owner].append((pod.eviction, pod))
     for workload, evicted in evictions.items():
         if len(evicted) >= MIN_EVICTIONS:
             evicted.sort(key=lambda pair: pair[0].since_unix_s or 0.0)
             latest, _ = evicted[-1]
-            explained = describe_evictions(qualified_name(workload), [pod for _, pod in evicted])
-            pressure = find_evicting_condition(inspection.state, [pod for _, pod in evicted])
+            explained = _describe_evictions(qualified_name(workload), [pod for _, pod in evicted])
+            pressure = _find_evicting_condition(inspection.state, [pod for _, pod in evicted])
             relief = propose_for_condition(inspection.state, *pressure) if pressure else None
             yield _Report(workload, latest._replace(bad=explained), workload, len(evicted), relief)
 
@@ -169,3 +207,54 @@ def _is_failing(inspection: Inspection, cron_job: Workload, since_unix_s: float)
 def _age_s(inspection: Inspection, unix_s: float | None) -> float:
     """Return how long before the snapshot *unix_s* was. An unknown time is long ago."""
     return -to_simulation_time_s(inspection.state, unix_s)
+
+
+def _is_limit_raised(pod: Pod, template: PodTemplate) -> bool:
+    """Return True if the evicted *pod* exceeded a limit of its own, which is higher in the current *template*."""
+    if _parse(pod).cause not in OWN_LIMITS:
+        return False
+    return ephemeral_storage_limit(template).max_bytes > ephemeral_storage_limit(pod.template).max_bytes
+
+
+def _find_evicting_condition(state: ClusterState, pods: Sequence[Pod]) -> tuple[int, BadCondition] | None:
+    """Return the row of the node whose full disk has evicted all *pods* and is still full, with its condition."""
+    nodes = {pod.node_name for pod in pods}
+    row = state.node_index.get(pods[0].node_name)
+    if row is None or len(nodes) > 1 or any(_parse(pod).cause is not EvictionCause.NODE_DISK for pod in pods):
+        return None
+    conditions = (condition.bad for condition in state.nodes[row].bad_conditions)
+    return next(((row, bad) for bad in conditions if bad.type == DISK_PRESSURE.condition), None)
+
+
+def _describe_evictions(name: str, pods: Sequence[Pod]) -> BadCondition:
+    """Return the most frequent cause and all fixes for the evicted *pods* of the workload *name*, given latest last."""
+    by_cause = defaultdict[EvictionCause, list[Pod]](list)
+    for pod in pods:
+        by_cause[_parse(pod).cause].append(pod)
+    causes = sorted(filter(_TEXTS.__contains__, by_cause), key=lambda cause: len(by_cause[cause]), reverse=True)
+    if not causes:
+        return EVICTED
+    problem = _TEXTS[causes[0]].problem.format(part=_parse(by_cause[causes[0]][-1]).name)
+    if len(causes) > 1:
+        problem = f"{problem}, and other causes"
+    fixes = [_describe_fix(name, by_cause[cause]) for cause in causes]
+    return EVICTED._replace(problem=f"evicted ({problem})", fix=". ".join(fixes))
+
+
+def _describe_fix(name: str, pods: Sequence[Pod]) -> str:
+    """Return the fix for *pods*, which share a cause. A request is advised only where one was exceeded."""
+    evictions = [_parse(pod) for pod in pods]
+    eviction = next((eviction for eviction in reversed(evictions) if eviction.name), evictions[-1])
+    sentences = [_TEXTS[eviction.cause].fix]
+    if eviction.cause is EvictionCause.NODE_MEMORY and eviction.name:
+        sentences = [_ABOVE_MEMORY_REQUEST]
+    elif eviction.cause is EvictionCause.NODE_DISK and eviction.name:
+        sentences.append(_ABOVE_DISK_REQUEST)
+    elif eviction.cause is EvictionCause.EMPTY_DIR_LIMIT and pods[-1].template.limits.get(STORAGE):
+        sentences.append(_ALSO_POD_LIMIT)
+    nodes = listed(sorted({pod.node_name for pod in pods if pod.node_name}), MAX_NODES) or "its nodes"
+    return ". ".join(sentences).format(name=name, nodes=nodes, part=eviction.name, amount=eviction.amount)
+
+
+def _parse(pod: Pod) -> KubeletEviction:
+    return parse_eviction_message(pod.eviction.message if pod.eviction else "")

@@ -1,5 +1,6 @@
 """The report of ``gxsim ledger``: stalls, write latency and capacity of each Fabric channel."""
 
+import math
 from collections import defaultdict
 from collections.abc import Iterator, Sequence
 from functools import partial
@@ -15,9 +16,9 @@ from gxsim.commands.traffic.ledger.fixes import CALIBRATION, identify_impact
 from gxsim.commands.traffic.ledger.ledger import LedgerAnswer
 from gxsim.commands.traffic.ledger.report import ledger_fit
 from gxsim.commands.traffic.ledger.report.channel_failures import ChannelText, describe_channel_impact, stall_range
-from gxsim.commands.traffic.ledger.report.elections import describe_elections
 from gxsim.fabric.backlog import STALLED
 from gxsim.fabric.caliper_fit import CaliperFit
+from gxsim.fabric.elections import find_elections, list_leaders
 from gxsim.fabric.interruptions import LedgerInterruption, Stage, find_interruptions
 from gxsim.fabric.series import LedgerSeries
 from gxsim.model.base.notes import ABOUT_DELAYS, ABOUT_SERVICES
@@ -35,7 +36,7 @@ from gxsim.report.sections.channel_grids import (
     rate_range,
     saturation_grid,
 )
-from gxsim.report.text.formatting import approximate_duration, duration, listed
+from gxsim.report.text.formatting import approximate_duration, counted, duration, listed, time_of_day
 from gxsim.report.text.grid import Cell, Grid, Heading, row
 from gxsim.util.sentences import Option, Sentence, gxsim_command, join_sentences
 
@@ -147,7 +148,7 @@ def _describe_run(result: LedgerAnswer, ledgers: Sequence[LedgerSeries]) -> list
         return []
     sentences: list[str] = [Essential(describe_faults(run))]
     for series in ledgers:
-        if text := describe_elections(series, run.case.scenario.clock_s):
+        if text := _describe_elections(series, run.case.scenario.clock_s):
             text = f"Channel {series.name}. {text}" if ledgers[1:] else text
             # Without impacts, nothing else tells what the fault did.
             is_the_answer = series is ledgers[0] and (_has_leader_fault(result) or not result.impacts)
@@ -254,3 +255,20 @@ def _list_doubts(result: LedgerAnswer) -> Iterator[str]:
     if contradicted := [channel["channel"] for channel in inputs if channel["contradicted_by"]]:
         names = listed(contradicted, 2)
         yield f"The write rate of {names} contradicts the storage growth in the Model, so one of them is wrong."
+
+
+def _describe_elections(series: LedgerSeries, clock_s: float) -> str:
+    """Say how long the channel had no leader, or that it kept its leader. Return "" if it never had one."""
+    elections = find_elections(series.channel)
+    if not elections:
+        leaders = list_leaders(series.channel)
+        hint = f"To hit it, select leaderOf: {series.ledger.orderers}."
+        return f"No election: {leaders[0]} stays the Raft leader. {hint}" if leaders else ""
+    longest = max(elections, key=lambda election: election.gap_s)
+    when = time_of_day(longest.from_s, clock_s)
+    if longest.gap_s == math.inf:
+        return f"No Raft leader from {when}: {longest.old_leader} has no successor when the run ends."
+    label = f"Longest of {len(elections):,} elections" if elections[1:] else "Election"
+    outcome = "leads again" if longest.new_leader == longest.old_leader else f"replaces {longest.old_leader}"
+    resubmitted = f" ({counted(series.resubmitted, 'write')} resubmitted in this run)" if series.resubmitted else ""
+    return f"{label}: {longest.new_leader} {outcome} after {duration(longest.gap_s)}{resubmitted}."

@@ -5,11 +5,13 @@ from collections.abc import Iterator, Sequence
 
 from gxsim.analysis.scenario.traffic_problems import table_rows
 from gxsim.commands.traffic.paths.failure_groups import FailureGroup
+from gxsim.commands.traffic.paths.fixes import find_stopping_pods
 from gxsim.commands.traffic.paths.report.request_failures import format_share
-from gxsim.commands.traffic.paths.report.serving_containers import serving_caveats
 from gxsim.commands.traffic.paths.report.traced_latency import describe_unmatched_names, trace_caveats
 from gxsim.commands.traffic.paths.simulate import MAX_P99_HORIZON_S, MAX_P99_REQUESTS, PathsAnswer
 from gxsim.model.base.notes import ASSUMED
+from gxsim.model.k8s.cluster import Service
+from gxsim.model.k8s.pod import PodTemplate
 from gxsim.report.common.answer import Detail, Essential
 from gxsim.report.common.assumed import assumed_caveats
 from gxsim.report.common.block import Foot
@@ -18,6 +20,7 @@ from gxsim.report.sections import request_grids
 from gxsim.report.sections.beyond_horizon import requests_outside
 from gxsim.report.text.formatting import duration, listed
 from gxsim.simulation.results.overloads import Basis
+from gxsim.traffic.topology.routes import TrafficPlan
 from gxsim.util.sentences import Option, Sentence
 
 MIN_LOST_SHARE = 0.2  # of the failed requests, for the assumed shutdown time to matter
@@ -93,3 +96,30 @@ def _describe_sample(result: PathsAnswer) -> Iterator[str]:
 
 def _format_margin(margin: float, value: float) -> str:
     return f"±{math.ceil(100 * margin / value)}%"
+
+
+def serving_caveats(plan: TrafficPlan) -> list[str]:
+    """List the guesses that decide when stopping pods begin to refuse connections."""
+    return list(
+        dict.fromkeys(text for service, template in find_stopping_pods(plan) for text in _guesses(service, template))
+    )
+
+
+def _guesses(service: Service, template: PodTemplate) -> Iterator[str]:
+    """Yield a sentence per assumption about which container serves *service* and when it stops listening."""
+    serving, *candidates = service.serving_containers(template)
+    different = [container for container in candidates if container.listens_for_s != serving.listens_for_s]
+    earlier = [
+        container
+        for container in template.containers
+        if container.listens_for_s < serving.listens_for_s and not container.is_observer
+    ]
+    if different:
+        other = different[0].name
+        yield f"Container {serving.name} is assumed to serve {service.key}; {other} has another preStop sleep."
+    elif earlier:
+        first = min(earlier, key=lambda container: container.listens_for_s)
+        yield f"Container {serving.name} of {service.key} is assumed not to need {first.name}, which stops earlier."
+    hook = service.serving_container(template).pre_stop
+    if hook.unknown_first and not hook.stops_first:
+        yield f"`{hook.unknown_first}` in the preStop hook of {service.key} is assumed to leave the server listening."

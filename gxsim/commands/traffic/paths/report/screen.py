@@ -7,20 +7,17 @@ from dataclasses import replace
 
 from gxsim.analysis.base.fix_table import FIXES, list_finding_fixes, list_fixes
 from gxsim.analysis.base.verdict import Verdict
+from gxsim.analysis.latency.objectives import OBJECTIVES, ObjectiveResult
 from gxsim.analysis.latency.trace_comparison import MIN_SLOWDOWN, TraceComparison
 from gxsim.analysis.remediation.request_remedies import REMEDIES
 from gxsim.analysis.scenario.traffic_problems import Problem, ProblemKind, format_rate, step_name
+from gxsim.analysis.targets.judge import Status
 from gxsim.commands.failures.run.report.summary import RunSummary
 from gxsim.commands.traffic.paths.bottleneck import list_process_bound
 from gxsim.commands.traffic.paths.failure_groups import FailureGroup, group_failures
 from gxsim.commands.traffic.paths.fixes import ENTRY_POINT
 from gxsim.commands.traffic.paths.report import blocks
 from gxsim.commands.traffic.paths.report.limits import describe_limits
-from gxsim.commands.traffic.paths.report.objectives import (
-    describe_open_objectives,
-    describe_settled_objectives,
-    objectives_grid,
-)
 from gxsim.commands.traffic.paths.report.regions import (
     REGIONS,
     describe_local_overload,
@@ -71,6 +68,9 @@ from gxsim.util.sentences import Option, Sentence, as_sentence, with_remark
 MIN_EXPLAINED_SHARE = 0.001  # of all requests, for their failure to be explained beside a slowdown
 QUEUEING_PROBLEMS = (ProblemKind.OVERLOAD, ProblemKind.RETRY_STORM, ProblemKind.GROWING_QUEUE)
 
+VERBS = {Status.VIOLATED: "fails", Status.UNDECIDED: "is undecided", Status.ACCEPTED: "is waived by an exception"}
+MAX_NAMED = 3
+
 
 def paths_answer(result: PathsAnswer, *, with_fixes: bool = True) -> Answer:
     """Report failed requests first, then overloads, latency and the bottleneck.
@@ -89,7 +89,7 @@ def paths_answer(result: PathsAnswer, *, with_fixes: bool = True) -> Answer:
     main, *others = _main_grids(result, failures)
     risks = _list_outage_risks(result)
     checked = [
-        *describe_settled_objectives(result.objectives),
+        *_describe_settled_objectives(result.objectives),
         *([success] if success and has_findings and not result.traced else []),
         *_describe_performance(result, main),
     ]
@@ -129,7 +129,7 @@ def _with_input_blocks_only(answer: Answer, result: PathsAnswer, headline: str, 
 def _relate_to_traces(answer: Answer, result: PathsAnswer, comparison: TraceComparison) -> Answer:
     """Lead with the load relative to the traces, or with their disagreement."""
     if result.is_contradicted and not result.rests_on_processes:
-        objectives = (text for _, text in describe_open_objectives(result.objectives))
+        objectives = (text for _, text in _describe_open_objectives(result.objectives))
         checked = [*objectives, *_describe_bottleneck(result)]
         return _with_input_blocks_only(answer, result, describe_mismatch(comparison), checked)
     is_explained = not comparison.untraced_queues and not result.rests_on_processes  # by a block
@@ -180,7 +180,7 @@ def _list_findings(result: PathsAnswer, failures: Sequence[FailureGroup], proble
     concerns = result.concerns
     empty: list[str] = [as_sentence(f"{subject}: the Service selects no pod") for subject in result.empty_services]
     findings = [(concerns[PathConcern.EMPTY_SERVICES], text) for text in empty]
-    findings += describe_open_objectives(result.objectives)
+    findings += _describe_open_objectives(result.objectives)
     trace_concerns = dict(describe_trace_concerns(result))
     findings += [(concerns[concern], text) for concern, text in trace_concerns.items()]
     if failures:
@@ -314,7 +314,7 @@ def _main_grids(result: PathsAnswer, failures: Sequence[FailureGroup]) -> list[G
 def _details(result: PathsAnswer) -> Iterator[Grid]:
     tables, model, scenario = result.tables, result.case.model, result.case.scenario
     if result.objectives:
-        yield objectives_grid(result.objectives)
+        yield _objectives_grid(result.objectives)
     yield from request_range_grids(tables.get("ranges"), scenario.seed, result.runs)
     findings = tuple(
         row(remedy["step"], f"{remedy['failed']:,}", remedy["finding"]) for remedy in tables["remedies"].rows()
@@ -352,3 +352,28 @@ def _list_outage_risks(result: PathsAnswer) -> list[Risk]:
     summary = RunSummary(run)
     risks = map(summary.event.describe, summary.records.list_outages(result.harmless))
     return attach_fixes(risks, list_fixes(result.fixes))
+
+
+def _describe_open_objectives(results: Sequence[ObjectiveResult]) -> Iterator[tuple[Verdict, str]]:
+    """Yield a sentence on each objective that is violated or undecided, with its verdict."""
+    for result in results:
+        if result.verdict is not Verdict.OK:
+            yield result.verdict, _describe(result)
+
+
+def _describe_settled_objectives(results: Sequence[ObjectiveResult]) -> Iterator[str]:
+    """Yield a sentence on the objectives that are met, and one on each that an exception accepts."""
+    if met := [f"{result.objective.text} ({result.describe()})" for result in results if result.status is Status.MET]:
+        yield Essential(f"Met: {listed(met, MAX_NAMED)}.")
+    yield from (_describe(result) for result in results if result.status is Status.ACCEPTED)
+
+
+def _describe(result: ObjectiveResult) -> str:
+    return Essential(f"{result.objective.text} {VERBS[result.status]}: {result.describe()}.")
+
+
+def _objectives_grid(results: Sequence[ObjectiveResult]) -> Grid:
+    """Tabulate all objectives."""
+    rows = tuple(row(result.objective.text, str(result.status), result.describe()) for result in results)
+    columns = tuple(Heading(title, keep_if_constant=True) for title in ("Objective", "Status", "Value"))
+    return Grid(name=OBJECTIVES.name, title="Objectives", columns=columns, rows=rows)

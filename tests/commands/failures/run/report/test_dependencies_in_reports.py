@@ -6,7 +6,7 @@ from pathlib import Path
 import pytest
 
 import gxsim
-from gxsim.commands.failures.run.report.consensus import leaders
+from gxsim.commands.failures.run.report.details import leaders
 from gxsim.commands.failures.run.report.summary import RunSummary
 from tests.support.cases.dependencies import (
     PROBE,
