@@ -371,8 +371,7 @@ class RemovalSearch:
         while self._removed:
             outcome = self._check(len(self._removed))
             shortage = outcome.shortage if isinstance(outcome, _OrderObstacle) else outcome
-            usable = self._list_usable_nodes(shortage) if isinstance(shortage, PendingPods) else []
-            if not usable:
+            if not isinstance(shortage, PendingPods) or not (usable := self._list_usable_nodes(shortage)):
                 return {len(self._removed): outcome}
             self._take_back(usable[-stride:])
             self.shortage, stride = shortage, 2 * stride
