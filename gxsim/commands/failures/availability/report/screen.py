@@ -336,7 +336,7 @@ def _next_step(result: Availability) -> NextStep | None:
 
 
 def _list_assumptions(result: Availability) -> Iterator[str]:
-    yield from rates_caveats(result)
+    yield from map(Essential, rates_caveats(result))
     if names := _manual_recoveries(result):
         yield f"After a node failure, somebody restores {list_whole_names(names, 46)} by hand."
     if result.lost_nodes:
