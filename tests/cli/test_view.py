@@ -181,7 +181,7 @@ def ask(tmp_path, monkeypatch):
     (tmp_path / "new.json").write_text(json.dumps(objects))
     monkeypatch.chdir(tmp_path)
     shape = ["--node-shape", "count=2,cpu=4,memory=8Gi,zone=b"]
-    return lambda words: CliRunner().invoke(app, [*words.split(), *shape], catch_exceptions=False)
+    return lambda words: CliRunner().invoke(app, [*shlex.split(words), *shape], catch_exceptions=False)
 
 
 @pytest.mark.slow_variations
@@ -220,12 +220,11 @@ def test_a_change_names_the_cause_in_a_few_words_and_the_whole_message_with_v(as
     assert "0/2 nodes are available" in verbose
 
 
-def test_a_forecast_without_growth_gives_a_model_that_it_takes(ask, tmp_path):
+def test_a_forecast_without_growth_gives_an_option_that_it_takes(ask):
     with pytest.raises(ScenarioError, match="no growth") as refusal:
         ask("forecast -f old.json")
-    _, model, _, file = shlex.split(str(refusal.value)[str(refusal.value).index("echo ") :])
-    (tmp_path / file).write_text(model)
-    assert ask(f"forecast -f old.json -f {file} --paths 100").exit_code == 0
+    option = str(refusal.value)[str(refusal.value).index("--set ") :]
+    assert ask(f"forecast -f old.json {option} --paths 100").exit_code == 0
 
 
 def test_a_label_in_place_of_a_zone_is_pointed_to_the_zone(ask):

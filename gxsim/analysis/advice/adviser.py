@@ -138,7 +138,8 @@ class Adviser:
             others = listed([keys.get(name, name) for name in names[1:]], MAX_NAMES)
             first = replace(first, remains=join_sentences([first.remains, f"Do the same for {others}"], ". "))
         elif names[1:]:
-            first = first.rename({first.name: f"each of {listed([keys.get(name, name) for name in names], MAX_NAMES)}"})
+            together = listed([keys.get(name, name) for name in names], MAX_NAMES)
+            first = first.rename({first.name: together if first.like else f"each of {together}"})  # they share a node
         return replace(
             draft_fix(first.rename(keys), cluster, places),
             changes=join_changes(part.changes for part in parts) if parts[0].changes else (),

@@ -11,7 +11,7 @@ from gxsim.analysis.placement.admission_denials import describe_quota_fix
 from gxsim.model.base.table import Table
 from gxsim.util.sentences import Option, Sentence, gxsim_command
 from gxsim.util.units import listed
-lazy from gxsim.analysis.capacity.load_relief import SETTINGS, Lever, Relief
+lazy from gxsim.analysis.capacity.load_relief import Lever, Relief
 
 MAX_NAMED_RAISES = 3
 
@@ -67,11 +67,9 @@ def advise_on_caps(caps: Sequence[ReplicaCap]) -> Iterator[Fix]:
 
 
 def describe_raises(raises: Sequence[Relief], details: Option) -> str:
-    """Word *raises* as the object of "raise". The values of many are left to the option *details*."""
-    if len(raises) <= MAX_NAMED_RAISES:
-        if all(relief.lever is Lever.REPLICAS for relief in raises):
-            return f"the replicas {listed([f'of {relief.cause.subject} to {relief.amount}' for relief in raises])}"
-        return listed([relief.describe() for relief in raises])
-    settings = listed(list(dict.fromkeys(SETTINGS[relief.lever] for relief in raises)))
-    workloads = listed(list(dict.fromkeys(str(relief.cause.subject) for relief in raises)), 2)
-    return Sentence(f"{settings} of {workloads} to the values that ", details, " shows")
+    """Word *raises* as the object of "raise". Of many, all but the first are left to the option *details*."""
+    if len(raises) > MAX_NAMED_RAISES:
+        return Sentence(f"{raises[0].describe()}, and {len(raises) - 1} more settings that ", details, " lists")
+    if all(relief.lever is Lever.REPLICAS for relief in raises):
+        return f"the replicas {listed([f'of {relief.cause.subject} to {relief.amount}' for relief in raises])}"
+    return listed([relief.describe() for relief in raises])

@@ -87,7 +87,7 @@ def _build_finding(proposal: Proposal, rows: Sequence[Row], helped: Sequence[Row
     pods = "the pods"
     if len(helped) < len(rows):
         pods += f" of {listed(list(dict.fromkeys(row['workload'] for row in helped)), 2)}"
-    gain = f"{pods} fit after a node failure" if helped[0]["failure"] else f"{pods} fit"
+    gain = f"{pods} fit after a node failure" if failures else f"{pods} fit"
     return TrialFinding(
         tuple(subjects),
         tuple(Measure(PENDING_PODS.name, "pods", selection) for selection in selections),

@@ -377,6 +377,8 @@ class MechanismFinder:
             yield Reason(ReasonCode.ONLY_MEMBER_FAILS, impact.object.name, {"place": site.place})
         elif failed and len(nodes) - failed < needed:
             yield Reason(ReasonCode.MEMBERS_FAIL, impact.object.name, details | {"count": failed, "place": site.place})
+            if len(nodes) < members:
+                yield Reason(ReasonCode.MEMBERS_DOWN_ALREADY, details={"count": members - len(nodes)})
             yield from (part for part in split_reason(impact.reason) if part.code is ReasonCode.MEMBERS_WITHOUT_LOG)
         elif failed and is_election(impact):
             yield Reason(ReasonCode.LEADER_STOPS)

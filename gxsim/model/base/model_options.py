@@ -3,6 +3,7 @@
 from gxsim.util.sentences import Option, Sentence, gxsim_command, set_in_model
 
 ADD_GROUP = set_in_model("consensusGroups+={name: NAME, namespace: NS, podSelector: {app: APP}}")
+ADD_GROWTH = set_in_model("growth+={name: data, namespace: NS, workload: NAME, perDay: [100Mi, 500Mi]}")
 ADD_MIRROR = set_in_model("mirroredImages+=bitnami/*")
 ADD_NODE_FAILURES = set_in_model("failureRates+={target: node, mtbf: 180d, mttr: [4h, 8h]}")
 ADD_POOL = set_in_model("nodePools+={name: POOL, maxNodes: 6, shapes: [m6i.xlarge]}")

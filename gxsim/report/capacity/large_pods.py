@@ -4,7 +4,7 @@ from gxsim.analysis.capacity.large_pods import PreemptionSaving
 from gxsim.report.capacity.names import join_names
 from gxsim.report.capacity.problems import MAX_NAMES_LENGTH
 
-EVEN_GAPS = "The scheduler fills all nodes evenly, so a gap for such a pod on one node means gaps on all of them."
+EVEN_GAPS = "Such a pod needs a large gap on one node, but the scheduler fills all nodes evenly."
 
 
 def describe_large_pods(saving: PreemptionSaving, nodes: float) -> str:

@@ -5,15 +5,14 @@ from collections.abc import Iterator, Sequence
 from gxsim.analysis.placement.price_basis import PriceBasis, build_price_option
 from gxsim.report.text.formatting import listed
 from gxsim.util.sentences import Option, Sentence
-from gxsim.util.units import counted, plural
+from gxsim.util.units import counted
 
 
 def describe_missing_prices(prices: PriceBasis) -> Iterator[str]:
     """Yield why nodes have no total cost, each reason with its fix."""
     for target in prices.unpriced[:1]:
-        nodes = f"{counted(prices.unpriced_nodes, 'node')} {plural(prices.unpriced_nodes, 'has', 'have')}"
-        option = build_price_option(target, "0.20", prices)
-        yield Sentence(f"Costs are unknown, because {nodes} no hourly price. To give one, add ", option)
+        nodes, option = counted(prices.unpriced_nodes, "node"), build_price_option(target, "0.20", prices)
+        yield Sentence(f"The cost of {nodes} is unknown. To give an hourly price, add ", option)
     if prices.has_unpriced_shape:
         yield Sentence("The new nodes have no price. Add it to ", Option("--shape"), " per hour, as in price=0.20USD.")
     if len(prices.currencies) > 1:

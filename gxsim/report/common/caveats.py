@@ -239,10 +239,13 @@ def _summarise(category: str, notes: Sequence[Note]) -> str:
     """Return the most informative sentence about *notes* that fits one line."""
     subjects = list(dict.fromkeys(_subject(note) for note in notes))
     reasons = list(dict.fromkeys(without_full_stop(note.reason) for note in notes))
-    candidates = [listed(subjects, count) for count in (3, 2, 1)]
+    # A subject may itself end in "and 6 more", which a second count would seem to continue.
+    candidates = [listed(subjects, 3), subjects[0] + (", among other things" if subjects[1:] else "")]
+    is_conflict = category == UNKNOWN and notes[0].code is NoteCode.DUPLICATE
+    opening = "The input has conflicting definitions of" if is_conflict else OPENINGS[category]
     if len(reasons) == 1:
         candidates = [*(f"{names} ({reasons[0]})" for names in candidates), *candidates]
-    sentences = [f"{OPENINGS[category]} {text}." for text in candidates]
+    sentences = [f"{opening} {text}." for text in candidates]
     if current_name_lists().is_complete:
         return sentences[0]
     return next((text for text in sentences if len(text) <= MAX_CAVEAT_LENGTH), sentences[-1])

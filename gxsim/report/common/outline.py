@@ -4,9 +4,8 @@ Start with ``build_outline``. The terminal, Markdown and HTML only lay an ``Outl
 """
 
 from collections.abc import Sequence
-from dataclasses import dataclass, replace
+from dataclasses import dataclass
 
-from gxsim.analysis.base.fix_table import Fix, Label
 from gxsim.analysis.base.verdict import Verdict
 from gxsim.report.common.answer import Answer, Detail
 from gxsim.report.common.block import Block, Foot
@@ -81,25 +80,12 @@ def build_outline(
     shown = foot if max_foot_lines is None else shorten_foot(foot, changed, max_foot_lines, with_pointers)
     return Outline(
         risks=risks,
-        blocks=[complete_block(block, input_options) for block in _name_places_once(blocks)],
+        blocks=[complete_block(block, input_options) for block in blocks],
         others=[grid for grid in others if grid.rows],
         changed=changed,
         foot=with_pointers(shown),
         omitted=foot.without(shown),
     )
-
-
-def _name_places_once(blocks: Sequence[Block]) -> list[Block]:
-    """Say only in the first of the *blocks* that share an untried action where to take it."""
-    shortened, seen = list[Block](), list[Sequence[Fix]]()
-    for block in blocks:
-        is_shared = [fix.label for fix in block.fixes] == [Label.TO_DO] and len(block.fixes[0].subjects) > 1
-        is_repeated = is_shared and block.fixes in seen
-        seen.append(block.fixes)
-        shortened.append(
-            replace(block, fixes=[replace(fix, places=()) for fix in block.fixes]) if is_repeated else block
-        )
-    return shortened
 
 
 def _count_reserved_blocks(answer: Answer, max_blocks: int) -> int:

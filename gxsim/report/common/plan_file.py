@@ -74,7 +74,10 @@ def tabulate_standings(standings: Standings) -> Grid:
     disrupted = "Applications that miss a target" if standings.now.has_targets else "Applications disrupted"
     titles = ("Applications down until repair", disrupted, "Nodes", "Cost a month")
     columns = (Heading("If a node fails"), *(Heading(title, numeric=True, keep_if_constant=True) for title in titles))
-    return Grid(name="plan", title="Before and after", columns=columns, rows=tuple(rows))
+    is_priced = any(standing.totals and standing.totals.cost_per_month is not None for standing in standings)
+    width = len(columns) if is_priced else len(columns) - 1
+    rows_shown = tuple(cells[:width] for cells in rows)
+    return Grid(name="plan", title="Before and after", columns=columns[:width], rows=rows_shown)
 
 
 def describe_plan_step(step: NamedStep) -> str:

@@ -110,9 +110,7 @@ def _merge_whys(group: Sequence[Risk]) -> str:
     lead = group[0]
     if mechanisms := [risk.mechanism for risk in group if risk.mechanism and lead.mechanism]:
         return describe_mechanism(*mechanisms)
-    if all(risk.why == lead.why for risk in group):
-        return f"For each of them: {lead.why}"
-    return _give_example(group, lead.why)
+    return lead.why if all(risk.why == lead.why for risk in group) else _give_example(group, lead.why)
 
 
 def _give_example(group: Sequence[Risk], text: str) -> str:

@@ -11,7 +11,6 @@ from numpy.typing import NDArray
 from gxsim.errors import ScenarioError
 from gxsim.kube.kubelet.disks import NETWORK, disk_bytes
 from gxsim.kube.state import ClusterState
-from gxsim.loader.scenario.kinds import API_VERSION
 from gxsim.model.spec.model import Model, Monitoring
 from gxsim.model.spec.storage import WAL_NAME, Backup, Growth, HostGrowth, SampleStore
 from gxsim.simulation.storage.bounded_growth import count_days_to_fill, stop_growth, with_retention
@@ -36,6 +35,7 @@ from gxsim.simulation.storage.volume_locations import (
     empty_dir_counts,
     find_volume_locations,
 )
+from gxsim.util.sentences import set_in_model
 
 FillTarget = tuple[str, int]  # the kind and index of a fill target: a PVC ("place"), backup space, a node, AWAY or ETCD
 OFF_NODE: FillTarget = ("away", 0)
@@ -139,17 +139,14 @@ def has_storage_growth(state: ClusterState, model: Model) -> bool:
 
 
 def _growth_hint(state: ClusterState) -> str:
-    """Return a hint with a command that writes a minimal Model with growth for the largest PVC or the nodes."""
+    """Return a hint with an option that gives growth to the largest PVC, or else to the nodes."""
     used = [location for location in find_volume_locations(state, network=True) if location.workload]
     field, entry = "hostGrowth", "name: logs"
     if used:
         largest = max(used, key=lambda location: location.size_bytes)
         field, entry = "growth", f'name: data, namespace: "{largest.namespace}", workload: "{largest.workload}"'
-    spec = f"{{{field}: [{{{entry}, perDay: [100Mi, 500Mi], source: guess}}]}}"
-    model = f"{{apiVersion: {API_VERSION}, kind: Model, metadata: {{name: growth}}, spec: {spec}}}"
-    how = "To plan nodes, add a rate such as --growth 3%/month. For disks, use --prometheus URL, "
-    how += "or run this with your own perDay and add -f growth.yaml"
-    return f"{how}: echo '{model}' > growth.yaml"
+    option = set_in_model(f"{field}+={{{entry}, perDay: [100Mi, 500Mi], source: guess}}")
+    return f"To plan nodes, add a rate such as --growth 3%/month. For disks, use --prometheus URL, or add {option}"
 
 
 def build_storage_plan(

@@ -9,7 +9,17 @@ from gxsim.analysis.inputs.input_summary import InputSummary, summarise_input
 from gxsim.kube.state import ClusterState
 from gxsim.kube.state.columns import ORIGIN_PLACEMENT, ORIGIN_SCHEDULER, ORIGIN_SNAPSHOT
 from gxsim.loader.case import Case
-from gxsim.model.base.notes import ABOUT_NODE_FAILURE, ABOUT_START_UPS, ASSUMED, LEFT_OUT, NoGap, Note, NoteCode
+from gxsim.model.base.notes import (
+    ABOUT_NODE_FAILURE,
+    ABOUT_START_UPS,
+    ASSUMED,
+    LEFT_OUT,
+    NO_EFFECT,
+    UNKNOWN,
+    NoGap,
+    Note,
+    NoteCode,
+)
 from gxsim.model.k8s.cluster import Cluster, Service, Unmodelled
 from gxsim.model.k8s.node import Node
 from gxsim.model.k8s.pod import PodTemplate
@@ -18,7 +28,13 @@ from gxsim.model.spec.model import Model
 from gxsim.model.spec.scenario import Scenario
 from gxsim.report.common.answer import Answer, Detail
 from gxsim.report.common.block import Foot
-from gxsim.report.common.caveats import MAX_CAVEAT_LENGTH, describe_input, input_grid, with_brief_assumptions
+from gxsim.report.common.caveats import (
+    MAX_CAVEAT_LENGTH,
+    describe_input,
+    describe_notes,
+    input_grid,
+    with_brief_assumptions,
+)
 from gxsim.report.common.input_summary import input_summary_document
 from tests.support.answers import grid_rows
 
@@ -80,6 +96,19 @@ def test_skipped_objects_come_first_and_fit_a_line():
     assert "shop/aaa" in first
     assert len(first) <= MAX_CAVEAT_LENGTH
     assert second == "Another."
+
+
+@pytest.mark.parametrize(
+    ("category", "code", "opening"),
+    [
+        (UNKNOWN, NoteCode.DUPLICATE, "The input has conflicting definitions of"),
+        (NO_EFFECT, NoteCode.DUPLICATE, "gxsim found no effect of"),
+        (UNKNOWN, None, "gxsim does not know"),
+    ],
+)
+def test_only_an_unsettled_duplicate_is_called_a_conflict(category, code, opening):
+    note = Note(category=category, subject="Service web", reason="why", first=True, code=code, no_gap=NoGap.HARMLESS)
+    assert describe_notes([note]).not_checked == [f"{opening} Service web (why)."]
 
 
 def test_unsimulated_objects_are_only_in_the_details():

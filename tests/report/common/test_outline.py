@@ -220,8 +220,8 @@ def test_only_a_shortened_list_points_to_all_names(names, has_pointer):
     assert ("-o wide" in " ".join(terminal_lines(answer(foot=foot)))) == has_pointer
 
 
-def test_a_shared_action_is_printed_in_each_block_and_its_place_only_in_the_first():
-    fix = Fix(Label.TO_DO, "Unseal it.", ("a", "b"), places=("chart",))
-    blocks = [replace(block(number), fixes=[fix]) for number in (1, 2)]
-    first, second = (item.fixes[0] for item in build_outline(answer(blocks=blocks)).blocks)
-    assert (first, second.text, second.places) == (fix, fix.text, ())
+@pytest.mark.parametrize(("subjects", "copies", "references"), [(("a", "b"), 1, 1), (("a",), 1, 0), (("a", "b"), 2, 0)])
+def test_a_screen_prints_a_shared_untried_action_once(subjects, copies, references):
+    fixes = [Fix(Label.TO_DO, "Unseal it.", subjects)] * copies
+    text = screen(answer(blocks=[block(1), *(replace(block(number), fixes=fixes) for number in (2, 3))]))
+    assert (text.count("Unseal it."), text.count("The same as in 2.")) == (2 * copies - references, references)

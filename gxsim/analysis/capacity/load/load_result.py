@@ -90,7 +90,7 @@ PATH_OUTAGES = TableSchema(
 
 def format_multiple(factor: float) -> str:
     """Word a *factor* before the name of a load: "3.6 times", "71% of" or "none of"."""
-    if factor >= 1:
+    if factor > 1:
         return f"{factor:g} times"
     return f"{factor:.0%} of" if factor else "none of"
 

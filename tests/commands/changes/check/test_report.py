@@ -5,6 +5,7 @@ from pathlib import Path
 import pytest
 
 import gxsim
+from gxsim.commands.changes.check.report.screen import check_answer
 from gxsim.commands.report.render import render
 from tests.support import builders
 from tests.support.answers import assert_fits_screen, assert_transcript, risks, screen
@@ -184,3 +185,12 @@ def test_a_stalling_rollout_is_named_unless_it_has_a_block(check, others, is_nam
     answer = render(check(*snapshot(*NODES, *large, *ADD_ON, *objects)))
     assert ("shop/web: the next rollout stalls" in screen(answer)) is not is_named
     assert ("The next rollout of shop/web can stall." in screen(answer)) is is_named
+
+
+def test_a_count_of_pods_for_several_workloads_says_that_it_is_per_workload(check):
+    def list_titles(*names):
+        checked = check(*NODES, *(deployment(f"shop/{name}", 2, cpu="900") for name in names))
+        return [risk.title for risk in check_answer(checked, with_fixes=False).risks]
+
+    assert list_titles("api", "web") == ["ERROR shop/api and shop/web: 2 pods Pending (per workload)"]
+    assert list_titles("api") == ["ERROR shop/api: 2 pods Pending"]

@@ -25,6 +25,7 @@ from gxsim.commands.capacity.forecast.urgency import MissingInput, find_missing_
 from gxsim.commands.capacity.forecast.wording.days import describe_day, describe_horizon
 from gxsim.commands.capacity.forecast.wording.steps import name_storage
 from gxsim.loader.case import Case
+from gxsim.model.base.model_options import ADD_GROWTH
 from gxsim.model.catalogue.store_settings import MAX_ADVISED_QUOTA_BYTES
 from gxsim.model.catalogue.volume_size_fields import SizeField, find_size_field
 from gxsim.model.k8s.cluster import Cluster
@@ -54,7 +55,7 @@ MAX_LASTING_CHANCE = 0.5  # of filling within the horizon; below it, a disk has 
 NEEDED_INPUT = {
     MissingInput.DISK_SIZES: "The size of each disk, in status.capacity.ephemeral-storage of its Node.",
     MissingInput.NODES: Sentence("A snapshot, or nodes such as ", Option("--node-shape", "m6i.xlarge,count=3"), "."),
-    MissingInput.VOLUMES: "A workload that runs and has a PVC under growth in the Model, or hostGrowth for node disks.",
+    MissingInput.VOLUMES: Sentence("The growth of a running workload that has a PVC: ", ADD_GROWTH),
 }
 
 

@@ -59,9 +59,8 @@ def _list_pending(result: Headroom) -> Iterator[CapacityProblem]:
     if pending := result.waiting or result.stranded:
         pods, why = counted(len(pending.pods), "pod"), [explain_pending(pending)]
         failures = set(filter(None, result.pending_pods.columns["failure"])) - {pending.lost}
-        if failures:
-            nodes = counted(len(failures), "other node" if pending.lost else "node")
-            why.append(f"Pods also stay Pending if {'one of ' if len(failures) > 1 else ''}{nodes} fails.")
+        if failures and pending.lost:
+            why.append(f"Pods also stay Pending in {counted(len(failures), 'other node failure')}.")
         if result.may_grow and not result.pending_fix:
             why.append("An autoscaler may add a node.")
         if result.redundancy_saving:
@@ -71,7 +70,7 @@ def _list_pending(result: Headroom) -> Iterator[CapacityProblem]:
             Verdict.WARNING if result.may_grow else Verdict.AT_RISK,
             title_pending(pending),
             join_sentences(why),
-            f"A node failure can leave {pods} Pending." if pending.lost else f"No node has capacity for {pods}.",
+            f"A node failure can leave {pods} Pending." if pending.lost else f"The scheduler leaves {pods} Pending.",
         )
     if stuck := result.stuck:
         pods = f"{counted(len(stuck.pods), 'pod')} of {name_pending(stuck)} {plural(len(stuck.pods), 'is', 'are')}"

@@ -14,7 +14,7 @@ from gxsim.commands.changes.check.check import CheckResult
 from gxsim.commands.changes.check.problems import CheckProblem
 from gxsim.commands.changes.check.rules.access_rules import ESCALATION
 from gxsim.commands.changes.check.rules.workload_rules import PINNED
-from gxsim.commands.changes.review.findings import ACCEPTED, ERROR, UNRENDERED, WARNING, Finding
+from gxsim.commands.changes.review.findings import ACCEPTED, ERROR, NOT_READY, UNRENDERED, WARNING, Finding
 from gxsim.commands.changes.review.report.finding_risks import finding_risk
 from gxsim.commands.changes.review.report.findings import (
     count_severities,
@@ -84,7 +84,11 @@ def check_answer(checked: CheckResult, *, with_fixes: bool = True) -> Answer:
         # The gaps already say how to render each release.
         risks = [item.risk for item in ranked if item.finding.rule != UNRENDERED]
         more.append(Sentence("To accept releases that are not rendered, add ", Option("--allow-unrendered"), "."))
-    risks = merge_risks(risks)
+    unready = [item.risk for item in ranked if item.finding.rule == NOT_READY]  # their counts of pods are per workload
+    risks = [
+        replace(risk, trigger="(per workload)") if risk.subjects[1:] and risk.parts[0] in unready else risk
+        for risk in merge_risks(risks)
+    ]
     answer = Answer(
         verdict=checked.verdict,
         headline=with_accepted_risks(headline, checked.all_findings),

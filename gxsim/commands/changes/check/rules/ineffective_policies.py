@@ -122,7 +122,7 @@ def _check_peers(checker: SelectorChecker, policy: NetworkPolicy, rule: PolicyRu
             effect = (
                 f"it does not {verb} {qualified_name(meant.member.key)}"
                 if meant
-                else f"it does not {verb} any connection"
+                else f"this peer does not {verb} any connection"
             )
             weight = (OUTAGE if rule.action == ACCEPT else UNPROTECTED) if meant else HARMLESS
             if peer.namespace and (open_namespace := _find_split_peer(checker, peer, peers)):

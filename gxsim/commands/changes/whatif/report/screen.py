@@ -126,12 +126,12 @@ def whatif_answer(result: WhatIf, namespace: str = "", *, with_fixes: bool = Tru
     names_outages = risks or (not review.allowed_downtime and find_change_harms(difference, result.after))
     findings = [
         *(in_other_namespaces(result.difference, namespace) if namespace else ()),
+        *race_facts(races),
         *describe_pool_response(None, difference.pool_refusals),
         *(() if names_outages else _describe_brief_outages(difference)),
         *_describe_held(difference),
     ]
     checked = [
-        *race_facts(races),
         *describe_drift(difference.drifted_nodes),
         *describe_pool_response(difference.new_nodes, None, with_price=False),
         *describe_objectives(review.objectives),

@@ -116,13 +116,8 @@ def _compare_with_plan(result: Availability) -> dict[str, Any]:
 
 def rates_caveats(result: Availability) -> list[str]:
     """Return a one-item list with a caveat if *result* uses default or assumed failure rates, or else an empty list."""
-    origins = {rate["origin"] for rate in result.failure_rates.rows() if rate["parts"]}
-    unmeasured = [RATE_ORIGINS[origin] for origin in ("default", "chosen") if origin in origins]
-    if not unmeasured:
-        return []
-    return [
-        Sentence(f"The downtimes rest on {listed(unmeasured)} failure rates. To give your own: ", ADD_NODE_FAILURES)
-    ]
+    rates = result.unmeasured_rates
+    return [Sentence(f"The downtimes rest on {rates}. To give your own: ", ADD_NODE_FAILURES)] if rates else []
 
 
 def _overall_rows(rows: Iterable[Row]) -> list[Row]:

@@ -325,6 +325,8 @@ def _blockage(plan: Plan, risks: Sequence[Risk]) -> str:
     causes = {obstacle["cause"] for obstacle in plan.obstacles.rows() if obstacle["blocks"]}
     share = find_blocked_share(plan.races)
     orders = f" in {share.affected} of {share.orders} scheduling orders" if share else ""
+    if Cause.PDB in causes and (names := _list_blockers(risks))[1:]:  # an operator's PDB may stand for its own rule
+        return f"is blocked by {listed(names, 3)}{orders}"
     if blockers := [text for cause, text in BLOCKERS.items() if cause in causes]:
         return f"is blocked by {blockers[0]}{_name_blockers(risks) if Cause.PDB in causes else ''}{orders}"
     return f"does not finish{orders}" if isinstance(plan, UpgradePlan) else f"times out{orders}"
@@ -332,8 +334,12 @@ def _blockage(plan: Plan, risks: Sequence[Risk]) -> str:
 
 def _name_blockers(risks: Sequence[Risk]) -> str:
     """Name the workloads that stall the drain, in brackets after a space. Return "" for none."""
-    names = list(dict.fromkeys(risk.name for risk in risks if risk.stake.urgency is Urgency.BLOCKS_DRAIN))
+    names = _list_blockers(risks)
     return f" ({listed(names, 3)})" if names else ""
+
+
+def _list_blockers(risks: Sequence[Risk]) -> list[str]:
+    return list(dict.fromkeys(risk.name for risk in risks if risk.stake.urgency is Urgency.BLOCKS_DRAIN))
 
 
 def _total_time(plan: Plan) -> str:

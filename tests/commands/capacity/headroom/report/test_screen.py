@@ -8,6 +8,7 @@ import gxsim
 from gxsim.analysis.base.fix_table import list_fixes, select_fixes
 from gxsim.analysis.base.verdict import Verdict
 from gxsim.commands.capacity.headroom.report.headroom import nodes_grid, situations_grid
+from gxsim.commands.capacity.headroom.report.screen import headroom_answer
 from gxsim.commands.capacity.headroom.result import HeadroomConcern
 from gxsim.commands.report.render import render
 from tests.support import builders
@@ -42,6 +43,13 @@ def test_verdict(tmp_path, replicas, nodes, verdict, status):
     answer = render(gxsim.headroom(cluster(tmp_path, replicas, nodes=nodes)))
     assert (answer.verdict, answer.status_word) == (verdict, status)
     assert bool(advice(answer)) == (verdict is not Verdict.OK)
+
+
+def test_pods_that_are_pending_now_are_not_blamed_on_failures_or_reported_twice(tmp_path):
+    text = screen(headroom_answer(gxsim.headroom(cluster(tmp_path, 13)), with_fixes=False))
+    assert "1 pod is Pending" in text
+    assert "Already Pending" not in text
+    assert "other node failure" not in text
 
 
 def test_tainted_control_plane_nodes_do_not_count_as_capacity(tmp_path):
