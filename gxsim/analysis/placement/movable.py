@@ -19,6 +19,7 @@ from gxsim.analysis.runs.reschedule import (
 from gxsim.analysis.state.entry_nodes import find_entry_nodes
 from gxsim.analysis.state.pdb_eviction import eviction_blocker
 from gxsim.kube.kubelet.image_pulls import Images
+from gxsim.kube.kubelet.node_local_data import data_directories, empty_dirs, host_paths
 from gxsim.kube.node_pools.consolidation import DO_NOT_DISRUPT
 from gxsim.kube.node_pools.group_scale_down import SAFE_TO_EVICT
 from gxsim.kube.scheduler import trial_state
@@ -81,10 +82,13 @@ def find_movable_pods(
 
 
 def list_evictable_pods(state: ClusterState, node: int) -> list[int]:
-    """Return the pods of *node* that an operator can move by eviction, and whose images any node can pull."""
+    """Return the pods of *node* that can be evicted without losing data, and whose images any node can pull."""
     blockers, images = _MoveBlockers(state, {}, {}), state.records.read(Images)
     pods = (pod for pod in pods_on_nodes(state, [node]) if not images.never_pulled(state.template_of(pod)))
-    return [pod for pod in pods if not (belongs_to_node(state, pod) or blockers.find(pod))]
+    movable = (pod for pod in pods if not (belongs_to_node(state, pod) or blockers.find(pod)))
+    return [
+        pod for pod in movable if not (host_paths(state, pod) or data_directories(state, pod, empty_dirs(state, pod)))
+    ]
 
 
 def _find_immovable_pods(state: ClusterState, blockers: _MoveBlockers) -> dict[int, Reason]:

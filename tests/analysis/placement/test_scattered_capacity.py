@@ -61,6 +61,22 @@ def test_only_a_few_pods_are_moved(tmp_path, count):
     assert (moves and len(moves.workloads)) == (count if count == MAX_MOVES else None)
 
 
+@pytest.mark.parametrize(
+    ("source", "path", "is_moved"),
+    [
+        ({"emptyDir": {}}, "/tmp", True),
+        ({"emptyDir": {}}, "/var/lib/postgresql/data", False),
+        ({"hostPath": {"path": "/srv/files"}}, "/files", False),
+    ],
+)
+def test_a_pod_that_would_lose_its_data_stays(tmp_path, source, path, is_moved):
+    container = b.container(resources={"requests": {"cpu": "1"}}) | {"volumeMounts": [{"name": "v", "mountPath": path}]}
+    app = b.deployment("shop/app", 1, containers=[container], pod_spec={"volumes": [{"name": "v"} | source]})
+    objects = b.snapshot(b.node("large", cpu="4"), b.node("small", cpu="3"), *b.running(app, ["large"]))
+    moves = find(b.write_list(tmp_path / "c.json", [*objects, b.deployment("shop/batch", 1, cpu="3500m")]))
+    assert (moves is not None) == is_moved
+
+
 def test_a_pod_that_its_pdb_protects_stays(tmp_path):
     assert find(write_cluster(tmp_path, b.pdb("ml/serving", maxUnavailable=0))) is None
 

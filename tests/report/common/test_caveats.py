@@ -107,7 +107,7 @@ def test_skipped_objects_come_first_and_fit_a_line():
     ],
 )
 def test_only_an_unsettled_duplicate_is_called_a_conflict(category, code, opening):
-    note = Note(category=category, subject="Service web", reason="why", first=True, code=code, no_gap=NoGap.HARMLESS)
+    note = Note(category=category, subject="Service web", reason="why", first=True, code=code, no_gap=NoGap.JUDGED)
     assert describe_notes([note]).not_checked == [f"{opening} Service web (why)."]
 
 

@@ -101,6 +101,13 @@ def test_the_headline_and_the_block_agree_on_an_outage_that_a_blocked_drain_prol
     assert length in answer.headline
 
 
+@pytest.mark.parametrize(("names", "blocker"), [("a", "a PDB (default/a)"), ("ab", "default/a and default/b")])
+def test_the_headline_names_a_pdb_only_for_a_single_blocker(tmp_path, names, blocker):
+    objects = [item for name in names for item in (*workload(name, 2), builders.pdb(name, minAvailable=2))]
+    plan = gxsim.drain(written(tmp_path, *workers(2), *objects), "n1", timeout_s="20s", advise=False, with_range=False)
+    assert f"is blocked by {blocker}." in render(plan, with_fixes=False).headline
+
+
 def test_the_verdict_follows_the_namespace(tmp_path):
     plan = gxsim.drain(written(tmp_path, *workers(2), *workload("web", 1)), "n1")
     verdicts = [render(plan, namespace=name, with_fixes=False).verdict for name in ("", "default", "shop")]
