@@ -8,7 +8,7 @@ Admission, the retry limits of Jobs and the health of the control plane are not 
 import heapq
 import math
 from collections import Counter, defaultdict
-from collections.abc import Collection, Iterable, Mapping, Sequence
+from collections.abc import Collection, Hashable, Iterable, Mapping, Sequence
 from dataclasses import dataclass, replace
 from enum import Enum, auto
 from itertools import combinations
@@ -429,7 +429,8 @@ def _create_replacement(state: ClusterState, pod: int) -> int:
 def choose_node_sets(state: ClusterState, size: int, limit: int = MAX_NODE_SETS) -> list[tuple[int, ...]]:
     """List the sets of *size* node rows to fail, provided that a node remains.
 
-    If there are more than *limit* sets, return the *limit* whose failure costs the most capacity.
+    If there are more than *limit* sets, return the *limit* whose failure costs the most capacity. Single nodes include
+    the costliest of each kind, because a small pool with GPUs or taints gets no capacity from the others.
     """
     nodes = np.flatnonzero(state.node_exists).tolist()
     if len(nodes) <= size:
@@ -437,10 +438,23 @@ def choose_node_sets(state: ClusterState, size: int, limit: int = MAX_NODE_SETS)
     if math.comb(len(nodes), size) <= limit:
         return list(combinations(nodes, size))
     cost = _failure_cost(state)
+    if size == 1:
+        ranked = sorted(nodes, key=lambda node: -cost[node])
+        leaders = _find_first_of_each_kind(state, ranked)[: limit // 2]
+        chosen = set(list(dict.fromkeys([*leaders, *ranked]))[:limit])
+        return [(node,) for node in ranked if node in chosen]
     costliest = heapq.nlargest(size + limit, nodes, key=lambda node: cost[node])
     return heapq.nlargest(
         limit, combinations(costliest, size), key=lambda node_set: sum(cost[node] for node in node_set)
     )
+
+
+def _find_first_of_each_kind(state: ClusterState, nodes: Sequence[int]) -> list[int]:
+    """Return those of *nodes* that differ from all earlier ones in their taints or in the resources that they have."""
+    has_resource, first = state.allocatable > 0, dict[Hashable, int]()
+    for node in nodes:
+        first.setdefault((has_resource[node].tobytes(), state.nodes[node].taints), node)
+    return list(first.values())
 
 
 def count_further_failures(state: ClusterState) -> int:

@@ -8,7 +8,13 @@ import pytest
 
 import gxsim
 from gxsim.analysis.runs.failures import BEGIN_S
-from gxsim.analysis.runs.reschedule import NodeDisruption, pods_on_nodes, rescheduling_blocker, simulate_rescheduling
+from gxsim.analysis.runs.reschedule import (
+    NodeDisruption,
+    choose_node_sets,
+    pods_on_nodes,
+    rescheduling_blocker,
+    simulate_rescheduling,
+)
 from gxsim.analysis.runs.reschedule_precheck import ReschedulePrecheck
 from gxsim.analysis.runs.runner import CompletedRun, RunSpec, SimulationStart, node_stop_fault, simulate_failures
 from gxsim.analysis.state.pdb_eviction import eviction_blocker
@@ -21,6 +27,7 @@ from gxsim.model.spec.fault import Fault, FaultSelector
 from gxsim.simulation.reasons import ReasonCode
 from tests.support import builders
 from tests.support.builders import HOSTNAME, ZONE, Object, anti_affinity, deployment, node, running
+from tests.support.gpus import gpu_node
 from tests.support.random_clusters import UNREACHABLE, random_cluster
 
 SEEDS = range(20)
@@ -166,3 +173,21 @@ def test_precheck_of_availability_skips_only_harmless_failures(tmp_path: Path, m
     assert any(pods for _, _, pods in skipped)
     for state, nodes, pods in skipped:
         assert not simulate_rescheduling(state, nodes, disruption=NodeDisruption.FAILURE, moving=sorted(pods)).pending
+
+
+@pytest.mark.parametrize(
+    ("small", "chosen"),
+    [
+        (gpu_node("small"), ["n4", "n3", "n2", "small"]),
+        (node("small", cpu="2", taints=[{"key": "db", "effect": "NoSchedule"}]), ["n4", "n3", "n2", "small"]),
+        (node("small", cpu="2", memory="1Gi"), ["n4", "n3", "n2", "n1"]),
+    ],
+    ids=["GPUs", "taint", "alike"],
+)
+def test_a_sample_of_node_failures_includes_each_kind_of_node(tmp_path: Path, small: Object, chosen: list[str]) -> None:
+    large = [
+        node(f"n{number}", cpu=str(32 + number), memory=f"{64 + number}Gi", pods=str(250 + number))
+        for number in range(5)
+    ]
+    state = load(tmp_path, small, *large).state
+    assert [state.nodes[row].name for (row,) in choose_node_sets(state, 1, limit=4)] == chosen
