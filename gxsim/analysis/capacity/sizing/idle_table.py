@@ -23,7 +23,7 @@ IDLE_PARTS = TableSchema(
         Column(
             "part",
             str,
-            "removable: the verified saving; withheld: nodes that can go after a fix; failover: nodes kept for a "
+            "removable: the verified saving; withheld: nodes that may go after a fix; failover: nodes kept for a "
             "failure; pinned: on nodes that cannot go; stranded: too scattered to free a node",
             "Part",
         ),

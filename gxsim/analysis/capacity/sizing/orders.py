@@ -85,6 +85,11 @@ class CheckedPlan:
     added: Sequence[Mapping[str, Any]] = ()
     removed: Sequence[Mapping[str, Any]] = ()
 
+    @property
+    def fails_in_first_order(self) -> bool:
+        """True if the nodes are too few even before any other order is tried."""
+        return any(shortage.orders == 1 for shortage in self.shortages)
+
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class OrderCheck:

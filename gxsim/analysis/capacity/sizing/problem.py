@@ -395,8 +395,10 @@ class _OfferSearch:
             state = self._present[1]
             shortage = find_shortage(state, self._case.profile, tolerance, self._ignored)
             if shortage is None and any(tolerance):
-                self._present_orders[tolerance] = self._measure_orders(state, tolerance)
-                shortage = self._present_orders[tolerance].pending
+                checked = self._measure_orders(state, tolerance)
+                shortage = checked.pending
+                if not checked.fails_in_first_order:  # ``find_shortage`` tries only some failures of a large cluster.
+                    self._present_orders[tolerance] = checked
             self._shortages[tolerance] = shortage
         return self._shortages[tolerance]
 
@@ -714,7 +716,8 @@ class _OfferSearch:
         result.scheduled, result.placed, result.shortage = safe.counts, safe.placed, checked.pending
         result.packed = result.packing = result.runner_up = None
         added = build_mix_rows(self._offers, SCHEDULED, safe.counts)
-        return OrderCheck(recommended=replace(safe.checked, added=added), smaller=checked)
+        smaller = None if checked.fails_in_first_order else checked
+        return OrderCheck(recommended=replace(safe.checked, added=added), smaller=smaller)
 
     def _measure_mix(self, result: MixSearchResult, tolerance: FailureTolerance) -> CheckedPlan:
         assert result.placed is not None

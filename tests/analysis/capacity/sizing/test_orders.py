@@ -177,3 +177,11 @@ def test_a_failure_beyond_the_largest_ones_is_checked():
     small = b.node("small", cpu="1", memory="1Gi", pods="5", labels={"disk": "ssd"})
     checked = try_orders([*b.snapshot(*large, small), *on("small", "db", "100m", nodeSelector={"disk": "ssd"})])
     assert [(shortage.failure, shortage.workload) for shortage in checked.shortages] == [("small", "shop/db")]
+
+
+def test_a_shortage_in_the_first_order_does_not_depend_on_the_order():
+    large = [b.node(f"large-{number}", cpu="8") for number in range(MAX_NODE_SETS)]
+    small = b.node("small", cpu="1", memory="1Gi", pods="5", labels={"disk": "ssd"})
+    result = gxsim.size([*b.snapshot(*large, small), *on("small", "db", "100m", nodeSelector={"disk": "ssd"})])
+    assert (result.lacks_n_minus_1, result.shortage.lost, result.depends_on_order) == (True, "small", False)
+    assert not try_orders(tight_cluster()).fails_in_first_order

@@ -15,7 +15,7 @@ from gxsim.report.text.grid import Grid, Heading, row
 Row = Mapping[str, Any]
 PART_NAMES = {
     IdlePart.REMOVABLE: "removable now",
-    IdlePart.WITHHELD: "removable after a fix",
+    IdlePart.WITHHELD: "removable after a fix (at most)",
     IdlePart.FAILOVER: "needed if a {failure} fails",
     IdlePart.PINNED: "on nodes whose pods cannot move safely",
     IdlePart.STRANDED: "scattered over nodes that must stay",
