@@ -1,5 +1,6 @@
 """The question that a user has asked, in a form that ``try_fix`` can ask again about a changed cluster."""
 
+from collections import defaultdict
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from functools import cached_property
@@ -9,10 +10,12 @@ from gxsim.analysis.base.change import WITH, Change
 from gxsim.analysis.base.fix_table import Measure
 from gxsim.analysis.base.verdict import Verdict
 from gxsim.analysis.edits.edits import CHANGE_ORDER, parse_edits
+from gxsim.analysis.edits.field_values import split_assignment
 from gxsim.analysis.edits.plans import expand_plans
 from gxsim.analysis.edits.revisions import ReadChanges, Revision
 from gxsim.analysis.gaps.assumed_cluster import lacks_nodes
 from gxsim.analysis.inputs.case import without_autoscaling
+from gxsim.analysis.inputs.edit import Edit
 from gxsim.analysis.outage.failure_sweep import FailureSweep
 from gxsim.analysis.outage.impact import Impact
 from gxsim.analysis.remediation.fixes import Objection
@@ -21,6 +24,8 @@ from gxsim.loader.case import Case
 from gxsim.model.base.table import Table
 from gxsim.util.memory_files import mounted
 lazy from gxsim.analysis.edits.plan_progress import sets_limit
+
+MAX_SEPARATE_ROLLOUTS = 5  # of one fix for like objects, such as the same workload of several tenants
 
 
 @dataclass(frozen=True)
@@ -110,11 +115,11 @@ class Question:
             return self.apply(changes)
         given = self.case.given_changes
         if given is None or given.objects is not self.case.objects or lacks_nodes(given.case):
-            return self.first.apply_edits(parse_edits(changes))
+            return self.first.apply_edits(_batch_like_edits(parse_edits(changes)))
         earlier = [Change(*change) for change in given.changes]
         with mounted(*given.memory_files):
             if _come_last(changes, list(expand_plans(earlier))):
-                return self.first.apply_edits(parse_edits(changes))
+                return self.first.apply_edits(_batch_like_edits(parse_edits(changes)))
             if self._given_changes.plans and any(map(sets_limit, changes)):  # which may make a step obsolete
                 joined = self._unchanged.read_changes([*earlier, *changes], given.variables, given.namespace)
                 return self._unchanged.apply_edits(joined.parse())
@@ -148,3 +153,15 @@ def _come_last(changes: Sequence[Change], earlier: Sequence[Change]) -> bool:
     """Return True if ``CHANGE_ORDER`` puts *changes* after all *earlier* ones, in a rollout of their own."""
     last = max((CHANGE_ORDER.index(change.option) for change in earlier), default=-1)
     return last < CHANGE_ORDER.index(WITH) and all(CHANGE_ORDER.index(change.option) > last for change in changes)
+
+
+def _batch_like_edits(edits: Sequence[Edit]) -> Sequence[Edit]:
+    """Let *edits* that set the same fields of many objects share a rollout, as in a plan. Each rebuilds the cluster."""
+    fields = defaultdict[str, set[str]](set)
+    for edit in edits:
+        if edit.assignment:
+            target, _, assignment = edit.assignment.partition(":")
+            fields[target].add(split_assignment(assignment)[0])
+    if len(fields) <= MAX_SEPARATE_ROLLOUTS or len(set(map(frozenset, fields.values()))) > 1:
+        return edits
+    return [replace(edit, batch=(0, edit.option)) if edit.assignment else edit for edit in edits]

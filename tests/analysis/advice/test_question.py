@@ -1,5 +1,7 @@
 """A trial applies its changes together with the user's, in the order of the command line."""
 
+import pytest
+
 import gxsim
 from gxsim.analysis.advice.question import Question, TrialReply
 from gxsim.analysis.base.change import Change
@@ -23,3 +25,17 @@ def test_a_plan_does_not_lower_the_quota_of_a_trial(tmp_path):
     question = Question(case, TrialReply({}), lambda _: TrialReply({}))
     [raised] = question.apply_changes([Change("set", f"{limit}=3")]).case.cluster.quotas
     assert int(raised["spec"]["hard"]["pods"]) == 3
+
+
+@pytest.mark.parametrize(
+    ("fields", "rollouts"),
+    [(["replicas"] * 6, 1), (["replicas"] * 5, 5), (["replicas"] * 5 + ["minReadySeconds"], 6)],
+    ids=["many alike", "few", "unlike"],
+)
+def test_like_edits_of_many_objects_share_a_rollout(fields, rollouts):
+    workloads = [k8s.deployment(f"tenant-{number}/web") for number in range(len(fields))]
+    question = Question(gxsim.load([k8s.node("a"), *workloads]), TrialReply({}), lambda _: TrialReply({}))
+    changes = [Change("set", f"tenant-{number}/web:spec.{name}=2") for number, name in enumerate(fields)]
+    revision = question.apply_changes(changes)
+    assert len(revision.since(question.first)) == rollouts
+    assert revision.placed.state.pod_active.sum() == len(fields) + fields.count("replicas")
