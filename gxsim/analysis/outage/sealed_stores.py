@@ -41,11 +41,13 @@ def detect_undecided_seals(run: ObservedRun) -> Iterator[Impact]:
     """Yield an undecided failover for each store of which *run* restarts a member that may then stay sealed."""
     state = run.state
     for store in find_stores(state):
-        if classify_unsealing(state, store) is not Unsealing.UNKNOWN:
+        if not store.rules.restarts_sealed:
             continue
         is_started = state.pod_active & state.pod_running & (state.pod_started_s > run.from_s)
         started = np.flatnonzero(is_started & np.isin(pod_top_owners(state), store.members)).tolist()
         if not any(run.is_in_scope(pod) and is_restarted_member(state, pod) for pod in started):
+            continue
+        if classify_unsealing(state, store) is not Unsealing.UNKNOWN:  # last, because it reads every workload
             continue
         owner, setting = state.owners[store.members[0]], store.rules.replication.auto_unseal
         assert setting is not None

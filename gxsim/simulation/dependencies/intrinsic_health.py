@@ -46,6 +46,7 @@ from gxsim.simulation.dependencies.graph import (
     service_vertex,
 )
 from gxsim.simulation.dependencies.meshes import find_uninjected_pods
+from gxsim.simulation.dependencies.name_servers import find_name_servers
 from gxsim.simulation.dependencies.operators import lock_state, server_recovery_state
 from gxsim.simulation.dependencies.policy_denials import PolicyDenials
 from gxsim.simulation.dependencies.propagation import (
@@ -332,8 +333,10 @@ class IntrinsicHealth:
         """The connections within each consensus group that runs in pods. Empty without NetworkPolicies."""
         denials = PolicyDenials(self.timeline)
         groups = [group for group in {**self.groups, **self.stores} if self.pods(group)] if denials else []
+        servers = find_name_servers(self.state) if groups else []
         return {
-            vertex: VoterLinks(self.timeline, denials, self.pods(vertex), self.groups.get(vertex)) for vertex in groups
+            vertex: VoterLinks(self.timeline, denials, servers, self.pods(vertex), self.groups.get(vertex))
+            for vertex in groups
         }
 
     def members(self, group: Vertex) -> Members:

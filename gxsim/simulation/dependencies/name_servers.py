@@ -9,6 +9,7 @@ from gxsim.kube.netpol.connections import ConnectionVerdict, NetworkPolicies
 from gxsim.kube.netpol.peers import DEFAULT_DNS_PEER, NetworkPeer, external_peer, pod_peer
 from gxsim.kube.state import ClusterState, pod_workload_key
 from gxsim.kube.state.selection import service_pod_mask
+from gxsim.kube.state.service_table import get_service_table
 from gxsim.simulation.dependencies.build import DNS_SERVICES
 from gxsim.simulation.dependencies.policy_denials import LOOKUP, LOOKUP_PROTOCOL, Port, lookup_ports
 
@@ -29,7 +30,7 @@ class NameServer(NamedTuple):
 
 def find_name_servers(state: ClusterState) -> list[NameServer]:
     """Return every pod that cluster DNS has had (standard ones if the input has none), then the node-local cache."""
-    services, servers = {service.key: service for service in state.cluster.services}, list[NameServer]()
+    services, servers = get_service_table(state).by_key, list[NameServer]()
     for service in filter(None, map(services.get, DNS_SERVICES)):
         for pod in np.flatnonzero(service_pod_mask(state, service)).tolist():
             end = pod_peer(state, pod)
