@@ -1,5 +1,7 @@
 """A spent budget leaves the kind of answer as it is, and like risks share a block."""
 
+from types import SimpleNamespace
+
 import pytest
 
 import gxsim
@@ -9,7 +11,9 @@ from gxsim.analysis.outage.damage import ONE_NODE, TWO_NODES, ZONES, EvaluationM
 from gxsim.analysis.remediation.proposal import Proposal
 from gxsim.analysis.remediation.remedy import Remedy
 from gxsim.analysis.runs.work_budget import DEFAULT_WORK
+from gxsim.analysis.targets.risk_records import has_like_victims
 from gxsim.commands.report.render import render
+from gxsim.model.base.object_ref import ObjectRef
 from tests.support import builders as b
 
 NODES = [b.node(name, cpu=cpu, zone=zone) for name, cpu, zone in zip("abcd", "4868", "xxyy", strict=True)]
@@ -142,3 +146,33 @@ def test_tenants_whose_pods_keep_exiting_share_a_block():
     first = render(gxsim.check(b.snapshot(*NODES, *objects))).risks[0]
     assert sorted(first.subjects) == ["one/web", "six/web", "two/web"]
     assert "Do the same for six/web and two/web" in first.fixes[0].text
+
+
+@pytest.mark.parametrize("max_groups", [1, 2])
+def test_a_brief_answer_has_a_limit_on_its_groups(monkeypatch, max_groups):
+    monkeypatch.setattr("gxsim.analysis.advice.risk_fixes.MAX_BRIEF_GROUPS", max_groups)
+    objects = b.snapshot(*NODES, *tenant("one", "a"), *app("zoo/wiki", "a", "wiki:1"))
+    result = gxsim.lose(objects, "a", advise=False, brief=True)
+    assert len({key for fix in list_fixes(result.fixes) for key in fix.workloads}) == max_groups
+
+
+def stub_risk(key, victim="", fallout="web"):
+    subject, victims = ObjectRef("Deployment", *key.split("/")), {victim} - {""}
+    return SimpleNamespace(subject=subject, keys={key}, victims=victims, fallout=fallout)
+
+
+@pytest.mark.parametrize(
+    ("other", "is_like"),
+    [
+        (stub_risk("two/db", "two/web"), True),
+        (stub_risk("two/db", "two/web", fallout="billing"), False),
+        (stub_risk("one/cache", "one/web"), False),
+        (stub_risk("one/web", "one/proxy", fallout="proxy"), True),
+        (stub_risk("one/web"), True),
+        (stub_risk("two/db"), False),
+    ],
+    ids=["tenant", "other fallout", "same namespace", "chain", "end of a chain", "no victims"],
+)
+def test_risks_with_victims_are_alike_only_as_copies_or_in_a_chain(other, is_like):
+    risk = stub_risk("one/db", "one/web")
+    assert has_like_victims(risk, other) is has_like_victims(other, risk) is is_like

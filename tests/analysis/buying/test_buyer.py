@@ -165,6 +165,12 @@ def one_offer(write):
     return MonthExpansion(PlannedCluster(placed.case, placed.state), FailureTolerance(), (), is_thorough=True)
 
 
+def test_the_first_nodes_that_are_tried_hold_the_sum_of_the_pending_pods(one_offer):
+    buyer = NodeBuyer(one_offer, one_offer.market, np.ones(1))
+    buyer.buy(one_offer.nothing)
+    assert list(buyer.shortages)[:2] == [(0,), (2,)]
+
+
 def test_every_search_finds_the_smallest_mix_and_one_from_below_accepts_the_fewest(one_offer):
     accepted = Counter()
     for choose_step, needed in product((bisect, gallop, approach_from_below), range(41)):

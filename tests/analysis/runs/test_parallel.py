@@ -54,6 +54,7 @@ def started(monkeypatch):
     ("jobs", "expected_s", "forks", "workers"),
     [
         (0, 1.9 * FORK_S, True, 0),
+        (0, 2 * FORK_S, True, 2),
         (0, 3 * FORK_S, True, 3),
         (0, 1.9 * SPAWN_S, False, 0),
         (0, 3 * SPAWN_S, False, 3),
@@ -74,6 +75,19 @@ def test_workers_start_once_they_pay_or_are_asked_for(started, monkeypatch, jobs
 def test_one_processor_starts_no_worker(started, monkeypatch):
     monkeypatch.setattr(parallel, "cpu_count", lambda: 1)
     assert (list(map_runs(abs, [-1, -2], 1000 * WORK_PER_S)), started) == ([1, 2], [])
+
+
+def test_little_work_does_not_pay_for_counting_the_processors(started, monkeypatch):
+    monkeypatch.setattr(parallel, "cpu_count", lambda: pytest.fail("that imports joblib"))
+    assert (list(map_runs(abs, [-1, -2], FORK_S * WORK_PER_S)), started) == ([1, 2], [])
+
+
+@pytest.mark.parametrize("dask", ["", "scheduler"])
+def test_a_scheduler_is_checked_before_the_block(monkeypatch, dask):
+    checked = []
+    monkeypatch.setattr(parallel, "check_dask", checked.append)
+    with use_workers(dask=dask):
+        assert checked == ([dask] if dask else [])
 
 
 def test_the_first_calls_show_that_the_rest_needs_workers(started, monkeypatch):
@@ -124,7 +138,7 @@ def test_tables_that_are_read_later_keep_the_jobs_of_survive(started):
     assert {workers for workers, _ in started} == {2}
 
 
-@pytest.mark.parametrize(("jobs", "dask"), [(-1, ""), (2, "tcp://127.0.0.1:8786")])
+@pytest.mark.parametrize(("jobs", "dask"), [(-1, ""), (1.5, ""), (2, "tcp://127.0.0.1:8786")])
 def test_an_invalid_choice_is_rejected(jobs, dask):
     with pytest.raises(gxsim.ScenarioError, match="either a number"), use_workers(jobs, dask):
         pass
