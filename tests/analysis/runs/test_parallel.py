@@ -88,6 +88,7 @@ def test_a_scheduler_is_checked_before_the_block(monkeypatch, dask):
     monkeypatch.setattr(parallel, "check_dask", checked.append)
     with use_workers(dask=dask):
         assert checked == ([dask] if dask else [])
+        assert get_workers() == WorkerChoice(dask=dask)
 
 
 def test_the_first_calls_show_that_the_rest_needs_workers(started, monkeypatch):
