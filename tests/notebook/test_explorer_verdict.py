@@ -9,8 +9,10 @@ from gxsim.errors import ScenarioError
 from gxsim.notebook import explorer_variants, explorer_views
 from gxsim.notebook.cluster import Cluster
 from gxsim.notebook.explorer_variants import Settings, Variants
-from gxsim.notebook.explorer_verdict import rank_verdicts
+from gxsim.notebook.explorer_verdict import ViewVerdict, headline_html, rank_verdicts
 from gxsim.notebook.explorer_views import VIEWS, build_page
+from gxsim.report.common.answer import Answer
+from gxsim.report.common.block import Block
 from tests.support import builders as b
 from tests.support.paths import ROOT
 
@@ -102,3 +104,17 @@ def test_only_an_overload_has_a_bar_beyond_its_limit():
     levels = [level for limit in FullnessMeter(cluster.place().answer).measure(2).limits for level in limit.levels]
     assert {level.is_overloaded for level in levels} == {True, False}
     assert all((level.share > 1) == level.is_overloaded for level in levels)
+
+
+@pytest.mark.parametrize(("load", "is_measured"), [(1.0, False), (2.0, True)])
+def test_the_limits_get_a_verdict_where_headroom_does_not_cover_them(monkeypatch, load, is_measured):
+    limits = Answer(verdict=Verdict.DEGRADED, headline="Overloaded.", document=dict)
+    monkeypatch.setattr("gxsim.notebook.explorer_verdict.measure_limits", lambda *_: (None, limits))
+    verdicts = rank_verdicts(vary(build_cluster("1")), UNCHANGED._replace(load=load))
+    assert any(verdict.report is limits for verdict in verdicts) == is_measured
+
+
+@pytest.mark.parametrize(("verdict", "has_block"), [(Verdict.UNKNOWN, True), (Verdict.AT_RISK, False)])
+def test_only_an_unknown_headline_brings_its_first_block(verdict, has_block):
+    report = Answer(verdict=verdict, headline="Hm.", blocks=[Block(title="No usage", why="None.")], document=dict)
+    assert ("No usage" in headline_html([ViewVerdict(report)], "", is_draft=False)) == has_block

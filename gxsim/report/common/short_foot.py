@@ -17,9 +17,9 @@ FOOT_LABEL_WIDTH = len("Not checked: ")
 def list_foot_paragraphs(changed: Sequence[str], foot: Foot) -> list[tuple[str, str]]:
     """Return the label and text of each paragraph in a terminal. The findings are not among them."""
     by_label = {"Changed": changed, **replace(foot, findings=()).by_label}
-    if foot.more:  # mere pointers share a paragraph
-        pointers = join_sentences(sentence for sentence in foot.more if not isinstance(sentence, Essential))
-        by_label["More"] = [*(text for text in foot.more if isinstance(text, Essential)), *filter(None, [pointers])]
+    # Mere pointers share a paragraph.
+    pointers = join_sentences(sentence for sentence in foot.more if not isinstance(sentence, Essential))
+    by_label["More"] = [*(text for text in foot.more if isinstance(text, Essential)), *filter(None, [pointers])]
     if step := foot.next_step:
         by_label["Next"] = [*([step.purpose + ":"] if step.purpose else []), Sentence(step.command)]
     return [

@@ -151,3 +151,9 @@ def test_the_details_do_not_repeat_an_assumption_of_the_foot():
 def test_missing_volumes_say_what_they_could_change():
     note = Note(category=ASSUMED, subject="a", reason="b", missing=("PersistentVolumeClaim", "PersistentVolume"))
     assert "may pin pods" in caveats(begun(CLUSTER, (ORIGIN_SNAPSHOT,), note))[0]
+
+
+@pytest.mark.parametrize("lacks_pods", [False, True])
+def test_a_snapshot_without_pods_has_a_simulated_placement(lacks_pods):
+    initial = replace(begun(CLUSTER, (ORIGIN_SNAPSHOT, ORIGIN_SCHEDULER)), lacks_pods=lacks_pods)
+    assert len(caveats(initial, about=[ABOUT_START_UPS])) == lacks_pods

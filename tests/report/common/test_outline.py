@@ -225,3 +225,28 @@ def test_a_screen_prints_a_shared_untried_action_once(subjects, copies, referenc
     fixes = [Fix(Label.TO_DO, "Unseal it.", subjects)] * copies
     text = screen(answer(blocks=[block(1), *(replace(block(number), fixes=fixes) for number in (2, 3))]))
     assert (text.count("Unseal it."), text.count("The same as in 2.")) == (2 * copies - references, references)
+
+
+@pytest.mark.parametrize(("option", "pointers"), [(Option("-v"), 1), (Option("--by", "zone"), 2)])
+def test_no_second_sentence_points_to_the_same_option(option, pointers):
+    foot = Foot(checked=[Detail("Minor.")], more=[Sentence("Add ", option, " for more.")])
+    assert len(build_outline(answer(foot=foot)).foot.more) == pointers
+
+
+@pytest.mark.parametrize(("words", "has_input"), [(["lose"], False), (["lose", "a"], True)])
+def test_a_command_that_a_sentence_only_names_gets_no_input(words, has_input):
+    report = answer(foot=Foot(assumed=[Sentence("See ", gxsim_command(*words))]))
+    [sentence] = build_outline(report, input_options=["-f", "c.json"]).foot.assumed
+    assert sentence.endswith("-f c.json") == has_input
+
+
+def test_lines_that_a_command_prints_after_the_answer_count_as_its_foot():
+    lines = terminal_lines(answer(foot=Foot(checked=lines_of(9))), Screen(reserved_lines=2))
+    assert count_foot_lines("\n".join(lines) + "\n") == MAX_FOOT_LINES - 2
+
+
+def test_findings_have_their_own_header_beside_other_risks_if_the_screen_has_space():
+    risks = [risk(f"shop/app{number}", KEY) for number in range(7)]
+    text = screen(answer(risks=risks, foot=Foot(findings=["A disk is full."])))
+    assert "OTHER RISKS" in text
+    assert "OTHER FINDINGS\nA disk is full." in text

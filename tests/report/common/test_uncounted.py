@@ -77,3 +77,8 @@ def test_what_a_gap_needs_is_a_row_of_fixes_in_every_output(pdbs, needs):
     assert reply.fixes.query("label == 'Needs'").text.tolist() == shown
     assert [fix.text for fix in list_fixes(reply.answer.fixes)] == in_json
     assert reply.fixes.text.tolist() == in_json == [row["text"] for row in in_csv]
+
+
+def test_missing_pods_are_left_to_the_caveat_on_missing_kinds():
+    answer = answer_with([SKIPPED, gap(GapReason.MISSING_PODS)], Verdict.AT_RISK)
+    assert answer.foot.not_checked[0] == "This answer leaves out 1 Deployment."

@@ -103,3 +103,13 @@ def test_a_storage_pool_is_explained_by_its_copies(tmp_path):
     case = operator_clusters.load(tmp_path, *operator_clusters.osds(), *operator_clusters.ceph_client(), pool)
     codes = [reason_codes(risk) for risk in risks(gxsim.lose(case, "a", advise=False))]
     assert any(ReasonCode.POOL_NEEDS_ALL_COPIES in found for found in codes)
+
+
+@pytest.mark.parametrize(("on", "is_down_already"), [("ab", True), ("aab", False)])
+def test_a_lost_quorum_counts_the_members_that_were_down_before(on, is_down_already):
+    members = k8s.running(k8s.stateful_set("shop/zk", 3, pod_spec={"affinity": k8s.anti_affinity("zk")}), on)
+    nodes = [k8s.node("a"), k8s.node("b")]
+    group = {"name": "zk", "namespace": "shop", "podSelector": {"app": "zk"}}
+    objects = [*k8s.snapshot(*nodes, *members), k8s.document("Model", consensusGroups=[group])]
+    codes = [code for risk in risks(gxsim.lose(objects, "a", advise=False)) for code in reason_codes(risk)]
+    assert (ReasonCode.MEMBERS_FAIL in codes, ReasonCode.MEMBERS_DOWN_ALREADY in codes) == (True, is_down_already)

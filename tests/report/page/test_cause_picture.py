@@ -6,7 +6,7 @@ import gxsim
 from gxsim.commands.failures.drain.report.page import build_timeline, drain_files
 from gxsim.commands.failures.survive.report.page import application_rows, survive_files
 from gxsim.commands.report import write as writing
-from gxsim.report.page.cause_picture import FIRST_BOXES, BranchStart, draw_causes
+from gxsim.report.page.cause_picture import FIRST_BOXES, Box, BranchStart, _merge_alike, draw_causes
 from gxsim.report.page.cluster_report import fold_dependants
 from tests.support import builders as b
 from tests.support.chromium import in_chromium
@@ -126,3 +126,13 @@ def test_thirty_causes_fold_and_fit_a_narrow_window(tmp_path):
     seen = in_chromium(survive_files(survive(objects))["report.html"], MEASURE, tmp_path)
     assert (seen["boxes"], seen["allBoxes"], seen["cut"]) == (FIRST_BOXES, 30, 0)
     assert (seen["closed"][0], "web" in seen["closed"], seen["opened"][:2]) == ("db", False, ["db", "web"])
+
+
+@pytest.mark.parametrize(("first", "second", "merged"), [(["b"], ["a"], ["a", "b"]), (["a"], [], []), ([], ["a"], [])])
+def test_merged_boxes_concern_all_namespaces_if_one_of_them_does(first, second, merged):
+    boxes = [
+        Box(source="node", names=[name], lines=[], is_severe=False, namespaces=namespaces)
+        for name, namespaces in (("x", first), ("y", second))
+    ]
+    [box] = _merge_alike(boxes)
+    assert (box.names, box.namespaces) == (["x", "y"], merged)
