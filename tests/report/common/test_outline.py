@@ -250,3 +250,12 @@ def test_findings_have_their_own_header_beside_other_risks_if_the_screen_has_spa
     text = screen(answer(risks=risks, foot=Foot(findings=["A disk is full."])))
     assert "OTHER RISKS" in text
     assert "OTHER FINDINGS\nA disk is full." in text
+
+
+def test_an_essential_pointer_is_printed_once():
+    assert screen(answer(foot=Foot(more=[Essential("Apply it."), "Read it."]))).count("Apply it.") == 1
+
+
+def test_the_command_of_another_program_gets_no_input():
+    step = NextStep("Drain the node", Command("kubectl", ("drain", "a")))
+    assert build_outline(answer(foot=Foot(next_step=step)), input_options=["-f", "c.json"]).foot.next_step == step
