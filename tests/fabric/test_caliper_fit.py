@@ -350,14 +350,14 @@ def answer(*arguments: str) -> str:
 
 
 @pytest.mark.slow
-def test_the_line_for_the_model_gives_the_same_answer(tmp_path: Path) -> None:
-    snippet = re.search(r"costs: \{.*\}", answer(scenario(tmp_path), "--fit", "-"))[0]
+def test_the_printed_option_gives_the_same_answer(tmp_path: Path) -> None:
+    option = re.search(r"--set '(model:.*)'", answer(scenario(tmp_path), "--fit", "-"))[1]
     with_fit = json.loads(answer(scenario(tmp_path), "--fit", "-", "-o", "json"))["tables"]
-    costs = {"submitters": 10} | yaml.safe_load(snippet)["costs"]
-    pasted = json.loads(answer(scenario(tmp_path, costs=costs), "-o", "json"))["tables"]
+    pasted = json.loads(answer(scenario(tmp_path), "--set", option, "-o", "json"))["tables"]
     assert with_fit.pop("ledger_fit_rounds")["columns"]["shows"] == [CAPACITY, QUERY, NOTHING]
     assert with_fit.pop("ledger_fit")["columns"]["measured_per_s"] == [108.0]
     assert with_fit.pop("fixes")["columns"]["text"][1:] == pasted.pop("fixes")["columns"]["text"]  # after "paste this"
+    del with_fit["ledger_inputs"], pasted["ledger_inputs"]  # it names the option as a source
     assert with_fit == pasted
     assert pasted["ledger_limit"]["columns"]["per_s"] == pytest.approx([108.0], rel=2e-4)
 

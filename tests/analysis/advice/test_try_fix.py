@@ -114,7 +114,7 @@ def test_what_was_not_tried_promises_no_gain():
     ]:
         [fix] = try_for_loss(ROOMY, outage("web", candidate), budget=budget)
         assert (fix.label, fix.findings) == (Label.TO_DO, ())
-        assert reason in fix.text
+        assert reason in f"{fix.text} {fix.note}"
 
 
 def test_findings_that_one_candidate_ends_share_its_fix():

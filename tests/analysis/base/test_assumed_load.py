@@ -19,14 +19,14 @@ from tests.support.cases.load import load_cluster, web
 MODEL = Model(
     usage=(
         Usage(namespace="shop", workload="db", cpu_milli=100, memory_bytes=1, source="measured in May"),
-        Usage(namespace="shop", workload="*", cpu_milli=700, memory_bytes=2, source="a guess"),
+        Usage(namespace="shop", workload="*", cpu_milli=700, memory_bytes=2**21, source="a guess"),
     ),
     populations=(Population(name="staff", rate=5, source="measured"), Population(name="users", rate=30, source="plan")),
 )
 SOURCES = pytest.mark.parametrize(("source", "is_marked"), [("a guess", True), ("measured in May", False)])
 NODES = ("a1", "a2")
-CPU = Assumption(AssumedUnit.CPU_MILLI, 700, "usage.cpu", "a guess", "shop/*")
-RATE = Assumption(AssumedUnit.REQUESTS_PER_S, 30, "populations.rate", "plan")
+CPU = Assumption(AssumedUnit.CPU_MILLI, 700, "usage[1].cpu=700m", "a guess", "shop/*")
+RATE = Assumption(AssumedUnit.REQUESTS_PER_S, 30, "populations[users].rate=30", "plan")
 
 
 @pytest.mark.parametrize(
@@ -37,7 +37,7 @@ RATE = Assumption(AssumedUnit.REQUESTS_PER_S, 30, "populations.rate", "plan")
             "web",
             Resource.NODE_MEMORY,
             None,
-            Assumption(AssumedUnit.MEMORY_BYTES, 2, "usage.memory", "a guess", "shop/*"),
+            Assumption(AssumedUnit.MEMORY_BYTES, 2**21, "usage[1].memory=2Mi", "a guess", "shop/*"),
         ),
         ("web", Resource.CPU_LIMIT, Basis.ASSUMED_RATE, RATE),
         ("db", Resource.CPU_LIMIT, Basis.MEASURED_USAGE, None),
@@ -62,7 +62,7 @@ def shop(folder, source, cpu="100m"):
 def assert_marked(result, is_marked):
     answer = render(result)
     assert ("assumed" in answer.headline) == is_marked, answer.headline
-    assert any("Model" in sentence for sentence in build_outline(answer).foot.assumed) == is_marked
+    assert any("model:" in sentence for sentence in build_outline(answer).foot.assumed) == is_marked
     assert any("a guess" in caveat for caveat in build_outline(answer, max_foot_lines=None).foot.assumed) == is_marked
     assert not any("a guess" in caveat for caveat in build_outline(answer).foot.assumed)
 

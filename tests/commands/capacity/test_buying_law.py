@@ -168,10 +168,10 @@ def test_workers_are_sized_although_a_workload_needs_a_control_plane_node(replic
     assert sizing.passed == (replicas < 4)
 
 
-@pytest.mark.parametrize(("replicas", "pods"), [(3, "the pods of the workers"), (2, "all pods")])
-def test_new_workers_promise_nothing_for_the_control_plane_nodes(replicas, pods):
+@pytest.mark.parametrize(("replicas", "nodes"), [(3, "workers"), (2, "nodes")])
+def test_new_workers_promise_nothing_for_the_control_plane_nodes(replicas, nodes):
     texts = gxsim.size(with_mirror(replicas, 10), survive="node").fixes.columns["text"]
-    assert any(f"(then {pods} fit" in text for text in texts)
+    assert any(f"(then no more {nodes} are needed" in text for text in texts)
 
 
 @pytest.mark.parametrize(("cpu", "lacks_capacity"), [("500m", False), ("3500m", True)])

@@ -85,7 +85,7 @@ QUESTIONS = {
 def test_unknown_processes_are_a_gap_that_an_exception_accepts(command):
     result = QUESTIONS[command](load_only_web(900))
     assert (result.verdict, [gap.reason for gap in result.gaps]) == (Verdict.UNKNOWN, [GapReason.UNKNOWN_PROCESSES])
-    assert "processes: N" in screen(result)
+    assert "model:software+=" in screen(result)
     accepted = QUESTIONS[command](load_only_web(900, b.document("Suite", exceptions=[ACCEPTED])))
     assert (accepted.verdict < Verdict.UNKNOWN, accepted.gaps) == (True, ())
 

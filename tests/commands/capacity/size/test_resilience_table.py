@@ -130,5 +130,5 @@ def test_the_table_with_growth_has_the_prices_of_size_with_growth(web):
     answer = gxsim.cluster(web).size("m6i.xlarge,zone=a", growth=1.5, new_nodes=True, resilience=True)
     row = answer.resilience.set_index("survive").loc["node"]
     text = printed(web, "--shape", "m6i.xlarge,zone=a", "--growth", "50%", "--survive", "node")
-    assert f"Use {row.nodes:.0f} nodes of m6i.xlarge " in text
+    assert f"use {row.nodes:.0f} nodes of m6i.xlarge " in text
     assert f"{row.cost_per_month:,.0f} USD a month" in text

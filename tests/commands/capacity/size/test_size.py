@@ -578,7 +578,7 @@ def test_pods_of_a_growth_wait_for_new_nodes_and_preempt_none(tmp_path, asked):
     high = {"apiVersion": "scheduling.k8s.io/v1", "kind": "PriorityClass", "metadata": {"name": "high"}, "value": 1000}
     file = write_apps(tmp_path, high, logs, web)
     code, text = asked(file, f"--node-shape {FOUR},count=3 --growth 30%")
-    assert (code, text.startswith("AT RISK After this growth: Add 1 node ")) == (0, True)
+    assert (code, text.startswith("AT RISK For this growth, add 1 node ")) == (0, True)
 
 
 @pytest.mark.slow

@@ -4,7 +4,6 @@ import pytest
 
 import gxsim
 from gxsim.analysis.base.fix_table import list_fixes
-from gxsim.util.sentences import gxsim_command, list_parts
 from tests.support.builders import node, owner_reference, pod, service, snapshot, write_list
 from tests.support.paths import TESTS
 
@@ -32,4 +31,3 @@ def test_a_database_gets_the_change_that_survive_tries():
     shop = TESTS.parent / "docs" / "example" / "shop.yaml"
     [action] = list_fixes(gxsim.availability(shop).fixes)
     assert action.changes in [fix.changes for fix in list_fixes(gxsim.survive(shop).fixes) if fix.findings]
-    assert gxsim_command("survive") in list_parts(action.text)

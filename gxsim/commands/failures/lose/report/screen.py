@@ -415,7 +415,8 @@ def _data_facts(result: LossAnswer) -> Iterator[str]:
         local.append(f"hostPath data of {listed(workloads, 2)}")
     if local:
         fact = f"Stored only {failed_place(result)}: {listed(local)}."
-        yield fact if result.cluster_state_lost else Detail(fact)
+        # A pod waits for its local volume, which its block says. Nothing else tells of the other data.
+        yield fact if result.cluster_state_lost or workloads else Detail(fact)
 
 
 def _connection_facts(result: LossAnswer) -> Iterator[str]:
