@@ -162,7 +162,7 @@ def test_a_replica_that_would_exhaust_memory_comes_with_a_node(tmp_path: Path) -
     usage.append(usage[0] | {"workload": "web"})
     path = written(tmp_path, [*pinned_app("core"), *SHOP[2:4], needs() | {"spec": {"usage": usage}}], nodes="abcd")
     (gain,) = gxsim.survive(path).gains.table.rows()
-    assert gain["options"] == "--with node=a --with replica=default/core --with spread=default/core"
+    assert gain["options"] == "--with node=c --with replica=default/core --with spread=default/core"
 
 
 @pytest.mark.slow

@@ -37,7 +37,7 @@ def test_an_event_loop_carries_one_core_of_work_within_a_range(tmp_path, rate, v
 def test_unknown_processes_matter_between_one_core_and_the_limit(tmp_path, rate, verdict):
     result = ask(tmp_path, rate, language="nodejs")
     assert result.verdict is verdict
-    assert ("processes: N" in screen(result)) == (verdict is Verdict.UNKNOWN)
+    assert ("model:software+=" in screen(result)) == (verdict is Verdict.UNKNOWN)
     assert [gap.reason.value for gap in result.gaps] == (["unknown-processes"] if verdict is Verdict.UNKNOWN else [])
 
 

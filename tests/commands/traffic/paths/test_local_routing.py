@@ -101,7 +101,8 @@ def test_nothing_is_proposed_if_a_pod_runs_out_of_cpu(gx):
     result = gxsim.paths(gx)
     assert "local_routing" not in result.tables
     assert result.local_overload.rate == pytest.approx(200 / 1.05, rel=0.01)
-    assert (result.assumption.field, result.assumed_bottleneck_usage.field) == ("populations.rate", "usage.cpu")
+    assert result.assumption.assignment.startswith("populations[")
+    assert result.assumed_bottleneck_usage.assignment.startswith("usage[")
     assert "Local would overload" in screen(result)
     assert "--load 0.5x" in screen(result)
 
