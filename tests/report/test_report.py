@@ -357,7 +357,8 @@ def test_a_run_with_empty_tables_has_no_empty_sections(result: Result) -> None:
 @pytest.mark.parametrize("width", [40, 64, 80, 132])
 def test_the_details_fit_the_terminal(result: Result, width: int) -> None:
     text = screen(result, verbose=True, width=width)
-    assert max(len(line) for line in text.splitlines()) <= width
+    # An option to paste stays in one line.
+    assert max(len(line) for line in text.splitlines() if not line.lstrip().startswith("--set ")) <= width
     text = " ".join(text.split())
     for name in ("node-0", "shop/db", "shop/data-db0-0", "stuck == 0", "Nobody sleeps."):
         assert name in text

@@ -38,7 +38,7 @@ def test_a_lockout_leads_the_headline_the_risks_and_the_chart(shop):
     assert answer.headline == "Losing b locks out users in west until repair."
     users, idle = answer.risks
     assert (users.name, idle.name) == ("users in west", "shop/idle0")
-    assert "dns.checkInterval" in users.fixes[0].text
+    assert "health checks" in users.fixes[0].text
     assert list_user_rows(result.impacts, result.errors)[0].label == "users in west"
 
 

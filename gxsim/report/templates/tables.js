@@ -20,7 +20,7 @@ const UNITS = {
 const MONTHS = ["Jan", "Feb", "Mar", "Apr", "May", "Jun", "Jul", "Aug", "Sep", "Oct", "Nov", "Dec"];
 const PERIODS = {minute: 60, hour: 3600, day: DAY_S, month: 30.44 * DAY_S, year: 365.25 * DAY_S};
 
-// Parse the beginning of "now", "in 3–6 months", "2027-05-09", "Oct–Dec 2027" or "end of 2027" in seconds, or return NaN.
+// Parse the beginning of "now", "in 3–6 months", an ISO date, "Oct–Dec 2027" or "end of 2027" in seconds, or return NaN.
 function parseTime(text) {
   if (/^now\b/.test(text)) return 0;
   const period = text.match(/^(?:in )?([\d.]+)(?:–[\d.]+)? (minute|hour|day|month|year)/);
