@@ -1,7 +1,7 @@
 """``gxsim audit``: check documented statements against the cluster."""
 
 from pathlib import Path
-from typing import Annotated
+from typing import Annotated, Any
 
 import typer
 
@@ -62,13 +62,14 @@ def audit(
     paths: list[str | Path] = [*filter(None, [path]), *(filename or ())]
     if not (paths or claims):
         raise typer.BadParameter("give a Claims file, a folder with a claims.yaml, or the bundled example gx")
+    options: dict[str, Any] = loading.keywords | edits.given
     result = run_audit(
         paths,
         claims=claims,
         record=record or (),
         only=only or (),
         fail_on=fail_on,
-        **(loading.keywords | edits.given),
+        **options,
     )
     arguments: list[str | Option] = [str(path)] if path else []
     arguments += [Option("--claims", str(claims))] if claims else []

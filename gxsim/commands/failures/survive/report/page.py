@@ -110,7 +110,7 @@ def application_rows(
 def _map_successors(today: Assessment, after: Assessment) -> dict[Application, Application]:
     """Map each application whose store the plan replaces to the new one, or to itself if its rest fares worse."""
     workloads = {workload.key: workload for workload in today.judge.classifier.state.cluster.workloads}
-    ranked, successors = rank_applications(after), {}
+    ranked, successors = rank_applications(after), dict[Application, Application]()
     for replacement in after.judge.classifier.state.cluster.replacements:
         if workload := workloads.get(replacement.old_key):
             old = today.judge.applications.of(ObjectRef(*workload.full_key))
