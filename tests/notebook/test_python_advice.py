@@ -83,9 +83,9 @@ def test_the_advice_calls_the_cluster_by_the_name_that_it_has_in_the_notebook(cl
 
 @pytest.mark.slow
 @pytest.mark.parametrize(("replicas", "is_at_risk"), [(2, False), (6, True)])
-def test_size_says_how_to_find_the_nodes_for_a_failure(cluster, replicas, is_at_risk):
+def test_size_names_the_nodes_for_a_failure(cluster, replicas, is_at_risk):
     html = cluster.size(scale=f"shop/web={replicas}")._repr_html_()
-    assert ("survive=&quot;node&quot;" in html) == is_at_risk
+    assert ("fit after a node failure" in html) == is_at_risk
 
 
 @pytest.mark.parametrize(
