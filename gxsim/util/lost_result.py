@@ -1,4 +1,4 @@
-"""What every kind of worker returns to ``analysis.runs.parallel``."""
+"""The result types that all workers return to ``analysis.runs.parallel``."""
 
 from enum import Enum
 

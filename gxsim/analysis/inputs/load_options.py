@@ -13,7 +13,7 @@ if TYPE_CHECKING:
 
 @dataclass(frozen=True, slots=True)
 class LoadOptions:
-    """How to load input. The fields have the names and defaults of the keywords of ``gxsim.load``."""
+    """The loading options. The fields have the names and defaults of the keywords of ``gxsim.load``."""
 
     node_shapes: str | Sequence[str] = ()
     scheduler: Document | Policy | None = None

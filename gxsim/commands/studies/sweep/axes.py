@@ -35,7 +35,7 @@ _WITH_UNIT = re.compile(r"([+-]?[\d.]+) ?(%|[a-z]*(?:bit|bps))")
 
 
 class Notation(NamedTuple):
-    """How to *read* values of one kind as seconds, cores, bytes or plain numbers, and how to *write* them back."""
+    """Converters that *read* values of one kind as seconds, cores, bytes or plain numbers, and *write* them back."""
 
     read: Callable[[Any], float]
     write: Callable[[float], Any]
