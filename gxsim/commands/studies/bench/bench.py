@@ -328,15 +328,14 @@ def judge_suite(
     measured = [
         replace(case, beginning=case.beginning and case.beginning.with_notes(exceptions.notes)) for case in measured
     ]
+    without_outages = {name for name, case in (before or {}).items() if case.outages is None}
     return BenchResult(
         suite=parsed_suite,
         measured=measured,
         findings=findings,
         left_out=find_skipped_cases(parsed_suite, suite),
         exceptions=exceptions.table(),
-        uncompared=[
-            case.name for case in measured if before and case.name in before and before[case.name].outages is None
-        ],
+        uncompared=[case.name for case in measured if case.name in without_outages and not case.why_unsimulated],
     )
 
 

@@ -68,6 +68,16 @@ def test_an_older_baseline_says_what_it_cannot_compare():
     assert "no outages" in render(result).foot.not_checked[0]
 
 
+def test_a_case_that_is_too_large_to_simulate_still_gets_a_baseline():
+    group = {"name": "ring", "namespace": "shop", "podSelector": {"app": "ring"}}
+    ring = [k8s.stateful_set("shop/ring", 22, cpu="1m"), k8s.document("Model", consensusGroups=[group])]
+    save(3, *ring)
+    assert read_baseline("baseline.json")["all"].outages is None
+    result = bench(3, *ring)
+    assert (result.passed, result.uncompared) == (True, [])
+    assert "22 members" in result.measured[0].why_unsimulated
+
+
 @pytest.mark.parametrize(
     ("before", "now", "down", "is_worse"),
     [

@@ -156,6 +156,8 @@ def _describe_inputs(result: BenchResult) -> Foot:
     """Say which cases were skipped, and what the input of the others lacks or assumes."""
     assumed, not_checked = defaultdict[str, list[str]](list), defaultdict[str, list[str]](list)
     for case in result.measured:
+        if case.why_unsimulated:
+            not_checked[f"Outages of node failures, because {case.why_unsimulated}."].append(case.name)
         if case.beginning is not None:
             foot = Foot(not_checked=list(input_gaps(case.beginning))) + describe_notes(case.beginning.notes)
             for sentence in foot.assumed:
