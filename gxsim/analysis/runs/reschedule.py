@@ -11,7 +11,7 @@ from collections import Counter, defaultdict
 from collections.abc import Collection, Hashable, Iterable, Mapping, Sequence
 from dataclasses import dataclass, replace
 from enum import Enum, auto
-from itertools import combinations
+from itertools import combinations, islice
 from typing import Any
 
 import numpy as np
@@ -28,6 +28,7 @@ from gxsim.kube.node_pools.scale_up import can_trigger_scale_up, plan_scale_up, 
 from gxsim.kube.scheduler import DEFAULT_PROFILE, Decision, Framework, SchedulerProfile, trial_state
 from gxsim.kube.scheduler.nodes import NodeTable
 from gxsim.kube.scheduler.plugin import POD_ADDED
+from gxsim.kube.scheduler.plugins.node_affinity import required_nodes
 from gxsim.kube.scheduler.plugins.priority_sort import sorted_queue
 from gxsim.kube.scheduler.registry import retry_on
 from gxsim.kube.state import CPU, MEMORY, NO_OWNER, PENDING, PODS, READY, ClusterState, pod_workload_kind
@@ -430,7 +431,8 @@ def choose_node_sets(state: ClusterState, size: int, limit: int = MAX_NODE_SETS)
     """List the sets of *size* node rows to fail, provided that a node remains.
 
     If there are more than *limit* sets, return the *limit* whose failure costs the most capacity. Single nodes include
-    the costliest of each kind, because a small pool with GPUs or taints gets no capacity from the others.
+    the costliest of each kind, because a small pool gets no capacity from the others if it has GPUs or taints, or if
+    its pods select a label.
     """
     nodes = np.flatnonzero(state.node_exists).tolist()
     if len(nodes) <= size:
@@ -440,8 +442,8 @@ def choose_node_sets(state: ClusterState, size: int, limit: int = MAX_NODE_SETS)
     cost = _failure_cost(state)
     if size == 1:
         ranked = sorted(nodes, key=lambda node: -cost[node])
-        leaders = _find_first_of_each_kind(state, ranked)[: limit // 2]
-        chosen = set(list(dict.fromkeys([*leaders, *ranked]))[:limit])
+        leaders = dict.fromkeys([*_find_first_of_each_kind(state, ranked), *_find_hosts_of_selectors(state, cost)])
+        chosen = set(list(dict.fromkeys([*islice(leaders, limit // 2), *ranked]))[:limit])
         return [(node,) for node in ranked if node in chosen]
     costliest = heapq.nlargest(size + limit, nodes, key=lambda node: cost[node])
     return heapq.nlargest(
@@ -455,6 +457,29 @@ def _find_first_of_each_kind(state: ClusterState, nodes: Sequence[int]) -> list[
     for node in nodes:
         first.setdefault((has_resource[node].tobytes(), state.nodes[node].taints), node)
     return list(first.values())
+
+
+def _find_hosts_of_selectors(state: ClusterState, cost: NDArray[np.float64]) -> list[int]:
+    """For each set of nodes that pods require, return the costliest node with such a pod. Small sets come first."""
+    pods = state.bound_pods()
+    pods = pods[np.argsort(-cost[state.pod_node[pods]], kind="stable")]
+    _, first_of_template = np.unique(state.pod_template[pods], return_index=True)
+    first_by_selector = dict[Hashable, int]()
+    for pod in pods[np.sort(first_of_template)].tolist():
+        template = state.template_of(pod)
+        if (template.node_selector or template.node_affinity) and not belongs_to_node(state, pod):
+            first_by_selector.setdefault((*template.node_selector.items(), template.node_affinity), pod)
+
+    node_table, hosts = NodeTable(state), dict[bytes, tuple[int, int]]()
+    for pod in first_by_selector.values():
+        template = state.template_of(pod)
+        is_selected = required_nodes(node_table, template)
+        if is_selected is None or is_selected[state.node_exists].all():
+            continue
+        size = int(np.count_nonzero(is_selected & state.node_exists))
+        if size > 1 or not template.names_its_nodes:  # No capacity helps a pod that names its only node.
+            hosts.setdefault(is_selected.tobytes(), (size, state.pod_node.item(pod)))
+    return [node for _, node in sorted(hosts.values())]
 
 
 def count_further_failures(state: ClusterState) -> int:
