@@ -1,12 +1,19 @@
-"""Result tables. A TableSchema declares each column once, for files, pages and docs/reference/tables.md."""
+"""Result tables. A Row declares each column once, for calculations, files, pages and docs/reference/tables.md.
+
+Calculations build a table from such rows, and read them back with ``Table.records``. Users read cells by name.
+"""
 
 from __future__ import annotations  # so that users can read signatures without the imports for type checking
 
+from annotationlib import get_annotations
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from functools import cache
 from itertools import compress, groupby
-from typing import TYPE_CHECKING, Any
+from types import NoneType, UnionType
+from typing import TYPE_CHECKING, Any, Literal, TypeAliasType, get_args, get_origin
+
+from msgspec import Struct, structs
 
 SOONEST_S = 1e-6  # a fault at 0 starts here, after the initial state is recorded; tables show it as 0
 
@@ -80,14 +87,57 @@ class Column:
         return _find_unit(self.name)
 
 
+class Row(Struct, frozen=True):
+    """A row of a table. The docstring of a subclass says what the table holds, and each field is a column.
+
+    A field is annotated with its meaning, and then with its heading if it has one. Its name ends with the unit, or
+    with an underscore if it is a keyword::
+
+        class GapRow(Row, frozen=True):
+            '''One row per interval without a leader.'''
+
+            gap_s: Annotated[float | None, "Duration of the gap; empty if it never ends", "Write gap"]
+
+        GAPS = TableSchema.of(GapRow, "gaps")
+    """
+
+
+def _list_columns(row_type: type[Row]) -> Iterator[Column]:
+    annotations: dict[str, Any] = {}
+    for base in reversed(row_type.__mro__):
+        annotations |= get_annotations(base)
+    for name in row_type.__struct_fields__:
+        annotation, *texts = get_args(annotations[name])
+        yield Column(name.removesuffix("_"), _find_published_type(annotation), *texts)
+
+
+def _find_published_type(annotation: Any) -> type:
+    """Return the type of the cells that users get from a field of type *annotation*, apart from None."""
+    origin = get_origin(annotation) or annotation
+    if isinstance(origin, TypeAliasType):
+        return _find_published_type(origin.__value__)
+    if origin is Literal:
+        return type(get_args(annotation)[0])
+    if origin is UnionType:
+        return _find_published_type(next(member for member in get_args(annotation) if member is not NoneType))
+    return str if issubclass(origin, str | TypedCell) else origin
+
+
 @dataclass(frozen=True, slots=True)
-class TableSchema:
+class TableSchema[R: Row = Any]:
     """The declaration of a table. ``about`` describes one row, and ``given_by`` lists the commands that produce it."""
 
     name: str
     about: str
     columns: tuple[Column, ...] = field(repr=False)
     given_by: tuple[str, ...] = ("gxsim run",)
+    row_type: type[R] | None = field(default=None, repr=False)
+
+    @staticmethod
+    def of[T: Row](row_type: type[T], name: str, *, given_by: tuple[str, ...] = ("gxsim run",)) -> TableSchema[T]:
+        """Declare the table *name*, whose rows are of *row_type*."""
+        about = " ".join((row_type.__doc__ or "").split()).removesuffix(".")
+        return TableSchema(name, about, tuple(_list_columns(row_type)), given_by, row_type)
 
     def __getitem__(self, name: str) -> Column:
         """Return the column *name*. Raises KeyError."""
@@ -98,7 +148,18 @@ class TableSchema:
         """The names of the columns by which ``-n`` filters the rows."""
         return find_subject_columns([column.name for column in self.columns if column.type is str])
 
-    def table(self, rows: Iterable[Mapping[str, Any]]) -> Table:
+    def build(self, rows: Iterable[R]) -> Table[R]:
+        """Build a table from *rows*."""
+        values: dict[str, list[Any]] = {column.name: [] for column in self.columns}
+        for name, cells in zip(values, zip(*map(structs.astuple, rows), strict=True), strict=False):
+            values[name] += cells
+        return self._from_cells(values)
+
+    def read(self, tables: Mapping[str, Table]) -> Sequence[R]:
+        """Return the rows of this table among *tables*, or none if it is missing."""
+        return tables[self.name].records() if self.name in tables else ()
+
+    def table(self, rows: Iterable[Mapping[str, Any]]) -> Table[R]:
         """Build a table from *rows*, each a mapping with exactly the schema's columns. Raises KeyError otherwise."""
         names = {column.name for column in self.columns}
         values: dict[str, list[Any]] = {column.name: [] for column in self.columns}
@@ -108,12 +169,15 @@ class TableSchema:
                 raise KeyError(f"a row of table {self.name} has missing or extra columns: {differing}")
             for name, value in row.items():
                 values[name].append(value)
+        return self._from_cells(values)
+
+    def _from_cells(self, values: dict[str, list[Any]]) -> Table[R]:
         for column in self.columns:
             if column.unit == "seconds":
                 values[column.name] = [0.0 if value == SOONEST_S else value for value in values[column.name]]
         return Table(self, values)
 
-    def deferred(self, build: Callable[[], Table]) -> Table:
+    def deferred(self, build: Callable[[], Table[R]]) -> Table[R]:
         """Return a table that calls *build* when its cells are first read, compared, copied or pickled.
 
         Use it for a costly table that few reports show. Nothing that *build* reads may change later, so it must not
@@ -124,7 +188,7 @@ class TableSchema:
         object.__setattr__(table, "_build", build)
         return table
 
-    def for_each(self, placeholder: str, names: Iterable[str]) -> TableSchema:
+    def for_each(self, placeholder: str, names: Iterable[str]) -> TableSchema[R]:
         """Return the schema with each column whose name contains *placeholder* repeated for each of *names*."""
         columns: list[Column] = []
         listed = list(names)
@@ -139,13 +203,13 @@ class TableSchema:
 
 
 @dataclass(frozen=True, slots=True)
-class Table:
+class Table[R: Row = Any]:
     """Columns of equal length, by name, as declared by ``schema``."""
 
-    schema: TableSchema
+    schema: TableSchema[R]
     columns: Mapping[str, Sequence[Any]] = field(repr=False)
     _typed_columns: Mapping[str, Sequence[Any]] = field(init=False, repr=False, compare=False)
-    _build: Callable[[], Table] | None = field(default=None, init=False, repr=False, compare=False)
+    _build: Callable[[], Table[R]] | None = field(default=None, init=False, repr=False, compare=False)
 
     def __post_init__(self) -> None:
         published = dict(self.columns)
@@ -182,7 +246,7 @@ class Table:
         return self._build is not None
 
     @classmethod
-    def stacked(cls, tables: Sequence[Table]) -> Table:
+    def stacked(cls, tables: Sequence[Table[R]]) -> Table[R]:
         """Concatenate the rows of tables that have the same columns."""
         first = tables[0]
         columns = {name: [cell for table in tables for cell in table._typed_columns[name]] for name in first.columns}
@@ -196,6 +260,17 @@ class Table:
         for values in zip(*self.columns.values(), strict=True):
             yield dict(zip(self.columns, values, strict=True))
 
+    def records(self) -> list[R]:
+        """Return the rows as they were built, with each ``TypedCell`` in place of its text."""
+        row_type = self.schema.row_type
+        assert row_type is not None, f"table {self.name} has no fixed columns"
+        cells = [self._typed_columns[name.removesuffix("_")] for name in row_type.__struct_fields__]
+        return list(map(row_type, *cells, strict=True))
+
+    def keep(self, is_kept: Callable[[R], bool]) -> Table[R]:
+        """Return a table with only the records for which *is_kept* returns True."""
+        return self.select([is_kept(record) for record in self.records()])
+
     def typed_rows(self) -> Iterator[dict[str, Any]]:
         """Iterate like ``rows``, but with each ``TypedCell`` in place of its text, so that nobody has to parse it."""
         for values in zip(*self._typed_columns.values(), strict=True):
@@ -207,11 +282,11 @@ class Table:
         for index in range(len(self)):
             yield {name: self._typed_columns[name][index] for name in names}
 
-    def where(self, is_kept: Callable[[dict[str, Any]], bool]) -> Table:
+    def where(self, is_kept: Callable[[dict[str, Any]], bool]) -> Table[R]:
         """Return a table with only the rows for which *is_kept* returns True."""
         return self.select([is_kept(row) for row in self.rows()])
 
-    def select(self, kept: Sequence[bool]) -> Table:
+    def select(self, kept: Sequence[bool]) -> Table[R]:
         """Return a table with only the rows for which *kept* is True."""
         return replace(self, columns={name: [*compress(cells, kept)] for name, cells in self._typed_columns.items()})
 
