@@ -71,6 +71,7 @@ class Explorer[ClusterT: ClusterCommands]:
         ``growth`` adds replicas, as ``--grow`` does. ``retry`` appears after an interrupt.
     workload_growth, monthly_growth
         The controls for ``--growth``, in percent: in total for the view of limits, and a month for the plan.
+        The plan counts for the headline from when its view is opened until ``reset``.
     """
 
     def __init__(
@@ -89,6 +90,7 @@ class Explorer[ClusterT: ClusterCommands]:
         self._replicas = _scalable_replicas(placed)
         self._scaled: dict[str, int] = {}  # in the order of the changes
         self._is_setting = False
+        self._is_planning = False  # The monthly growth is only a default until the user opens the plan.
         self._create_controls(placed)
         self._create_view_buttons(view)
         self._show_replicas()
@@ -216,7 +218,7 @@ class Explorer[ClusterT: ClusterCommands]:
             like=self.like.value,
             failed_nodes=self.lost.value,
             workload_growth=f"{self.workload_growth.value}%" if self.workload_growth.value else "",
-            monthly_growth=f"{self.monthly_growth.value:g}%/month",
+            monthly_growth=f"{self.monthly_growth.value:g}%/month" if self._is_planning else "",
         )
 
     def _ipython_display_(self) -> None:
@@ -259,7 +261,7 @@ class Explorer[ClusterT: ClusterCommands]:
 
     def _reset(self) -> None:
         """Undo all changes and failures, and recompute the answer."""
-        self._is_setting, self._scaled = True, {}
+        self._is_setting, self._is_planning, self._scaled = True, False, {}
         self.lost.value, self.growth.value, self.load.value, self.extra_nodes.value = (), 0, 1.0, 0
         self.workload_growth.value, self.monthly_growth.value = 0, MONTHLY_PERCENT
         self._show_replicas()
@@ -272,6 +274,7 @@ class Explorer[ClusterT: ClusterCommands]:
             return
         with self._lock:
             self._confirmation = None
+        self._is_planning |= self.view.value == "plan"
         self._mark_view()
         _set_usable(self.retry, False)
         self._status.value = f"<strong>{BUSY}</strong>"
@@ -353,12 +356,12 @@ class Explorer[ClusterT: ClusterCommands]:
             part.value = f'<div style="width:0;min-width:100%">{html}</div>'
 
     def _mark_view(self) -> None:
-        """Highlight the button of the view, and show the controls for growth only with their views."""
+        """Highlight the button of the view, and show each control for growth with its view or while it counts."""
         view = self.view.value
         for name, button in self._view_buttons.items():
             button.button_style = "primary" if name == view else ""
-        _set_usable(self.workload_growth, view == "limits" or bool(self.workload_growth.value))  # for the headline
-        _set_usable(self.monthly_growth, view == "plan")
+        _set_usable(self.workload_growth, view == "limits" or bool(self.workload_growth.value))
+        _set_usable(self.monthly_growth, self._is_planning)
 
 
 def _has_user() -> bool:

@@ -16,6 +16,7 @@ from gxsim.commands.capacity.headroom.fullness import FullnessMeter
 from gxsim.errors import ScenarioError
 from gxsim.loader.node_pools.node_sets import find_nodes
 from gxsim.notebook.commands import ClusterCommands
+from gxsim.notebook.explorer_needs import NEEDS_GROWTH, NEEDS_REQUESTS, NEEDS_USAGE
 from gxsim.notebook.pictures import cluster_image, failure_image
 from gxsim.notebook.reply import Reply
 from gxsim.notebook.source import ClusterRecipe
@@ -25,9 +26,6 @@ from gxsim.simulation.storage.plan import has_storage_growth
 
 MAX_CACHED = 16  # changed clusters, and answers
 MAX_FAILURE_LENGTH = 40
-NEEDS_USAGE = "Load factor needs usage: pass usage= or prometheus= to gxsim.cluster, or add a Model with usage."
-NEEDS_REQUESTS = "Latency needs requests: add traces to gxsim.cluster, or a Model with populations, paths and stations."
-NEEDS_GROWTH = "Storage needs the growth of data: pass prometheus= to gxsim.cluster, or add a Model with growth."
 Changes = tuple[tuple[Any, ...], ...]  # each is the name of a method of the cluster, followed by its arguments
 
 
@@ -41,7 +39,7 @@ class Settings(NamedTuple):
     like: str
     failed_nodes: tuple[str, ...]  # also pools and zones
     workload_growth: str  # as for ``--growth`` of headroom; empty for none
-    monthly_growth: str  # as for ``--growth`` of forecast
+    monthly_growth: str  # as for ``--growth`` of forecast; empty until the user asks for a plan
 
     @property
     def changes(self) -> Changes:

@@ -9,17 +9,13 @@ from gxsim.analysis.base.verdict import Verdict, derive_verdict, qualify_verdict
 from gxsim.commands.capacity.headroom.fullness import Fullness
 from gxsim.commands.capacity.headroom.report.fullness import describe_fullest, describe_fullest_pool
 from gxsim.errors import ScenarioError
+from gxsim.notebook.explorer_needs import NEEDS_CAPACITY
 from gxsim.notebook.explorer_variants import ExplorerQuestion, Settings, Variants
 from gxsim.report.capacity.load import describe_coverage, describe_unseen_limits, load_headline
 from gxsim.report.common.answer import Answer
 from gxsim.report.common.block import Foot
 from gxsim.report.common.gaps import explain_gaps
 from gxsim.report.html import blocks_html, collapsed, paragraph, verdict_html
-
-NO_LOAD_LIMIT = (
-    "No limit on load is known. Pass usage= or prometheus= to gxsim.cluster, or set stations.servers (concurrent "
-    "requests per pod) in a Model."
-)
 
 
 class ViewVerdict(NamedTuple):
@@ -42,8 +38,8 @@ class ViewVerdict(NamedTuple):
 def rank_verdicts(variants: Variants[Any], settings: Settings, limits: Answer | None = None) -> list[ViewVerdict]:
     """Return the verdicts of the views that have their input, worst first. A draft lacks the costly ones.
 
-    Those without the failure stay among them, so a failure never improves the first. The view of the plan has no
-    verdict, because its growth is only supposed. *limits* is the report of ``measure_limits``, if that is known.
+    Those without the failure stay among them, so a failure never improves the first.
+    *limits* is the report of ``measure_limits``, if that is known.
     """
     verdicts = []
     for question, load in _list_questions(variants, settings):
@@ -79,6 +75,8 @@ def _list_questions(variants: Variants[Any], settings: Settings) -> Iterator[tup
         yield ExplorerQuestion("paths", simulated.changes), simulated.load
     if "storage" not in variants.missing_inputs:
         yield ExplorerQuestion("forecast", today.changes), today.load
+    if settings.monthly_growth:
+        yield ExplorerQuestion("forecast", today.changes, growth=settings.monthly_growth), today.load
 
 
 def measure_limits(variants: Variants[Any], settings: Settings) -> tuple[Fullness, Answer]:
@@ -98,7 +96,7 @@ def measure_limits(variants: Variants[Any], settings: Settings) -> tuple[Fullnes
         foot = Foot(checked=checked, not_checked=list(describe_unseen_limits(load)))
     else:
         headline = describe_fullest_pool(fullness)
-        foot = Foot(not_checked=[NO_LOAD_LIMIT] if settings.load != 1 else [])
+        foot = Foot(not_checked=[NEEDS_CAPACITY] if settings.load != 1 else [])
     is_overloaded = any(level.is_overloaded for limit in fullness.limits for level in limit.levels)
     verdict = qualify_verdict(derive_verdict(is_degraded=is_overloaded), today.beginning.gaps)
     shown = None if verdict is Verdict.OK else verdict

@@ -12,6 +12,7 @@ from gxsim.analysis.placement.unschedulable import explain_denial
 from gxsim.commands.capacity.headroom.report.fullness import fullness_html
 from gxsim.commands.failures.lose.result import LossAnswer
 from gxsim.kube.state import ClusterState
+from gxsim.notebook.explorer_needs import NEEDS_CAPACITY
 from gxsim.notebook.explorer_variants import ExplorerQuestion, Settings, Variants
 from gxsim.notebook.explorer_verdict import ViewVerdict, headline_html, measure_limits, rank_verdicts
 from gxsim.notebook.pictures import chart_image
@@ -34,10 +35,6 @@ from gxsim.report.text.grid import Grid, Heading, row
 from gxsim.simulation.reasons import Reason, brief_text
 from gxsim.util.units import counted, listed
 
-NEEDS_CAPACITY = (
-    "A latency curve needs the capacity of each Service. In a Model, set stations.serviceTime (time per request) and "
-    "stations.servers (concurrent requests per pod). With traces, pass usage= or prometheus= to gxsim.cluster instead."
-)
 NO_COMMAND = "not available for this input or order of changes"
 
 

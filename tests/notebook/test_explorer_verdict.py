@@ -16,7 +16,7 @@ from gxsim.report.common.block import Block
 from tests.support import builders as b
 from tests.support.paths import ROOT
 
-UNCHANGED = Settings((), 0, 1.0, 0, "a", (), "", "3%/month")
+UNCHANGED = Settings((), 0, 1.0, 0, "a", (), "", "")
 POOL = "cloud.google.com/gke-nodepool"
 
 
@@ -41,7 +41,7 @@ def build_cluster(web_cpu):
 def test_every_view_has_the_outage_that_the_pods_do_not_show(monkeypatch):
     monkeypatch.setattr("gxsim.traffic.run.REQUESTS_PER_LEVEL", 100)
     variants = vary(*(ROOT / "docs" / "example" / name for name in ("shop.yaml", "model.yaml")))
-    settings = UNCHANGED._replace(replicas=(("shop/postgres", 0),))
+    settings = UNCHANGED._replace(replicas=(("shop/postgres", 0),), monthly_growth="3%/month")
     assert variants.get_cluster(settings.changes).place().verdict == "ok"
     [headline] = {build_page(variants, view, settings).headline for view in VIEWS}
     assert headline.startswith("OUTAGE")
@@ -58,6 +58,20 @@ def test_a_harmless_failure_keeps_the_verdict(web_cpu, is_calm):
 def test_a_harmful_failure_leads():
     worst, *_ = rank_verdicts(vary(build_cluster("8")), UNCHANGED._replace(failed_nodes=("a",)))
     assert (worst.rank >= Verdict.DEGRADED, worst.conditions) == (True, [])
+
+
+@pytest.mark.slow
+def test_the_plan_counts_in_every_view_from_when_it_is_opened_until_a_reset():
+    explorer = gxsim.cluster(build_cluster("2")).explore()
+    today = repr(explorer)
+    explorer.monthly_growth.value, explorer.view.value = 10, "plan"
+    planned = repr(explorer)
+    assert explorer.answer.verdict > explorer.cluster.headroom().verdict
+    assert planned == explorer.answer._report.verdict_line
+    explorer.view.value = "pods"
+    assert (repr(explorer), explorer.monthly_growth.disabled) == (planned, False)
+    explorer.reset.click()
+    assert (repr(explorer), explorer.monthly_growth.disabled) == (today, True)
 
 
 def test_a_draft_does_not_say_ok():

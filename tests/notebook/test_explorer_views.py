@@ -14,13 +14,14 @@ from gxsim.cli import app
 from gxsim.commands.capacity.headroom.fullness import FullnessMeter
 from gxsim.notebook import explorer_views
 from gxsim.notebook.cluster import Cluster
-from gxsim.notebook.explorer_variants import NEEDS_GROWTH, NEEDS_REQUESTS, NEEDS_USAGE
-from gxsim.notebook.explorer_views import NEEDS_CAPACITY
+from gxsim.notebook.explorer_needs import NEEDS_CAPACITY, NEEDS_GROWTH, NEEDS_REQUESTS, NEEDS_USAGE
 from gxsim.report.charts.canvas import draw_chart
+from gxsim.util.sentences import list_parts
 from tests.support.figures import plotted_lines
 from tests.support.paths import ROOT
 
 SHOP, MODEL = (ROOT / "docs" / "example" / name for name in ("shop.yaml", "model.yaml"))
+ALL_NEEDS = (NEEDS_USAGE, NEEDS_REQUESTS, NEEDS_GROWTH)
 QUOTA = {
     "apiVersion": "v1",
     "kind": "ResourceQuota",
@@ -168,7 +169,16 @@ def test_what_lacks_its_input_is_folded_away_and_says_what_to_add():
         widget.value for widget in widgets if isinstance(widget, ipywidgets.HTML) and "Needs more input" in widget.value
     )
     assert "<details>" in text
-    assert all(message in text for message in (NEEDS_USAGE, NEEDS_REQUESTS, NEEDS_GROWTH))
+    assert all(message in html.unescape(re.sub("<.*?>", "", text)) for message in ALL_NEEDS)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(("need", "control"), list(zip(ALL_NEEDS, ("load", "latency", "storage"), strict=True)))
+def test_the_code_that_a_view_suggests_gives_it_its_input(need, control):
+    explorer = gxsim.cluster(SHOP).explore()
+    code = str(list_parts(need)[-1]).replace("NS", "shop").replace("NAME", "postgres").replace("SERVICE", "postgres")
+    assert control in explorer._missing_inputs
+    assert control not in eval(code, {"explorer": explorer})._missing_inputs  # noqa: S307
 
 
 @pytest.mark.slow
@@ -212,7 +222,7 @@ def test_without_a_capacity_latency_answers_for_the_chosen_load():
     explorer.load.value = 2
     assert ".load('2x').paths(" in explorer.python
     assert explorer.answer._report.headline in html.unescape(shown(explorer))
-    assert NEEDS_CAPACITY in shown(explorer)
+    assert list_parts(NEEDS_CAPACITY)[0] in shown(explorer)
 
 
 def test_a_full_quota_is_a_bar_and_one_short_cause():
