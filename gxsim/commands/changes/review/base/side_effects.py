@@ -6,7 +6,7 @@ from gxsim.analysis.base.assumed_load import find_assumed_load
 from gxsim.analysis.base.verdict import Verdict
 from gxsim.analysis.gaps.assumed_cluster import has_assumed_nodes
 from gxsim.analysis.outage.damage import Damage
-from gxsim.analysis.outage.effects import Effect, Meaning, Overloaded
+from gxsim.analysis.outage.effects import Effect, FailedPod, Meaning, Overloaded
 from gxsim.analysis.outage.impact import Impact
 from gxsim.analysis.placement.required_quotas import find_failover_quotas
 from gxsim.analysis.remediation.causes import NodeOutOfMemory
@@ -65,6 +65,9 @@ def side_effect_finding(side: ClusterView, damage: Damage, impact: Impact) -> Fi
         fix = side.propose_fix(NodeOutOfMemory())
     elif impact.effect is Effect.JOB_FAILS:
         fix = f"Let {impact.name} retry a lost pod: review its {impact.reason}"
+    elif isinstance(impact.payload, FailedPod) and impact.payload.controller_kind:  # its owner may retry it
+        phrase = problem = "may not be recreated"
+        fix = "Check that the software which starts this pod also retries it"
     elif impact.effect is Effect.POD_DELETED:
         fix = f"Run {impact.name} as a Job, which retries a lost pod"
     return Finding.on(

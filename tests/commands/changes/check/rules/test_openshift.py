@@ -72,3 +72,13 @@ def test_a_missing_name_never_means_the_service_of_an_operator(service, is_sugge
     caller = k8s.container(env=[{"name": "API_URL", "value": "http://api.shop.svc"}])
     findings = gxsim.check([k8s.deployment("shop/web", containers=[caller]), k8s.service(service)]).all_findings
     assert any(finding.after == "no Service shop/api" for finding in findings) is is_suggested
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("has_owner", [True, False])
+def test_only_a_pod_without_an_owner_is_advised_to_become_a_job(has_owner):
+    owner = {"apiVersion": "v1", "kind": "ConfigMap", "name": "revision-status-18", "uid": "18"}
+    pod = k8s.pod("openshift-x/installer-18", "a", owner=owner if has_owner else None, restartPolicy="Never")
+    findings = gxsim.check(k8s.snapshot(*NODES, pod)).all_findings
+    [finding] = [finding for finding in findings if finding.rule == "node-loss"]
+    assert ("as a Job" in finding.remediation) != has_owner
