@@ -70,6 +70,7 @@ def draft_fix(proposal: Proposal, cluster: Cluster, places: Sequence[FixLocation
         adds_standby=bool(known and known.entry.when.risk == NO_FAILOVER and not known.entry.is_migration),
         keeps_nodes=proposal.keeps_nodes,
         spared_clients=proposal.spared_clients,
+        downside=known.entry.downside if known else "",
     )
     return Fix(
         choose_label(proposal),

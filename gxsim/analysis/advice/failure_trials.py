@@ -310,7 +310,7 @@ class FailureTrials:
         if watch.lead.effect is Effect.OVERLOADED:
             return f"shortens the overload to {approximate_duration(after)}" if after else "ends the overload"
         gain = describe_downtime(before, after, self._describe_remaining_errors(watch))
-        return f"for its clients, {gain}" if DEPENDS_ON in dict(measure.where) else gain
+        return f"{gain} for these clients" if DEPENDS_ON in dict(measure.where) else gain
 
     def _describe_remaining_errors(self, watch: _Watch) -> str:
         """Say what clients still notice once a fix has ended the outage."""
@@ -333,7 +333,7 @@ def _as_reply(outcome: EventOutcome) -> TrialReply:
 
 def _describe_end(impact: Impact) -> str:
     if impact.verdict is Verdict.BLOCKED or impact.effect is Effect.DELETED_BY_FORCE:
-        return "it then no longer blocks the drain"
+        return "that unblocks the drain"
     if impact.is_preexisting:
         return "its pods then run"
     return "no pod is then missing" if impact.missing_pods else "that ends this risk"

@@ -10,6 +10,7 @@ from gxsim.analysis.base.change import Change
 from gxsim.analysis.base.fix_table import Effort, Fix, Label, Measure, MeasuredFinding
 from gxsim.analysis.base.step_names import list_setting_changes
 from gxsim.analysis.edits.edits import list_changes
+from gxsim.analysis.outage.comparison import DOWNTIME_NOISE_S
 from gxsim.analysis.placement.admission_denials import describe_quota_limits
 from gxsim.analysis.placement.required_quotas import RequiredQuotas
 from gxsim.analysis.remediation.fixes import (
@@ -29,6 +30,8 @@ from gxsim.util.sentences import NamedNode, Sentence, join_sentences
 from gxsim.util.units import approximate_duration, counted, listed
 
 MAX_NAMES = 3
+# A shorter downtime is mostly the time to detect the failure. That varies with the node on which a trial puts the pod.
+MAX_NOISY_DOWNTIME_S = 120
 
 
 @dataclass(eq=False)
@@ -87,14 +90,19 @@ def describe_tried(attempt: Attempt, earlier: Sequence[Attempt], nodes: Sequence
     if any(_collect_new_nodes(attempt) & _collect_new_nodes(other) for other in earlier):
         after.append("The nodes of an earlier fix count too")
     limits = [f"It does not help {listed(attempt.not_helped, MAX_NAMES)}"] if attempt.not_helped else []
-    sentences = [*before, _with_remark(candidate.text, gain), *candidate.conditions, *after, *limits]
+    sentences = [*before, _with_remark(candidate.text, gain), *_list_conditions(candidate), *after, *limits]
     if adds_own_nodes and list_setting_changes(candidate.changes, candidate.stages):
         limits.append("The nodes are those that an earlier step adds")
     action = join_sentences(map(as_full_sentence, [*before, candidate.text, *after]))
-    instruction = join_sentences(map(as_full_sentence, [candidate.text, *candidate.conditions, *limits]))
+    instruction = join_sentences(map(as_full_sentence, [candidate.text, *_list_conditions(candidate), *limits]))
     measured = tuple(item for items in attempt.measured.values() for item in items)
     fix = _build_fix(Label.FIX, sentences, candidate, attempt.measured, attempt.changes, measured)
     return replace(fix, action=action, instruction=instruction, gain=gain)
+
+
+def _list_conditions(candidate: Fix) -> list[str]:
+    """Return the clauses that follow the action. A downside opens no sentence, so that it stays as it was written."""
+    return [f"but {clause}" if clause == candidate.terms.downside else clause for clause in candidate.conditions]
 
 
 def _find_least_gain(values: Sequence[MeasuredFinding]) -> MeasuredFinding:
@@ -138,7 +146,7 @@ def describe_untried(candidate: Fix, findings: Sequence[TrialFinding], why: str 
     sentences = [
         *filter(None, [candidate.terms.prerequisite]),
         _with_remark(candidate.text, remark),
-        *candidate.conditions,
+        *_list_conditions(candidate),
     ]
     return _build_fix(candidate.label, sentences, candidate, findings, candidate.changes)
 
@@ -155,12 +163,14 @@ def describe_rejected(candidate: Fix, finding: TrialFinding, objection: Objectio
 def describe_switchover(candidate: Fix, finding: TrialFinding) -> Fix:
     """Return the standby of *candidate* as an action, since it ends a blocked drain only at the cost of an outage."""
     action = _with_remark(candidate.text, "this unblocks the drain, which then causes an outage")
-    return _build_fix(Label.TO_DO, [action, *candidate.conditions], candidate, [finding], candidate.changes)
+    return _build_fix(Label.TO_DO, [action, *_list_conditions(candidate)], candidate, [finding], candidate.changes)
 
 
 def describe_downtime(before_s: float, after_s: float, without_outage: str = "none") -> str:
     """Word a gain in downtime. *without_outage* is what remains of it if there is none."""
     after = approximate_duration(after_s) if after_s else without_outage
+    if DOWNTIME_NOISE_S < after_s < MAX_NOISY_DOWNTIME_S:
+        after += " in one trial"
     if before_s == inf:  # the title of the block says how long that is
         return "ends the downtime" if after == "none" else f"cuts the downtime to {after}"
     return f"downtime {approximate_duration(before_s)} → {after}"

@@ -121,6 +121,8 @@ class TrialTerms(NamedTuple):
         Whether it gives way to the next candidate rather than get a new node.
     spared_clients
         If the workload still goes down with it, the keys of the clients on which its gain is measured instead.
+    downside
+        The one among its ``conditions`` that a profile or the catalogue states as its main cost.
     """
 
     obstacle: str = ""
@@ -130,6 +132,7 @@ class TrialTerms(NamedTuple):
     adds_standby: bool = False
     keeps_nodes: bool = False
     spared_clients: frozenset[str] = frozenset()
+    downside: str = ""
 
 
 @dataclass(frozen=True, slots=True)

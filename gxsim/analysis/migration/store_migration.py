@@ -34,7 +34,7 @@ def plan_store_migration(old: OldStore, entry: RemedyEntry, nodes: Sequence[Node
     new = old.product.build(order)
     policies, operator = MigrationPolicies(old, new, order.name), _find_missing_operator(old)
     added = policies.list_added()
-    conditions = [f"it needs {operator.title}, which the input lacks"] if operator else []
+    conditions = [f"{operator.title} must be installed"] if operator else []
     if added:
         conditions.append(Aside("the new pods need NetworkPolicies of their own"))
     drafts = [

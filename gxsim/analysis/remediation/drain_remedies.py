@@ -199,8 +199,8 @@ def _propose_standby(state: ClusterState, case: Case, pod: int, group: ManagedGr
     setting = _propose_settings(state, case, [pod], NO_FAILOVER)
     if setting is None:
         return by_hand
-    wait = "Before a drain, wait for a standby on another node"
-    return replace(setting, remains=f"{wait}. Without one, {opt_out}" if opt_out else wait).or_else(by_hand)
+    remains = f"To drain without a standby, {opt_out}" if opt_out else "Before a drain, wait for the standby"
+    return replace(setting, remains=remains).or_else(by_hand)
 
 
 def _propose_settings(state: ClusterState, case: Case, pods: Sequence[int], risk: str) -> Proposal | None:

@@ -108,7 +108,7 @@ from gxsim.model.spec.model import Model, find_usage
 from gxsim.simulation.dependencies.single_points import SinglePoints
 from gxsim.simulation.reasons import ReasonCode
 from gxsim.simulation.results.overloads import Bottleneck, Resource, Shortage
-from gxsim.util.sentences import Aside, Sentence, kubectl_command
+from gxsim.util.sentences import Aside, Sentence, capitalise, kubectl_command
 from gxsim.util.units import human_duration, listed
 
 THROTTLED_SHARE = 0.25  # assumed: below this share of its CPU limit, the work itself may be what is slow
@@ -401,7 +401,7 @@ def _find_quorum_remedy(cause: TooFewPods, workload: Workload | None, state: Clu
 
 
 def _describe_downside(known: KnownRemedy) -> str:
-    return ". ".join(clause[:1].upper() + clause[1:] for clause in (known.entry.downside, *known.remarks))
+    return ". ".join(map(capitalise, (f"but {known.entry.downside}", *known.remarks)))
 
 
 def _find_depleted_quorum(state: ClusterState, model: Model, pod: int) -> str:

@@ -106,8 +106,8 @@ class Remedy(Enum):
     RECREATE = "Set strategy: Recreate in {name}, so that the old pod stops before the new one starts"
     ALLOW_UNAVAILABLE = "Set maxUnavailable: 1 in {name}, so that an old pod makes room for a new one"
     # Drains
-    SCALE_FOR_DRAIN = "Change {name}: {settings}, and back after the drain"
-    SCALE_FOR_DRAIN_IF_STATELESS = "If {name} is stateless, change {settings}, and back after the drain"
+    SCALE_FOR_DRAIN = "Change {name}: {settings} until the drain is over"
+    SCALE_FOR_DRAIN_IF_STATELESS = "If {name} is stateless, change {settings} until the drain is over"
     RELAX_PDB = "Relax the PDB of {name} during the drain, and plan for the downtime that the eviction may cause"
     SWITCHOVER = "Switch over {controller} to another pod, such as {pod}: the PDB protects the pod with this role"
     # Data

@@ -10,7 +10,7 @@ from gxsim.analysis.targets.judge import Judge, Judgement
 from gxsim.analysis.targets.root_causes import Consequence
 from gxsim.model.base.object_ref import ObjectRef
 from gxsim.report.failures.impacts import TITLES, entry_point_name
-from gxsim.report.text.formatting import approximate_duration, counted
+from gxsim.report.text.formatting import approximate_duration, counted, plural
 from gxsim.report.text.grid import RowNote
 from gxsim.report.text.name_lists import join_first_names
 from gxsim.report.text.short_names import MAX_ROW_NAMES
@@ -36,8 +36,9 @@ class HostWords(NamedTuple):
 
     @property
     def names(self) -> str:
+        """The first host. A count of the others would seem to contradict a block, which also counts workloads."""
         others = self.total - 1
-        return f"{self.first} and {counted(others, 'more host')}" if others else self.first
+        return f"{self.first} and {plural(others, 'another host', 'other hosts')}" if others else self.first
 
 
 def describe_hosts(judge: Judge, dependants: Sequence[Judgement]) -> HostWords | None:

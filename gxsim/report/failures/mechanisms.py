@@ -116,7 +116,7 @@ SENTENCES = {
     # Drains
     ReasonCode.ONLY_POD_EVICTED: "The drain evicts <its only {noun}|the only {noun} of each> before a new one is Ready",
     ReasonCode.ALL_PODS_EVICTED: "The drain evicts {everyone} {noun}s<| of each> before a new one is Ready",
-    ReasonCode.DRAIN_LOCAL_VOLUME: "The volume is on the drained node, so the pod waits until that is back",
+    ReasonCode.DRAIN_LOCAL_VOLUME: "The volume is on the drained node, so the pod waits until that node is back",
     ReasonCode.POD_STAYS_WITH_VOLUME: (
         "<Its volume is|Each has its volume> {place}, so the pod waits until that node is back"
     ),

@@ -29,12 +29,12 @@ APPLICATION_TITLES = {
 KIND_TITLES = {ApplicationKind.USERS: USERS_PREFIX + "{}", ApplicationKind.CHANNEL: "Fabric channel {}"}
 OUTAGE_TEXTS = {
     Consequence.DOWN: "{}.",
-    Consequence.MAY_BE_DOWN: "{} may fail too; gxsim only infers that dependency.",
+    Consequence.MAY_BE_DOWN: "{} may fail too.",
     Consequence.DEGRADED: "It degrades {}.",
 }
 ERROR_TEXTS = OUTAGE_TEXTS | {
     Consequence.DOWN: "Errors in {}.",
-    Consequence.MAY_BE_DOWN: "{} may have errors too; gxsim only infers that dependency.",
+    Consequence.MAY_BE_DOWN: "{} may have errors too.",
 }
 WITHOUT_CONTROL_PLANE = "No pod is replaced, scaled or failed over."
 MAX_BROKEN_NAMES = 4

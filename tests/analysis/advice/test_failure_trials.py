@@ -108,7 +108,7 @@ def test_the_gain_of_a_fix_for_a_blocked_drain_is_that_the_drain_goes_on():
     web = [*k8s.running(k8s.deployment("shop/web"), "ab"), k8s.service("shop/web")]
     web.append(k8s.pdb("shop/web", maxUnavailable=0))
     [fix] = list_fixes(gxsim.drain(k8s.snapshot(k8s.node("a", cpu="2"), k8s.node("b"), *web), "a").fixes)
-    assert (fix.label, "no longer blocks the drain" in fix.text) == (Label.FIX, True)
+    assert (fix.label, "unblocks the drain" in fix.text) == (Label.FIX, True)
 
 
 @pytest.mark.parametrize(

@@ -152,7 +152,7 @@ def test_the_version_that_was_checked_is_a_note_of_the_fix_and_part_of_the_plan(
     [fix] = (fix for fix in list_fixes(gxsim.lose(load(*DATABASE), "a").fixes) if fix.label is Label.FIX)
     assert "Checked with" in fix.note
     assert "Checked with" not in fix.text
-    assert "Writes must stop" in fix.text
+    assert "But writes must stop" in fix.text
     assert any(fix.note in describe_plan_step(item) for item in join_steps([fix]).steps)
 
 

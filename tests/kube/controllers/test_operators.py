@@ -129,7 +129,8 @@ def test_only_the_last_copy_of_a_volume_blocks_a_drain(tmp_path, extra, copies, 
 def test_the_assumed_node_of_a_single_copy_is_shown_beside_the_verdict(tmp_path):
     volume = ops.csi_volume("shop/files", ops.LONGHORN, numberOfReplicas="1")
     answer = gxsim.lose(load(tmp_path, *ops.longhorn(), *ops.app("shop/web", "a", "files"), *volume), "b", advise=False)
-    assert [note.subject for note in answer.beginning.notes if note.first] == ["the only copy of PVC shop/files"]
+    [note] = [note for note in answer.beginning.notes if note.first]
+    assert note.subject == "the only copy of PVC shop/files is on the node of its pod"
 
 
 def test_an_attached_volume_keeps_the_pdb(tmp_path):

@@ -51,7 +51,14 @@ def test_an_error_that_becomes_a_warning_is_not_cleared(severities, remains):
     assert not describe_partial_gains([error, *after], after)  # that warning is another finding
 
 
-@pytest.mark.parametrize(("after_s", "ending"), [(0.0, ""), (120.0, "; for shop/api, cuts the downtime to ~2m")])
+@pytest.mark.parametrize(
+    ("after_s", "ending"),
+    [
+        (0.0, ""),
+        (65.0, "; for shop/api, cuts the downtime to ~65s in one trial"),
+        (120.0, "; for shop/api, cuts the downtime to ~2m"),
+    ],
+)
 def test_a_shared_fix_gives_each_gain_that_differs(after_s, ending):
     def measure(name, before_s, after_s):
         return MeasuredFinding(Measure("root_causes", "downtime_s", (("object", name),)), before_s, after_s)

@@ -150,7 +150,7 @@ def test_a_certain_outage_leads_although_an_operator_is_not_simulated(check):
     web = [*running(deployment("shop/web", 1), "a"), service("shop/web")]
     text = screen(check(*snapshot(*NODES, *ADD_ON, *web, operated)))
     assert text.startswith("UNKNOWN  Losing ")
-    assert "Ignoring that" not in text
+    assert "Provisional answer" not in text
 
 
 @pytest.mark.parametrize(

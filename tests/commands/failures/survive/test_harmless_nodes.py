@@ -35,7 +35,7 @@ def result():
 
 def test_the_nodes_whose_failure_does_no_harm_are_named(result):
     assert result.harmless_nodes == ["c", "d"]
-    assert "Any one of these nodes can fail safely: c, d." in screen(result)
+    assert "No harm at all if one of these nodes fails: c, d." in screen(result)
 
 
 def test_a_node_whose_pod_fits_nowhere_else_is_not_safe():

@@ -290,7 +290,7 @@ def held_by(**budget: int | str) -> Cluster:
 def test_a_blocked_drain_says_what_to_scale_and_how_long_it_takes_then() -> None:
     plan = drain(case(held_by(min_available=2)), ["a"], timeout_s=120.0)
     assert plan.obstacles.columns["remedy"] == [
-        "Change default/web: replicas 2 → 3, and back after the drain "
+        "Change default/web: replicas 2 → 3 until the drain is over "
         "(kubectl scale --namespace default deployment/web --replicas=3)"
     ]
     assert not plan.done
@@ -301,7 +301,7 @@ def test_a_blocked_drain_says_what_to_scale_and_how_long_it_takes_then() -> None
 def test_a_budget_in_percent_allows_an_eviction_once_there_are_enough_replicas() -> None:
     plan = drain(case(held_by(min_available="80%")), ["a"], timeout_s=120.0)
     assert plan.obstacles.columns["remedy"] == [
-        "Change default/web: replicas 2 → 5, and back after the drain "
+        "Change default/web: replicas 2 → 5 until the drain is over "
         "(kubectl scale --namespace default deployment/web --replicas=5)"
     ]
 

@@ -98,7 +98,7 @@ def check_answer(checked: CheckResult, *, with_fixes: bool = True) -> Answer:
             findings=[
                 *_describe_stalling_rollouts(checked, ranked, risks),
                 *idle_exceptions(checked.exceptions),
-                *_count_findings(checked, ranked, scope),
+                *_count_findings(checked, ranked),
             ],
             checked=name_suites(checked.suite),
             assumed=assumed_caveats(_find_deciding(ranked).finding.assumption if ranked else None),
@@ -126,12 +126,11 @@ def check_answer(checked: CheckResult, *, with_fixes: bool = True) -> Answer:
     return with_short_node_names(answer, state)
 
 
-def _count_findings(checked: CheckResult, ranked: Sequence[FindingRisk], scope: str) -> list[str]:
+def _count_findings(checked: CheckResult, ranked: Sequence[FindingRisk]) -> list[str]:
     """Count the errors and warnings by their causes, and the accepted findings by their objects."""
     accepted = {(item.rule, item.object): item for item in checked.all_findings if item.severity == ACCEPTED}
     counts = count_severities([*(item.finding for item in ranked), *accepted.values()])
-    place = scope if checked.workloads else "the cluster's own components"
-    return [f"In all, gxsim found {counts} in {place}."] if counts else []
+    return [f"In all, gxsim found {counts}."] if counts else []
 
 
 def _list_gaps(checked: CheckResult) -> Iterator[str]:
@@ -193,7 +192,7 @@ def _choose_next_step(checked: CheckResult, first: FindingRisk, state: ClusterSt
     if first.risk.stake.urgency is Urgency.BLOCKS_ANY_DRAIN:
         pods = (pod for pod in state.bound_pods().tolist() if pod_workload_key(state, pod) == subject)
         node = next((name_node(state, state.node_name(int(state.pod_node[pod]))) for pod in pods), None)
-        return NextStep("Simulate a drain that is blocked", gxsim_command("drain", node)) if node else None
+        return NextStep("Simulate the blocked drain", gxsim_command("drain", node)) if node else None
     if any(pod_workload_key(state, pod) == subject for pod in state.pending_pods()):
         return NextStep("See why no node takes the pod", gxsim_command("explain", subject))
     return None

@@ -35,12 +35,16 @@ TRY_STANDARD_FAILURES = NextStep("Try the standard failures", gxsim_command("ale
 
 
 class Statement(NamedTuple):
-    """A sentence on one *concern*. With a *title*, it needs an action, and becomes a block that says *why*."""
+    """A sentence on one *concern*, which is bad news unless it *holds*.
+
+    With a *title*, it needs an action, and becomes a block that says *why*.
+    """
 
     concern: AlertConcern | None
     text: str
     title: str = ""
     why: str = ""
+    holds: bool = False
 
 
 def alerts_answer(result: Alerting) -> Answer:
@@ -55,6 +59,7 @@ def alerts_answer(result: Alerting) -> Answer:
     if len(failures) <= 1 and any(result.alerts.columns["failure"]):
         grids.insert(0, grids.pop(1))
     main, *others = [grid for grid in grids if grid.rows] or grids
+    remarks = [statement for statement in statements[1:] if not statement.title]
     return Answer(
         verdict=result.verdict,
         status="" if result.passed else "FAILED",
@@ -62,7 +67,8 @@ def alerts_answer(result: Alerting) -> Answer:
         blocks=list(_list_blocks(result, statements)),
         table=main,
         foot=Foot(
-            checked=[statement.text for statement in statements[1:] if not statement.title],
+            findings=[statement.text for statement in remarks if not statement.holds],
+            checked=[statement.text for statement in remarks if statement.holds],
             assumed=list(_list_assumptions(result, failures)),
             not_checked=list(_list_omissions(result, failures)),
             more=list(_point_to_reasons(result)),
@@ -98,7 +104,7 @@ def alerts_checks(result: Alerting) -> list[JUnitCase]:
 
 def _list_blocks(result: Alerting, statements: Sequence[Statement]) -> Iterator[Block]:
     fixes = list_fixes(result.fixes)
-    for concern, text, title, why in statements:
+    for concern, text, title, why, _ in statements:
         if concern and title:
             tone = verdict_tone(result.concerns[concern])
             yield Block(title=title, why=why or text, fixes=select_fixes(fixes, [concern.name]), tone=tone)
@@ -147,7 +153,7 @@ def _coverage(result: Alerting, failures: Sequence[Row]) -> Iterator[Statement]:
     worst = max(failures, key=lambda failure: (judge_failure(failure), len(failure["services"])))
     text = _describe_failure(worst) if len(failures) == 1 else _count_notifications(failures)
     if worst["notified_after_s"] is not None or result.absent:
-        yield Statement(AlertConcern.COVERAGE, text)
+        yield Statement(AlertConcern.COVERAGE, text, holds=judge_failure(worst) is Verdict.OK)
         return
     outcome = "may notify no one" if judge_failure(worst) is Verdict.UNKNOWN else "notifies no one"
     why = as_sentence(worst["why_not"]) if worst["why_not"] else _describe_failure(worst)
@@ -194,7 +200,7 @@ def _lags(result: Alerting) -> Iterator[Statement]:
     stale = f"{listed(workloads, 2)} {plural(len(workloads), 'gets', 'get')} stale data"
     concern, title = AlertConcern.STALE_DATA, f"{listed(workloads, 2)}: stale data"
     if sent := next((alert for alert in result.relevant_alerts if alert["notified_after_s"] is not None), None):
-        yield Statement(concern, f"{stale}; {sent['receiver']} is notified of {sent['alert']}.")
+        yield Statement(concern, f"{stale}; {sent['receiver']} is notified of {sent['alert']}.", holds=True)
     elif result.concerns[concern] is Verdict.UNKNOWN:
         why = "An alert fires, but its receiver is unknown."
         yield Statement(concern, f"{stale}; who is notified is unknown.", f"{title} may go unnoticed", why)
@@ -206,7 +212,7 @@ def _lags(result: Alerting) -> Iterator[Statement]:
 def _no_failures(result: Alerting) -> Statement:
     """Return the headline for a scenario in which nothing fails."""
     quiet = "" if _rules_with(result, WITHOUT_NEED) else ", and there is no false alarm"
-    return Statement(None, f"Nothing fails in the {duration(result.horizon_s)} of this scenario{quiet}.")
+    return Statement(None, f"Nothing fails in the {duration(result.horizon_s)} of this scenario{quiet}.", holds=True)
 
 
 def _side_findings(result: Alerting) -> Iterator[Statement]:
@@ -226,9 +232,9 @@ def _side_findings(result: Alerting) -> Iterator[Statement]:
         why = f"{broken[0]['alert']}: {broken[0]['problem'].rstrip('.')}."
         yield Statement(AlertConcern.BROKEN_RULES, f"{count} a mistake.", f"{count} a mistake", why)
     if silent := _rules_with(result, NEVER):
-        yield Statement(None, f"{listed(silent, 2)} never {plural(len(silent), 'fires', 'fire')} here.")
+        yield Statement(None, f"{listed(silent, 2)} never {plural(len(silent), 'fires', 'fire')} in this simulation.")
     if result.verdicts and result.passed:
-        yield Statement(None, f"{counted(len(result.verdicts), 'expectation')} passed.")
+        yield Statement(None, f"{counted(len(result.verdicts), 'expectation')} passed.", holds=True)
 
 
 def _rules_with(result: Alerting, verdict: str) -> list[str]:

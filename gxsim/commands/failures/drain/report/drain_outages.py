@@ -40,6 +40,7 @@ Plan = DrainPlan | UpgradePlan
 Row = Mapping[str, Any]
 
 UNTIL = {UNCORDON: "until uncordon", NOT_ON_UNCORDON: "even after uncordon", NEVER: "permanently"}
+WHILE_BLOCKED = "plus the time that the drain is blocked"
 
 
 def has_unknown_recovery(plan: Plan, service: str) -> bool:
@@ -100,6 +101,7 @@ class DrainWording:
     def __init__(self, plan: Plan, judge: Judge):
         self._plan, self._mechanisms = plan, MechanismFinder(judge, FailureSite())
         self.impacts = list_notable_impacts(plan)
+        self._blocking_pods = {obstacle["pod"] for obstacle in plan.obstacles.rows() if obstacle["blocks"]}
 
     def describe(self, impact: Impact) -> ImpactRow:
         """Word *impact*, with what ends it if it outlasts the drain."""
@@ -111,9 +113,10 @@ class DrainWording:
             row = replace(row, downtimes_s=impact.downtimes_s)
         if impact.obstacle and impact.missing_pods:
             is_pending = impact.obstacle.cause in (NO_CAPACITY, PREEMPTED, Cause.VOLUME, Cause.VOLUME_ZONE)
-            return replace(
-                row, effect=f"a pod is {'Pending' if is_pending else 'missing'} {UNTIL[impact.obstacle.until]}"
-            )
+            effect = f"a pod is {'Pending' if is_pending else 'missing'} {UNTIL[impact.obstacle.until]}"
+            if impact.obstacle.pod in self._blocking_pods:
+                effect = f"once evicted, {effect}"
+            return replace(row, effect=effect)
         if lasts_while_blocked(impact) and not impact.is_pause:
-            return replace(row, remark="plus the time that the drain is blocked")
+            return replace(row, remark=WHILE_BLOCKED)
         return row

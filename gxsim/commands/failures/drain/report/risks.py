@@ -23,4 +23,4 @@ def describe_safeguards(plan: Plan, risks: Sequence[Risk]) -> Iterator[str]:
     lasting = (risk for risk in risks if risk.stake.loses_data or risk.stake.is_permanent)
     names = list(dict.fromkeys(risk.short_name for risk in lasting if not risk.stake.is_minor))
     if names and plan.is_blocked:
-        yield f"Once unblocked, the drain does lasting harm to {listed(names, 3)}, so fix that first."
+        yield f"Unblocking the drain does not make it safe, so fix {listed(names, 3)} first."

@@ -18,6 +18,7 @@ from gxsim.analysis.targets.judge import Judge
 from gxsim.analysis.targets.severe_harm import SevereHarm
 from gxsim.analysis.targets.stakes import Urgency
 from gxsim.commands.failures.drain.report.drain_outages import (
+    WHILE_BLOCKED,
     Plan,
     lasts_while_blocked,
     outage_end,
@@ -304,7 +305,7 @@ def _describe_length(plan: Plan, risk: Risk) -> str:
     if not impact.downtimes_s:
         return ""
     length = f"for {time_range(impact.downtimes_s)}"
-    return f"{length} plus the time that it is blocked" if lasts_while_blocked(impact) else length
+    return f"{length} {WHILE_BLOCKED}" if lasts_while_blocked(impact) else length
 
 
 def _drop_blockers(risks: Sequence[Risk]) -> list[Risk]:

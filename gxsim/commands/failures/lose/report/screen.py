@@ -452,7 +452,7 @@ def _list_unchecked(result: LossAnswer) -> Iterator[str]:
         volume_gaps = (gap for gap in result.gaps if gap.reason is GapReason.UNKNOWN_VOLUME)
         yield from (Essential(describe_gap(gap, result.beginning).problem) for gap in volume_gaps)
     if result.has_unchecked_disks:
-        yield "The input lacks Longhorn's disks, which may have no space for the lost replicas."
+        yield "The input does not show whether Longhorn has disk space to rebuild the lost replicas."
     if result.unknown_copies:
         yield f"The input does not show whether {listed(result.unknown_copies, 2)} has a copy on another node."
 

@@ -25,7 +25,9 @@ def describe_expectations(result: Result) -> str:
     if not count:
         return f"No expectation applies to namespace {result.namespace}." if result.not_judged else ""
     held = {1: "The expectation holds", 2: "Both expectations hold"}.get(count, f"All {count} expectations hold")
-    return f"{held} in all {result.runs} runs." if result.runs > 1 else f"{held}."
+    if result.runs > 1:
+        held += f" in all {result.runs} runs"
+    return f"{held}, so the scenario passes despite the damage." if result.verdict.is_error else f"{held}."
 
 
 def _outcome(result: Result, verdict: ExpectationResult) -> str:
@@ -49,7 +51,7 @@ def expectation_caveats(result: Result) -> Iterator[str]:
     if empty := [
         name for name in services_without_pods(result.tables) if any(fnmatchcase(name, glob) for glob in patterns)
     ]:
-        yield f"Expectations ignore Services without pods: {listed(empty, MAX_NAMES)}."
+        yield f"The expectations skip Services that have no pods: {listed(empty, MAX_NAMES)}."
     if result.not_judged:
         yield f"gxsim skipped {counted(len(result.not_judged), 'expectation')} about other namespaces."
 

@@ -405,7 +405,7 @@ def _describe_harmless_nodes(result: Survival) -> Iterator[str]:
     short_names = find_short_names(result.judge.classifier.state)
     names = [short_names.get(name, name) for name in result.harmless_nodes]
     if 0 < len(names) < len(result.nodes):
-        yield (f"Any one of these nodes can fail safely: {join_nodes(names, MAX_HARMLESS_WIDTH)}.")
+        yield f"No harm at all if one of these nodes fails: {join_nodes(names, MAX_HARMLESS_WIDTH)}."
 
 
 def _list_quorum_warnings(result: Survival, risks: Sequence[Risk]) -> list[Impact]:

@@ -76,7 +76,7 @@ def test_erased_data_gets_a_block_and_a_warning_before_the_drain_is_unblocked(tm
     answer = render(gxsim.drain(path, ["n1", "n2"], timeout_s="2m", advise=False))
     assert outcomes(answer)[:2] == [("web", "blocks the drain"), ("db", "data loss")]
     assert "Back up" in fix_of(answer.risks[1])
-    assert "Once unblocked, the drain does lasting harm to db, so fix that first." in screen(answer)
+    assert "Unblocking the drain does not make it safe, so fix db first." in screen(answer)
 
 
 @pytest.mark.slow
@@ -99,6 +99,16 @@ def test_the_headline_and_the_block_agree_on_an_outage_that_a_blocked_drain_prol
     length = f"for {time_range(outage.downtimes_s)} plus the time"
     assert length in outage.outcome
     assert length in answer.headline
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("is_protected", [True, False])
+def test_a_pod_that_blocks_the_drain_is_pending_only_once_it_is_evicted(tmp_path, is_protected):
+    pdbs = [builders.pdb("db", minAvailable=2)] if is_protected else []
+    path = written(tmp_path, *workers(2), *workload("db", 2, local=True), *pdbs)
+    answer = render(gxsim.drain(path, ["n1"], timeout_s="2m", advise=False))
+    [harm] = [risk.harm for risk in answer.risks if "Pending" in risk.harm]
+    assert harm.startswith("once evicted") == is_protected
 
 
 @pytest.mark.parametrize(("names", "blocker"), [("a", "a PDB (default/a)"), ("ab", "default/a and default/b")])
@@ -179,7 +189,7 @@ def test_the_fix_of_an_outage_precedes_unblocking_the_drain(tmp_path):
     database_node = next(pod["node"] for pod in gxsim.place(path).pods().rows() if pod["workload"] == "default/db")
     answer = render(gxsim.drain(path, database_node, timeout_s="2m"))
     assert outcomes(answer)[:2] == [("web", "blocks the drain"), ("db", "down until uncordon")]
-    assert "Once unblocked, the drain does lasting harm to db, so fix that first." in answer.foot.findings
+    assert "Unblocking the drain does not make it safe, so fix db first." in answer.foot.findings
 
 
 @pytest.mark.slow

@@ -57,6 +57,12 @@ def test_the_verdict_rates_the_impact_and_not_the_expectations(tmp_path, node, e
     assert (expectation in " ".join(answer.foot.findings)) != passed
 
 
+@pytest.mark.parametrize(("node", "is_damaged"), [("b", True), ("c", False)])
+def test_expectations_that_hold_during_an_outage_say_that_the_run_passes(tmp_path, node, is_damaged):
+    answer = render(with_expectations(run_of(tmp_path, *served("cart", node)), "unavailable(default/cart) < 1d"))
+    assert ("passes despite the damage" in answer.foot.checked[0]) == is_damaged
+
+
 def test_the_question_does_not_change_the_answer(tmp_path):
     result = run_of(tmp_path, *served("cart", "b"), *served("web", "c"))
     asked = replace(result.case, scenario=replace(result.case.scenario, question="Does web stay up?"))
