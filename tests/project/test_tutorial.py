@@ -29,7 +29,7 @@ def read_examples(page):
         ("failures", "it has hours of downtime left", r"\nfabric/peer0-org1 .* ~\d+h "),
         ("capacity", "The ResourceQuota of the namespace runs out", r" 4 +backend-mainnet +limits\.cpu"),
         ("capacity", "no load is low enough", r"Losing srv1089618 stops all requests"),
-        ("capacity", "A quota comes first, and the nodes last for over a year", r"quota .* 2027\. Add 1 .* 2028"),
+        ("capacity", "A quota comes first, and a full disk follows", r"quota .* March 2027\..* is full on 2027-"),
         ("ci", "The test fails", r"(?s)\nFAILED [^\n]*quorum of orderers[^`]*exit code 1\n"),
     ],
 )

@@ -67,12 +67,12 @@ def load_headline(load: LoadLimits, *, ignores_objective: bool = False) -> str:
         if situation == NOW or shortfall or (load.list_stops(situation) and not limit.factor):
             continue
         failure = f"a different {DOMAINS[situation]}" if load.list_stops(situation) else FAILURES[situation]
+        exception = f" (none for {name_stopped(sorted(map(str, limit.stranded)))})" if limit.stranded else ""
         if not limit.factor:
             shortfall = f" With {failure} down, {name_overloaded(limit) or 'it'} may stop."
         elif limit.factor < 1:
-            shortfall = f" With {failure} down, only {limit.factor:.0%} of {load.reference} fits."
+            shortfall = f" With {failure} down, only {limit.factor:.0%} of {load.reference} fits{exception}."
         elif situation == N_MINUS_1:
-            exception = f" (except for {join_names(sorted(map(str, limit.stranded)), 36)})" if limit.stranded else ""
             carried += f", or {limit.factor:g} times with {failure} down{exception}"
     return f"{carried}.{shortfall}"
 
@@ -90,6 +90,11 @@ def _describe_carried(load: LoadLimits) -> str:
     if load.basis.is_upper_bound and not (load.range or now.has_unknown_processes):
         return f"at most {amount}"
     return f"about {amount}"
+
+
+def name_stopped(workloads: Sequence[str]) -> str:
+    """Name the only one of the *workloads* that a failure stops, or count them."""
+    return counted(len(workloads), "workload") if workloads[1:] else workloads[0]
 
 
 def name_overloaded(limit: LoadLimit) -> str:
@@ -178,7 +183,7 @@ def path_outage_block(load: LoadLimits, fixes: Sequence[Fix]) -> Block | None:
         effect, causes = _describe_effect(outage), [str(cause) for cause in outage.causes]
         why = f"Requests need {listed(causes, 3)}, which then {plural(len(causes), 'stays', 'stay')} down."
         if outage.reason:
-            why += f" {'The first' if causes[1:] else 'It'} does not recover: {brief_text(outage.reason)}."
+            why += f" {causes[0]} does not recover: {brief_text(outage.reason)}."
     alike = [other for other in load.outages[1:] if other.situation == outage.situation]
     if others := [_name_failure(other) for other in alike]:
         share = "all" if all(other.is_total for other in alike) else "some"

@@ -22,7 +22,7 @@ def with_pinned_outages(answer: Answer, outages: Table | None, *, is_asked: bool
     grid = result_grid(outages, "Down until repair", "workload", "failure", "why")
     answer = replace(answer, details=lambda: [*details(), grid])
     if not is_asked:
-        outage = f"A failure can already take down {names} until repair; more nodes would not help."
+        outage = f"With any number of nodes, a failure keeps {names} down until repair; the pods cannot move."
         return replace(answer, foot=answer.foot + Foot(findings=[outage]))
     first = next(outages.rows())
     block = Block(

@@ -80,10 +80,7 @@ def explain_pending(pending: PendingPods) -> str:
     state, pod, reason = pending.state, pending.pods[0], pending.reason
     if not surviving_nodes(state).any():
         return "No other node is left." if pending.lost else "No node is Ready."
-    workloads = Counter(name_workload(state, other) for other in pending.pods)
-    subject = plural(len(pending.pods), "the pod", "such a pod")
-    if len(workloads) > 1:
-        subject = f"a pod of {name_workload(state, pod)}"
+    subject = plural(len(pending.pods), "the pod", f"a pod of {name_workload(state, pod)}")
     error = filter_error(reason or "")
     if error is None or error.pod_violation:
         cause = error.pod_violation if error else brief_text(reason or "")

@@ -65,7 +65,7 @@ def _list_causes(risk: Risk) -> list[Hashable]:
 def _identify(risk: Risk) -> Hashable:
     """Return a value that is equal for the same harm in subjects that matter about as much."""
     stake = risk.stake
-    if _is_on_removed_node(risk):
+    if is_on_removed_node(risk):
         return risk.harm, stake.tier
     rank = stake.tier, stake.status, stake.needs_zone_failure, stake.rating.importance_class
     magnitude = bisect(DOWNTIME_CLASSES_S, stake.downtime_s)
@@ -75,12 +75,12 @@ def _identify(risk: Risk) -> Hashable:
 
 def _may_share_block(lead: Risk, other: Risk) -> bool:
     """Return True for the same fix, unless they take down different things."""
-    if _is_on_removed_node(lead):
+    if is_on_removed_node(lead):
         return lead.fixes == other.fixes
     return lead.fixes == other.fixes and (lead.name == other.name or has_like_victims(lead, other))
 
 
-def _is_on_removed_node(risk: Risk) -> bool:
+def is_on_removed_node(risk: Risk) -> bool:
     """Return True if *risk* loses a volume with a node. That is one cause, however different its victims are."""
     reasons = risk.mechanism.reasons if risk.mechanism else ()
     return any(reason.code is ReasonCode.VOLUME_ON_REMOVED_NODE for reason in reasons)
@@ -129,8 +129,7 @@ def _merge_breaks(group: Sequence[Risk]) -> str:
     # One that takes down another of the group would repeat the title.
     keys = {key for risk in group for key in risk.keys}
     breaking = [risk for risk in group if risk.breaks]
-    if not _is_on_removed_node(group[0]):
-        breaking = [risk for risk in breaking if keys.isdisjoint(risk.victims)] or breaking
+    breaking = [risk for risk in breaking if keys.isdisjoint(risk.victims)] or breaking
     if len({risk.breaks for risk in breaking}) <= 1:
         return breaking[0].breaks if breaking else ""
     if len(breaking) > 2 and breaking[0].victims and len({risk.fallout for risk in breaking}) == 1:

@@ -81,7 +81,7 @@ CHECKS = TableSchema(
     given_by=("gxsim size",),
 )
 _NOUNS = {
-    Situation.NODE: "node failure",
+    Situation.NODE: "single-node failure",
     Situation.NODES: "multi-node failure",
     Situation.ZONE: "zone failure",
     Situation.DRAIN: "rolling drain",
@@ -146,7 +146,7 @@ class SavingVerification:
 
     @property
     def scope(self) -> str:
-        """A summary of the checks, such as ``9 node failures and a replay of 7d``."""
+        """A summary of the checks, such as ``9 single-node failures and a replay of 7d``."""
         parts = []
         for check in self.checks:
             if check.situation is Situation.REPLAY and self.period:

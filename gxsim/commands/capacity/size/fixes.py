@@ -176,7 +176,7 @@ def _advise_on_load(result: Sizing, load: LoadChanges, question: SizeQuestion) -
     """Try the nodes, quotas and raises together, because the search has made them one after another."""
     added = result.rows_of(SCHEDULED)
     raises = describe_raises(load.raises, Option("--table", LOAD_CHANGES.name))
-    steps = [f"{'Add' if result.present else 'Create'} {describe_priced_mix(added)}"] if added else []
+    steps: list[str] = [("Add " if result.present else "Create ") + _describe_nodes(added)] if added else []
     steps += [f"Raise {describe_quota_limits(load.quotas)}"] if load.quotas else []
     text = join_sentences([*steps, ("Then raise " if steps else "Raise ") + raises], ". ")
     has_options = result.present and not (result.replaced_pool or result.raised_quotas or result.replica_caps)

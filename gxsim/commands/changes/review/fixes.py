@@ -24,6 +24,7 @@ from gxsim.commands.changes.review.findings import (
 from gxsim.model.base.table import Table
 from gxsim.model.k8s.cluster import Cluster
 from gxsim.model.spec.suite import DATA_LOSS
+from gxsim.util.units import counted
 
 ASKS_FOR_INPUT = (NOT_JUDGED, UNRENDERED)
 # A new warning of these rules rejects a fix. The others name a price, such as the cost of a node.
@@ -63,7 +64,7 @@ def build_trial_finding(finding: Finding, candidates: Sequence[Fix]) -> TrialFin
         if finding.downtime:
             return describe_downtime(before, after)
         if after and _counts_pending_pods(finding):
-            return f"Pending pods after a node failure {before:.0f} → {after:.0f}"
+            return f"a node failure leaves {counted(round(after), 'pod')} Pending instead of {before:.0f}"
         if finding.rule == "drain" and finding.impacts:
             return "the drain no longer does this harm"
         return GAINS.get(finding.rule, f"clears this {finding.severity}")

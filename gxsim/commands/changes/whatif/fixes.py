@@ -8,9 +8,10 @@ from itertools import chain
 
 from gxsim.analysis.advice.adviser import Adviser, propose_for_races
 from gxsim.analysis.advice.candidate import TrialFinding, draft_fix
+from gxsim.analysis.advice.fix_sentences import describe_gains
 from gxsim.analysis.advice.question import ChangedCluster, TrialReply
 from gxsim.analysis.base.change import Change
-from gxsim.analysis.base.fix_table import Fix, Label, Measure
+from gxsim.analysis.base.fix_table import Fix, Label, Measure, MeasuredFinding
 from gxsim.analysis.base.result import tables_by_name
 from gxsim.analysis.edits.revisions import Revision
 from gxsim.analysis.edits.rollouts import DRAIN_OBSTACLES
@@ -21,8 +22,9 @@ from gxsim.analysis.remediation.proposal import Proposal
 from gxsim.analysis.runs.races import Outcome
 from gxsim.analysis.runs.work_budget import WORK_PER_DISPLACED_POD, estimate_work
 from gxsim.analysis.targets.suite import Suite
-from gxsim.commands.changes.diff.fixes import ChangeFixes, with_nodes_first
-from gxsim.commands.changes.review.findings import NO_ENDPOINT, Finding
+from gxsim.commands.changes.diff.fixes import ChangeFixes, propose_old_values, with_nodes_first
+from gxsim.commands.changes.diff.result import DiffResult
+from gxsim.commands.changes.review.findings import ERROR, NO_ENDPOINT, Finding
 from gxsim.commands.changes.review.fixes import find_new_harm, tabulate_measures
 from gxsim.commands.changes.whatif.causes import ORDER_SUBJECT, POOL_SUBJECT, ChangeCauses, name_obstacle
 from gxsim.commands.changes.whatif.result import WhatIf
@@ -39,20 +41,37 @@ def fix_whatif(result: WhatIf, compare: Compare) -> list[Fix]:
     traced = [replace(finding, fix=causes.propose(finding, adviser)) for finding in review.all_findings]
     fixes = ChangeFixes(replace(review, all_findings=tuple(traced)), prefers_old_values=False)
     findings: list[TrialFinding] = []
-    shared = _share_candidates(fixes.findings, adviser)
+    shared, old_values = _share_candidates(fixes.findings, adviser), _undo_first_error(review, fixes.findings)
     for finding in fixes.findings:
         if obstacles := causes.list_obstacles(finding):
             for impact in obstacles:
                 proposals[name_obstacle(impact)] = proposal = causes.propose_for_obstacle(impact, adviser)
                 findings.append(_prepare_obstacle(result, finding, impact, proposal))
         else:
-            findings.append(fixes.prepare(finding, shared.get(finding.key, ())))
+            trial = fixes.prepare(finding, shared.get(finding.key, ()))
+            # An overload names no edit as its cause, but it may end with the edit that is behind an error.
+            candidates = [*trial.candidates, *(old_values if finding.rule == "overload" else ())]
+            findings.append(replace(trial, candidates=candidates, describe_shared_gain=_describe_shared_gain))
             if isinstance(finding.fix, Proposal):
                 proposals[finding.key] = finding.fix
     ask = partial(_ask, result, compare)
     rows = fixes.find(findings, _repeat_changes(result), ask, _reply(result), _estimate_rollout_work(result))
     rows = [with_places(fix, proposals, adviser) for fix in rows]
     return [*rows, *_advise_on_pools(result), *_advise_on_races(result)]
+
+
+def _undo_first_error(review: DiffResult, findings: Sequence[Finding]) -> list[Fix]:
+    """Return the candidate that undoes the edit behind the first of *findings*, if that is an error and has one."""
+    if review.edits is None or not findings or findings[0].severity != ERROR:
+        return []
+    undoing = propose_old_values(findings[0], review.edits, review.object_changes)
+    return [undoing] if undoing else []
+
+
+def _describe_shared_gain(measured: Mapping[TrialFinding, MeasuredFinding]) -> str:
+    """Word the gain for the first finding, and for those that the fix only reduces. The screen counts no errors."""
+    first = next(iter(measured))
+    return describe_gains({finding: value for finding, value in measured.items() if finding is first or value.after})
 
 
 def with_places(fix: Fix, proposals: Mapping[str, Proposal], adviser: Adviser) -> Fix:

@@ -103,9 +103,9 @@ def _advise_on_order(steps: Sequence[PlanStep], plan: CapacityPlan) -> Fix:
         arrival = (plan.today or plan.start) + (first_day_of(first.month, plan.start) - first.order_by)
         return Fix(Label.TO_DO, f"{action}. The delivery on {arrival} comes too late.", subjects)
     later = next((step for step in plan.budget.orders if step.subject == first.subject and step not in steps), None)
-    gain = "The pool then needs no other node in this plan."
+    gain = "That is enough for the whole plan."
     if later:
-        gain = f"The pool then needs its next node {Calendar.of(plan).at(later.month)}."
+        gain = f"Its next node is due {Calendar.of(plan).at(later.month)}."
     changes = tuple(_date_change(change, first.month, plan) for step in steps for change in step.changes)
     return Fix(Label.FIX, f"{action}. {gain}", subjects, changes=changes, findings=(_measure_step(first, plan),))
 
@@ -131,7 +131,7 @@ def _advise_on_step(step: PlanStep, plan: CapacityPlan) -> Fix:
         return advice
     gain = "That is enough for the whole plan."
     if later:
-        gain = f"The next raise is then due {Calendar.of(plan).at(later.month)}."
+        gain = f"The next raise is due {Calendar.of(plan).at(later.month)}."
     findings = (_measure_step(step, plan),)
     return Fix(Label.FIX, f"{advice.text} {gain}", advice.subjects, changes=advice.changes, findings=findings)
 

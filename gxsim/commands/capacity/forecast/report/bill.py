@@ -26,10 +26,10 @@ SPENDING_TITLES = {
 
 
 def describe_bill(plan: CapacityPlan) -> str:
-    """Give the running cost of *plan*, as in "all nodes cost 9,000 USD in 2027". It is empty if that is unknown."""
+    """Give the running cost of *plan*, as in "the new nodes cost 9,000 USD in 2027". It is empty if unknown."""
     if (bill := _find_bill(plan)) is None:
         return ""
-    subject = "all nodes" if bill.kind is SpendingKind.BILL else "the new nodes"
+    subject = "old and new nodes" if bill.kind is SpendingKind.BILL else "the new nodes"
     return f"{subject} cost {format_bill(bill, plan)} {describe_period(plan)}"
 
 

@@ -27,8 +27,7 @@ def plan_headline(plan: CapacityPlan) -> str:
     budget, horizon = plan.budget, Calendar.of(plan).by(plan.months)
     total = f"you need no new node {horizon}"
     if budget.orders:
-        verb = "order" if any(step.order_by for step in budget.orders) else "need"
-        total = f"in all, you {verb} {counted(budget.nodes, 'new node')} {horizon}"
+        total = f"the whole plan needs {counted(budget.nodes, 'new node')} {horizon}"
         total += "" if budget.purchase_cost is None else f" for {format_purchases(plan)}"
         total += f", besides {plan.autoscaled_nodes} from autoscalers" if plan.autoscaled_nodes else ""
     elif plan.autoscaled_nodes:
@@ -110,7 +109,7 @@ def budget_foot(plan: CapacityPlan) -> Foot:
     if not any(plan.survive):
         not_checked.append(Sentence("To keep capacity for a failure, add ", Option("--survive", "node"), "."))
     elif not any(step.kind is StepKind.DECIDE or plan.is_late(step) for step in plan.steps):
-        checked.append(f"With this plan, capacity suffices even after the failure of {describe_failure(plan.survive)}.")
+        checked.append(f"With this plan, the nodes keep capacity for the failure of {describe_failure(plan.survive)}.")
     if plan.start and (rises := [peak for peak in plan.timeline.peaks if peak.last is None]):
         month = f"{first_day_of(rises[0].first, plan.start):%Y-%m}"
         assumed.append(Essential(f"The rise in {month} is permanent. For one month, write @{month}..{month}."))

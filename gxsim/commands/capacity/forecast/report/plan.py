@@ -98,10 +98,10 @@ def describe_steps(steps: Sequence[PlanStep], *, with_shape: bool = True) -> str
             return f"autoscaler removes {added} from {step.subject}"
         return f"{NODE_VERBS[step.kind]} {added} to {step.subject}"
     if step.kind is StepKind.QUOTA:  # Its several amounts are too long for a cell.
-        action = f"raise the quota of {namespace_in(step.subject)}"
-    else:
-        action = name_action(step) if steps[1:] else describe_action(step)
-    return f"{action}, and {counted(len(steps) - 1, 'similar step')}" if steps[1:] else action
+        return f"raise the quota of {listed(list(dict.fromkeys(namespace_in(step.subject) for step in steps)), 2)}"
+    if steps[1:]:
+        return f"{name_action(step)}, and {counted(len(steps) - 1, 'similar step')}"
+    return describe_action(step)
 
 
 def describe_cause(cause: Cause) -> str:
@@ -145,7 +145,8 @@ def _explain(plan: CapacityPlan, steps: Sequence[PlanStep]) -> str:
     if events := describe_events(steps):
         return events if all(step.events for step in steps) else f"growth; {events}"
     if step.kind is StepKind.QUOTA:
-        return f"{step.cause.name} is used up"
+        resources = list(dict.fromkeys(step.cause.name for step in steps))
+        return f"{listed(resources, 2, conjunction='or')} is used up"
     return LIMIT_REASONS.get(step.kind) or describe_cause(step.cause)
 
 

@@ -21,7 +21,7 @@ from gxsim.commands.capacity.forecast.report.step_blocks import build_step_block
 from gxsim.commands.capacity.forecast.wording.months import Calendar
 from gxsim.report.capacity.added_demand import describe_caps, describe_floors
 from gxsim.report.capacity.extrapolation import describe_extrapolation
-from gxsim.report.capacity.large_pods import EVEN_GAPS, title_large_pods
+from gxsim.report.capacity.large_pods import EVEN_GAPS, describe_large_pods, title_large_pods
 from gxsim.report.capacity.load import (
     describe_coverage,
     describe_undecided_objectives,
@@ -60,11 +60,12 @@ def plan_section(capacity: CapacityForecast, fixes: Sequence[Fix]) -> Section:
 
 
 def _report_growth(growth: PodGrowthForecast, fixes: Sequence[Fix]) -> Section:
-    plan, calendar, month = growth.plan, Calendar.of(growth.plan), growth.shortages[NOW].month
-    breaks = "" if month is None else f"Without this plan, capacity runs out {calendar.at(month)}"
-    blocks = list(build_step_blocks(plan.actions, plan.timeline, calendar, fixes, breaks))
+    plan, shortage = growth.plan, growth.shortages[NOW]
+    headline = [plan_headline(plan)]
+    blocks = list(build_step_blocks(plan.actions, plan.timeline, Calendar.of(plan), fixes))
     if saving := growth.preemption_saving:  # It may change the first order.
         blocks.append(DatedBlock(min((dated.days for dated in blocks), default=0), _large_pod_block(saving, fixes)))
+        headline.append(describe_large_pods(saving, saving.planned - saving.nodes))
     if binding := growth.binding_excesses:  # Low requests only hide that nodes are due.
         blocks.append(DatedBlock(max((dated.days for dated in blocks), default=0), _excess_block(binding, fixes)))
     assumed: list[str] = [Detail(_describe_excess(excess)) for excess in growth.usage_excesses if excess not in binding]
@@ -77,11 +78,20 @@ def _report_growth(growth: PodGrowthForecast, fixes: Sequence[Fix]) -> Section:
     more = []
     if growth.has_usage and (plan.rate.percent or plan.timeline.peaks):
         more.append(Essential("For more traffic on today's workloads, use ", Option("--load"), " instead."))
-    return Section(
-        headline=join_sentences([*leading, plan_headline(plan)]),
-        blocks=blocks,
-        foot=Foot(assumed=assumed, not_checked=[text for text in caveats if text not in leading], more=more),
+    victim = shortage.lacks[0].workload if shortage.lacks else "the cluster"
+    foot = Foot(
+        findings=list(_describe_without_plan(plan, f"{victim} lacks capacity", shortage.month)),
+        assumed=assumed,
+        not_checked=[text for text in caveats if text not in leading],
+        more=more,
     )
+    return Section(headline=join_sentences([*leading, *headline]), blocks=blocks, foot=foot)
+
+
+def _describe_without_plan(plan: CapacityPlan, problem: str, month: int | None) -> Iterator[str]:
+    """Say in which *month* the *problem* arises with all nodes up, if the first step is only for a failure."""
+    if month is not None and plan.actions and min(plan.actions, key=plan.find_due).cause.failure:
+        yield f"Without this plan, {problem} {Calendar.of(plan).at(month)} even if no node fails."
 
 
 def _large_pod_block(saving: PreemptionSaving, fixes: Sequence[Fix]) -> Block:
@@ -121,8 +131,8 @@ def _list_growth_caveats(growth: PodGrowthForecast) -> Iterator[str]:
 def _report_load(growth: LoadForecast, plan: CapacityPlan, fixes: Sequence[Fix]) -> Section:
     load, calendar, month = growth.limits, Calendar.of(plan), growth.first_months.get(NOW)
     assert load is not None
-    breaks = "" if month is None else f"Without this plan, the load is too high {calendar.at(month)}"
-    blocks = list(build_step_blocks(plan.actions, plan.timeline, calendar, fixes, breaks))
+    findings = list(_describe_without_plan(plan, "the load is too high", month))
+    blocks = list(build_step_blocks(plan.actions, plan.timeline, calendar, fixes))
     if (outage := path_outage_block(load, fixes)) and outage.fixes:
         blocks.append(DatedBlock(0, outage))
     assumed, coverage = [*assumed_caveats(load.assumption)], describe_coverage(load)
@@ -145,7 +155,7 @@ def _report_load(growth: LoadForecast, plan: CapacityPlan, fixes: Sequence[Fix])
     return Section(
         headline=join_sentences([*leading, mark_assumed(plan_headline(plan), load.assumption)]),
         blocks=blocks,
-        foot=Foot(assumed=assumed, not_checked=[gap for gap in gaps if gap not in leading]),
+        foot=Foot(findings=findings, assumed=assumed, not_checked=[gap for gap in gaps if gap not in leading]),
     )
 
 

@@ -28,22 +28,16 @@ LIMIT_TEXTS = {  # the title and the cause for each configured limit
 
 
 def build_step_blocks(
-    steps: Iterable[PlanStep], timeline: DemandTimeline, calendar: Calendar, fixes: Sequence[Fix], breaks: str = ""
+    steps: Iterable[PlanStep], timeline: DemandTimeline, calendar: Calendar, fixes: Sequence[Fix]
 ) -> Iterator[DatedBlock]:
-    """Yield a block on each of the first *steps*, which follow *timeline*.
-
-    *breaks* is a clause on when capacity runs out with all nodes up. The first step that is only for a failure gets it.
-    """
+    """Yield a block on each of the first *steps*, which follow *timeline*."""
     for group in list_first_steps(steps):
         step = group[0]
         block = Block(
             title=f"{_describe_problem(group)} {calendar.at(step.month)}",
             why=_explain_step(group, timeline.measure_demand(step.month)),
-            breaks=f"{breaks} even if no node fails." if breaks and step.cause.failure else "",
             fixes=select_fixes(fixes, [step_key(step)]),
         )
-        if step.cause.failure or step.kind in LIMIT_TEXTS:  # An earlier limit may be what breaks, and says so itself.
-            breaks = ""
         days = (step.month - calendar.today) * MONTH_DAYS
         if step.order_by and calendar.start:
             days -= (first_day_of(step.month, calendar.start) - step.order_by).days
@@ -54,7 +48,7 @@ def _describe_problem(steps: Sequence[PlanStep]) -> str:
     step, cause = steps[0], steps[0].cause
     name = step.subject or "The cluster"
     if step.kind is StepKind.NODES:
-        return f"Pool {name}: {counted(sum(step.nodes for step in steps), 'node')} too few"
+        return f"Pool {name}: needs {counted(sum(step.nodes for step in steps), 'more node')}"
     if step.kind in LIMIT_TEXTS:
         return LIMIT_TEXTS[step.kind][0].format(name)
     match cause.kind:

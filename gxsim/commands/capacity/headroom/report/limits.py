@@ -18,12 +18,12 @@ from gxsim.analysis.capacity.load.load_result import (
 from gxsim.commands.capacity.headroom.result import FirstLimit, Headroom
 from gxsim.kube.demand.containers import long_running_containers
 from gxsim.model.k8s.pod import Container
-from gxsim.report.capacity.load import DOMAINS, bottleneck_cells, format_factor, name_overloaded
+from gxsim.report.capacity.load import DOMAINS, bottleneck_cells, format_factor, name_overloaded, name_stopped
 from gxsim.report.capacity.names import join_names, shared_namespace
 from gxsim.report.text.grid import Cell, Grid, Heading, Wrapping, row
 from gxsim.simulation.results.overloads import Basis, Bottleneck, Resource, Shortage
 from gxsim.util.sentences import join_sentences
-from gxsim.util.units import counted, human_cpu
+from gxsim.util.units import human_cpu
 
 if TYPE_CHECKING:
     from gxsim.analysis.latency.highest_load import ObjectiveLimit
@@ -118,7 +118,9 @@ def summary_grid(result: Headroom, load: LoadLimits) -> Grid:
     for situation, limit in load.limits.items():
         name = "no node fails"
         if situation != NOW:
-            name = f"worst {'other ' if load.list_stops(situation) and limit.factor else ''}{DOMAINS[situation]} down"
+            name = (
+                f"{'a different' if load.list_stops(situation) and limit.factor else 'worst'} {DOMAINS[situation]} down"
+            )
         carried = Cell(_describe_load(load, situation), "bad" if limit.factor < 1 else "")
         rows.append(row(name, carried, bottleneck_cells(limit)[1], _describe_pods(result, situation)))
     titles = ("Situation", "Load that fits", "Limited by", f"More pods ({result.pod_size})")
@@ -138,23 +140,24 @@ def list_stopped_workloads(load: LoadLimits, situation: str) -> list[str]:
 def _describe_load(load: LoadLimits, situation: str) -> str:
     limit = load.limits[situation]
     if not limit.factor:
-        return f"none for {name_overloaded(limit)}" if limit.overloaded else "none"
+        return f"none for {name_overloaded(limit)}; others not checked" if limit.overloaded else "none"
     text = _factor_cell(FullAt(limit.factor, limit.is_lower_bound)).text
     if stopped := list_stopped_workloads(load, situation):
-        text = f"none for {counted(len(stopped), 'workload') if stopped[1:] else stopped[0]}; {text} for the rest"
+        text = f"none for {name_stopped(stopped)}; {text} for the rest"
     return f"{text} until pods are replaced" if limit.factor < 1 <= limit.sustained.factor else text
 
 
 def _describe_pods(result: Headroom, situation: str) -> str:
     fits = result.by_requests
     if situation == ZONE_DOWN:
-        return "not counted"
+        return "not checked"
     if situation == NOW:
         quota = next(result.tight_quotas.rows(), None) if result.tight_quotas else None
-        return f"{fits.now}; {quota['more_pods']} in {quota['namespace']} (quota)" if quota else str(fits.now)
+        exception = f", but a quota allows {quota['more_pods']} in {quota['namespace']}" if quota else ""
+        return f"{fits.now}{exception}"
     if fits.fatal_failure or not fits.n_minus_1:
         return "none"
-    return f"{fits.n_minus_1}, beside {fits.pending} Pending" if fits.pending else str(fits.n_minus_1)
+    return f"{fits.n_minus_1}, with {fits.pending} of today's Pending" if fits.pending else str(fits.n_minus_1)
 
 
 def name_cause(cause: Shortage) -> str:

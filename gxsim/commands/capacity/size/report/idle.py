@@ -15,10 +15,10 @@ from gxsim.report.text.grid import Grid, Heading, row
 Row = Mapping[str, Any]
 PART_NAMES = {
     IdlePart.REMOVABLE: "removable now",
-    IdlePart.WITHHELD: "removable after a fix (at most)",
+    IdlePart.WITHHELD: "kept for now",
     IdlePart.FAILOVER: "needed if a {failure} fails",
-    IdlePart.PINNED: "on nodes whose pods cannot move safely",
-    IdlePart.STRANDED: "scattered over nodes that must stay",
+    IdlePart.PINNED: "on nodes that cannot be drained safely",
+    IdlePart.STRANDED: "too scattered to free a node",
 }
 MAX_POOLS = 3  # in a cell
 
@@ -58,11 +58,6 @@ def group_by_part(idle: Table) -> dict[IdlePart, list[Row]]:
     return {part: list(entries) for part, entries in groups.items() if entries}
 
 
-def is_idle_relevant(result: Sizing, idle: Table) -> bool:
-    """Return False if the cluster needs more nodes, and all its idle capacity is the gaps between pods."""
-    return not result.lacks_n_minus_1 or bool(group_by_part(idle).keys() - {IdlePart.STRANDED})
-
-
 def idle_grid(result: Sizing, idle: Table) -> Grid:
     """Tabulate each reason for idle capacity, with its size and the pools that have it."""
     unit, rows = IdleUnit.of(idle), []
@@ -72,7 +67,7 @@ def idle_grid(result: Sizing, idle: Table) -> Grid:
             continue
         pools = [f"{entry['pool']} ({unit.format(entry[unit.column])})" for entry in entries]
         where = listed(pools, MAX_POOLS) if entries[1:] else entries[0]["pool"]
-        why = f": {entries[0]['why']}" if part is IdlePart.WITHHELD and not result.lacks_n_minus_1 else ""
+        why = f": {entries[0]['why']}" if part is IdlePart.WITHHELD else ""
         rows.append([name_part(part, result) + why, unit.format(unit.sum(entries)), where])
     amount = f"Cost ({unit.currency}/month)" if unit.currency else "Cost per month"
     columns = [

@@ -39,7 +39,15 @@ from gxsim.kube.state.selection import service_pod_mask, workloads_without_servi
 from gxsim.model.base.object_ref import ObjectRef
 from gxsim.model.spec.suite import DATA_LOSS, Disruption
 from gxsim.simulation.dependencies.build import get_graph
-from gxsim.simulation.dependencies.graph import GROUP, PROVIDER_NAMES, SERVICE, VOLUME_SERVER, Vertex, service_vertex
+from gxsim.simulation.dependencies.graph import (
+    GROUP,
+    PROVIDER_NAMES,
+    SERVICE,
+    VOLUME_REPLICAS,
+    VOLUME_SERVER,
+    Vertex,
+    service_vertex,
+)
 from gxsim.simulation.reasons import brief_text
 from gxsim.util.units import counted, human_duration
 
@@ -146,7 +154,10 @@ def _outage_findings(change: ReviewedChange) -> Iterator[Finding]:
         proposal = propose_for_downtime(change, outage)
         fix = proposal or f"Keep a ready pod behind {outage.name} throughout the change"
         explanation = ""
-        if not outage.is_direct:
+        if not outage.is_direct and outage.dependency and outage.dependency.kind == VOLUME_REPLICAS:
+            fix = "First copy its volume to a node that the change does not affect"
+            explanation = "The change leaves no usable copy of its volume."
+        elif not outage.is_direct:
             dependency = _name_dependency(outage.dependency)
             fix = f"Keep {dependency} available throughout the change"
             if outage.dependency and outage.dependency.kind == VOLUME_SERVER and not outage.is_permanent:

@@ -14,6 +14,7 @@ from gxsim.analysis.runs.races import find_blocked_share, find_outage_share, fin
 from gxsim.analysis.targets.judge import Judge, Status
 from gxsim.analysis.targets.mechanisms import Mechanism, MechanismFinder, find_protected_workload, split_reason
 from gxsim.analysis.targets.risk_records import identify_fallout, list_keys
+from gxsim.analysis.targets.root_causes import Consequence
 from gxsim.analysis.targets.severe_harm import SevereHarm, classify_severe_harm
 from gxsim.analysis.targets.stakes import Urgency, weigh_impact
 from gxsim.commands.changes.diff.finding_order import FAILURE_RULES
@@ -36,6 +37,7 @@ from gxsim.commands.changes.whatif.result import WhatIf
 from gxsim.model.base.object_ref import ObjectRef
 from gxsim.model.spec.suite import Disruption
 from gxsim.report.common.risk import Risk
+from gxsim.report.failures.arrange_risks import is_on_removed_node, merge_risks
 from gxsim.report.failures.impact_rows import describe_row
 from gxsim.report.failures.mechanisms import describe_mechanism, describe_preemption, mechanism_key
 from gxsim.report.failures.risks import build_risk, describe_victims, name_subject
@@ -80,6 +82,17 @@ class ChangeRisks:
         risks = _with_later_outages([ChangeRisk(_complete(item), item.finding) for item in risks])
         risks = _with_later_harms(risks)
         return sorted(map(self._with_order_share, risks), key=lambda item: item.risk.stake.rank)
+
+    def merge(self, risks: Sequence[ChangeRisk]) -> list[Risk]:
+        """Merge like *risks*. Those that lose their volumes with one node get one list of what they take down."""
+        merged = merge_risks(item.risk for item in risks)
+        return [self._with_joint_victims(risk) if risk.parts and is_on_removed_node(risk) else risk for risk in merged]
+
+    def _with_joint_victims(self, risk: Risk) -> Risk:
+        dependants = sorted((item for part in risk.parts for item in part.dependants), key=Consequence.of)
+        worst = {item.impact.object: item for item in dependants}
+        others = [item for ref, item in worst.items() if risk.keys.isdisjoint(list_keys(self._before, [ref]))]
+        return replace(risk, breaks=describe_victims(self._before, others, math.inf))
 
     def _with_order_share(self, item: ChangeRisk) -> ChangeRisk:
         risk, races = item.risk, self._result.races

@@ -56,8 +56,8 @@ from gxsim.report.common.answer import Answer, Essential
 from gxsim.report.common.block import Block, Foot, NextStep
 from gxsim.report.common.cost import SPOT_ON_DEMAND, cost_lines
 from gxsim.report.common.document import tables_document
+from gxsim.report.common.risk import Risk
 from gxsim.report.common.short_node_names import with_short_node_names
-from gxsim.report.failures.arrange_risks import merge_risks
 from gxsim.report.failures.headlines import describe_outage
 from gxsim.report.failures.races import race_clause, race_facts, race_grids
 from gxsim.report.failures.unknown_starts import describe_unprobed
@@ -115,8 +115,11 @@ def whatif_answer(result: WhatIf, namespace: str = "", *, with_fixes: bool = Tru
             foot=Foot(more=[NO_CHANGE_HINT]),
         )
     has_errors = any(finding.severity == ERROR for finding in review.all_findings)
-    risks = ChangeRisks(result, review).list_risks() if has_errors else []
-    arranged, table = merge_risks(item.risk for item in risks), None
+    risks, arranged, table = list[ChangeRisk](), list[Risk](), None
+    if has_errors:
+        change_risks = ChangeRisks(result, review)
+        risks = change_risks.list_risks()
+        arranged = change_risks.merge(risks)
     causes = [] if risks else _list_harmful_causes(review)
     if not risks and review.all_findings:
         explained = {finding.key for cause in causes for finding in cause.findings}
@@ -278,7 +281,7 @@ def _harms(result: WhatIf, difference: Difference, namespace: str, risks: Sequen
             verb = "can leave"
         if pods := _describe_pending(difference, risks):
             yield f"{verb} {pods}"
-    elif unready := len(difference.unready_rollouts):
+    elif more_rejected <= 0 and (unready := len(difference.unready_rollouts)):
         yield f"leaves {counted(unready, 'workload')} unready"
     elif more_waiting > max(more_rejected, 0):
         yield f"keeps {counted(more_waiting, 'pod')} from starting"
@@ -402,7 +405,7 @@ def _removal_caveats(result: WhatIf, verdict: Verdict) -> Iterator[str]:
     """Say that manifests are deployed before a node is removed, if data is lost because of that."""
     removed = result.before.state.node_index.keys() - result.after.state.node_index.keys()
     if removed and verdict is Verdict.DATA_LOSS and not result.before.case.cluster.pods:
-        yield "Pods run on the node before it is removed."
+        yield "The manifests are deployed already, so their data is on the node that you remove."
 
 
 def _pool_caveats(result: WhatIf, review: DiffResult) -> Iterator[str]:
