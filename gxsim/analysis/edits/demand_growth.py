@@ -209,7 +209,7 @@ class DemandGrowth:
             return [Note(category=UNKNOWN, subject="growth of CPU and memory", reason=reason, gap=gap)]
         if not lacking:
             return []
-        subject = f"growth needs no CPU or memory for {lacking} of {pods} pods"
+        subject = f"{lacking} of {pods} pods grow without taking CPU or memory"
         reason = "they have no requests"
         return [Note(category=ASSUMED, subject=subject, reason=reason, first=True)]
 

@@ -14,6 +14,7 @@ from gxsim.analysis.base.verdict import Verdict
 from gxsim.analysis.capacity.sizing.mix_search import _CaseExpansion
 from gxsim.analysis.remediation.remedy import Remedy
 from gxsim.commands.capacity.forecast.plan.steps import StepKind
+from gxsim.commands.report.render import render
 from tests.support import builders as b
 from tests.support import node_pools as pools
 from tests.support.unequal import unequal_cluster
@@ -135,6 +136,7 @@ def test_a_large_pod_that_is_pending_today_is_named():
     forecast = gxsim.forecast([*others, *web, database], growth="26%/month", horizon_days=92)
     assert forecast.capacity.demand.shortages["now"].month == 0
     assert forecast.capacity.demand.preemption_saving.workloads == ("shop/db",)
+    assert "shop/db" in render(forecast).headline
 
 
 def with_mirror(replicas, web_pods):

@@ -45,7 +45,8 @@ def build_load_finding(load: LoadLimits, first: FirstLimit, placed: Placed) -> T
             candidates.insert(0, _build_candidate(raises))
 
     def describe_gain(_: float, percent: float) -> str:
-        failure = f" with a {FAILURES[situation]} down" if situation in FAILURES else ""
+        article = "a different" if load.list_stops(situation) else "a"
+        failure = f" with {article} {FAILURES[situation]} down" if situation in FAILURES else ""
         return f"then {format_multiple(round(100 / percent, 2))} {load.reference} fits{failure}"
 
     measure = Measure(LOAD.name, "load_percent", (("situation", situation),))

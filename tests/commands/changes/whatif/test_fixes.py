@@ -99,6 +99,22 @@ def test_a_full_quota_has_one_block_with_the_rollouts_that_it_stalls():
     assert "shop/cart" in risk.breaks
 
 
+@pytest.mark.slow
+def test_the_old_replica_count_also_ends_the_overloads_that_no_quota_can():
+    result = gxsim.whatif("gx", scale="backend-mainnet/svc-tokenomics=40")
+    overloads = [finding.key for finding in result.review.all_findings if finding.rule == "overload"]
+    fix = select_fixes(list_fixes(result.fixes), overloads)[0]
+    assert (fix.label, [change.option for change in fix.changes]) == (Label.FIX, ["scale"])
+    assert len(render(result).risks) == 1
+
+
+@pytest.mark.slow
+def test_volumes_on_a_removed_node_share_one_list_of_victims():
+    risk = render(gxsim.whatif("gx", remove_node="srv1089618"), with_fixes=False).risks[0]
+    assert len({part.breaks for part in risk.parts if part.breaks}) > 1
+    assert risk.breaks.count("channel mainnet") == 1
+
+
 class PlacingAdviser:
     """Finds the place of each proposal in the workload that it names."""
 

@@ -105,7 +105,7 @@ def _advise_on_order(steps: Sequence[PlanStep], plan: CapacityPlan) -> Fix:
     later = next((step for step in plan.budget.orders if step.subject == first.subject and step not in steps), None)
     gain = "That is enough for the whole plan."
     if later:
-        gain = f"Its next node is due {Calendar.of(plan).at(later.month)}."
+        gain = f"The pool's next node is due {Calendar.of(plan).at(later.month)}."
     changes = tuple(_date_change(change, first.month, plan) for step in steps for change in step.changes)
     return Fix(Label.FIX, f"{action}. {gain}", subjects, changes=changes, findings=(_measure_step(first, plan),))
 

@@ -60,8 +60,7 @@ def plan_section(capacity: CapacityForecast, fixes: Sequence[Fix]) -> Section:
 
 
 def _report_growth(growth: PodGrowthForecast, fixes: Sequence[Fix]) -> Section:
-    plan, shortage = growth.plan, growth.shortages[NOW]
-    headline = [plan_headline(plan)]
+    plan, headline = growth.plan, [plan_headline(growth.plan)]
     blocks = list(build_step_blocks(plan.actions, plan.timeline, Calendar.of(plan), fixes))
     if saving := growth.preemption_saving:  # It may change the first order.
         blocks.append(DatedBlock(min((dated.days for dated in blocks), default=0), _large_pod_block(saving, fixes)))
@@ -78,9 +77,8 @@ def _report_growth(growth: PodGrowthForecast, fixes: Sequence[Fix]) -> Section:
     more = []
     if growth.has_usage and (plan.rate.percent or plan.timeline.peaks):
         more.append(Essential("For more traffic on today's workloads, use ", Option("--load"), " instead."))
-    victim = shortage.lacks[0].workload if shortage.lacks else "the cluster"
     foot = Foot(
-        findings=list(_describe_without_plan(plan, f"{victim} lacks capacity", shortage.month)),
+        findings=list(_describe_without_plan(plan, "capacity runs out", growth.shortages[NOW].month)),
         assumed=assumed,
         not_checked=[text for text in caveats if text not in leading],
         more=more,

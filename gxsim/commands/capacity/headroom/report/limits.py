@@ -23,7 +23,7 @@ from gxsim.report.capacity.names import join_names, shared_namespace
 from gxsim.report.text.grid import Cell, Grid, Heading, Wrapping, row
 from gxsim.simulation.results.overloads import Basis, Bottleneck, Resource, Shortage
 from gxsim.util.sentences import join_sentences
-from gxsim.util.units import human_cpu
+from gxsim.util.units import human_cpu, plural
 
 if TYPE_CHECKING:
     from gxsim.analysis.latency.highest_load import ObjectiveLimit
@@ -118,9 +118,8 @@ def summary_grid(result: Headroom, load: LoadLimits) -> Grid:
     for situation, limit in load.limits.items():
         name = "no node fails"
         if situation != NOW:
-            name = (
-                f"{'a different' if load.list_stops(situation) and limit.factor else 'worst'} {DOMAINS[situation]} down"
-            )
+            which = "a different" if load.list_stops(situation) and limit.factor else "worst"
+            name = f"{which} {DOMAINS[situation]} down"
         carried = Cell(_describe_load(load, situation), "bad" if limit.factor < 1 else "")
         rows.append(row(name, carried, bottleneck_cells(limit)[1], _describe_pods(result, situation)))
     titles = ("Situation", "Load that fits", "Limited by", f"More pods ({result.pod_size})")
@@ -140,7 +139,7 @@ def list_stopped_workloads(load: LoadLimits, situation: str) -> list[str]:
 def _describe_load(load: LoadLimits, situation: str) -> str:
     limit = load.limits[situation]
     if not limit.factor:
-        return f"none for {name_overloaded(limit)}; others not checked" if limit.overloaded else "none"
+        return f"none for {name_overloaded(limit)}; the rest is not checked" if limit.overloaded else "none"
     text = _factor_cell(FullAt(limit.factor, limit.is_lower_bound)).text
     if stopped := list_stopped_workloads(load, situation):
         text = f"none for {name_stopped(stopped)}; {text} for the rest"
@@ -157,7 +156,8 @@ def _describe_pods(result: Headroom, situation: str) -> str:
         return f"{fits.now}{exception}"
     if fits.fatal_failure or not fits.n_minus_1:
         return "none"
-    return f"{fits.n_minus_1}, with {fits.pending} of today's Pending" if fits.pending else str(fits.n_minus_1)
+    others = f"{fits.pending} {plural(fits.pending, 'other stays', 'others stay')}"
+    return f"{fits.n_minus_1}, though {others} Pending" if fits.pending else str(fits.n_minus_1)
 
 
 def name_cause(cause: Shortage) -> str:

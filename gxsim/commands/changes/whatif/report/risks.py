@@ -47,7 +47,7 @@ from gxsim.simulation.reasons import Reason, ReasonCode
 from gxsim.util.sentences import NamedNode, Sentence, join_sentences
 
 REPLICAS_RULE = "replicas"
-MAX_LATER_NAMES = 3
+MAX_LATER_NAMES = 2
 NEXT_POD_RULES = ("quota", "strategy")  # about the pods that a later rollout would create
 # The warnings that are more than a cost or a reminder.
 HARMFUL_WARNINGS = ("hpa-at-max", "overload", "preempted", NOT_READY)
