@@ -27,7 +27,7 @@ class Block:
     Attributes
     ----------
     title
-        The subject and what happens to it, such as "Pool general: 1 node too few".
+        The subject and what happens to it, such as "Pool general: needs 1 more node".
     why, breaks
         Whole sentences: the cause, and who else suffers.
     fixes

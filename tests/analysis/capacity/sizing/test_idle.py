@@ -85,11 +85,12 @@ def test_a_shortage_in_one_pool_withholds_the_saving_of_another(tmp_path, object
     assert "shop/batch" in next(row["why"] for row in result.idle.rows() if row["part"] == "withheld" and row["nodes"])
 
 
-def test_a_cluster_that_only_lacks_nodes_keeps_idle_capacity_off_the_screen(tmp_path, objects):
+def test_a_cluster_that_lacks_nodes_keeps_idle_capacity_off_the_screen(tmp_path, objects):
     batch = [*build_pool("batch", [4, 4]), *build_app("batch", [0, 1], "3", "2Gi")]
     result = size(tmp_path, batch)
     assert (read_parts(result), render(result).table) == ({("batch", "stranded"): (None, 292)}, None)
-    assert render(size(tmp_path, [*objects, *batch])).table
+    assert render(size(tmp_path, [*objects, *batch])).table is None
+    assert render(size(tmp_path, objects)).table.name == "idle"
 
 
 @pytest.mark.slow
