@@ -40,8 +40,8 @@ class EventRisks:
         """Yield a sentence on each kind of risk that needs no fix."""
         records = self._records
         if names := [risk.impacts[0].object.name for risk in records.all if records.is_spare(risk)]:
-            verb = plural(len(names), "stops, but other members of its", "stop, but other members of their")
-            yield f"{listed(names, MAX_SETTLED_NAMES)} {verb} group take over."
+            subject = plural(len(names), "", "Each of ") + listed(names, MAX_SETTLED_NAMES)
+            yield f"{subject} stops, but other members of its group take over."
         groups = {"Only background work pauses": records.pauses}
         for status, title in (
             (Status.MET, "Within the recovery target"),

@@ -25,7 +25,7 @@ spec:
         failover: {detection: Readiness, delay: 0s, promotion: 15s}
         switchover: {downtime: 10s, singlePod: Block}
       recreate: {like: StatefulSet}
-      pdbs: {optOut: "enablePDB: false (from version 1.23)"}
+      pdbs: {optOut: "enablePDB: false (CloudNativePG 1.23 or later)"}
       overrides:
         - {set: role.failover.delay, resource: Cluster.postgresql.cnpg.io, field: spec.failoverDelay}
         # docs/src/replication.md and SynchronousReplicaConfiguration. The operator lowers minSyncReplicas by itself.

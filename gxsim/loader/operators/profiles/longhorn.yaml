@@ -66,7 +66,7 @@ spec:
           versions:
             - {software: Longhorn, image: longhorn-manager, first: 1.1.0, last: 1.12.1}
             - {chart: longhorn, first: 1.2.5, last: 1.12.1}  # Older charts apply it only to a new installation.
-          downside: a node that is only cut off may keep running the old pod
+          downside: a node that has only lost its network may keep running the old pod
           source: "types/setting.go; longhorn/longhorn: chart/values.yaml"
         - name: volume-replicas  # A StorageClass affects only new volumes.
           when: {risk: VolumeDown, maxReplicas: 1}
