@@ -10,7 +10,6 @@ from typing import NamedTuple
 
 from gxsim.errors import Argument, ScenarioError
 from gxsim.kube.state import ClusterState
-from gxsim.kube.state.selection import namespaces_with_known_pods
 from gxsim.kube.state.volume_nodes import disk_nodes
 from gxsim.loader.apply.missing_pvcs import with_missing_storage
 from gxsim.loader.apply.storage_classes import NO_CLASS
@@ -483,7 +482,7 @@ def strip_nodes(case: Case, names: Collection[str]) -> Case:
     cluster = replace(
         cluster,
         nodes=tuple(kept.values()),
-        shown_namespaces=namespaces_with_known_pods(cluster),
+        shown_namespaces=cluster.namespaces_with_known_pods,
         pods=tuple(pod for pod in pods if pod),
         claims=tuple(pvcs),
         volumes=tuple(volume for volume in cluster.volumes if volume.name not in local),

@@ -14,7 +14,6 @@ from gxsim.analysis.runs.runner import SimulationStart
 from gxsim.kube.node_pools.disruption import pods_to_move
 from gxsim.kube.node_pools.drift import DriftedNode
 from gxsim.kube.state import ClusterState
-from gxsim.kube.state.selection import namespaces_with_known_pods
 from gxsim.loader.control_plane.nodes import remove_nodes_from_model
 from gxsim.simulation.drift import DriftReplacement
 from gxsim.simulation.simulator import Simulation
@@ -39,7 +38,7 @@ def replace_drifted_nodes(before: Placed, drifts: Sequence[DriftedNode]) -> Roll
     rows = tuple(_build_rows(state, run.state, run.drains))
     case = export_rollout(run)
     model = remove_nodes_from_model(case.model, [row["node"] for row in rows if row["replaced"]])[0]
-    cluster = replace(case.cluster, shown_namespaces=namespaces_with_known_pods(before.case.cluster))
+    cluster = replace(case.cluster, shown_namespaces=before.case.cluster.namespaces_with_known_pods)
     result = summarise_rollout(before, run, place_case(replace(case, cluster=cluster, model=model)), lambda: start)
     return replace(result, rolled_out=False, took_s=0.0, drifts=(NodeDrift(state, rows),), orders=())
 

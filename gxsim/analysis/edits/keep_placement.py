@@ -19,7 +19,6 @@ from gxsim.analysis.overlay.state_overlay import Key, as_snapshot_case, notes_on
 from gxsim.analysis.placement.place import Placed, place_case
 from gxsim.analysis.runs.runner import SimulationStart
 from gxsim.errors import ScenarioError
-from gxsim.kube.state.selection import namespaces_with_known_pods
 from gxsim.loader.apply.feature_gates import drop_gated_fields
 from gxsim.loader.case import Case
 from gxsim.loader.control_plane.nodes import remove_nodes_from_model
@@ -86,7 +85,7 @@ def _remove_nodes(before: Placed, names: Sequence[str]) -> RolloutResult:
     get_graph(start.state, start.case.model)  # shared by this run and its baseline
     run = ManifestRollout(before.case, start, names)
     case = export_rollout(run)
-    cluster = replace(case.cluster, shown_namespaces=namespaces_with_known_pods(before.case.cluster))
+    cluster = replace(case.cluster, shown_namespaces=before.case.cluster.namespaces_with_known_pods)
     after = place_case(replace(case, cluster=cluster, model=remove_nodes_from_model(case.model, names)[0]))
     removal = NodeRemoval(start, names, run.timeline, run.drains.turns)
     return replace(summarise_rollout(before, run, after, lambda: start), rolled_out=False, removals=(removal,))

@@ -24,7 +24,6 @@ from gxsim.errors import ScenarioError
 from gxsim.kube.datastores.resolution import find_stores
 from gxsim.kube.devices.allocations import explain_unsimulated_claims
 from gxsim.kube.state import NO_OWNER, ClusterState
-from gxsim.kube.state.selection import namespaces_with_known_pods
 from gxsim.loader.case import Case
 from gxsim.loader.custom_resources.operator_workloads import find_generating_resource
 from gxsim.loader.files.documents import value_at
@@ -250,7 +249,7 @@ def _absent_pod_notes(case: Case, state: ClusterState) -> Iterator[Note]:
 def _unready_workload_notes(cluster: Cluster) -> Iterator[Note]:
     """Yield a note for each workload whose pods gxsim places as healthy, although its status reports none as Ready."""
     unready = [workload for workload in cluster.workloads if workload.reports_unready and workload.replicas]
-    known = namespaces_with_known_pods(cluster) if unready else frozenset()
+    known = cluster.namespaces_with_known_pods if unready else frozenset()
     for workload in unready:
         is_top_owner = workload.owner is None or workload.operator_owner
         if is_top_owner and workload.namespace not in known:

@@ -32,7 +32,6 @@ from gxsim.kube.state import (
     pod_top_owners,
 )
 from gxsim.kube.state.roles import with_current_roles
-from gxsim.kube.state.selection import namespaces_with_known_pods
 from gxsim.loader.case import Case
 from gxsim.model.base.notes import GapReason
 from gxsim.model.k8s.cluster import Claim, Cluster, Volume, Workload
@@ -73,7 +72,7 @@ def simulate_rollout(
     rollout = ManifestRollout(case, before)
     case = export_rollout(rollout)
     cluster = replace(
-        case.cluster, services=services, new_taints={}, shown_namespaces=namespaces_with_known_pods(cluster)
+        case.cluster, services=services, new_taints={}, shown_namespaces=cluster.namespaces_with_known_pods
     )
     served, ran = frozenset(_ready_services(before.state)), frozenset(_ready_workloads(before.state))
     return replace(case, cluster=cluster, served_before=served, ran_before=ran), rollout

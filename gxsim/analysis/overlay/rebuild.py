@@ -13,7 +13,6 @@ from gxsim.kube.demand.cpu_times import build_demand_with_requests
 from gxsim.kube.demand.memory_growth import fit_memory_growth
 from gxsim.kube.demand.processes import list_measured_processes
 from gxsim.kube.demand.workloads import build_demand
-from gxsim.kube.state.selection import namespaces_with_known_pods
 from gxsim.loader.apply.assumed_storage import with_working_storage
 from gxsim.loader.apply.manifests import build_cluster
 from gxsim.loader.apply.missing_pvcs import with_missing_storage
@@ -87,7 +86,7 @@ def build_edited_cluster(
         cluster,
         load=present.load.times(load) if load else present.load,
         partial_kinds=present.partial_kinds,
-        shown_namespaces=namespaces_with_known_pods(present),
+        shown_namespaces=present.namespaces_with_known_pods,
         exported_kinds=cluster.exported_kinds | present.exported_kinds,
         confirmed_replicas=cluster.confirmed_replicas | present.confirmed_replicas,
         with_standby=present.with_standby,

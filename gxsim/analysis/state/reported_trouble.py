@@ -5,7 +5,6 @@ from collections.abc import Collection
 from functools import cached_property
 
 from gxsim.kube.state import ClusterState
-from gxsim.kube.state.selection import namespaces_with_known_pods
 from gxsim.loader.apply.settling import STUCK_TERMINATING_S
 from gxsim.model.k8s.cluster import ADMITTING_KINDS, CONFIGURING_KINDS, PLACING_KINDS, Cluster, Service
 from gxsim.model.k8s.pod import Pod
@@ -57,7 +56,7 @@ class _ReportChecker:
         if report.trouble is Trouble.STALLED:
             return not cluster.applied_kinds & (ADMITTING_KINDS | CONFIGURING_KINDS | PLACING_KINDS)
         # Pods say more than the condition. If the input lacks them, gxsim places its own and records a gap.
-        if self._has_pod(report) or (workload and report.namespace not in self._namespaces_with_known_pods):
+        if self._has_pod(report) or (workload and report.namespace not in cluster.namespaces_with_known_pods):
             return False
         return _age_s(cluster, report) > SETTLES_WITHIN_S
 
@@ -73,10 +72,6 @@ class _ReportChecker:
             if pod.phase not in ("Succeeded", "Failed"):
                 pods[pod.template.namespace].append(pod)
         return pods
-
-    @cached_property
-    def _namespaces_with_known_pods(self) -> frozenset[str]:
-        return namespaces_with_known_pods(self._cluster)
 
 
 def _may_have_recovered(cluster: Cluster, report: StatusReport, service: Service) -> bool:

@@ -16,7 +16,6 @@ from gxsim.kube.state.label_index import LabelIndex, pod_index_keys
 from gxsim.kube.state.selection import (
     idle_services,
     may_have_unseen_pods,
-    namespaces_with_known_pods,
     service_pod_mask,
     services_with_unknown_pods,
 )
@@ -119,7 +118,7 @@ class NamespaceCoverage:
     def has_all_pods(self, namespace: str) -> bool:
         """Return True if a snapshot has every pod of *namespace*."""
         cluster = self._state.cluster
-        return cluster.has_all_pods or namespace in namespaces_with_known_pods(cluster)
+        return cluster.has_all_pods or namespace in cluster.namespaces_with_known_pods
 
     def has_all_services(self, namespace: str) -> bool:
         """Return True if a snapshot has every Service of *namespace*."""

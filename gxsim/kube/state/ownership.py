@@ -120,10 +120,27 @@ def pod_top_owners(state: ClusterState, pods: NDArray[np.intp] | None = None) ->
     return known.rows[state.pod_owner if pods is None else state.pod_owner[pods]]
 
 
+@dataclass(slots=True)
+class OwnedPods:
+    """State record of the pod rows of each top-level owner, among the first ``seen`` rows. Copies share the lists."""
+
+    by_owner: SharedGroups[int, list[int]] = field(default_factory=lambda: SharedGroups(list))
+    seen: int = 0
+
+    def copy(self) -> OwnedPods:
+        return OwnedPods(self.by_owner.copy(), self.seen)
+
+
 def active_pods_of(state: ClusterState, owner: int) -> NDArray[np.intp]:
     """Return the rows of the active pods whose top-level owner is *owner*."""
-    pods = state.pod_active.nonzero()[0]
-    return pods[pod_top_owners(state, pods) == owner]
+    known = state.records.get_or_create(OwnedPods)
+    if known.seen < len(state.pod_owner):
+        unseen = np.arange(known.seen, len(state.pod_owner))
+        for pod, top in zip(unseen.tolist(), pod_top_owners(state, unseen).tolist(), strict=True):
+            known.by_owner.edit(top).append(pod)
+        known.seen = len(state.pod_owner)
+    pods = np.array(known.by_owner.get(owner, ()), np.intp)
+    return pods[state.pod_active[pods]]
 
 
 def pods_by_top_owner(state: ClusterState, owners: Sequence[int] | None = None) -> defaultdict[int, list[int]]:

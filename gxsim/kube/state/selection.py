@@ -220,21 +220,6 @@ def one_off_pods(state: ClusterState) -> NDArray[np.bool_]:
     return one_off
 
 
-def namespaces_with_known_pods(cluster: Cluster) -> frozenset[str]:
-    """Return the namespaces whose pods are all in the snapshot.
-
-    A namespace qualifies if the snapshot has some of its pods, or if none of its controllers reports any. It still
-    qualifies after manifests applied on top of the snapshot have replaced those pods.
-    """
-    shown = {pod.template.namespace for pod in cluster.pods if pod.created_unix_s is not None and not pod.placed}
-    counts = defaultdict[str, list[int | None]](list)
-    for workload in cluster.workloads if shown else ():
-        if workload.uid and workload.kind not in ("Job", "CronJob"):
-            counts[workload.namespace].append(workload.present_pods)
-    empty = {namespace for namespace, present in counts.items() if set(present) == {0}}
-    return cluster.shown_namespaces | shown | empty
-
-
 def may_have_unseen_pods(cluster: Cluster, service: Service) -> bool:
     """Return True if *service* may have pods although it selects none in the input.
 
@@ -242,7 +227,7 @@ def may_have_unseen_pods(cluster: Cluster, service: Service) -> bool:
     """
     if cluster.lacks("Pod", service.namespace):
         return True
-    return service.owner is not None and service.namespace not in namespaces_with_known_pods(cluster)
+    return service.owner is not None and service.namespace not in cluster.namespaces_with_known_pods
 
 
 def pods_on_unknown_nodes(state: ClusterState) -> NDArray[np.bool_]:
@@ -254,7 +239,7 @@ def pods_on_unknown_nodes(state: ClusterState) -> NDArray[np.bool_]:
     is_placed: NDArray[np.bool_] = state.pod_origin == ORIGIN_SCHEDULER
     if not is_placed.any():
         return is_placed
-    shown = namespaces_with_known_pods(state.cluster)
+    shown = state.cluster.namespaces_with_known_pods
     is_partial = shown or state.cluster.lacks("Pod")
     placed = np.unique(pod_top_owners(state)[is_placed]) if is_partial else ()
     unknown = [

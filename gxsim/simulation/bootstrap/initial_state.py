@@ -51,7 +51,6 @@ from gxsim.kube.state.control_plane import BrokenComponents
 from gxsim.kube.state.provided_volumes import notes_on_copies
 from gxsim.kube.state.records import SCHEDULER
 from gxsim.kube.state.rng_keys import set_draw_keys
-from gxsim.kube.state.selection import namespaces_with_known_pods
 from gxsim.kube.state.templates import extended_resources
 from gxsim.loader.files.fields import suggest_name
 from gxsim.loader.files.problems import raise_if_any_left_out
@@ -120,7 +119,7 @@ def has_same_initial_state(state: ClusterState, cluster: Cluster) -> bool:
         and all(map(is_, cluster.workloads, current.workloads, strict=True))
         and cluster.configurations == current.configurations
         and not (cluster.applied_kinds ^ current.applied_kinds) & (PLACING_KINDS | ADMITTING_KINDS | CONFIGURING_KINDS)
-        and namespaces_with_known_pods(cluster) == namespaces_with_known_pods(current)
+        and cluster.namespaces_with_known_pods == current.namespaces_with_known_pods
         and not any(workload.added for later in cluster.later_manifests.values() for workload in later.workloads)
         and extended_resources(cluster) == extended_resources(current)
     )
@@ -139,7 +138,7 @@ class InitialStateBuilder:
         self.replacing: set[int] = set()  # rows of the owners that were waiting for departed pods to leave
         self.has_free_volumes = any(not volume.claim for volume in state.cluster.volumes)
         self.volumes = VolumeRestorer(state)
-        self.namespaces_with_pods = namespaces_with_known_pods(state.cluster)
+        self.namespaces_with_pods = state.cluster.namespaces_with_known_pods
         self.pods_by_owner: dict[int, list[int]] = defaultdict(list)  # rows of the input's pods
         self.templates: dict[int, list[PodTemplate]] = defaultdict(list)  # the distinct templates of each owner's pods
 

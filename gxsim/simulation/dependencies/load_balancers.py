@@ -45,9 +45,13 @@ class LoadBalancer(NamedTuple):
         return self.is_local and not self.announcement.follows_endpoints
 
 
-def find_eligible_nodes(state: ClusterState, service: Service | None) -> NDArray[np.bool_]:
-    """Return a mask of the nodes to which the load balancer of *service* may send. None stands for any cloud's."""
-    announcement = state.cluster.announcements.get(service.key if service else "", DEFAULT_ANNOUNCEMENT)
+def get_announcement(state: ClusterState, service: Service | None) -> Announcement:
+    """Return how the load balancer of *service* announces its address. None stands for any cloud's."""
+    return state.cluster.announcements.get(service.key if service else "", DEFAULT_ANNOUNCEMENT)
+
+
+def find_eligible_nodes(state: ClusterState, announcement: Announcement) -> NDArray[np.bool_]:
+    """Return a mask of the nodes to which a load balancer with *announcement* may send."""
     eligible = np.array([_is_eligible(announcement, node) for node in state.nodes], bool)
     # Where nothing could ever be served, the assumed load balancer is not the real one.
     return eligible if announcement.implementation or eligible.any() else ~eligible
@@ -56,16 +60,19 @@ def find_eligible_nodes(state: ClusterState, service: Service | None) -> NDArray
 def find_balanced_nodes(state: ClusterState, services: Iterable[Service | None]) -> NDArray:
     """Return the rows of the nodes to which the load balancers of all *services* send; if none, of all nodes."""
     eligible = np.ones(len(state.nodes), bool)
-    for service in services:
-        eligible &= find_eligible_nodes(state, service)
+    for announcement in {get_announcement(state, service) for service in services}:
+        eligible &= find_eligible_nodes(state, announcement)
     return np.flatnonzero(eligible) if eligible.any() else np.arange(len(state.nodes))
 
 
 def find_restricted_load_balancers(state: ClusterState) -> Iterator[LoadBalancer]:
     """Yield the LoadBalancer Services that can be down while they have an endpoint."""
+    eligible: dict[Announcement, NDArray[np.bool_]] = {}  # most Services have the same announcement
     for service in get_service_table(state).load_balancers:
-        announcement = state.cluster.announcements.get(service.key, DEFAULT_ANNOUNCEMENT)
-        balancer = LoadBalancer(service, announcement, find_eligible_nodes(state, service))
+        announcement = get_announcement(state, service)
+        if announcement not in eligible:
+            eligible[announcement] = find_eligible_nodes(state, announcement)
+        balancer = LoadBalancer(service, announcement, eligible[announcement])
         if balancer.may_use_empty_node or not balancer.eligible.all():
             yield balancer
 

@@ -12,7 +12,7 @@ from gxsim.errors import ScenarioError
 from gxsim.loader.objects.announcements import TARGET_TYPE
 from gxsim.model.k8s.load_balancer import EXCLUDE_FROM_LOAD_BALANCERS
 from gxsim.model.k8s.snapshot_header import SnapshotHeader
-from gxsim.simulation.dependencies.load_balancers import find_eligible_nodes
+from gxsim.simulation.dependencies.load_balancers import find_eligible_nodes, get_announcement
 from gxsim.simulation.dependencies.outages import find_outages
 from gxsim.simulation.reasons import ReasonCode
 from tests.support import builders as b
@@ -48,7 +48,7 @@ def cilium(**spec):
 def eligible(tmp_path, objects):
     state = place_case(resolve_case(b.write_list(tmp_path / "cluster.json", objects))).state
     (service,) = state.cluster.services
-    return find_eligible_nodes(state, service).tolist()
+    return find_eligible_nodes(state, get_announcement(state, service)).tolist()
 
 
 ALL, NOT_EXCLUDED, ONLY_EDGE = [True, True, True], [True, False, True], [True, False, False]
