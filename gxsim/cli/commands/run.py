@@ -105,6 +105,7 @@ def run(
             progress=progress,
             advise=advise,
             namespace=view.namespace,
+            brief=view.is_default_screen and not with_plan,
         )
     namespace = "" if "-n" in view.input_options else view.namespace
     question = command_words(["run", scenario], {"--seed": [seed], "-n": [namespace]})

@@ -1,5 +1,6 @@
 """The default screens of the failure commands skip what they would hide. Verdicts and other outputs stay."""
 
+import json
 from functools import partial
 
 import pytest
@@ -15,6 +16,13 @@ from gxsim.commands.failures.survive.result import Survival
 from tests.support import builders as b
 
 pytestmark = pytest.mark.usefixtures("short_losses")
+STOP = {"name": "stop", "kind": "NodeChaos", "action": "node-stop", "selector": {"nodes": ["a"]}, "at": "1m"}
+NODE_STOP = {
+    "apiVersion": "gxsim/v1alpha1",
+    "kind": "Scenario",
+    "metadata": {"name": "stop"},
+    "spec": {"horizon": "10m", "faults": [STOP]},
+}
 
 
 def load(tmp_path, *objects):
@@ -64,7 +72,14 @@ def test_races_that_can_change_the_verdict_are_never_skipped(tmp_path, monkeypat
     assert (result.verdict.is_error, limits) == (False, [])
 
 
-@pytest.mark.parametrize("ask", [gxsim.check, partial(gxsim.drain, nodes="a")], ids=["check", "drain"])
+def run_node_stop(case, brief):
+    objects = [*(document.value for document in case.objects), NODE_STOP]
+    return gxsim.run(objects, advise=False, brief=brief)
+
+
+@pytest.mark.parametrize(
+    "ask", [gxsim.check, partial(gxsim.drain, nodes="a"), run_node_stop], ids=["check", "drain", "run"]
+)
 @pytest.mark.parametrize("brief", [True, False])
 def test_a_brief_answer_has_no_fix_for_a_risk_without_a_block(tmp_path, ask, brief):
     staging = [*b.running(b.deployment("staging/api", 1), "a"), b.service("staging/api")]
@@ -81,7 +96,9 @@ def test_a_limit_never_raises_a_budget():
     assert budget.remaining == 20
 
 
-@pytest.mark.parametrize("arguments", [["lose", "a"], ["headroom"], ["check"], ["drain", "a"], ["drain", "--all"]])
+@pytest.mark.parametrize(
+    "arguments", [["lose", "a"], ["headroom"], ["check"], ["drain", "a"], ["drain", "--all"], ["run", "stop.json"]]
+)
 @pytest.mark.parametrize(
     ("options", "is_brief"), [([], True), (["-v"], False), (["-o", "json"], False), (["--out", "report"], False)]
 )
@@ -97,7 +114,9 @@ def test_only_the_default_screen_is_brief(tmp_path, monkeypatch, arguments, opti
     monkeypatch.setattr("gxsim.commands.changes.check.check.check", stop)
     monkeypatch.setattr("gxsim.analysis.drain.drain.drain", stop)
     monkeypatch.setattr("gxsim.analysis.drain.upgrade.upgrade", stop)
+    monkeypatch.setattr("gxsim.commands.failures.run.run.run", stop)
     monkeypatch.chdir(tmp_path)
+    (tmp_path / "stop.json").write_text(json.dumps(NODE_STOP))
     path = b.write_list(tmp_path / "cluster.json", b.snapshot(b.node("a"), *app("web", "a")))
     CliRunner().invoke(cli.app, [*arguments, "-f", str(path), *options])
     assert asked == [is_brief]

@@ -74,8 +74,13 @@ def assess_run(result: Result) -> Assessment:
     return Assessment(judge, (run,), result.namespace, is_asked=True)
 
 
-def find_run_fixes(result: Result, budget: TrialBudget | None, *, harmless: Collection[str] | None = None) -> list[Fix]:
-    """Return the fixes of *result*. If the *harmless* workloads are given, only the outages of others get one."""
+def find_run_fixes(
+    result: Result, budget: TrialBudget | None, *, harmless: Collection[str] | None, is_brief: bool
+) -> list[Fix]:
+    """Return the fixes of *result*. If the *harmless* workloads are given, only the outages of others get one.
+
+    If the answer *is_brief*, only the risks that can get a block on the default screen get fixes.
+    """
     records = RunRecords(result)
     judged, trials = records.assessment, None
     nodes = _find_failed_nodes(result, judged.judge)
@@ -92,7 +97,7 @@ def find_run_fixes(result: Result, budget: TrialBudget | None, *, harmless: Coll
         budget = budget or choose_budget(count_work(result.timeline))
     adviser = Adviser(judged.judge, event=nodes, unrecovered=result.tables.get(UNRECOVERED.name), budget=budget)
     risks = records.open if harmless is None else records.list_outages(harmless)
-    return RiskFixes(risks, judged, adviser, trials, budget, recoveries=result.advice).find()
+    return RiskFixes(risks, judged, adviser, trials, budget, recoveries=result.advice, is_brief=is_brief).find()
 
 
 def _shows_in_cluster(impact: Impact) -> bool:

@@ -42,6 +42,7 @@ def run(
     advise: bool | None = None,
     namespace: str = "",
     autoscaling: bool = True,
+    brief: bool = False,
 ) -> Result:
     """Simulate a Scenario, check its expectations, and suggest fixes for its outages.
 
@@ -61,6 +62,8 @@ def run(
         Limit advice and expectations to this namespace.
     autoscaling : bool, default True
         Let node pools add and replace nodes. With False, the cluster has a fixed size.
+    brief : bool, default False
+        Propose fixes only for the risks that can get a block. The default screen of the command does so.
 
     Returns
     -------
@@ -93,12 +96,14 @@ def run(
     tables = ChainMap(advice, tables_by_name(races, impacts_table(impacts)), result.tables)  # type: ignore[arg-type]
     summary = result.beginning and with_process_gap(result.beginning, impacts)
     result = replace(result, advice=advice, impacts=impacts, tables=tables, beginning=summary)
-    return with_run_fixes(result, advise)
+    return with_run_fixes(result, advise, is_brief=brief and not advise)
 
 
-def with_run_fixes(result: Result, advise: bool | None, harmless: Collection[str] | None = None) -> Result:
+def with_run_fixes(
+    result: Result, advise: bool | None, harmless: Collection[str] | None = None, *, is_brief: bool = False
+) -> Result:
     """Add the tables ``fixes`` and ``root_causes`` to *result*. For the parameters, see ``find_run_fixes``."""
-    fixes = LazyFixes(partial(find_run_fixes, result, harmless=harmless), advise)
+    fixes = LazyFixes(partial(find_run_fixes, result, harmless=harmless, is_brief=is_brief), advise)
     table = defer_fixes(lambda: [*list_fixes(fixes.table), *list_gap_needs(result.beginning)])
     causes = ROOT_CAUSES.deferred(lambda: root_causes_table(assess_run(result).root_causes))
     advice = with_fixes(result.advice, fixes)
