@@ -3,7 +3,8 @@
 import marshal
 from collections.abc import Collection, Iterable, Sequence
 from functools import partial
-from hashlib import blake2b
+
+from msgspec.json import encode
 
 from gxsim.errors import ScenarioError
 from gxsim.kube.apiserver.admission_context import (
@@ -35,7 +36,7 @@ from gxsim.model.k8s.snapshot_header import VALIDATED
 from gxsim.util.nested_fields import mapping_at
 from gxsim.util.sharing import SharedResults
 
-AdmittedSpecs = dict[bytes, Object]  # the pod specs that were admitted in one context, by a digest of the written spec
+AdmittedSpecs = dict[bytes, Object]  # the pod specs that were admitted in one context, by the written spec as JSON
 _LABEL_KEYS = b"atchLabelKeys"  # matchLabelKeys and mismatchLabelKeys, which copy labels into the spec
 _STORED = SharedResults[Document, Object | None]()
 
@@ -123,16 +124,12 @@ def _admit_once_per_load(
 
 def _cache_key(obj: Object) -> bytes | int:
     """Return a key that equal manifests share, with 1 distinct from True. Any other object is keyed by its id."""
-    content = None if is_from_server(obj) else _serialize(obj)
-    return content or id(obj)
-
-
-def _serialize(obj: Object) -> bytes | None:
-    """Return bytes that only equal objects share, or None if *obj* has a value that JSON lacks, such as a date."""
+    if is_from_server(obj):
+        return id(obj)
     try:
         return marshal.dumps(obj, 2)  # later marshal versions also encode which parts are shared
-    except ValueError:
-        return None
+    except ValueError:  # a value that JSON lacks, such as a date
+        return id(obj)
 
 
 def _admit_uncached(
@@ -265,10 +262,9 @@ def with_admitted_template(workload: Object, context: AdmissionContext, specs: A
 
 def _admit_pod(pod: Object, context: AdmissionContext, specs: AdmittedSpecs) -> Object:
     """Return *pod* as admitted. Its spec is shared through *specs*, unless admission also involves the metadata."""
-    content = _serialize(pod["spec"])
-    if content is None or _LABEL_KEYS in content or context.limit_ranges_in(object_namespace(pod)):
+    content = encode(pod["spec"])
+    if _LABEL_KEYS in content or context.limit_ranges_in(object_namespace(pod)):
         return default_and_mutate(pod, context)
-    digest = blake2b(content, digest_size=16).digest()
-    if digest not in specs:
-        specs[digest] = default_and_mutate(pod, context)["spec"]
-    return {**pod, "metadata": without_nulls(pod["metadata"]), "spec": specs[digest]}
+    if (spec := specs.get(content)) is None:
+        spec = specs[content] = default_and_mutate(pod, context)["spec"]
+    return {**pod, "metadata": without_nulls(pod["metadata"]), "spec": spec}

@@ -153,9 +153,8 @@ def _read_configurations(injector: Injector, cluster: Cluster) -> Iterator[Resou
             variables = list_at(workload.template.manifest, "spec", "containers", 0, "env")
             relevant = (variable for variable in variables if variable.get("name") in names)
             values = {variable["name"]: text_at(variable, "value") for variable in relevant}
-            given = {
-                field: values[name] for field, name in injector.variables.items() if is_quantity(values.get(name, ""))
-            }
+            quantities = {name: value for name, value in values.items() if is_quantity(value)}
+            given = {field: quantities[name] for field, name in injector.variables.items() if name in quantities}
             if given:
                 yield {**injector.resources, **given}
 

@@ -106,12 +106,14 @@ def find_injection_notes(
     meshed = _find_namespaces_with_istio_objects(documents)
     for source in sources:
         namespace = find_namespace(cluster, source.ref.namespace)
+        live_namespace = live_namespaces.get(source.ref.namespace, namespace)
+        if source.running is source.template and live_namespace == namespace:
+            continue  # its new pods get what the running ones got
         causes = _find_causes(cluster, mutators, source, source.template, namespace)
         if namespace is None and source.ref.namespace in meshed and _depends_on_namespace_label(cluster, source):
             causes.append(f"Istio (the input has its objects in {source.ref.namespace}, but not that Namespace)")
         if causes and source.running:
-            namespace = live_namespaces.get(source.ref.namespace, namespace)
-            shown = _find_causes(cluster, mutators, source, source.running, namespace)
+            shown = _find_causes(cluster, mutators, source, source.running, live_namespace)
             causes = [cause for cause in causes if cause not in shown]
         for cause in causes:
             if not (cause == COLLECTOR_OPT_IN and has_collector):  # which is a gap itself if it has requests

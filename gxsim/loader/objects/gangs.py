@@ -17,5 +17,8 @@ def parse_pod_group(obj: Mapping[str, Any]) -> PodGroup | None:
 
 def parse_gang_minimum(*labels_and_annotations: Mapping[str, str]) -> int | None:
     """Return the first minimum that the labels and annotations of a workload or its pods give, or None."""
-    values = (str(entries.get(key)) for entries in labels_and_annotations for key in GANG_MINIMUM_KEYS)
-    return next((int(value) for value in values if value.isdecimal()), None)
+    for entries in labels_and_annotations:
+        for key in GANG_MINIMUM_KEYS:
+            if key in entries and (value := str(entries[key])).isdecimal():
+                return int(value)
+    return None

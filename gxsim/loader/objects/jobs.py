@@ -1,5 +1,9 @@
 """Convert the policies and status of a Job."""
 
+from collections.abc import Mapping
+from typing import Any
+
+from gxsim.kube.apiserver.kind_defaults import with_job_defaults
 from gxsim.kube.decode import structs as kubernetes
 from gxsim.kube.decode.messages import read_message
 from gxsim.model.k8s.job import (
@@ -16,7 +20,23 @@ from gxsim.model.k8s.job import (
 )
 
 
-def parse_job_rules(spec: kubernetes.JobSpec) -> JobRules:
+def parse_job_fields(job_spec: Mapping[str, Any], status: kubernetes.WorkloadStatus) -> dict[str, Any]:
+    """Return the fields of a Workload that only a Job or CronJob sets."""
+    spec = kubernetes.decode_struct(kubernetes.JobSpec, with_job_defaults(job_spec))
+    return {
+        "completions": spec.completions,
+        "parallelism": spec.parallelism,
+        "backoff_limit": spec.backoff_limit,
+        "active_deadline_s": spec.active_deadline_seconds,
+        "ttl_s": spec.ttl_seconds_after_finished,
+        "pod_replacement_policy": spec.pod_replacement_policy,
+        "suspend": spec.suspend,
+        "job_rules": _parse_rules(spec),
+        "job_progress": _parse_progress(status),
+    }
+
+
+def _parse_rules(spec: kubernetes.JobSpec) -> JobRules:
     """Extract the completion mode, per-index limits, pod failure policy and success policy from a Job's *spec*."""
     failures = spec.pod_failure_policy.rules if spec.pod_failure_policy else None
     successes = spec.success_policy.rules if spec.success_policy else None
@@ -29,7 +49,7 @@ def parse_job_rules(spec: kubernetes.JobSpec) -> JobRules:
     )
 
 
-def parse_job_progress(status: kubernetes.WorkloadStatus) -> JobProgress:
+def _parse_progress(status: kubernetes.WorkloadStatus) -> JobProgress:
     """Extract the completed and failed indexes and the final condition from a Job's *status*."""
     ends = (
         JobEnd(

@@ -9,7 +9,6 @@ from typing import Any
 
 from gxsim.kube.apiserver.admission_context import find_default_storage_class, object_namespace
 from gxsim.kube.apiserver.default_values import DEFAULTS
-from gxsim.kube.apiserver.kind_defaults import with_job_defaults
 from gxsim.kube.apiserver.kinds import KINDS, lookup_kind
 from gxsim.kube.apiserver.syntax import parse_cidr
 from gxsim.kube.decode import structs as kubernetes
@@ -47,7 +46,7 @@ from gxsim.loader.objects.devices import (
 from gxsim.loader.objects.endpoints import api_server_addresses, parse_endpoints, with_endpoints
 from gxsim.loader.objects.gangs import parse_gang_minimum, parse_pod_group
 from gxsim.loader.objects.ingresses import ROUTING_KINDS
-from gxsim.loader.objects.jobs import parse_job_progress, parse_job_rules
+from gxsim.loader.objects.jobs import parse_job_fields
 from gxsim.loader.objects.network_policies import is_network_policy, parse_network_policy
 from gxsim.loader.objects.not_modelled import has_topology_mode, unmodelled_parts, unmodelled_policy
 from gxsim.loader.objects.queues import is_default_queue, with_default_queue
@@ -168,7 +167,7 @@ def parse_workload(obj: Object, source: str = "") -> Workload:
     spec = decode_struct(kubernetes.WorkloadSpec, raw_spec)
     status = decode_struct(kubernetes.WorkloadStatus, obj.get("status") or {})
     template_owner_spec = raw_spec["jobTemplate"]["spec"] if kind == "CronJob" else raw_spec
-    job = decode_struct(kubernetes.JobSpec, with_job_defaults(template_owner_spec))
+    job_fields = parse_job_fields(template_owner_spec, status) if kind in ("Job", "CronJob") else {}
     template = template_owner_spec.get("template") or {}
     strategy = spec.strategy or spec.update_strategy or kubernetes.Strategy()
     rolling = strategy.rolling_update or kubernetes.RollingUpdate()
@@ -208,16 +207,7 @@ def parse_workload(obj: Object, source: str = "") -> Workload:
         progress_deadline_s=spec.progress_deadline_seconds,
         revision_history_limit=None if history == DEFAULTS["DeploymentSpec"]["revisionHistoryLimit"] else history,
         paused=bool(spec.paused),
-        completions=job.completions,
-        parallelism=job.parallelism,
-        backoff_limit=job.backoff_limit,
-        active_deadline_s=job.active_deadline_seconds,
-        ttl_s=job.ttl_seconds_after_finished,
-        pod_replacement_policy=job.pod_replacement_policy,
         gang_minimum=parse_gang_minimum(metadata.annotations or {}, pods.annotations, pods.labels),
-        job_rules=parse_job_rules(job),
-        job_progress=parse_job_progress(status),
-        suspend=job.suspend,
         finished=end is not None,
         cron=_cron_schedule(decode_struct(kubernetes.CronJobSpec, raw_spec)) if kind == "CronJob" else None,
         created_unix_s=epoch_s(metadata.creation_timestamp),
@@ -237,6 +227,7 @@ def parse_workload(obj: Object, source: str = "") -> Workload:
         refused=_creation_denial(kind, spec.replicas, status),
         stand_in=_parse_stand_in((metadata.annotations or {}).get(STAND_IN)),
         source=source,
+        **job_fields,
     )
 
 

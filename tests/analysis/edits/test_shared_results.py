@@ -13,6 +13,7 @@ from gxsim.analysis.remediation.fixes import parse_fixes
 from gxsim.analysis.runs.runner import SimulationStart
 from gxsim.analysis.state import initial_state
 from gxsim.commands.changes.diff.suite import target_changes
+from gxsim.kube.apiserver.defaulting import default_and_mutate
 from gxsim.loader.apply import admission
 from gxsim.simulation.dependencies import inferred
 from gxsim.simulation.dependencies.build import get_graph
@@ -96,7 +97,8 @@ def describe(start):
 def stop_sharing(monkeypatch):
     monkeypatch.setattr(SharedResults, "get", lambda _self, _subject, _arguments, compute, _tables=(): compute())
     monkeypatch.setattr(initial_state, "_can_copy", lambda *_: False)
-    monkeypatch.setattr(admission, "_serialize", lambda _: None)
+    monkeypatch.setattr(admission, "_cache_key", id)
+    monkeypatch.setattr(admission, "_admit_pod", lambda pod, context, _specs: default_and_mutate(pod, context))
 
 
 def count_calls(monkeypatch, owner, name):
