@@ -12,7 +12,11 @@ from gxsim.errors import ScenarioError
 from gxsim.loader.objects.announcements import TARGET_TYPE
 from gxsim.model.k8s.load_balancer import EXCLUDE_FROM_LOAD_BALANCERS
 from gxsim.model.k8s.snapshot_header import SnapshotHeader
-from gxsim.simulation.dependencies.load_balancers import find_eligible_nodes, get_announcement
+from gxsim.simulation.dependencies.load_balancers import (
+    find_eligible_nodes,
+    find_restricted_load_balancers,
+    get_announcement,
+)
 from gxsim.simulation.dependencies.outages import find_outages
 from gxsim.simulation.reasons import ReasonCode
 from tests.support import builders as b
@@ -73,6 +77,14 @@ def test_eligible_nodes_also_in_an_anonymised_snapshot(tmp_path, objects, expect
     snapshot = b.snapshot(*NODES, *objects)
     assert eligible(tmp_path, snapshot) == expected
     assert sum(eligible(tmp_path, anonymise_snapshot(snapshot, SnapshotHeader()).objects)) == sum(expected)
+
+
+def test_services_with_different_announcements_keep_their_own_nodes(tmp_path):
+    classes = {"web/first": {}, "web/other": {"loadBalancerClass": "example.com/other"}, "web/second": {}}
+    services = [b.service(name, type="LoadBalancer", **spec) for name, spec in classes.items()]
+    state = place_case(resolve_case(b.write_list(tmp_path / "cluster.json", b.snapshot(*NODES, *services)))).state
+    restricted = {item.service.key: item.eligible.tolist() for item in find_restricted_load_balancers(state)}
+    assert restricted == {"web/first": NOT_EXCLUDED, "web/second": NOT_EXCLUDED}
 
 
 def test_old_metallb_ignores_the_label_and_other_pools_do_not_count(tmp_path):
