@@ -150,7 +150,7 @@ def serve(kubectl: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iter
 @pytest.fixture
 def few_scheduling_orders(monkeypatch: pytest.MonkeyPatch) -> None:
     """Compare two scheduling orders where pods compete for capacity. For tests that are not about races."""
-    monkeypatch.setattr("gxsim.analysis.runs.races.MAX_RUNS", 2)
+    monkeypatch.setattr("gxsim.analysis.runs.order_search.MAX_RUNS", 2)
 
 
 @pytest.fixture

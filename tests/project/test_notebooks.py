@@ -13,7 +13,9 @@ from tests.support.paths import ROOT
 NOTEBOOKS = sorted((ROOT / "notebooks").glob("*.ipynb"))
 MAX_IMAGE_BYTES = 150_000  # in Base64
 # Collect garbage as rarely as a command does, and repeat a node failure in one other scheduling order only.
-KERNEL_SETUP = "import gc; gc.set_threshold(100_000, 20, 20); from gxsim.analysis.runs import races; races.MAX_RUNS = 2"
+KERNEL_SETUP = (
+    "import gc; gc.set_threshold(100_000, 20, 20); import gxsim.analysis.runs.order_search as s; s.MAX_RUNS = 2"
+)
 
 
 @pytest.fixture(params=NOTEBOOKS, ids=lambda path: path.name)

@@ -44,7 +44,7 @@ def scenario_result(name: str) -> Result:
 @contextmanager
 def two_scheduling_orders() -> Iterator[None]:
     """Repeat a run once instead of up to 31 times, for a test that reads the tables of the first run."""
-    with patch("gxsim.analysis.runs.races.MAX_RUNS", 2):
+    with patch("gxsim.analysis.runs.order_search.MAX_RUNS", 2):
         yield
 
 

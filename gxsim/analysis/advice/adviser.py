@@ -14,6 +14,7 @@ from gxsim.analysis.base.fix_locations import FixLocation, find_fix_location
 from gxsim.analysis.base.fix_table import Fix
 from gxsim.analysis.outage.effects import FailedConnections
 from gxsim.analysis.outage.impact import Impact
+from gxsim.analysis.outage.races import Outcome
 from gxsim.analysis.remediation.causes import Preempted, Unavailability
 from gxsim.analysis.remediation.chooser import (
     RemedyChooser,
@@ -37,7 +38,6 @@ from gxsim.analysis.remediation.shared_service import propose_shared_service
 from gxsim.analysis.remediation.store_declarations import propose_for_question, propose_unsealing
 from gxsim.analysis.remediation.unready_pods import propose_for_broken_components
 from gxsim.analysis.runs.preemption import Preemptor
-from gxsim.analysis.runs.races import Outcome
 from gxsim.analysis.targets.judge import Judge
 from gxsim.analysis.targets.root_causes import (
     Harm,

@@ -35,8 +35,8 @@ from gxsim.analysis.remediation.causes import Unavailability
 from gxsim.analysis.remediation.outcomes import NODE, ZONE, Outcomes, count_pending
 from gxsim.analysis.runs.arrival_orders import can_strand_pod
 from gxsim.analysis.runs.failures import BEGIN_S, FailureKey
+from gxsim.analysis.runs.order_search import MAX_RUNS
 from gxsim.analysis.runs.parallel import map_failures, map_runs
-from gxsim.analysis.runs.races import MAX_RUNS
 from gxsim.analysis.runs.reschedule import belongs_to_node, pending_reason, pods_on_nodes
 from gxsim.analysis.runs.work_budget import WorkBudget, estimate_work
 from gxsim.analysis.targets.judge import Judge

@@ -20,8 +20,8 @@ from gxsim.analysis.capacity.feasibility import (
 )
 from gxsim.analysis.runs.arrival_orders import draw_arrivals
 from gxsim.analysis.runs.failure_rescheduler import list_pods_without_slack
+from gxsim.analysis.runs.order_search import MIN_RUNS, OrderSearch
 from gxsim.analysis.runs.parallel import Nodes
-from gxsim.analysis.runs.races import MIN_RUNS, OrderSearch
 from gxsim.analysis.runs.reschedule import NodeDisruption, Rescheduling
 from gxsim.analysis.runs.trial_scheduler import TrialScheduler
 from gxsim.analysis.runs.work_budget import WorkBudget

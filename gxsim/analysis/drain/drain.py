@@ -59,9 +59,9 @@ from gxsim.analysis.inputs.load_options import LoadOptions
 from gxsim.analysis.inputs.missing_kinds import add_missing_kind_notes
 from gxsim.analysis.outage.impact_classes import get_classifier
 from gxsim.analysis.outage.quorum_loss import has_pending_voter
+from gxsim.analysis.outage.races import OrderRuns, pending_at_end_table, try_orders
 from gxsim.analysis.remediation.proposal import Proposal
 from gxsim.analysis.runs.parallel import map_failures
-from gxsim.analysis.runs.races import OrderRuns, pending_at_end_table, try_orders
 from gxsim.analysis.runs.reschedule import pods_on_nodes
 from gxsim.analysis.runs.runner import SimulationStart, reuse_start
 from gxsim.analysis.runs.seeds import check_runs, start_extra_runs

@@ -22,10 +22,10 @@ from gxsim.analysis.drain.outages import (
 from gxsim.analysis.drain.ranges import as_range, max_duration_s, min_duration_s, pair_rows, widen_range
 from gxsim.analysis.drain.runs import MaintenancePlan, widen_shared_fields
 from gxsim.analysis.outage.observed_run import ObservedRun
+from gxsim.analysis.outage.races import PENDING_AT_END
 from gxsim.analysis.outage.roles import failover_remarks
 from gxsim.analysis.placement.unschedulable import explain_node_autoscaling
 from gxsim.analysis.remediation.proposal import Proposal
-from gxsim.analysis.runs.races import PENDING_AT_END
 from gxsim.analysis.runs.runner import CompletedRun
 from gxsim.kube.kubelet.node_local_data import empty_dirs
 from gxsim.kube.state import ClusterState, pod_workload_kind

@@ -19,9 +19,9 @@ from gxsim.analysis.drain.upgrade_plan import UpgradePlan, propose_for_upgrade
 from gxsim.analysis.outage.effects import Effect, UnselectedPods
 from gxsim.analysis.outage.find_impacts import is_race
 from gxsim.analysis.outage.impact import Impact
+from gxsim.analysis.outage.races import races_in_namespace
 from gxsim.analysis.remediation.causes import Unavailability
 from gxsim.analysis.runs.failures import Failure
-from gxsim.analysis.runs.races import races_in_namespace
 from gxsim.analysis.runs.runner import SimulationStart
 from gxsim.analysis.runs.work_budget import count_work, estimate_work
 from gxsim.analysis.targets.assessment import Assessment

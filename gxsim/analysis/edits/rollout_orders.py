@@ -6,8 +6,8 @@ from dataclasses import replace
 from functools import cached_property
 
 from gxsim.analysis.inputs.rollout_run import APPLY_AT_S, ManifestRollout
-from gxsim.analysis.runs.competition import Competition
-from gxsim.analysis.runs.races import OrderRuns, try_orders
+from gxsim.analysis.outage.competition import Competition
+from gxsim.analysis.outage.races import OrderRuns, try_orders
 from gxsim.analysis.runs.runner import SimulationStart
 from gxsim.kube.state.timeline import Timeline
 from gxsim.loader.case import Case

@@ -9,6 +9,7 @@ This package decides:
 - Which files does a replaced pod lose? ``find_lost_files`` in ``lost_files``.
 - How long does an outage last that is not simulated? ``DowntimeEstimator`` in ``downtime_estimates``, from the classes
   of ``pod_classes``.
+- Does the outcome depend on the order of pods? ``try_orders`` in ``races``.
 - What does a change make worse? ``compare_sweeps`` in ``comparison``.
 - Which errors of new connections are impacts, and which are harm? ``RunErrors`` in ``connection_errors``.
 - On which of them does a quorum depend? ``find_critical_domains`` in ``quorum_domains``.

@@ -16,6 +16,7 @@ import numpy as np
 from gxsim.analysis.inputs.missing_kinds import has_preempted
 from gxsim.analysis.outage import simulated_failure
 from gxsim.analysis.outage.channel_stalls import predict_channel_stalls
+from gxsim.analysis.outage.competition import Competition
 from gxsim.analysis.outage.connection_errors import NO_TARGETS, ErrorTolerance, RunErrors, may_hide_errors
 from gxsim.analysis.outage.damage import Damage, EvaluationMethod
 from gxsim.analysis.outage.effects import Effect
@@ -27,7 +28,6 @@ from gxsim.analysis.outage.impact_classes import ImpactClassifier, get_classifie
 from gxsim.analysis.outage.observed_run import ObservedRun
 from gxsim.analysis.outage.simulated_failure import SimulatedFailure
 from gxsim.analysis.placement.restarts import RestartChecks, check_restarts
-from gxsim.analysis.runs.competition import Competition
 from gxsim.analysis.runs.failures import BEGIN_S, Failure, FailureKind, fail_nodes
 from gxsim.analysis.runs.parallel import map_runs
 from gxsim.analysis.runs.reschedule import choose_node_sets

@@ -24,14 +24,14 @@ from gxsim.analysis.outage.impact import (
     sort_impacts,
 )
 from gxsim.analysis.outage.impact_classes import ImpactClassifier, Route
-from gxsim.analysis.outage.roles import may_follow_role
-from gxsim.analysis.runs.races import (
+from gxsim.analysis.outage.races import (
     JUDGED_OUTAGES,
     SERVICE_OUTCOMES,
     find_blocked_share,
     find_outage_share,
     find_pending_share,
 )
+from gxsim.analysis.outage.roles import may_follow_role
 from gxsim.analysis.state.service_status import ServiceStatus
 from gxsim.model.base.object_ref import ObjectRef
 from gxsim.model.base.table import Table

@@ -9,7 +9,7 @@ from typing import Any
 
 from gxsim.analysis.base.verdict import Verdict
 from gxsim.analysis.outage.effects import Effect, Meaning, MissingPods, Pauses, Payload, PodObstacle, StoreLoss
-from gxsim.analysis.runs.races import OrderShare
+from gxsim.analysis.outage.races import OrderShare
 from gxsim.model.base.object_ref import ObjectRef
 from gxsim.model.base.table import Column, Table, TableSchema, TypedCell
 from gxsim.simulation.dependencies.graph import CHANNEL, CONTROL_PLANE, DNS, ENTRY, GROUP, PATH, SERVICE, Vertex

@@ -10,10 +10,10 @@ import numpy as np
 from numpy.typing import NDArray
 
 from gxsim.analysis.outage.observed_run import ObservedRun
+from gxsim.analysis.outage.races import OrderRuns, try_orders
 from gxsim.analysis.placement.new_node import is_fargate_pod
 from gxsim.analysis.placement.restarts import RestartChecks, check_restarts
 from gxsim.analysis.runs.failures import BEGIN_S
-from gxsim.analysis.runs.races import OrderRuns, try_orders
 from gxsim.analysis.runs.runner import CompletedRun, RunSpec, SimulationStart, node_stop_fault, simulate_failures
 from gxsim.analysis.runs.work_budget import WorkBudget
 from gxsim.kube.controllers.node.node_lifecycle import UNREACHABLE

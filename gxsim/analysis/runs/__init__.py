@@ -6,7 +6,6 @@
 This package decides:
 
 - Where do independent runs go, and when do workers start? ``map_runs`` in ``parallel``.
-- How many scheduling orders are tried? ``OrderSearch`` in ``races``.
-- Does the outcome depend on the order? ``try_orders`` in ``races``.
+- How many scheduling orders are tried? ``OrderSearch`` in ``order_search``.
 - Which failure domains are there? ``list_failure_domains`` in ``failures``.
 """

@@ -10,9 +10,7 @@ from gxsim.analysis.outage.damage import Damage
 from gxsim.analysis.outage.failure_sweep import FailureSweep
 from gxsim.analysis.outage.find_impacts import with_order_shares
 from gxsim.analysis.outage.impact_classes import ImpactClass, ImpactClassifier, get_classifier
-from gxsim.analysis.runs.failures import Failure
-from gxsim.analysis.runs.parallel import Nodes, map_failures
-from gxsim.analysis.runs.races import (
+from gxsim.analysis.outage.races import (
     DRAIN_OUTCOMES,
     POD_OUTCOMES,
     OrderRuns,
@@ -21,6 +19,8 @@ from gxsim.analysis.runs.races import (
     needs_simulated_orders,
     races_in_namespace,
 )
+from gxsim.analysis.runs.failures import Failure
+from gxsim.analysis.runs.parallel import Nodes, map_failures
 from gxsim.analysis.runs.runner import SimulationStart
 from gxsim.analysis.runs.work_budget import DEFAULT_WORK, WorkBudget
 from gxsim.analysis.targets.applications import Applications

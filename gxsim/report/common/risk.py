@@ -14,7 +14,7 @@ from gxsim.util.sentences import Sentence, capitalise, join_sentences
 
 if TYPE_CHECKING:  # the capacity commands do not load the simulator
     from gxsim.analysis.outage.impact import Impact
-    from gxsim.analysis.runs.races import OrderShare
+    from gxsim.analysis.outage.races import OrderShare
     from gxsim.analysis.targets.applications import Application
     from gxsim.analysis.targets.judge import Judgement
     from gxsim.analysis.targets.mechanisms import Mechanism

@@ -8,7 +8,7 @@ from typer.testing import CliRunner
 
 import gxsim
 from gxsim.analysis.comparison.placement_diff import Difference
-from gxsim.analysis.runs.races import Outcome
+from gxsim.analysis.outage.races import Outcome
 from gxsim.cli import app
 from gxsim.commands.report.render import render
 from tests.support import builders

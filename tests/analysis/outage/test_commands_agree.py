@@ -13,7 +13,7 @@ import gxsim
 from gxsim.analysis.base.verdict import Verdict
 from gxsim.analysis.outage.find_impacts import is_race
 from gxsim.analysis.outage.impact import impact_row
-from gxsim.analysis.runs import races
+from gxsim.analysis.runs import order_search
 from gxsim.cli import app
 from gxsim.commands.failures.lose.lose import build_failure_case
 from gxsim.commands.failures.lose.result import LossAnswer
@@ -52,7 +52,7 @@ def example(request, tmp_path_factory) -> Example:
     cluster = random_cluster(request.param)
     files = cluster.write(tmp_path_factory.mktemp("cluster"))
     with pytest.MonkeyPatch.context() as patch:
-        patch.setattr(races, "MAX_RUNS", 2)  # as few_scheduling_orders does for the tests
+        patch.setattr(order_search, "MAX_RUNS", 2)  # as few_scheduling_orders does for the tests
         losses = {node: gxsim.lose(files, node, advise=False) for node in cluster.nodes}
     assert any(loss.outages for loss in losses.values())
     return Example(cluster, files, losses)

@@ -11,7 +11,7 @@ from gxsim.analysis.outage.effects import Effect, MissingPods
 from gxsim.analysis.outage.find_impacts import find_impacts, race_impacts, with_order_shares
 from gxsim.analysis.outage.impact import Impact, ImpactClass, object_ref, worst_verdict
 from gxsim.analysis.outage.impact_classes import ImpactClassifier
-from gxsim.analysis.runs.races import OrderRuns, Outcome
+from gxsim.analysis.outage.races import OrderRuns, Outcome
 from gxsim.commands.report.render import render
 from gxsim.errors import ScenarioError
 from gxsim.simulation.dependencies.graph import service_vertex

@@ -2,7 +2,7 @@
 
 import pytest
 
-from gxsim.analysis.runs.races import MAX_RUNS, MIN_RUNS, OrderSearch, create_order_budget
+from gxsim.analysis.runs.order_search import MAX_RUNS, MIN_RUNS, OrderSearch, create_order_budget
 from gxsim.analysis.runs.work_budget import BRIEF_WORK, ORDERS_WORK, VERDICT_FACTOR, WorkBudget
 
 

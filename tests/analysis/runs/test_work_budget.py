@@ -8,7 +8,8 @@ import pytest
 import gxsim
 from gxsim.analysis.drain.drain_run import simulate_drains
 from gxsim.analysis.inputs.case import resolve_case
-from gxsim.analysis.runs.races import MIN_RUNS, try_orders
+from gxsim.analysis.outage.races import try_orders
+from gxsim.analysis.runs.order_search import MIN_RUNS
 from gxsim.analysis.runs.runner import RunSpec, SimulationStart, node_stop_fault, simulate_failures
 from gxsim.analysis.runs.work_budget import WorkBudget, count_work
 from tests.support import builders

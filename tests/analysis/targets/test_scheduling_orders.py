@@ -7,8 +7,9 @@ import pytest
 import gxsim
 from gxsim.analysis.outage.failure_sweep import FailureSweep
 from gxsim.analysis.outage.impact_classes import get_classifier
+from gxsim.analysis.outage.races import OrderRuns, Outcome
 from gxsim.analysis.runs.failures import node_failures
-from gxsim.analysis.runs.races import MIN_RUNS, OrderRuns, Outcome
+from gxsim.analysis.runs.order_search import MIN_RUNS
 from gxsim.analysis.runs.runner import SimulationStart
 from gxsim.analysis.runs.work_budget import WorkBudget
 from gxsim.analysis.targets.judge import Judge
@@ -88,7 +89,7 @@ def compare(sweep, nodes, budget, **options):
 
 @pytest.mark.parametrize("seed", range(4))
 def test_a_sweep_describes_the_worst_order_whichever_comes_first(seed, monkeypatch):
-    monkeypatch.setattr("gxsim.analysis.runs.races.MAX_RUNS", 2 * MIN_RUNS)
+    monkeypatch.setattr("gxsim.analysis.runs.order_search.MAX_RUNS", 2 * MIN_RUNS)
     sweep = FailureSweep(sweep_preemption().start.with_seed(seed))
     [worst] = compare(sweep, "a", WorkBudget()).worst.values()
     [outage] = (impact for impact in worst.impacts if impact.is_down)
@@ -104,7 +105,7 @@ def test_a_failure_without_budget_is_listed_unless_the_verdict_is_decided():
 
 
 def test_a_decided_verdict_leaves_the_budget_alone(monkeypatch):
-    monkeypatch.setattr("gxsim.analysis.runs.races.MAX_RUNS", 2 * MIN_RUNS)
+    monkeypatch.setattr("gxsim.analysis.runs.order_search.MAX_RUNS", 2 * MIN_RUNS)
     objects = [*app("shop/api", "3", "ac", priority=9), *app("shop/web", "1", "ac", priority=9)]
     start = start_of({"a": "4", "b": "3100m", "c": "4", "d": "100m"}, *objects, *app("shop/mail", "100m", "bd"))
     for is_decided in (True, False):
@@ -114,7 +115,7 @@ def test_a_decided_verdict_leaves_the_budget_alone(monkeypatch):
 
 
 def test_a_preemption_is_repeated_although_a_pool_adds_a_node_and_the_verdict_is_decided(monkeypatch):
-    monkeypatch.setattr("gxsim.analysis.runs.races.MAX_RUNS", 2 * MIN_RUNS)
+    monkeypatch.setattr("gxsim.analysis.runs.order_search.MAX_RUNS", 2 * MIN_RUNS)
     nodes = [node_pools.karpenter_node(name, cpu=cpu) for name, cpu in {"a": "4", "b": "3", "d": "4"}.items()]
     objects = [*app("shop/api", "3", "ad", priority=9), *app("shop/web", "1", "ad", priority=9)]
     objects += [*app("shop/search", "2", "b"), *b.snapshot(*nodes, node_pools.node_pool())]

@@ -57,8 +57,8 @@ def test_no_nodes_are_sized_for_a_full_screen(tmp_path, monkeypatch, max_blocks,
 def test_costly_races_are_skipped_after_a_certain_outage(
     tmp_path, monkeypatch, few_scheduling_orders, brief, work, is_compared
 ):
-    monkeypatch.setattr("gxsim.analysis.runs.races.BRIEF_WORK", work)
-    monkeypatch.setattr("gxsim.analysis.runs.races.ORDERS_WORK", 60)  # one further run, but not both
+    monkeypatch.setattr("gxsim.analysis.runs.order_search.BRIEF_WORK", work)
+    monkeypatch.setattr("gxsim.analysis.runs.order_search.ORDERS_WORK", 60)  # one further run, but not both
     case = load(tmp_path, *app("web", "a", "1500m"), *app("api", "a", "1600m"))
     result = gxsim.lose(case, "a", advise=False, brief=brief)
     assert result.is_outage

@@ -16,10 +16,10 @@ from gxsim.analysis.base.result import tables_by_name
 from gxsim.analysis.edits.revisions import Revision
 from gxsim.analysis.edits.rollouts import DRAIN_OBSTACLES
 from gxsim.analysis.outage.impact import Impact
+from gxsim.analysis.outage.races import Outcome
 from gxsim.analysis.placement.refusal_fixes import advise_on_pool_refusals
 from gxsim.analysis.remediation.chooser import list_reason_codes
 from gxsim.analysis.remediation.proposal import Proposal
-from gxsim.analysis.runs.races import Outcome
 from gxsim.analysis.runs.work_budget import WORK_PER_DISPLACED_POD, estimate_work
 from gxsim.analysis.targets.suite import Suite
 from gxsim.commands.changes.diff.fixes import ChangeFixes, propose_old_values, with_nodes_first

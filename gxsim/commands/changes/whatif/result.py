@@ -17,11 +17,11 @@ from gxsim.analysis.gaps.accepted_gaps import find_accepted_gaps
 from gxsim.analysis.inputs.gap_needs import list_gap_needs
 from gxsim.analysis.inputs.input_summary import InputSummary, missing_storage_class_notes
 from gxsim.analysis.inputs.missing_kinds import add_missing_kind_notes
+from gxsim.analysis.outage.races import OrderRuns, Outcome, combine_races, races_in_namespace, races_verdict
 from gxsim.analysis.placement.cost import add_settled_cost, compute_saving
 from gxsim.analysis.placement.local_images import notes_on_images
 from gxsim.analysis.placement.place import Placed
 from gxsim.analysis.placement.scale_down import ScaleDown, predict_remaining_nodes, predict_scale_down
-from gxsim.analysis.runs.races import OrderRuns, Outcome, combine_races, races_in_namespace, races_verdict
 from gxsim.analysis.state.entry_nodes import entry_node_notes
 from gxsim.analysis.targets.suite import Suite, with_suite
 from gxsim.commands.changes.check.rules.volume_space_rules import notes_on_unknown_disks

@@ -15,10 +15,10 @@ from gxsim.analysis.base.verdict import Verdict
 from gxsim.analysis.inputs.input_summary import InputSummary
 from gxsim.analysis.outage.effects import StoreLoss
 from gxsim.analysis.outage.impact import Impact, impacts_table, worst_verdict
+from gxsim.analysis.outage.races import PENDING_AT_END, RACES
 from gxsim.analysis.remediation.causes import Unavailability
 from gxsim.analysis.remediation.proposal import Proposal
 from gxsim.analysis.runs.failures import BEGIN_S
-from gxsim.analysis.runs.races import PENDING_AT_END, RACES
 from gxsim.analysis.targets.assessment import Assessment
 from gxsim.analysis.targets.root_causes import RootCause
 from gxsim.kube.node_pools.controller import handles_notices

@@ -37,11 +37,11 @@ from gxsim.analysis.outage.quorum_loss import (
     find_lost_voters,
     find_workloads_with_hung_volumes,
 )
+from gxsim.analysis.outage.races import pending_at_end_table
 from gxsim.analysis.outage.simulated_failure import SimulatedFailure
 from gxsim.analysis.outage.webhook_rejections import webhook_rejections_table
 from gxsim.analysis.placement.restart_tables import build_not_restartable_table
 from gxsim.analysis.runs.failures import BEGIN_S
-from gxsim.analysis.runs.races import pending_at_end_table
 from gxsim.commands.failures.lose.impacts import with_impacts
 from gxsim.commands.failures.lose.result import SERVICES_AFTER_LOSS, WORKLOADS_WITHOUT_SERVICE, LossAnswer
 from gxsim.kube.datastores.resolution import find_stores

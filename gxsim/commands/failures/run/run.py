@@ -18,7 +18,7 @@ from gxsim.analysis.outage.find_impacts import add_impacts, race_impacts
 from gxsim.analysis.outage.impact import impacts_table
 from gxsim.analysis.outage.impact_classes import ImpactClassifier
 from gxsim.analysis.outage.overloads import with_process_gap
-from gxsim.analysis.runs.races import RACES, races_in_namespace, try_orders
+from gxsim.analysis.outage.races import RACES, races_in_namespace, try_orders
 from gxsim.analysis.runs.runner import RunSpec, simulate_failures
 from gxsim.analysis.scenario.result import Result
 from gxsim.analysis.scenario.simulate import simulate

@@ -188,7 +188,7 @@ def test_a_later_job_may_preempt_after_a_failure(tmp_path, job_cpu, preempts):
 
 def test_the_score_reuses_only_runs_that_do_not_depend_on_the_scheduling_order(monkeypatch):
     """After node a fails, api preempts search only if it reaches the scheduler before web."""
-    monkeypatch.setattr("gxsim.analysis.runs.races.MAX_RUNS", 8)
+    monkeypatch.setattr("gxsim.analysis.runs.order_search.MAX_RUNS", 8)
     objects = [builders.node("a", cpu="4"), builders.node("b", cpu="3"), builders.node("c", cpu="4")]
     for name, cpu in (("api", "3"), ("web", "1")):
         objects += workload(name, "ac", cpu=cpu, pod_spec={"priority": 9})
@@ -204,7 +204,7 @@ def test_the_score_reuses_only_runs_that_do_not_depend_on_the_scheduling_order(m
 @pytest.mark.parametrize("seed", [1, 2, 3])
 def test_a_failure_is_explained_in_its_worst_order(monkeypatch, seed):
     """After node a fails, api preempts search in only some orders."""
-    monkeypatch.setattr("gxsim.analysis.runs.races.MAX_RUNS", 8)
+    monkeypatch.setattr("gxsim.analysis.runs.order_search.MAX_RUNS", 8)
     objects = [builders.node("a", cpu="4"), builders.node("b", cpu="3"), builders.node("c", cpu="4")]
     for name, cpu in (("api", "3"), ("web", "1")):
         objects += workload(name, "ac", cpu=cpu, pod_spec={"priority": 9})

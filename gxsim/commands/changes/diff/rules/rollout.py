@@ -15,11 +15,11 @@ from gxsim.analysis.edits.rollout_result import RolloutInterruption, RolloutResu
 from gxsim.analysis.gaps.gap_notes import is_scheduler_known
 from gxsim.analysis.outage.effects import Effect
 from gxsim.analysis.outage.impact import Impact, ImpactClass, object_ref
+from gxsim.analysis.outage.races import Outcome, combine_races
 from gxsim.analysis.remediation.causes import Preempted, RolloutDowntime
 from gxsim.analysis.remediation.proposal import Proposal
 from gxsim.analysis.remediation.remedy import Remedy
 from gxsim.analysis.runs.preemption import Preemptor
-from gxsim.analysis.runs.races import Outcome, combine_races
 from gxsim.analysis.targets.severe_harm import SevereHarm, classify_severe_harm
 from gxsim.commands.changes.check.rules.manifest_rules import rejection_finding
 from gxsim.commands.changes.diff.rules.hooks import hook_findings

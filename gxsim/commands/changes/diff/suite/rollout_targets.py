@@ -8,7 +8,7 @@ from math import inf
 from gxsim.analysis.outage.effects import Effect
 from gxsim.analysis.outage.find_impacts import find_impacts
 from gxsim.analysis.outage.impact import Impact, is_route, object_ref
-from gxsim.analysis.runs.races import Outcome
+from gxsim.analysis.outage.races import Outcome
 from gxsim.analysis.targets.judge import Status
 from gxsim.analysis.targets.root_causes import JudgedFailure
 from gxsim.analysis.targets.suite import Suite

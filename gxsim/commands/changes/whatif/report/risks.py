@@ -10,7 +10,7 @@ from gxsim.analysis.base.verdict import Verdict
 from gxsim.analysis.outage.effects import Effect
 from gxsim.analysis.outage.impact import Impact
 from gxsim.analysis.outage.outages import CONTROL_PLANE
-from gxsim.analysis.runs.races import find_blocked_share, find_outage_share, find_pending_share
+from gxsim.analysis.outage.races import find_blocked_share, find_outage_share, find_pending_share
 from gxsim.analysis.targets.judge import Judge, Status
 from gxsim.analysis.targets.mechanisms import Mechanism, MechanismFinder, find_protected_workload, split_reason
 from gxsim.analysis.targets.risk_records import identify_fallout, list_keys

@@ -9,8 +9,8 @@ from gxsim.analysis.base.fix_table import list_fixes, select_fixes
 from gxsim.analysis.base.verdict import Verdict
 from gxsim.analysis.comparison.moves import PENDING_LABEL
 from gxsim.analysis.comparison.placement_diff import Difference
+from gxsim.analysis.outage.races import Outcome, race_objects, races_in_namespace
 from gxsim.analysis.outage.user_harms import has_modelled_outage
-from gxsim.analysis.runs.races import Outcome, race_objects, races_in_namespace
 from gxsim.analysis.targets.stakes import Urgency
 from gxsim.commands.changes.diff.report.cause_blocks import CauseBlock, list_cause_blocks
 from gxsim.commands.changes.diff.result import DiffResult

@@ -13,7 +13,7 @@ from gxsim.analysis.drain.blockers import NO_API_SERVER, NODE_DOWN, PREEMPTED
 from gxsim.analysis.drain.drain_plan import DrainPlan
 from gxsim.analysis.drain.upgrade_plan import NOT_READY, UpgradePlan
 from gxsim.analysis.outage.impact import worst_verdict
-from gxsim.analysis.runs.races import find_blocked_share, races_in_namespace
+from gxsim.analysis.outage.races import find_blocked_share, races_in_namespace
 from gxsim.analysis.targets.judge import Judge
 from gxsim.analysis.targets.severe_harm import SevereHarm
 from gxsim.analysis.targets.stakes import Urgency

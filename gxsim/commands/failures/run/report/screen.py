@@ -6,7 +6,7 @@ from dataclasses import replace
 
 from gxsim.analysis.base.fix_table import list_fixes
 from gxsim.analysis.outage.effects import Effect, StoreLoss
-from gxsim.analysis.runs.races import RACES
+from gxsim.analysis.outage.races import RACES
 from gxsim.analysis.scenario.result import Result
 from gxsim.commands.failures.run.report.expectations import (
     describe_assumed_runs,

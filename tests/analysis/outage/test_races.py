@@ -7,7 +7,8 @@ from typer.testing import CliRunner
 
 import gxsim
 from gxsim.analysis.base.verdict import Verdict
-from gxsim.analysis.runs.races import MAX_RUNS, MIN_RUNS, OrderSearch, Outcome, race_objects
+from gxsim.analysis.outage.races import Outcome, race_objects
+from gxsim.analysis.runs.order_search import MAX_RUNS, MIN_RUNS, OrderSearch
 from gxsim.cli import app as cli
 from tests.support import builders, node_pools
 
@@ -217,7 +218,7 @@ def test_a_pod_that_fits_nowhere_on_its_own_is_no_race(tmp_path, recorded):
 
 
 def test_ample_capacity_needs_no_further_runs(tmp_path, monkeypatch):
-    monkeypatch.delattr("gxsim.analysis.runs.races._list_outcomes")
+    monkeypatch.delattr("gxsim.analysis.outage.races._list_outcomes")
     objects = [*app("cart", "1", ["a"]), *app("web", "1", ["a"])]
     result = gxsim.lose(write_cluster(tmp_path, {"a": "4", "b": "4"}, *objects), "a", advise=False)
     assert len(result.races) == len(result.pending) == 0

@@ -3,7 +3,7 @@
 import pytest
 
 from gxsim.analysis.inputs.case import resolve_case
-from gxsim.analysis.runs.competition import Competition
+from gxsim.analysis.outage.competition import Competition
 from gxsim.analysis.runs.runner import RunSpec, SimulationStart, node_stop_fault, simulate_failures
 from gxsim.model.spec.fault import Fault, FaultSelector
 from tests.support import builders, node_pools
