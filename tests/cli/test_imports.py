@@ -83,7 +83,7 @@ UNUSED_BY_SIZE = (
 # The same for ``place``, if every pod fits.
 UNUSED_BY_PLACE = (
     "analysis.placement.scattered_capacity",
-    "analysis.runs.reschedule",
+    "analysis.fit",
     "analysis.targets.importance",
     "simulation.simulator",
 )

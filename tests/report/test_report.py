@@ -16,9 +16,9 @@ import pytest
 
 from gxsim.analysis.base.verdict import Verdict
 from gxsim.analysis.inputs.input_summary import summarise_input
-from gxsim.analysis.runs.reschedule import HEADROOM
 from gxsim.analysis.runs.tables import TABLE_NAMES, RunTables
 from gxsim.analysis.scenario.expectations import evaluate_expectations
+from gxsim.analysis.scenario.failure_headroom import HEADROOM
 from gxsim.analysis.scenario.impacts import with_impacts
 from gxsim.analysis.scenario.result import Result
 from gxsim.commands.failures.run.report.details import run_details

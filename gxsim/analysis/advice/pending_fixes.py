@@ -5,7 +5,8 @@ from dataclasses import replace
 
 import numpy as np
 
-from gxsim.analysis.buying.shortage import PendingPods
+from gxsim.analysis.fit.displaced_pods import NodeDisruption
+from gxsim.analysis.fit.outcomes import PendingPods
 from gxsim.analysis.outage.effects import MissingPods
 from gxsim.analysis.outage.impact import Impact
 from gxsim.analysis.remediation.causes import Unavailability, Unschedulable, find_fit_error, lacks_node
@@ -13,7 +14,6 @@ from gxsim.analysis.remediation.chooser import RemedyChooser
 from gxsim.analysis.remediation.proposal import Proposal
 from gxsim.analysis.remediation.propose import propose_fix
 from gxsim.analysis.remediation.unblock import Unblocker, WorkloadUnblocker, can_use_new_node
-from gxsim.analysis.runs.reschedule import NodeDisruption
 from gxsim.analysis.targets.assessment import Assessment
 from gxsim.analysis.targets.root_causes import root_causes_table
 from gxsim.kube.state import READY, ClusterState, pod_workload_key

@@ -14,6 +14,9 @@ import numpy as np
 
 from gxsim.analysis.advice.plan_nodes import SHORTAGES, find_nodes_for_failures, list_crowded_nodes
 from gxsim.analysis.advice.trial import Trial
+from gxsim.analysis.fit.displaced_pods import belongs_to_node, pods_on_nodes
+from gxsim.analysis.fit.orders import can_strand_pod
+from gxsim.analysis.fit.outcomes import pending_reason
 from gxsim.analysis.inputs.input_summary import rejected_pods_table
 from gxsim.analysis.outage.comparison import (
     DOWNTIME_NOISE_S,
@@ -33,11 +36,9 @@ from gxsim.analysis.outage.outages import RunSubjects
 from gxsim.analysis.placement.starved_pods import describe_new_attach_errors, find_cpu_shortages
 from gxsim.analysis.remediation.causes import Unavailability
 from gxsim.analysis.remediation.outcomes import NODE, ZONE, Outcomes, count_pending
-from gxsim.analysis.runs.arrival_orders import can_strand_pod
 from gxsim.analysis.runs.failures import BEGIN_S, FailureKey
 from gxsim.analysis.runs.order_search import MAX_RUNS
 from gxsim.analysis.runs.parallel import map_failures, map_runs
-from gxsim.analysis.runs.reschedule import belongs_to_node, pending_reason, pods_on_nodes
 from gxsim.analysis.runs.work_budget import WorkBudget, estimate_work
 from gxsim.analysis.targets.judge import Judge
 from gxsim.analysis.targets.scheduling_orders import compare_orders, list_stranded

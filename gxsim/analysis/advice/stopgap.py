@@ -9,6 +9,7 @@ from math import inf
 from typing import NamedTuple
 
 from gxsim.analysis.base.fix_table import Fix, Label
+from gxsim.analysis.fit.displaced_pods import pods_on_nodes
 from gxsim.analysis.gaps.assumed_cluster import has_assumed_nodes
 from gxsim.analysis.outage.outages import RunSubjects
 from gxsim.analysis.outage.simulated_failure import failure_horizon_s
@@ -25,7 +26,6 @@ from gxsim.analysis.remediation.remedy import Remedy
 from gxsim.analysis.remediation.safety import would_lose_data
 from gxsim.analysis.remediation.unblock import can_use_new_node
 from gxsim.analysis.runs.failures import BEGIN_S
-from gxsim.analysis.runs.reschedule import pods_on_nodes
 from gxsim.analysis.runs.runner import RunSpec, SimulationStart, node_stop_fault
 from gxsim.analysis.targets.judge import Judge
 from gxsim.analysis.targets.root_causes import Harm, RootCause

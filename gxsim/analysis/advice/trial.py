@@ -7,8 +7,10 @@ import numpy as np
 
 from gxsim.analysis.edits.edits import parse_edits
 from gxsim.analysis.edits.revisions import Revision
+from gxsim.analysis.fit.checker import FitChecker
+from gxsim.analysis.fit.outcomes import pending_despite_pools
+from gxsim.analysis.fit.sampling import choose_node_sets
 from gxsim.analysis.remediation.fixes import Shorthands, list_fix_changes
-from gxsim.analysis.runs.reschedule import choose_node_sets, pending_despite_pools, simulate_rescheduling
 from gxsim.analysis.runs.runner import SimulationStart
 from gxsim.errors import ScenarioError
 from gxsim.kube.state import NO_OWNER, PENDING, pod_top_owners, pod_workload_key
@@ -83,7 +85,7 @@ class Trial:
         """Count, by workload, the pods that stay Pending once those of *node* are rescheduled."""
         if node not in self._pending:
             state, profile = self.start.state, self.case.profile
-            result = simulate_rescheduling(state, [state.node_index[node]], profile)
+            result = FitChecker(state, profile).reschedule([state.node_index[node]])
             decisions = pending_despite_pools(result, profile)
             self._pending[node] = Counter(pod_workload_key(result.state, decision.pod) for decision in decisions)
         return self._pending[node]

@@ -15,7 +15,7 @@ from gxsim.analysis.after.objects import (
     merge,
 )
 from gxsim.analysis.after.workloads import build_owner_reference
-from gxsim.analysis.runs.reschedule import pending_reason
+from gxsim.analysis.fit.outcomes import pending_reason
 from gxsim.kube.controllers.volume.attach_detach import AttachedVolumes
 from gxsim.kube.controllers.workloads.job_counts import replaces_only_failed
 from gxsim.kube.kubelet.pod_timing import ObservedStartup, ObservedStartups

@@ -12,6 +12,7 @@ from gxsim.analysis.binpacking.binding import TargetCounts, bind_pods
 from gxsim.analysis.binpacking.groups import InterchangeablePods, PackingProblem
 from gxsim.analysis.binpacking.mixes import MixSolver
 from gxsim.analysis.binpacking.patterns import Cut, Ints, Pattern, PatternSolver
+from gxsim.analysis.fit.sampling import FailureTolerance
 from gxsim.kube.state import CPU, MEMORY, ClusterState
 from gxsim.kube.state.volume_nodes import disk_nodes
 from gxsim.model.k8s.node import zone_of
@@ -22,13 +23,6 @@ MAX_ZONES = 6  # for enumerating subsets of zones
 MAX_SIZES = 200  # for column generation
 MAX_GREEDY_PODS = 2000  # up to which a greedy packing is tried first
 MAX_CUTS = 12  # from column generation, per search for the cheapest mix
-
-
-class FailureTolerance(NamedTuple):
-    """The failure after which every pod must still fit: any ``nodes`` nodes, or any one ``zone``."""
-
-    nodes: int = 0
-    zone: bool = False
 
 
 class SurvivingNodes(NamedTuple):

@@ -4,7 +4,7 @@
 the failure. With one node fewer, some pod is. Only the later months of a plan do without proof of the latter; see
 ``NodeBuyer``.
 
-Start with ``buyer``, which adds nodes until a ``shortage`` ends. ``offers`` are the nodes to choose from, and their
+Start with ``buyer``, which adds nodes until a shortage ends. ``offers`` are the nodes to choose from, and their
 ``market`` describes them as numbers. ``trial_nodes`` adds them to a copy of the cluster. A fix buys from the
 ``copy_market``.
 

@@ -16,8 +16,8 @@ from numpy.typing import NDArray
 
 from gxsim.analysis.binpacking.patterns import Cut, Floats, Ints
 from gxsim.analysis.buying.market import Counts, NodeMarket
-from gxsim.analysis.buying.shortage import PendingPods
-from gxsim.analysis.runs.reschedule import belongs_to_node
+from gxsim.analysis.fit.displaced_pods import belongs_to_node
+from gxsim.analysis.fit.outcomes import PendingPods
 from gxsim.kube.state import PENDING
 from gxsim.loader.files.size_limits import MAX_NODES
 from gxsim.model.spec.expectation import Expectation

@@ -8,10 +8,10 @@ import numpy as np
 from numpy.typing import NDArray
 
 from gxsim.analysis.buying.offers import Offer, rank_existing_shapes
-from gxsim.analysis.buying.shortage import PendingPods
+from gxsim.analysis.fit.displaced_pods import belongs_to_node
+from gxsim.analysis.fit.outcomes import PendingPods
+from gxsim.analysis.fit.placer import PodPlacer
 from gxsim.analysis.placement.resource_measures import clone_without_pods, copy_pods
-from gxsim.analysis.runs.reschedule import belongs_to_node
-from gxsim.analysis.runs.trial_scheduler import TrialScheduler
 from gxsim.kube.controllers.admission.pod_control import NewPod
 from gxsim.kube.controllers.volume.ephemeral_claims import create_trial_pod
 from gxsim.kube.controllers.volume.immediate_claims import bind_immediately
@@ -94,7 +94,7 @@ def _place_daemons(state: ClusterState, nodes: Sequence[int], profile: Scheduler
     for node, owner in product(nodes, owners_of_kind(state, "DaemonSet")):
         daemons += missing_daemons(state, owner, nodes=[node])
     if pods := create_pods(state, daemons):
-        TrialScheduler(state, profile).place_pending(pods)
+        PodPlacer(state, profile).place_pending(pods)
 
 
 def find_pods_waiting_for_nodes(state: ClusterState, profile: SchedulerProfile) -> list[int]:

@@ -1,15 +1,13 @@
 """The capacity core that ``size``, ``forecast``, ``headroom`` and ``advise`` share.
 
-Start with ``feasibility``, which checks that every pod fits, also after a failure. The package ``buying`` adds nodes,
-within the ``pool_limits``, until the pods fit and the ``reserve_cuts`` keep the ``reserves``. ``sizing`` then seeks a
+The package ``fit`` checks that every pod fits, also after a failure. The package ``buying`` adds nodes, within the
+``pool_limits``, until they do and the ``reserve_cuts`` keep the ``reserves``. Start with ``sizing``, which then seeks a
 cheaper mix, or finds the nodes that can be removed.
 ``copies`` counts how many more pods fit, ``load`` finds how much more load is carried, and ``requests`` compares
 requests with usage. Without nodes, ``demand`` adds up the requests by the labels in ``node_selection``.
 
 This package decides:
 
-- Do all pods fit, now and after a failure? ``find_shortage`` in ``feasibility``.
-- Do they also fit in other orders? ``OrderTrial`` in ``order_trial``.
 - Does an autoscaled pool make up for a failure? ``let_pools_respond`` in ``pool_response``.
 - What does no number of nodes keep up? ``find_pinned_outages`` in ``pinned_outages``.
 - Which replicas does a plan hold if an HPA would undo a change? ``keep_requested_replicas`` in ``changes``.

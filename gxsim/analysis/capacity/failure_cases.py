@@ -4,15 +4,12 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 from itertools import islice
 
+from gxsim.analysis.fit.sampling import MAX_NODE_SETS, choose_copied_failures
 from gxsim.analysis.placement.webhook_failures import WebhookFailures
 from gxsim.analysis.runs.control_plane_failures import ControlPlaneFailures
 from gxsim.analysis.runs.parallel import Nodes
-from gxsim.analysis.runs.reschedule import MAX_NODE_SETS, choose_node_sets
 from gxsim.kube.state import ClusterState
 from gxsim.model.spec.model import Model
-
-MIN_FAILURES = 16  # checked even in the largest clusters
-MAX_POD_COPIES = 800_000  # total over all failures; each is simulated on its own copy of the state
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -45,12 +42,11 @@ def select_failure_cases(state: ClusterState, model: Model, webhooks: WebhookFai
     If there are too many, keep those that remove the most capacity, plus one that takes down the control plane or a
     webhook if any does.
     """
-    max_failures = min(MAX_NODE_SETS, max(MIN_FAILURES, MAX_POD_COPIES // max(1, len(state.pod_names))))
     control_plane = ControlPlaneFailures(state, model)
     return [
         _classify_failures(control_plane, webhooks, largest)
         for size in (1, 2)
-        if (largest := choose_node_sets(state, size, max_failures))
+        if (largest := choose_copied_failures(state, size))
     ]
 
 

@@ -5,8 +5,9 @@ from dataclasses import replace
 from functools import cached_property
 from typing import Any
 
+from gxsim.analysis.fit.checker import reschedule_stranded_pods
+from gxsim.analysis.fit.outcomes import pending_reason
 from gxsim.analysis.placement.place import BATCH_KINDS, Placed
-from gxsim.analysis.runs.reschedule import pending_reason, reschedule_stranded_pods
 from gxsim.kube.controllers.admission.admission import Admission, AdmissionError
 from gxsim.kube.controllers.volume.immediate_claims import bind_immediately
 from gxsim.kube.scheduler import Framework, SchedulerProfile, trial_state

@@ -16,7 +16,7 @@ from numpy.typing import NDArray
 
 from gxsim.analysis.buying.offers import rank_existing_shapes
 from gxsim.analysis.edits.stand_ins import find_original, is_stand_in
-from gxsim.analysis.runs.reschedule import belongs_to_node
+from gxsim.analysis.fit.displaced_pods import belongs_to_node
 from gxsim.kube.controllers.admission.node_name import selects_node
 from gxsim.kube.scheduler.plugins.taint_toleration import first_untolerated
 from gxsim.kube.state import CPU, MEMORY, ClusterState, pod_workload_key, top_owner

@@ -21,13 +21,12 @@ import numpy as np
 from numpy.typing import NDArray
 
 from gxsim.analysis.base.change import Change
-from gxsim.analysis.binpacking.kinds import FailureTolerance
-from gxsim.analysis.capacity.feasibility import Nodes, enumerate_failures, failure_kind
 from gxsim.analysis.capacity.load.load_placement import LoadPlacement, LoadPlacer
+from gxsim.analysis.fit.displaced_pods import belongs_to_node, is_pinned_to_nodes
+from gxsim.analysis.fit.sampling import FailureTolerance, choose_node_sets, enumerate_failures, failure_kind
 from gxsim.analysis.remediation.safety import check_edit, check_growth
 from gxsim.analysis.remediation.second_replica import is_assumed_stateless
-from gxsim.analysis.runs.pinned_pods import is_pinned_to_nodes
-from gxsim.analysis.runs.reschedule import belongs_to_node, choose_node_sets
+from gxsim.analysis.runs.parallel import Nodes
 from gxsim.analysis.utilisation.table import Limit, Utilisation
 from gxsim.kube.controllers.admission.admission import Admission
 from gxsim.kube.decode.pods import with_containers

@@ -8,7 +8,6 @@ from typing import Any
 from gxsim.analysis.advice.candidate import TrialFinding, draft_fix
 from gxsim.analysis.advice.try_fix import TrialBudget
 from gxsim.analysis.base.fix_table import Fix, Label, Measure
-from gxsim.analysis.buying.shortage import PendingPods
 from gxsim.analysis.capacity.capacity_fixes import Concern
 from gxsim.analysis.capacity.pending_pods import (
     NOW,
@@ -18,11 +17,12 @@ from gxsim.analysis.capacity.pending_pods import (
     list_pending_pods,
     tabulate_pending,
 )
+from gxsim.analysis.fit.checker import reschedule_stranded_pods
+from gxsim.analysis.fit.outcomes import PendingPods
 from gxsim.analysis.placement.cost import summarise_cost
 from gxsim.analysis.remediation.fixes import find_copied_node
 from gxsim.analysis.remediation.proposal import Proposal
 from gxsim.analysis.remediation.remedy import Remedy
-from gxsim.analysis.runs.reschedule import reschedule_stranded_pods
 from gxsim.kube.scheduler import SchedulerProfile
 from gxsim.kube.state import ClusterState
 from gxsim.loader.node_pools.membership import name_pools

@@ -5,14 +5,15 @@ from collections.abc import Iterable, Sequence
 from dataclasses import replace
 from typing import NamedTuple
 
-from gxsim.analysis.buying.shortage import PendingPods
 from gxsim.analysis.edits.stand_ins import find_original
+from gxsim.analysis.fit.checker import FitChecker
+from gxsim.analysis.fit.displaced_pods import list_pods_needing_nodes
+from gxsim.analysis.fit.outcomes import PendingPods, list_unplaced_pods
+from gxsim.analysis.fit.sampling import choose_node_sets
 from gxsim.analysis.remediation.causes import Unavailability
 from gxsim.analysis.remediation.proposal import Proposal
 from gxsim.analysis.remediation.unblock import Unblocker
 from gxsim.analysis.runs.parallel import Nodes
-from gxsim.analysis.runs.pinned_pods import list_pods_needing_nodes, list_unplaced_pods
-from gxsim.analysis.runs.reschedule import choose_node_sets, simulate_rescheduling
 from gxsim.kube.scheduler import SchedulerProfile
 from gxsim.kube.state import NO_OWNER, ClusterState, pod_top_owner
 from gxsim.loader.scenario.targets import workload_target
@@ -69,7 +70,7 @@ def tabulate_pending(situations: Iterable[PendingCounts]) -> Table:
 
 def find_pending_after(state: ClusterState, profile: SchedulerProfile, failed_nodes: Nodes) -> PendingPods:
     """Return the pods that could move but find no node once *failed_nodes* are down. There may be none."""
-    after = simulate_rescheduling(state, failed_nodes, profile, moving=list_pods_needing_nodes(state, failed_nodes))
+    after = FitChecker(state, profile).reschedule(failed_nodes, list_pods_needing_nodes(state, failed_nodes))
     lost = " and ".join(state.nodes[node].name for node in failed_nodes)
     pods = [decision.pod for decision in list_unplaced_pods(after)]
     return PendingPods(after.state, profile, pods, lost, nodes=failed_nodes)

@@ -8,9 +8,9 @@ and says how many they are.
 from collections.abc import Callable, Collection, Iterable
 
 from gxsim.analysis.buying.offers import Offer
-from gxsim.analysis.buying.shortage import PendingPods
 from gxsim.analysis.buying.trial_nodes import add_node
-from gxsim.analysis.runs.trial_scheduler import TrialScheduler
+from gxsim.analysis.fit.outcomes import PendingPods
+from gxsim.analysis.fit.placer import PodPlacer
 from gxsim.kube.controllers.admission.node_name import selects_node
 from gxsim.kube.node_pools.repair import assume_repairs
 from gxsim.kube.scheduler import trial_state
@@ -38,7 +38,7 @@ def let_pools_respond(shortage: PendingPods, autoscaled_nodes: Collection[int], 
         for launch in replacements:
             add_node(state, launch.node, profile, state.nodes[launch.replaces].name)
         if replacements:
-            pods = TrialScheduler(state, profile).place_pending(pods)
+            pods = PodPlacer(state, profile).place_pending(pods)
     shortage = shortage._replace(state=state, pods=pods)
     while shortage.pods and (smaller := _scale_up(shortage, list_offers(shortage))):
         shortage = smaller
@@ -55,7 +55,7 @@ def _scale_up(shortage: PendingPods, offers: Iterable[Offer]) -> PendingPods | N
             continue  # Adding a node to find that out takes far longer.
         state = trial_state(shortage.state)
         add_node(state, offer.node, shortage.profile, offer.like)
-        pods = TrialScheduler(state, shortage.profile).place_pending(shortage.pods)
+        pods = PodPlacer(state, shortage.profile).place_pending(shortage.pods)
         if len(pods) < len(shortage.pods):
             return shortage._replace(state=state, pods=pods)
     return None

@@ -11,10 +11,11 @@ from functools import cached_property
 import numpy as np
 from numpy.typing import NDArray
 
-from gxsim.analysis.binpacking.kinds import FailureTolerance
-from gxsim.analysis.buying.shortage import PendingPods
-from gxsim.analysis.capacity.feasibility import enumerate_failures, find_shortage_after, list_displaced_pods
 from gxsim.analysis.edits.stand_ins import is_stand_in
+from gxsim.analysis.fit.checker import FitChecker, find_shortage_after
+from gxsim.analysis.fit.displaced_pods import NodeDisruption, list_displaced_pods
+from gxsim.analysis.fit.outcomes import PendingPods
+from gxsim.analysis.fit.sampling import FailureTolerance, enumerate_failures
 from gxsim.kube.scheduler import SchedulerProfile
 from gxsim.kube.state import NO_OWNER, PENDING, ClusterState, pod_top_owner, pod_top_owners, pod_workload_key
 from gxsim.kube.state.selection import service_pod_mask
@@ -44,12 +45,12 @@ def find_spare_workloads(
     It is empty if any of them is needed.
     """
     replicas, excused = SpareReplicas(state, model), set[str]()
-    for nodes, zone in enumerate_failures(state, FailureTolerance(nodes=1)):
-        if shortage := find_shortage_after(state, profile, nodes, zone):
-            needed, spare = replicas.excuse(state, shortage)
-            if any(pod_workload_key(needed.state, pod) in workloads for pod in needed.pods):
-                return ()
-            excused.update(spare)
+    failures = enumerate_failures(state, FailureTolerance(nodes=1))
+    for shortage in FitChecker(state, profile, NodeDisruption.DRAIN).find_shortages(failures):
+        needed, spare = replicas.excuse(state, shortage)
+        if any(pod_workload_key(needed.state, pod) in workloads for pod in needed.pods):
+            return ()
+        excused.update(spare)
     return tuple(sorted(excused.intersection(workloads)))
 
 

@@ -24,13 +24,13 @@ from gxsim.analysis.edits.rollouts import (
     build_still_waiting_rows,
     loses_control_plane,
 )
+from gxsim.analysis.fit.checker import FitChecker
+from gxsim.analysis.fit.sampling import choose_single_nodes
 from gxsim.analysis.inputs.input_summary import InputSummary
 from gxsim.analysis.outage.effects import Effect
 from gxsim.analysis.placement.cost import COST, cost_table
 from gxsim.analysis.placement.place import NODE_REQUESTS, Placed
 from gxsim.analysis.placement.replacement_admission import REFUSED_REPLACEMENTS, find_newly_rejected_replacements
-from gxsim.analysis.runs.failure_rescheduler import FailureRescheduler
-from gxsim.analysis.runs.reschedule import choose_single_nodes
 from gxsim.loader.apply.immutable_fields import RejectedUpdate
 from gxsim.model.base.notes import ASSUMED, Note
 from gxsim.model.base.table import Column, Table, TableSchema
@@ -188,15 +188,15 @@ def compare_placements(
     change: RolloutResult | None = None,
     rejected: Sequence[RejectedUpdate] = (),
     *,
-    reschedulers: Sequence[FailureRescheduler] = (),
+    fit_checkers: Sequence[FitChecker] = (),
 ) -> Difference:
     """Compare the placements *old* and *new*.
 
     *change* is the rollout between them, and *rejected* lists the updates that the API server rejected. Bare pods and
-    StatefulSet pods are compared by name, others only by count. Pass the *reschedulers* of both sides to share
+    StatefulSet pods are compared by name, others only by count. Pass the *fit_checkers* of both sides to share
     their work.
     """
-    reschedulers = reschedulers or [FailureRescheduler(side.state, side.framework.profile) for side in (old, new)]
+    fit_checkers = fit_checkers or [FitChecker(side.state, side.framework.profile) for side in (old, new)]
     change = change or RolloutResult(placed=new)
     has_pools = bool(new.state.cluster.node_pools)
     return Difference(
@@ -206,7 +206,7 @@ def compare_placements(
         drifted_nodes=DRIFTED_NODES.table(list_drifted_nodes(change)) if has_pools or change.drifts else None,
         moves=build_moves_table(old, new),
         nodes=_build_nodes_table(old, new),
-        survival=survival_table(*map(pending_by_node, reschedulers)),
+        survival=survival_table(*map(pending_by_node, fit_checkers)),
         refused_updates=REFUSED_UPDATES.table(
             {"object": update.subject, "why": update.why, "exists": update.exists} for update in rejected
         ),
@@ -239,10 +239,10 @@ def _build_nodes_table(old: Placed, new: Placed) -> Table:
     )
 
 
-def pending_by_node(rescheduler: FailureRescheduler) -> dict[str, int]:
+def pending_by_node(fit_checker: FitChecker) -> dict[str, int]:
     """Return, by node name, how many pods would be Pending if that node failed."""
-    state = rescheduler.state
-    counts = rescheduler.count_pending(choose_single_nodes(state))
+    state = fit_checker.state
+    counts = fit_checker.count_pending(choose_single_nodes(state))
     return {state.nodes[failed_nodes[0]].name: count for failed_nodes, count in counts.items()}
 
 

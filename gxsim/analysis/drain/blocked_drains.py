@@ -8,8 +8,8 @@ import numpy as np
 
 from gxsim.analysis.drain.blockers import Obstacle
 from gxsim.analysis.drain.drain_run import find_drain_blockers
+from gxsim.analysis.fit.sampling import MAX_NODE_SETS
 from gxsim.analysis.runs.parallel import map_failures
-from gxsim.analysis.runs.reschedule import MAX_NODE_SETS
 from gxsim.analysis.runs.runner import SimulationStart
 from gxsim.analysis.runs.work_budget import estimate_work
 from gxsim.kube.controllers.disruption.pdb import pdbs_for_pod, pdbs_with_current_status

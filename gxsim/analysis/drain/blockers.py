@@ -7,6 +7,8 @@ from typing import Any, NamedTuple
 import numpy as np
 
 from gxsim.analysis.drain.evictions import NEW_NODE, NOT_ON_UNCORDON, UNCORDON, find_evicted_pods, index_pod_outcomes
+from gxsim.analysis.fit.checker import FitChecker
+from gxsim.analysis.fit.displaced_pods import NodeDisruption, belongs_to_node, rescheduling_blocker
 from gxsim.analysis.outage.effects import Effect
 from gxsim.analysis.outage.failed_jobs import is_recreated_with_node
 from gxsim.analysis.outage.lost_files import LostFiles, find_lost_files
@@ -26,12 +28,6 @@ from gxsim.analysis.remediation.recovery_actions import taint_command
 from gxsim.analysis.remediation.safety import check_edit, check_ephemeral_data
 from gxsim.analysis.remediation.unblock import Unblocker, can_use_new_node
 from gxsim.analysis.runs.parallel import Nodes
-from gxsim.analysis.runs.reschedule import (
-    NodeDisruption,
-    belongs_to_node,
-    rescheduling_blocker,
-    simulate_rescheduling,
-)
 from gxsim.analysis.runs.runner import CompletedRun, SimulationStart, simulate_failures
 from gxsim.analysis.state.pdb_eviction import explain_pdb
 from gxsim.kube.controllers.admission.node_name import allowed_nodes
@@ -367,7 +363,7 @@ def predict_obstacles(start: SimulationStart, node: int, drained_nodes: tuple[in
     Only the scheduler is consulted; nothing is simulated.
     """
     state = start.state
-    rescheduled = simulate_rescheduling(state, drained_nodes, start.case.profile, disruption=NodeDisruption.DRAIN)
+    rescheduled = FitChecker(state, start.case.profile, NodeDisruption.DRAIN).reschedule(drained_nodes)
     errors = {rescheduled.state.pod_key(decision.pod): decision.fit_error for decision in rescheduled.pending}
     pods = np.flatnonzero(state.pod_active & (state.pod_node == node)).tolist()
     return [

@@ -3,10 +3,10 @@
 from collections.abc import Iterable, Sequence
 from dataclasses import replace
 
+from gxsim.analysis.fit.displaced_pods import belongs_to_node
 from gxsim.analysis.outage.impact import Impact
 from gxsim.analysis.outage.observed_run import ObservedRun
 from gxsim.analysis.outage.roles import explain_failover, explain_switchovers
-from gxsim.analysis.runs.reschedule import belongs_to_node
 from gxsim.kube.controllers.disruption.pdb import pdbs_for_pod
 from gxsim.kube.state.service_table import get_service_table
 from gxsim.simulation.dependencies.graph import SERVICE

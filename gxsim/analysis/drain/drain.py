@@ -51,6 +51,7 @@ from gxsim.analysis.drain.metrics import build_ranges_table, collect_run_metrics
 from gxsim.analysis.drain.outages import find_affected_pods
 from gxsim.analysis.drain.pod_timings import find_extreme_timings
 from gxsim.analysis.edits.revisions import apply_changes
+from gxsim.analysis.fit.displaced_pods import pods_on_nodes
 from gxsim.analysis.gaps.assumed_cluster import notes_on_chosen_nodes, notes_on_unknown_placement, with_nodes_assumed
 from gxsim.analysis.gaps.external_controllers import workloads_on_nodes
 from gxsim.analysis.inputs.case import Input, resolve_case, with_settled_hpas
@@ -62,7 +63,6 @@ from gxsim.analysis.outage.quorum_loss import has_pending_voter
 from gxsim.analysis.outage.races import OrderRuns, pending_at_end_table, try_orders
 from gxsim.analysis.remediation.proposal import Proposal
 from gxsim.analysis.runs.parallel import map_failures
-from gxsim.analysis.runs.reschedule import pods_on_nodes
 from gxsim.analysis.runs.runner import SimulationStart, reuse_start
 from gxsim.analysis.runs.seeds import check_runs, start_extra_runs
 from gxsim.analysis.runs.work_budget import FIX_WORK, WorkBudget, count_work

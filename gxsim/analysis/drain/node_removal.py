@@ -20,11 +20,11 @@ from gxsim.analysis.drain.blockers import (
 from gxsim.analysis.drain.drain_run import find_drain_blockers, find_side_effects
 from gxsim.analysis.drain.evictions import build_eviction_table
 from gxsim.analysis.edits.rollout_result import NodeRemoval, RolloutResult, Rows
+from gxsim.analysis.fit.displaced_pods import belongs_to_node, pods_on_nodes
 from gxsim.analysis.inputs.case import with_settled_hpas
 from gxsim.analysis.outage.lost_files import predict_lost_files
 from gxsim.analysis.placement.place import BATCH_KINDS
 from gxsim.analysis.placement.scale_down import describe_scale_down_blockers
-from gxsim.analysis.runs.reschedule import belongs_to_node, pods_on_nodes
 from gxsim.analysis.runs.runner import CompletedRun, RunSpec, SimulationStart
 from gxsim.analysis.runs.tables import RunTables
 from gxsim.analysis.targets.severe_harm import SevereHarm, classify_severe_harm

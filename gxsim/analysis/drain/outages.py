@@ -12,7 +12,7 @@ from gxsim.analysis.drain.blockers import (
     Obstacle,
 )
 from gxsim.analysis.drain.downtime import DowntimeRange, QuorumDowntime, ServiceDowntime
-from gxsim.analysis.runs.reschedule import pods_on_nodes
+from gxsim.analysis.fit.displaced_pods import pods_on_nodes
 from gxsim.kube.controllers.disruption.pdb import pdbs_for_pod
 from gxsim.kube.datastores.catalog import keeps_data
 from gxsim.kube.state import NO_OWNER, ClusterState, pod_top_owner, pod_workload_key

@@ -6,7 +6,7 @@
 from collections.abc import Iterator
 
 from gxsim.analysis.drain.blockers import Obstacle
-from gxsim.analysis.runs.reschedule import NodeDisruption, belongs_to_node, rescheduling_blocker
+from gxsim.analysis.fit.displaced_pods import NodeDisruption, belongs_to_node, rescheduling_blocker
 from gxsim.kube.controllers.admission.node_name import allowed_nodes
 from gxsim.kube.scheduler.plugins.node_unschedulable import CORDON
 from gxsim.kube.state import ClusterState

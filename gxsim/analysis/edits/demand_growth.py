@@ -20,8 +20,8 @@ from numpy.typing import NDArray
 from gxsim.analysis.edits.load import LoadScope, resolve_load_scope
 from gxsim.analysis.edits.replica_growth import RESOURCES, SYSTEM_NAMESPACE, GrowthBasis, Key, ReplicaCap, parse_growth
 from gxsim.analysis.edits.stand_ins import build_stand_in, name_stand_in
+from gxsim.analysis.fit.displaced_pods import belongs_to_node
 from gxsim.analysis.placement.required_quotas import RequiredQuotas
-from gxsim.analysis.runs.reschedule import belongs_to_node
 from gxsim.errors import Argument, ScenarioError
 from gxsim.kube.apiserver.pod_requests import Quantities
 from gxsim.kube.controllers.admission.admission import Admission

@@ -4,8 +4,9 @@ from typing import NamedTuple
 
 import numpy as np
 
+from gxsim.analysis.fit.checker import FitChecker
+from gxsim.analysis.fit.displaced_pods import NodeDisruption, is_reschedulable
 from gxsim.analysis.placement.resource_measures import Amounts, RequestRewriter, ResourceMeasure
-from gxsim.analysis.runs.reschedule import NodeDisruption, is_reschedulable, simulate_rescheduling
 from gxsim.kube.demand.loaded_usage import LoadedUsage
 from gxsim.kube.scheduler import SchedulerProfile
 from gxsim.kube.state import CPU, MEMORY, ClusterState, pod_workload_key
@@ -53,5 +54,5 @@ def resize_to_p95(state: ClusterState, model: Model, profile: SchedulerProfile) 
     # Pods that are pinned to their node by a volume go first.
     moving.sort(key=lambda pod: is_reschedulable(trial, pod, [int(trial.pod_node[pod])], NodeDisruption.DRAIN))
     moving += trial.pending_pods()
-    placed = simulate_rescheduling(trial, (), profile, moving=moving, disruption=NodeDisruption.DRAIN)
+    placed = FitChecker(trial, profile, NodeDisruption.DRAIN).reschedule((), moving)
     return Resized(placed.state, measure, len(placed.pending))

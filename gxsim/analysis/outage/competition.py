@@ -6,7 +6,7 @@ from typing import TYPE_CHECKING
 import numpy as np
 from numpy.typing import NDArray
 
-from gxsim.analysis.runs.reschedule_precheck import ReschedulePrecheck
+from gxsim.analysis.fit.checker import FitChecker
 from gxsim.kube.controllers.disruption.pdb import pdbs_for_pod
 from gxsim.kube.scheduler import Framework
 from gxsim.kube.state import PENDING, ClusterState, pod_workload_kind
@@ -99,9 +99,9 @@ class Competition:
         # The pods that leave during the run may hold their room until after the new ones arrive.
         requested, at_start = state.requested.copy(), self._start.state.requested
         requested[: len(at_start)] = np.maximum(requested[: len(at_start)], at_start)
-        precheck = ReschedulePrecheck(state, self._start.case.profile)
+        checker = FitChecker(state, self._start.case.profile)
         pods = [pod for pod in movable if pod not in self._unplaceable]
-        return precheck.fit_in_any_order(pods, self._mask_steady_nodes(), requested)
+        return checker.is_certain_to_place(pods, self._mask_steady_nodes(), requested)
 
     @cached_property
     def _has_contended_pdb(self) -> bool:

@@ -14,12 +14,12 @@ from typing import NamedTuple
 
 import numpy as np
 
+from gxsim.analysis.fit.checker import FitChecker
+from gxsim.analysis.fit.displaced_pods import NodeDisruption, is_reschedulable, pods_on_nodes
 from gxsim.analysis.outage.job_preemption import JobPreemptionScreen
 from gxsim.analysis.outage.overload_screen import OverloadScreen
-from gxsim.analysis.runs.failure_rescheduler import FailureRescheduler
 from gxsim.analysis.runs.failures import Failure, FailureKind
 from gxsim.analysis.runs.parallel import Nodes
-from gxsim.analysis.runs.reschedule import NodeDisruption, is_reschedulable, pods_on_nodes
 from gxsim.analysis.runs.runner import has_slow_links
 from gxsim.kube.datastores.catalog import has_store_files
 from gxsim.kube.kubelet.node_local_data import data_directories, empty_dirs, host_paths
@@ -166,7 +166,7 @@ class FailureScreen:
 
     def has_ample_room(self, nodes: Nodes) -> bool:
         """Return True if every displaced pod provably fits, in any scheduling order. False is inconclusive."""
-        return self._capacity.rescheduler.passes_precheck(nodes)
+        return self._capacity.checker.is_certain_to_fit(nodes)
 
     def may_preempt(self, nodes: Nodes) -> bool:
         """Return True if replacement pods may preempt others, in some scheduling order."""
@@ -194,11 +194,11 @@ class FailureScreen:
 
     def all_pods_fit(self, nodes: Nodes) -> bool:
         """Return True if every displaced pod fits elsewhere without preemption. False is inconclusive."""
-        return self._capacity.all_pods_fit(nodes)
+        return self._capacity.checker.passes_screen(nodes)
 
     def may_leave_pods_pending(self, nodes: Nodes) -> bool:
         """Return True if a failure that looks harmless may leave a pod without a node."""
-        return not (self.impact(nodes).down or self._capacity.all_pods_fit(nodes))
+        return not (self.impact(nodes).down or self._capacity.checker.passes_screen(nodes))
 
     def find_stuck(self, nodes: Nodes) -> set[Vertex]:
         """Return the objects that go down and have no pod that is rescheduled. They probably stay down."""
@@ -241,7 +241,7 @@ class FailureScreen:
         blockers = impact.broken & self._start_dependencies
         if any(single.down and blockers - single.broken for single in single_impacts):
             return FailureRisk.LONGER_OUTAGE
-        all_pods_fit = self._capacity.all_pods_fit(failure.nodes)
+        all_pods_fit = self._capacity.checker.passes_screen(failure.nodes)
         if impact.down and not all_pods_fit:
             return FailureRisk.LONGER_OUTAGE
         if self.may_overload(failure.nodes):
@@ -431,7 +431,7 @@ class _CapacityBounds:
     """Conservative bounds on rescheduling. They add up per node, so that a pair costs no further scheduling."""
 
     def __init__(self, state: ClusterState, case: Case):
-        self._state, self.rescheduler = state, FailureRescheduler(state, case.profile)
+        self._state, self.checker = state, FitChecker(state, case.profile)
         self._by_node: dict[int, _Displaced] = {}
         self.jobs = JobPreemptionScreen(state, case.profile)
         model, bound = case.model, state.pod_active & (state.pod_node != PENDING)
@@ -451,18 +451,8 @@ class _CapacityBounds:
         self._unused = np.array(capacity) - used - reserved
         self._schedulable = state.allocatable[:, MEMORY] - state.requested[:, MEMORY]
 
-    def all_pods_fit(self, nodes: Nodes) -> bool:
-        """Return True if every displaced pod fits without preemption. False is inconclusive.
-
-        Where the bound fails for a single node, its pods are rescheduled. There are too many pairs for that.
-        """
-        pods, hosts = zip(*(self.rescheduler.count_hosts((node,)) for node in nodes), strict=True)
-        if min(hosts) - (len(nodes) - 1) >= sum(pods):
-            return True
-        return len(nodes) == 1 and self.rescheduler.has_slack(nodes)
-
     def may_preempt(self, nodes: Nodes) -> bool:
-        return any(self._displaced(node).can_preempt for node in nodes) and not self.all_pods_fit(nodes)
+        return any(self._displaced(node).can_preempt for node in nodes) and not self.checker.passes_screen(nodes)
 
     def may_evict_others(self, nodes: Nodes) -> bool:
         """Return True if replacement pods or later Jobs may preempt other pods, or memory may run out on a node."""

@@ -13,6 +13,7 @@ from typing import Any
 
 import numpy as np
 
+from gxsim.analysis.fit.sampling import choose_node_sets
 from gxsim.analysis.inputs.missing_kinds import has_preempted
 from gxsim.analysis.outage import simulated_failure
 from gxsim.analysis.outage.channel_stalls import predict_channel_stalls
@@ -30,7 +31,6 @@ from gxsim.analysis.outage.simulated_failure import SimulatedFailure
 from gxsim.analysis.placement.restarts import RestartChecks, check_restarts
 from gxsim.analysis.runs.failures import BEGIN_S, Failure, FailureKind, fail_nodes
 from gxsim.analysis.runs.parallel import map_runs
-from gxsim.analysis.runs.reschedule import choose_node_sets
 from gxsim.analysis.runs.runner import CompletedRun, RunSpec, SimulationStart, simulate_failures
 from gxsim.analysis.runs.work_budget import WORK_PER_DISPLACED_POD, WorkBudget, count_work
 from gxsim.kube.state import ClusterState

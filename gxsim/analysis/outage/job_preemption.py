@@ -5,8 +5,8 @@ from typing import NamedTuple
 import numpy as np
 from numpy.typing import NDArray
 
+from gxsim.analysis.fit.displaced_pods import is_reschedulable, pods_on_nodes
 from gxsim.analysis.runs.parallel import Nodes
-from gxsim.analysis.runs.reschedule import is_reschedulable, pods_on_nodes
 from gxsim.kube.scheduler import Framework, SchedulerProfile
 from gxsim.kube.state import ClusterState
 

@@ -6,12 +6,12 @@ from typing import NamedTuple
 
 import numpy as np
 
+from gxsim.analysis.fit.displaced_pods import NodeDisruption, is_reschedulable
 from gxsim.analysis.outage.effects import Effect
 from gxsim.analysis.outage.impact import Impact, object_ref
 from gxsim.analysis.outage.missing_pods import missing_pods_table
 from gxsim.analysis.outage.observed_run import ObservedRun
 from gxsim.analysis.outage.simulated_failure import SimulatedFailure
-from gxsim.analysis.runs.reschedule import NodeDisruption, is_reschedulable
 from gxsim.kube.datastores.catalog import has_disposable_files
 from gxsim.kube.kubelet.node_local_data import (
     can_restore_data,

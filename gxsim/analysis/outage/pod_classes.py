@@ -12,8 +12,8 @@ from typing import NamedTuple
 
 import numpy as np
 
+from gxsim.analysis.fit.displaced_pods import NodeDisruption, pods_on_nodes, rescheduling_blocker
 from gxsim.analysis.outage.failure_sweep import FailureSweep
-from gxsim.analysis.runs.reschedule import NodeDisruption, pods_on_nodes, rescheduling_blocker
 from gxsim.kube.controllers.node.node_lifecycle import UNREACHABLE
 from gxsim.kube.controllers.node.taint_eviction import toleration_s
 from gxsim.kube.kubelet.image_disk import explain_disk_shortage, find_fillable_disks

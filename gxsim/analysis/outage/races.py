@@ -19,8 +19,8 @@ from typing import TYPE_CHECKING, NamedTuple
 import numpy as np
 
 from gxsim.analysis.base.verdict import Verdict, derive_verdict
+from gxsim.analysis.fit.orders import can_strand_pod
 from gxsim.analysis.outage.competition import Competition
-from gxsim.analysis.runs.arrival_orders import can_strand_pod
 from gxsim.analysis.runs.order_search import MIN_RUNS, OrderSearch, count_shared_orders
 from gxsim.analysis.runs.parallel import Nodes, map_runs
 from gxsim.analysis.runs.preemption import Preemptor, find_service_preemptors

@@ -15,7 +15,7 @@ from gxsim.model.k8s.cluster import Cluster, Workload
 from gxsim.model.k8s.job import GANG_FIELDS, GANG_KEYS, KUEUE_LABEL
 from gxsim.simulation.reasons import Reason
 from gxsim.util.units import counted
-lazy from gxsim.analysis.runs.reschedule import pending_reason
+lazy from gxsim.analysis.fit.outcomes import pending_reason
 
 MAX_PODS_FOR_NEW_NODES = 1000  # for more, it is unknown whether node pools add enough nodes
 

@@ -10,9 +10,9 @@ import math
 from collections.abc import Iterator
 from typing import NamedTuple
 
+from gxsim.analysis.fit.checker import FitChecker
 from gxsim.analysis.placement.job_fit import count_parallel_pods
 from gxsim.analysis.placement.scale_up import ScaleUp
-from gxsim.analysis.runs.failure_rescheduler import FailureRescheduler
 from gxsim.analysis.runs.parallel import Nodes
 from gxsim.kube.apiserver.cron import min_interval_s
 from gxsim.kube.controllers.hpa.load import ConfiguredLoad, find_targets
@@ -73,13 +73,11 @@ class LaterPods:
     def __init__(self, state: ClusterState, case: Case):
         growth = ScaleUp(trial_state(state), case.profile)
         growth.add(_count_job_pods(state, case) | _count_scale_ups(state, case))
-        self._rescheduler = None if growth.unplaced else FailureRescheduler(growth.state, case.profile)
+        self._checker = None if growth.unplaced else FitChecker(growth.state, case.profile)
 
     def all_pods_fit(self, nodes: Nodes) -> bool:
         """Return True if all pods fit without preemption after *nodes* fail. False is inconclusive."""
-        if self._rescheduler is None:
-            return False
-        return self._rescheduler.passes_precheck(nodes) or self._rescheduler.has_slack(nodes)
+        return self._checker is not None and self._checker.fits_in_any_order(nodes)
 
 
 def _count_scale_ups(state: ClusterState, case: Case) -> dict[int, int]:

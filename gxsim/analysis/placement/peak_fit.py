@@ -8,11 +8,12 @@ from functools import cached_property
 
 import numpy as np
 
+from gxsim.analysis.fit.outcomes import pending_reason
+from gxsim.analysis.fit.placer import Rescheduler
 from gxsim.analysis.placement.later_pods import WorkloadPeak
 from gxsim.analysis.placement.new_node import NewNodePredictor
 from gxsim.analysis.placement.scale_up import ReplicaFactory
 from gxsim.analysis.runs.preemption import Preemptor
-from gxsim.analysis.runs.reschedule import Rescheduler, pending_reason
 from gxsim.analysis.state.service_status import find_unready_services
 from gxsim.kube.controllers.admission.admission import AdmissionError
 from gxsim.kube.datastores.resolution import find_stores

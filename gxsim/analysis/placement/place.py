@@ -42,7 +42,7 @@ from gxsim.simulation.reasons.broken_components import explain_stopped_component
 from gxsim.simulation.results.nodes import list_allocatable_cells
 from gxsim.util.rng import Streams
 from gxsim.util.sharing import SharedResults
-lazy from gxsim.analysis.runs.reschedule import pending_reason
+lazy from gxsim.analysis.fit.outcomes import pending_reason
 
 if TYPE_CHECKING:
     from gxsim.analysis.placement.scattered_capacity import ClearingMoves

@@ -12,8 +12,8 @@ from typing import NamedTuple
 import numpy as np
 from numpy.typing import NDArray
 
+from gxsim.analysis.fit.displaced_pods import belongs_to_node, is_reschedulable
 from gxsim.analysis.runs.failures import Failure, fail_nodes, zone_failures
-from gxsim.analysis.runs.reschedule import belongs_to_node, is_reschedulable
 from gxsim.kube.controllers.admission.node_name import selects_node
 from gxsim.kube.scheduler.plugins.taint_toleration import first_untolerated
 from gxsim.kube.state import READY, ClusterState

@@ -9,7 +9,7 @@ from typing import NamedTuple
 import numpy as np
 from numpy.typing import NDArray
 
-from gxsim.analysis.runs.reschedule import Rescheduling
+from gxsim.analysis.fit.outcomes import Rescheduling
 from gxsim.kube.controllers.admission.observed_admission import AdmittedPods
 from gxsim.kube.demand.loaded_usage import LoadedUsage
 from gxsim.kube.scheduler import SchedulerProfile, place, provisioned_volume, trial_state

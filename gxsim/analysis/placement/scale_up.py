@@ -5,8 +5,8 @@ from dataclasses import replace
 
 import numpy as np
 
+from gxsim.analysis.fit.outcomes import pending_reason
 from gxsim.analysis.placement.increments import find_pod_creators
-from gxsim.analysis.runs.reschedule import pending_reason
 from gxsim.kube.controllers.admission.admission import Admission, AdmissionError
 from gxsim.kube.controllers.admission.pod_control import NewPod
 from gxsim.kube.controllers.volume.attach_detach import VolumeHolders

@@ -12,9 +12,9 @@ from typing import NamedTuple
 import numpy as np
 from numpy.typing import NDArray
 
+from gxsim.analysis.fit.placer import Rescheduler
 from gxsim.analysis.placement.blocker_labels import resource_label
 from gxsim.analysis.placement.movable import list_evictable_pods
-from gxsim.analysis.runs.reschedule import Rescheduler
 from gxsim.kube.scheduler import Framework, SchedulerProfile, trial_state
 from gxsim.kube.state import ClusterState, pod_workload_key
 from gxsim.kube.state.usage import find_worst_overuse

@@ -4,8 +4,9 @@ from collections.abc import Mapping
 
 import numpy as np
 
+from gxsim.analysis.fit.checker import FitChecker
+from gxsim.analysis.fit.displaced_pods import NodeDisruption, belongs_to_node
 from gxsim.analysis.placement.cost import COST, summarise_cost
-from gxsim.analysis.runs.reschedule import NodeDisruption, belongs_to_node, simulate_rescheduling
 from gxsim.kube.scheduler import SchedulerProfile
 from gxsim.kube.state import NO_OWNER, PENDING, ClusterState
 from gxsim.model.base.table import Column, Table, TableSchema
@@ -30,7 +31,7 @@ def compare_schedulers(state: ClusterState, profiles: Mapping[str, SchedulerProf
     moving = [pod for pod in _workload_pods(state) if state.pod_owner[pod] != NO_OWNER]
     rows = []
     for name, profile in profiles.items():
-        after = simulate_rescheduling(state, (), profile, disruption=NodeDisruption.DRAIN, moving=moving).state
+        after = FitChecker(state, profile, NodeDisruption.DRAIN).reschedule((), moving).state
         nodes = after.pod_node[_workload_pods(after)].tolist()
         used = sorted(set(nodes) - {PENDING})
         cost = summarise_cost([after.nodes[node] for node in used])

@@ -5,10 +5,10 @@ from contextlib import suppress
 
 import numpy as np
 
+from gxsim.analysis.fit.checker import FitChecker
 from gxsim.analysis.placement.increments import Increment
 from gxsim.analysis.placement.resource_measures import REQUESTS, RequestRewriter
 from gxsim.analysis.runs.parallel import Nodes
-from gxsim.analysis.runs.reschedule import simulate_rescheduling
 from gxsim.kube.controllers.admission.admission import Admission, AdmissionError
 from gxsim.kube.scheduler import SchedulerProfile
 from gxsim.kube.state import PENDING, ClusterState, pod_top_owners
@@ -55,7 +55,7 @@ class WebhookFailures:
     def _find_permanently_down(self, failed_nodes: Nodes, down_workloads: set[Vertex]) -> list[Webhook]:
         """Return the webhooks that stay down once all workloads that can be rescheduled and admitted are back."""
         state = self._state
-        moved = {pod for pod, _ in simulate_rescheduling(state, failed_nodes, self._profile).moved}
+        moved = {pod for pod, _ in FitChecker(state, self._profile).reschedule(failed_nodes).moved}
         while True:
             failing = self._find_down(failed_nodes, down_workloads)
             recovered = {

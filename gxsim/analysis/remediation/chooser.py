@@ -13,6 +13,7 @@ from functools import cached_property, reduce
 from itertools import chain
 from typing import NamedTuple
 
+from gxsim.analysis.fit.displaced_pods import NodeDisruption, pods_on_nodes
 from gxsim.analysis.gaps.assumed_cluster import has_assumed_nodes
 from gxsim.analysis.outage.effects import Effect, ErrorCause, FailedConnections, Overloaded, Pauses
 from gxsim.analysis.outage.impact import Impact, is_election, is_route
@@ -47,7 +48,6 @@ from gxsim.analysis.remediation.safety import NEEDS_REPLICATION, check_fixes
 from gxsim.analysis.remediation.spot_remedies import is_store, propose_on_demand
 from gxsim.analysis.remediation.unblock import Unblocker, WorkloadUnblocker
 from gxsim.analysis.remediation.unready_pods import propose_for_unready
-from gxsim.analysis.runs.reschedule import NodeDisruption, pods_on_nodes
 from gxsim.analysis.targets.applications import CONTROL_PLANE_APPLICATION
 from gxsim.analysis.targets.judge import Judge, Judgement, Status
 from gxsim.analysis.targets.luck import MIN_REDUNDANT, Luck

@@ -9,6 +9,7 @@ import numpy as np
 
 from gxsim.analysis.base.change import Change
 from gxsim.analysis.base.patch import Patch
+from gxsim.analysis.fit.displaced_pods import NodeDisruption
 from gxsim.analysis.outage.roles import role_candidates, role_keys
 from gxsim.analysis.placement.increments import ReplicaIncrement
 from gxsim.analysis.placement.resource_measures import REQUESTS, RequestRewriter
@@ -25,7 +26,6 @@ from gxsim.analysis.remediation.safety import check_edit, list_replica_objection
 from gxsim.analysis.remediation.second_replica import is_assumed_stateless
 from gxsim.analysis.remediation.unblock import Unblocker
 from gxsim.analysis.remediation.unready_pods import propose_for_broken_components, propose_for_unready
-from gxsim.analysis.runs.reschedule import NodeDisruption
 from gxsim.kube.controllers.admission.admission import Admission, AdmissionError
 from gxsim.kube.controllers.disruption.pdb import compute_pdb_status, pdbs_for_labels, pdbs_for_pod
 from gxsim.kube.controllers.operators.copy_eviction import plan_copy_eviction

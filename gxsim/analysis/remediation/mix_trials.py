@@ -5,18 +5,12 @@ from dataclasses import replace
 from functools import cached_property
 
 from gxsim.analysis.buying.trial_nodes import add_copies
+from gxsim.analysis.fit.checker import FitChecker
+from gxsim.analysis.fit.displaced_pods import NodeDisruption, is_reschedulable, list_pods_needing_nodes
+from gxsim.analysis.fit.outcomes import Rescheduling, pending_despite_pools
+from gxsim.analysis.fit.placer import PodPlacer
 from gxsim.analysis.remediation.causes import Unavailability
 from gxsim.analysis.runs.parallel import Nodes
-from gxsim.analysis.runs.pinned_pods import list_pods_needing_nodes
-from gxsim.analysis.runs.reschedule import (
-    NodeDisruption,
-    Rescheduling,
-    is_reschedulable,
-    pending_despite_pools,
-    simulate_rescheduling,
-)
-from gxsim.analysis.runs.reschedule_precheck import ReschedulePrecheck
-from gxsim.analysis.runs.trial_scheduler import TrialScheduler
 from gxsim.kube.scheduler import SchedulerProfile, trial_state
 from gxsim.kube.state import ClusterState
 
@@ -34,12 +28,12 @@ class MixTrial:
 
     def is_harmless(self, failure: Unavailability) -> bool:
         """Return True if a cheap test shows that no pod stays Pending. False is inconclusive."""
-        if failure.pending or self._disruption is NodeDisruption.DRAIN:
+        if failure.pending:
             return False
         state, nodes = self._settled, self._list_failed_nodes(failure)
         if not all(is_reschedulable(state, pod, nodes) for pod in list_pods_needing_nodes(state, nodes)):
             return False
-        return self._precheck.all_pods_fit(nodes)
+        return self._checker.is_certain_to_fit(nodes)
 
     def reschedule(self, failure: Unavailability, *, awaits_repair: bool) -> Rescheduling:
         """Reschedule the pods of *failure* in a copy. Those for which an autoscaler adds a node are not ``pending``.
@@ -48,7 +42,7 @@ class MixTrial:
         """
         state, nodes = self._joined if failure.pending else self._settled, self._list_failed_nodes(failure)
         moving = failure.pending or list_pods_needing_nodes(state, nodes, self._disruption)
-        after = simulate_rescheduling(state, nodes, self._profile, disruption=self._disruption, moving=moving)
+        after = FitChecker(state, self._profile, self._disruption).reschedule(nodes, moving)
         autoscaled = [pool for pool in state.cluster.node_pools if pool.autoscaler]
         replaced = tuple(
             row for row in nodes if awaits_repair or any(pool.has(state.nodes[row]) for pool in autoscaled)
@@ -66,9 +60,9 @@ class MixTrial:
         if not (self._new_nodes and self._joined.pending_pods()):
             return self._joined
         state = trial_state(self._joined, with_history=False)
-        TrialScheduler(state, self._profile).place_pending()
+        PodPlacer(state, self._profile).place_pending()
         return state
 
     @cached_property
-    def _precheck(self) -> ReschedulePrecheck:
-        return ReschedulePrecheck(self._settled, self._profile)
+    def _checker(self) -> FitChecker:
+        return FitChecker(self._settled, self._profile, self._disruption)

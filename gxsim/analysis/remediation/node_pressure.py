@@ -8,6 +8,7 @@ from collections.abc import Collection
 from dataclasses import replace
 from math import ceil
 
+from gxsim.analysis.fit.displaced_pods import pods_on_nodes
 from gxsim.analysis.placement.memory_pressure import MemoryOverrun
 from gxsim.analysis.placement.replacement_fit import ReplacementFit
 from gxsim.analysis.remediation.changes import set_field
@@ -15,7 +16,6 @@ from gxsim.analysis.remediation.neighbours import find_neighbour
 from gxsim.analysis.remediation.proposal import Proposal
 from gxsim.analysis.remediation.remedy import Remedy
 from gxsim.analysis.remediation.safety import check_replaceable
-from gxsim.analysis.runs.reschedule import pods_on_nodes
 from gxsim.kube.kubelet.node_local_data import data_directories, working_dirs
 from gxsim.kube.kubelet.pressure import DISK_PRESSURE
 from gxsim.kube.kubelet.storage_limits import STORAGE

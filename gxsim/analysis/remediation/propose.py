@@ -11,6 +11,7 @@ from math import ceil, isfinite
 import numpy as np
 
 from gxsim.analysis.base.change import Change
+from gxsim.analysis.fit.displaced_pods import rescheduling_blocker
 from gxsim.analysis.placement.memory_pressure import find_worst_overrun
 from gxsim.analysis.placement.new_node import NewNodePredictor
 from gxsim.analysis.remediation.actions import choose_action, describe_grounds, is_left_to_owner
@@ -82,7 +83,6 @@ from gxsim.analysis.remediation.usable_nodes import (
     find_usable_nodes,
     needs_min_domains,
 )
-from gxsim.analysis.runs.reschedule import rescheduling_blocker
 from gxsim.analysis.state.unready_pods import find_reported_pod
 from gxsim.kube.controllers.disruption.pdb import WITHOUT_SCALE, pdbs_for_labels, uses_controller_scale
 from gxsim.kube.demand.containers import find_memory_peaks

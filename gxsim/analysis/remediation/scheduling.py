@@ -12,6 +12,7 @@ import numpy as np
 
 from gxsim.analysis.buying.copy_market import choose_node_to_copy
 from gxsim.analysis.buying.trial_nodes import add_copies
+from gxsim.analysis.fit.displaced_pods import pods_on_nodes
 from gxsim.analysis.placement.blocker_labels import describe_blockers, resource_label
 from gxsim.analysis.remediation.causes import Confined, Unschedulable
 from gxsim.analysis.remediation.changes import list_changes
@@ -32,7 +33,6 @@ from gxsim.analysis.remediation.safety import (
 )
 from gxsim.analysis.remediation.unbound_claims import propose_for_unbound_claim
 from gxsim.analysis.remediation.usable_nodes import find_usable_nodes, lacks_on_demand_node, list_untolerated_keys
-from gxsim.analysis.runs.reschedule import pods_on_nodes
 from gxsim.kube.controllers.admission.node_name import allowed_nodes
 from gxsim.kube.controllers.volume.ephemeral_claims import create_trial_pod
 from gxsim.kube.scheduler import DEFAULT_PROFILE, Framework, SchedulerProfile, trial_state

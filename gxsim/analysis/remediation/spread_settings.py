@@ -3,16 +3,14 @@
 from collections.abc import Mapping, Sequence
 from dataclasses import replace
 
+from gxsim.analysis.fit.checker import FitChecker
+from gxsim.analysis.fit.outcomes import Rescheduling
 from gxsim.analysis.remediation.changes import set_field
 from gxsim.analysis.remediation.patches import honor_taints_patch
 from gxsim.analysis.remediation.proposal import Proposal
 from gxsim.analysis.remediation.remedy import Remedy
 from gxsim.analysis.remediation.safety import check_replaceable
 from gxsim.analysis.runs.parallel import Nodes
-from gxsim.analysis.runs.reschedule import (
-    Rescheduling,
-    simulate_rescheduling,
-)
 from gxsim.kube.controllers.volume.ephemeral_claims import create_trial_pod
 from gxsim.kube.scheduler import Decision, Framework, SchedulerProfile
 from gxsim.kube.state import NO_OWNER, ClusterState, pod_top_owner
@@ -28,7 +26,7 @@ def propose_settings(
     state: ClusterState, profile: SchedulerProfile, pods: Sequence[int], failed: Nodes
 ) -> Proposal | None:
     """Return only the settings that let some of the Pending *pods* run while the nodes *failed* are down."""
-    _, honoring = try_settings(simulate_rescheduling(state, failed, profile, moving=pods), profile)
+    _, honoring = try_settings(FitChecker(state, profile).reschedule(failed, pods), profile)
     return propose_honoring(honoring) if honoring else None
 
 

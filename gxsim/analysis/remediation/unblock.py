@@ -21,8 +21,9 @@ import numpy as np
 from gxsim.analysis.buying.buyer import NodeBuyer, OfferMask
 from gxsim.analysis.buying.copy_market import CopyMarket
 from gxsim.analysis.buying.market import Counts
-from gxsim.analysis.buying.shortage import PendingPods
 from gxsim.analysis.buying.trial_nodes import find_accepting_offers
+from gxsim.analysis.fit.displaced_pods import NodeDisruption, pods_on_nodes
+from gxsim.analysis.fit.outcomes import PendingPods
 from gxsim.analysis.gaps.assumed_cluster import has_assumed_nodes
 from gxsim.analysis.placement.admission_denials import describe_quota_limits
 from gxsim.analysis.placement.blocker_labels import describe_blockers
@@ -40,10 +41,6 @@ from gxsim.analysis.remediation.scheduling import STAYS_ATTACHED, propose_new_no
 from gxsim.analysis.remediation.spread_settings import propose_honoring, try_settings
 from gxsim.analysis.remediation.usable_nodes import find_usable_nodes
 from gxsim.analysis.runs.parallel import Nodes
-from gxsim.analysis.runs.reschedule import (
-    NodeDisruption,
-    pods_on_nodes,
-)
 from gxsim.kube.apiserver.pod_requests import Quantities
 from gxsim.kube.controllers.admission.node_name import selects_node
 from gxsim.kube.scheduler import Decision, SchedulerProfile

@@ -1,8 +1,5 @@
 """Simulate failures from an initial state, in this process or in others. Start with ``runner``.
 
-``reschedule`` predicts where displaced pods go without the simulation's clock. For many failures of one cluster,
-``failure_rescheduler`` gives the same answers sooner, with the ``reschedule_precheck`` and the ``trial_scheduler``.
-
 This package decides:
 
 - Where do independent runs go, and when do workers start? ``map_runs`` in ``parallel``.

@@ -16,7 +16,6 @@ from gxsim.analysis.inputs.input_summary import InputSummary, SingleRun, missing
 from gxsim.analysis.inputs.missing_kinds import add_missing_kind_notes, has_preempted
 from gxsim.analysis.inputs.replay_case import prepare_replay
 from gxsim.analysis.outage.observed_run import ObservedRun
-from gxsim.analysis.runs.reschedule import node_failure_headroom
 from gxsim.analysis.runs.runner import CompletedRun, RunSpec, SimulationStart, simulate_failures
 from gxsim.analysis.runs.seeds import check_runs, start_extra_runs
 from gxsim.analysis.runs.tables import TABLE_NAMES, RunTables
@@ -24,6 +23,7 @@ from gxsim.analysis.scenario import data_plane
 from gxsim.analysis.scenario.data_loss import WRITES_LOST, check_restores, writes_lost_table
 from gxsim.analysis.scenario.downtimes import DOWNTIMES, reads_downtimes
 from gxsim.analysis.scenario.expectations import ExpectationResult, evaluate_expectations
+from gxsim.analysis.scenario.failure_headroom import node_failure_headroom
 from gxsim.analysis.scenario.impacts import measure_downtimes, with_impacts
 from gxsim.analysis.scenario.pauses import PAUSES, pauses_table
 from gxsim.analysis.scenario.result import Result

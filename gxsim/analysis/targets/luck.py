@@ -16,9 +16,9 @@ from functools import cached_property
 
 import numpy as np
 
+from gxsim.analysis.fit.displaced_pods import NodeDisruption, is_reschedulable
 from gxsim.analysis.outage.find_impacts import find_impacts
 from gxsim.analysis.outage.impact import Effect, Impact
-from gxsim.analysis.runs.reschedule import NodeDisruption, is_reschedulable
 from gxsim.analysis.state.colocation import Colocation, Replicas, find_pinned_nodes
 from gxsim.analysis.targets.judge import Judge, Judgement
 from gxsim.kube.controllers.disruption.pdb import pdbs_for_labels

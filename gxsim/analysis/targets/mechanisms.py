@@ -9,10 +9,10 @@ from dataclasses import dataclass, field, replace
 from functools import cached_property
 from typing import NamedTuple
 
+from gxsim.analysis.fit.displaced_pods import NodeDisruption, rescheduling_blocker
 from gxsim.analysis.gaps.assumed_cluster import has_assumed_nodes
 from gxsim.analysis.outage.effects import DrainOutage, Effect, OomKill, Pauses
 from gxsim.analysis.outage.impact import Impact, is_election, is_route
-from gxsim.analysis.runs.reschedule import NodeDisruption, rescheduling_blocker
 from gxsim.analysis.state.unready_pods import explain_unready, find_reported_pod
 from gxsim.analysis.targets.judge import Judge
 from gxsim.analysis.targets.root_causes import RootCause

@@ -6,12 +6,12 @@ from typing import NamedTuple
 
 from gxsim.analysis.base.fix_table import Fix, select_fixes
 from gxsim.analysis.base.verdict import Verdict
-from gxsim.analysis.buying.shortage import PendingPods
 from gxsim.analysis.capacity.capacity_fixes import Concern
 from gxsim.analysis.capacity.pending_pods import name_workload
 from gxsim.analysis.capacity.sizing.limit import surviving_nodes
 from gxsim.analysis.edits.demand_growth import AddedDemand
 from gxsim.analysis.edits.replica_growth import ReplicaCap
+from gxsim.analysis.fit.outcomes import PendingPods
 from gxsim.analysis.placement.blocker_labels import list_blockers, resource_label, without_minor_shortages
 from gxsim.analysis.placement.reserves import ReserveCheck
 from gxsim.analysis.placement.unschedulable import INELIGIBLE_NODES

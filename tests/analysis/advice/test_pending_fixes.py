@@ -4,7 +4,7 @@ import pytest
 
 import gxsim
 from gxsim.analysis.advice.pending_fixes import propose_for_bound_pod, propose_for_failures
-from gxsim.analysis.buying.shortage import PendingPods
+from gxsim.analysis.fit.outcomes import PendingPods
 from gxsim.analysis.remediation.causes import Confined, Unavailability
 from gxsim.analysis.remediation.propose import propose_fix
 from gxsim.analysis.remediation.remedy import Remedy

@@ -9,9 +9,9 @@ import pytest
 
 import gxsim
 from gxsim.analysis.base.verdict import Verdict
-from gxsim.analysis.binpacking.kinds import FailureTolerance
 from gxsim.analysis.buying.buyer import SINGLE_SHAPE_TRIES, NodeBuyer, approach_from_below, bisect, gallop
 from gxsim.analysis.capacity.sizing import mix_search
+from gxsim.analysis.fit.sampling import FailureTolerance
 from gxsim.commands.capacity.forecast.plan.cluster import PlannedCluster
 from gxsim.commands.capacity.forecast.plan.expansion import MonthExpansion
 from tests.support import builders as b

@@ -23,12 +23,13 @@ from gxsim.analysis.capacity.copies.free_capacity import (
     find_attached_volumes,
 )
 from gxsim.analysis.capacity.copies.requested_increment import build_replica_increment, median_pod
+from gxsim.analysis.fit.engines.reschedule import simulate_rescheduling
+from gxsim.analysis.fit.engines.trial import TrialScheduler
+from gxsim.analysis.fit.sampling import choose_node_sets
 from gxsim.analysis.placement.increments import PodIncrement, StatefulSetIncrement
 from gxsim.analysis.placement.replacement_admission import find_newly_rejected_replacements, find_rejected_replacements
 from gxsim.analysis.placement.resource_measures import RequestRewriter, resource_measures
 from gxsim.analysis.runs import parallel as each_loss
-from gxsim.analysis.runs.reschedule import choose_node_sets, simulate_rescheduling
-from gxsim.analysis.runs.trial_scheduler import TrialScheduler
 from gxsim.commands.capacity.headroom.headroom import compute_headroom
 from gxsim.kube.controllers.workloads.stateful_set import POD_NAME_LABEL
 from gxsim.kube.scheduler import SchedulerProfile
@@ -208,7 +209,7 @@ def calls_of_headroom(nodes: int) -> Counter[str]:
         patch.object(ClusterState, "request_vector", autospec=True, side_effect=ClusterState.request_vector) as amounts,
         patch.object(Requirement, "matches", autospec=True, side_effect=Requirement.matches) as matches,
         patch("gxsim.commands.capacity.headroom.headroom.shape_table"),
-        patch("gxsim.analysis.capacity.failure_cases.MAX_NODE_SETS", nodes),
+        patch("gxsim.analysis.fit.sampling.MAX_NODE_SETS", nodes),
     ):
         assert compute_headroom(state, median_pod(state)).fits
     on_hosts = sum(call.args[0].key == HOSTNAME for call in matches.call_args_list)

@@ -7,6 +7,8 @@ from fractions import Fraction
 import pytest
 
 import gxsim
+from gxsim.analysis.fit.displaced_pods import NodeDisruption
+from gxsim.analysis.fit.engines.reschedule import simulate_rescheduling
 from gxsim.analysis.inputs.case import resolve_case
 from gxsim.analysis.remediation import unblock
 from gxsim.analysis.remediation.causes import Preempted, Unavailability, Unschedulable
@@ -15,7 +17,6 @@ from gxsim.analysis.remediation.proposal import Proposal
 from gxsim.analysis.remediation.remedy import Remedy
 from gxsim.analysis.remediation.unblock import SharedUnblocker, Unblocker, WorkloadUnblocker, raise_quota_for_all
 from gxsim.analysis.runs.preemption import Preemptor
-from gxsim.analysis.runs.reschedule import NodeDisruption, simulate_rescheduling
 from gxsim.analysis.runs.runner import SimulationStart
 from gxsim.loader.nodes import assumed_nodes
 from gxsim.model.base.object_ref import ObjectRef

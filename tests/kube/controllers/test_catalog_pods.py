@@ -4,7 +4,7 @@ import pytest
 
 import gxsim
 from gxsim.analysis.base.verdict import Verdict
-from gxsim.analysis.runs.reschedule import is_reschedulable
+from gxsim.analysis.fit.displaced_pods import is_reschedulable
 from gxsim.analysis.runs.runner import SimulationStart
 from tests.support import builders as k8s
 

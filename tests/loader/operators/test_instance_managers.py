@@ -4,7 +4,7 @@ import pytest
 
 import gxsim
 from gxsim.analysis.buying.trial_nodes import add_copies
-from gxsim.analysis.runs.pinned_pods import can_be_emptied
+from gxsim.analysis.fit.displaced_pods import can_be_emptied
 from gxsim.analysis.runs.runner import SimulationStart
 from gxsim.commands.capacity.headroom.shapes import SMALLEST
 from gxsim.kube.state import CPU

@@ -10,6 +10,7 @@ from numpy.typing import NDArray
 
 from gxsim.analysis.capacity.copies.identical_replicas import attachable_copies, is_representative
 from gxsim.analysis.capacity.copies.preemption import admitted_templates
+from gxsim.analysis.fit.outcomes import Rescheduling
 from gxsim.analysis.placement.increments import Increment, Tenant
 from gxsim.analysis.placement.resource_measures import (
     REQUESTS,
@@ -23,7 +24,6 @@ from gxsim.analysis.placement.resource_measures import (
     find_pod_moves,
 )
 from gxsim.analysis.placement.unschedulable import limiting_reason
-from gxsim.analysis.runs.reschedule import Rescheduling
 from gxsim.kube.controllers.admission.admission import Admission, AdmissionError
 from gxsim.kube.controllers.volume.attach_detach import VolumeHolders
 from gxsim.kube.kubelet.image_disk import explain_disk_shortage, has_small_disks

@@ -9,12 +9,13 @@ from numpy.typing import NDArray
 
 from gxsim.analysis.capacity.copies.free_capacity import CapacityAfterFailures, SearchOptions, count_capacity
 from gxsim.analysis.capacity.copies.requested_increment import median_pod
+from gxsim.analysis.fit.checker import FitChecker
+from gxsim.analysis.fit.sampling import MAX_NODE_SETS, choose_node_sets
 from gxsim.analysis.placement.increments import PodIncrement
 from gxsim.analysis.placement.place import Placed
 from gxsim.analysis.placement.pool_requests import measure_cluster
 from gxsim.analysis.placement.resource_measures import REQUESTS
 from gxsim.analysis.runs.parallel import Nodes, map_failures
-from gxsim.analysis.runs.reschedule import MAX_NODE_SETS, choose_node_sets, simulate_rescheduling
 from gxsim.kube.scheduler import SchedulerProfile
 from gxsim.kube.scheduler.skews import measure_skews
 from gxsim.kube.state import CPU, MEMORY, NO_OWNER, PENDING, ClusterState, owner_name, pod_top_owners
@@ -170,7 +171,7 @@ def _measure_resilience(
     capacities = CapacityAfterFailures(state, typical, [REQUESTS], search)
 
     def evaluate(failed_nodes: Nodes) -> tuple[int, int]:
-        rescheduled = simulate_rescheduling(state, failed_nodes, profile)
+        rescheduled = FitChecker(state, profile).reschedule(failed_nodes)
         return len(rescheduled.pending), capacities.after(rescheduled)[0].fits if len(failed_nodes) == 1 else now
 
     failures = [*choose_node_sets(state, 1, max_failures), *choose_node_sets(state, 2, max_failures)]

@@ -22,13 +22,13 @@ from gxsim.analysis.capacity.load.load_result import (
 from gxsim.analysis.edits.edits import parse_edits
 from gxsim.analysis.edits.load import LoadScope
 from gxsim.analysis.edits.revisions import Revision
+from gxsim.analysis.fit.sampling import choose_node_sets
 from gxsim.analysis.inputs.case import with_settled_hpas
 from gxsim.analysis.outage.effects import Effect, Overloaded
 from gxsim.analysis.outage.failure_sweep import FailureSweep
 from gxsim.analysis.placement.place import Placed
 from gxsim.analysis.runs.failures import Failure, FailureKind, fail_nodes, zone_failures
 from gxsim.analysis.runs.parallel import Nodes
-from gxsim.analysis.runs.reschedule import choose_node_sets
 from gxsim.analysis.runs.runner import SimulationStart
 from gxsim.analysis.runs.work_budget import WORK_PER_DISPLACED_POD, WorkBudget, estimate_work
 from gxsim.kube.controllers.hpa.steady_state import find_steady_states

@@ -36,10 +36,10 @@ from gxsim.analysis.capacity.load.load_result import (
     OverloadedWorkload,
 )
 from gxsim.analysis.edits.load import LoadScope
+from gxsim.analysis.fit.sampling import choose_node_sets
 from gxsim.analysis.runs.control_plane_failures import ControlPlaneFailures
 from gxsim.analysis.runs.failures import Failure, FailureKind, fail_nodes, zone_failures
 from gxsim.analysis.runs.parallel import Nodes
-from gxsim.analysis.runs.reschedule import choose_node_sets
 from gxsim.analysis.utilisation.extrapolation import CapacityRange, find_capacity_range
 from gxsim.analysis.utilisation.meter import has_load
 from gxsim.analysis.utilisation.table import Utilisation

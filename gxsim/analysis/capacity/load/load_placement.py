@@ -16,15 +16,10 @@ import numpy as np
 from numpy.typing import NDArray
 
 from gxsim.analysis.edits.load import LoadScope
+from gxsim.analysis.fit.checker import FitChecker
+from gxsim.analysis.fit.displaced_pods import is_pinned_to_nodes, is_reschedulable, pods_on_nodes
+from gxsim.analysis.fit.outcomes import Rescheduling, state_for_autoscalers
 from gxsim.analysis.runs.parallel import Nodes
-from gxsim.analysis.runs.pinned_pods import is_pinned_to_nodes
-from gxsim.analysis.runs.reschedule import (
-    Rescheduling,
-    is_reschedulable,
-    pods_on_nodes,
-    simulate_rescheduling,
-    state_for_autoscalers,
-)
 from gxsim.analysis.utilisation.meter import TODAY, LoadMeter
 from gxsim.analysis.utilisation.table import Load, Pods, Utilisation
 from gxsim.kube.controllers.admission.admission import AdmissionError
@@ -160,7 +155,7 @@ class LoadPlacer:
             shuffled = self._ties.generator("headroom/order").permutation(by_size).tolist()
             positions = {owner: position for position, owner in enumerate([*shuffled, last])}
             pods = sorted(pods, key=lambda pod: positions[owners[pod]])
-        scheduled = simulate_rescheduling(state, failed_nodes, self._profile, moving=pods, ties=self._ties)
+        scheduled = FitChecker(state, self._profile).reschedule(failed_nodes, pods, ties=self._ties)
         self.has_met_competition |= bool(scheduled.pending or scheduled.preemptors)
         return scheduled
 

@@ -11,17 +11,16 @@ from typing import Any
 
 import numpy as np
 
-from gxsim.analysis.binpacking.kinds import FailureTolerance
 from gxsim.analysis.buying.buyer import NodeBuyer, OfferMask
 from gxsim.analysis.buying.market import Counts, NodeMarket, weigh_nodes
 from gxsim.analysis.buying.offers import Offers
-from gxsim.analysis.buying.shortage import PendingPods
 from gxsim.analysis.buying.trial_nodes import add_offered_nodes, find_accepting_offers
-from gxsim.analysis.capacity.feasibility import enumerate_failures, find_shortages
 from gxsim.analysis.capacity.large_pods import LARGE_SHARE, measure_pod_shares, name_original, raise_priority
-from gxsim.analysis.runs.pinned_pods import is_pinned_to_nodes
-from gxsim.analysis.runs.reschedule import belongs_to_node
-from gxsim.analysis.runs.trial_scheduler import TrialScheduler
+from gxsim.analysis.fit.checker import FitChecker
+from gxsim.analysis.fit.displaced_pods import belongs_to_node, is_pinned_to_nodes
+from gxsim.analysis.fit.outcomes import PendingPods
+from gxsim.analysis.fit.placer import PodPlacer
+from gxsim.analysis.fit.sampling import FailureTolerance, enumerate_failures
 from gxsim.analysis.runs.work_budget import SWEEP_WORK, WorkBudget
 from gxsim.kube.controllers.volume.ephemeral_claims import create_trial_pod
 from gxsim.kube.scheduler import SchedulerProfile, trial_state
@@ -94,15 +93,15 @@ class RolloutScreen:
         shares = measure_pod_shares(state)
         if not (any(self.survive) and (self.has_empty_spares or shares.max(initial=0.0) >= LARGE_SHARE)):
             return
-        scheduler = TrialScheduler(trial_state(state), self.profile)
-        _replace_pods(scheduler, sorted(state.bound_pods().tolist(), key=lambda pod: -shares[pod]), preempting)
-        spread = scheduler.state
+        placer = PodPlacer(trial_state(state), self.profile)
+        _replace_pods(placer, sorted(state.bound_pods().tolist(), key=lambda pod: -shares[pod]), preempting)
+        spread = placer.state
         failures = list(enumerate_failures(spread, self.survive))
         if not self.has_empty_spares:
             with_large_pod = set(spread.pod_node[measure_pod_shares(spread) >= LARGE_SHARE].tolist())
             failures = [(nodes, zone) for nodes, zone in failures if not with_large_pod.isdisjoint(nodes)]
         ignored = {*self.ignored, *map(spread.pod_key, spread.pending_pods())}
-        yield from find_shortages(scheduler, failures, ignored)
+        yield from FitChecker.for_drains(placer).find_shortages(failures, ignored)
 
     def find_lacking_nodes(
         self, state: ClusterState, planned: Counts, preempting: Collection[str] = ()
@@ -122,9 +121,9 @@ class RolloutScreen:
         return buyer.buy(market.nothing)
 
 
-def _replace_pods(scheduler: TrialScheduler, pods: Sequence[int], preempting: Collection[str]) -> None:
+def _replace_pods(placer: PodPlacer, pods: Sequence[int], preempting: Collection[str]) -> None:
     """Replace those of *pods* that can move, one at a time."""
-    state, with_priority = scheduler.state, cache(raise_priority)
+    state, with_priority = placer.state, cache(raise_priority)
     for pod in pods:
         if belongs_to_node(state, pod) or is_pinned_to_nodes(state, pod, [state.pod_node.item(pod)]):
             continue
@@ -133,7 +132,7 @@ def _replace_pods(scheduler: TrialScheduler, pods: Sequence[int], preempting: Co
             template = with_priority(template)
         state.delete(pod)
         replacement = create_trial_pod(state, state.pod_names[pod], template, owner=owner, ordinal=ordinal)
-        scheduler.place_pending([replacement])
+        placer.place_pending([replacement])
 
 
 class _SpreadExpansion:

@@ -5,9 +5,9 @@ from functools import cache
 
 import numpy as np
 
-from gxsim.analysis.binpacking.kinds import FailureTolerance
-from gxsim.analysis.capacity.feasibility import enumerate_failures, find_shortage_after
-from gxsim.analysis.runs.reschedule import belongs_to_node
+from gxsim.analysis.fit.checker import FitChecker
+from gxsim.analysis.fit.displaced_pods import NodeDisruption, belongs_to_node
+from gxsim.analysis.fit.sampling import FailureTolerance, enumerate_failures
 from gxsim.kube.controllers.admission.node_name import allowed_nodes
 from gxsim.kube.scheduler import SchedulerProfile
 from gxsim.kube.state import ClusterState, pod_workload_key
@@ -44,9 +44,8 @@ def find_lacking_workloads(
     """
     lacking = {pod_workload_key(state, pod): True for pod in state.pending_pods() if state.pod_key(pod) in keys}
     hosts = {state.pod_node.item(pod) for pod in state.bound_pods().tolist() if state.pod_key(pod) in keys}
-    for nodes, zone in enumerate_failures(state, survive):
-        if hosts.isdisjoint(nodes) or not (shortage := find_shortage_after(state, profile, nodes, zone)):
-            continue
+    failures = [(nodes, zone) for nodes, zone in enumerate_failures(state, survive) if not hosts.isdisjoint(nodes)]
+    for shortage in FitChecker(state, profile, NodeDisruption.DRAIN).find_shortages(failures):
         for pod in shortage.pods:
             if shortage.state.pod_key(pod) in keys:
                 lacking.setdefault(pod_workload_key(shortage.state, pod), False)

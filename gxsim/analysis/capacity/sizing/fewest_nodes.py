@@ -7,7 +7,7 @@ from typing import NamedTuple
 import numpy as np
 
 from gxsim.analysis.binpacking.groups import PackingProblem
-from gxsim.analysis.binpacking.kinds import FailureTolerance, MixChecker
+from gxsim.analysis.binpacking.kinds import MixChecker
 from gxsim.analysis.binpacking.mixes import MixSolver
 from gxsim.analysis.binpacking.patterns import Floats, Ints
 from gxsim.analysis.capacity.sizing.repacking import (
@@ -17,6 +17,7 @@ from gxsim.analysis.capacity.sizing.repacking import (
     group_equivalent_nodes,
     remove_nodes_from_problem,
 )
+from gxsim.analysis.fit.sampling import FailureTolerance
 from gxsim.kube.scheduler import trial_state
 from gxsim.kube.state import ClusterState
 

@@ -13,20 +13,12 @@ from itertools import islice
 import numpy as np
 
 from gxsim.analysis.binpacking.groups import PackingProblem, build_packing_problem
-from gxsim.analysis.binpacking.kinds import MAX_GREEDY_PODS, FailureTolerance, MixChecker
+from gxsim.analysis.binpacking.kinds import MAX_GREEDY_PODS, MixChecker
 from gxsim.analysis.binpacking.mixes import COST_TOLERANCE, MixSolver
 from gxsim.analysis.binpacking.patterns import TOLERANCE, Cut, Floats, Ints
 from gxsim.analysis.buying.buyer import NodeBuyer, OfferMask, ReserveCut
 from gxsim.analysis.buying.market import Counts, NodeMarket
 from gxsim.analysis.buying.offers import Offers
-from gxsim.analysis.buying.shortage import PendingPods
-from gxsim.analysis.capacity.feasibility import (
-    MAX_CHECKED_FAILURES,
-    Nodes,
-    enumerate_failures,
-    find_shortage,
-    find_shortages,
-)
 from gxsim.analysis.capacity.sizing.repacking import (
     MAX_PACKINGS,
     extra_node_steps,
@@ -34,10 +26,12 @@ from gxsim.analysis.capacity.sizing.repacking import (
     group_equivalent_nodes,
     unbind_movable_pods,
 )
+from gxsim.analysis.fit.checker import FitChecker, find_shortage, reschedule_stranded_pods
+from gxsim.analysis.fit.displaced_pods import NodeDisruption
+from gxsim.analysis.fit.outcomes import PendingPods
+from gxsim.analysis.fit.sampling import MAX_CHECKED_FAILURES, FailureTolerance, enumerate_failures
 from gxsim.analysis.placement.place import Placed, place_case
-from gxsim.analysis.runs.reschedule import reschedule_stranded_pods
-from gxsim.analysis.runs.trial_scheduler import TrialScheduler
-from gxsim.kube.scheduler import trial_state
+from gxsim.analysis.runs.parallel import Nodes
 from gxsim.kube.state import CPU, ClusterState
 from gxsim.util.progress import SIMULATE, step
 
@@ -99,8 +93,8 @@ class _CaseExpansion:
         state = reschedule_stranded_pods(placed.state, placed.case.profile)
         shortage = find_shortage(state, placed.case.profile, self._kinds.survive, self._ignored)
         if not shortage and self.further_failures:
-            scheduler = TrialScheduler(trial_state(state), placed.case.profile)
-            shortage = next(find_shortages(scheduler, self.further_failures, self._ignored), None)
+            checker = FitChecker(state, placed.case.profile, NodeDisruption.DRAIN)
+            shortage = next(checker.find_shortages(self.further_failures, self._ignored), None)
         if not shortage:
             self.placed[counts] = placed
         return shortage

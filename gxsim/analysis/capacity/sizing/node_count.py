@@ -10,10 +10,9 @@ import numpy as np
 from gxsim.analysis.capacity.sizing.limit import LimitFinder
 from gxsim.analysis.capacity.sizing.node_count_table import NODE_COUNT, CountReason
 from gxsim.analysis.capacity.sizing.surplus import DrainPass, PoolSurplus, SurplusSearch
+from gxsim.analysis.fit.displaced_pods import belongs_to_node, can_be_emptied, pods_on_nodes
 from gxsim.analysis.placement.blocker_labels import constraint_label, resource_label
 from gxsim.analysis.placement.cost import summarise_cost
-from gxsim.analysis.runs.pinned_pods import can_be_emptied
-from gxsim.analysis.runs.reschedule import belongs_to_node, pods_on_nodes
 from gxsim.kube.state import ClusterState
 from gxsim.loader.node_pools.membership import Pool, find_pools, name_pools
 from gxsim.model.base.table import Table

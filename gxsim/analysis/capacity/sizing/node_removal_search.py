@@ -15,13 +15,10 @@ from typing import NamedTuple
 import numpy as np
 
 from gxsim.analysis.binpacking.groups import PackingProblem
-from gxsim.analysis.binpacking.kinds import FailureTolerance
 from gxsim.analysis.binpacking.patterns import Floats
-from gxsim.analysis.buying.shortage import PendingPods
 from gxsim.analysis.buying.trial_nodes import add_copies
-from gxsim.analysis.capacity.feasibility import find_overload, find_shortage, find_unattached_pods
+from gxsim.analysis.capacity.feasibility import find_overload, find_unattached_pods
 from gxsim.analysis.capacity.future_pods import describe_lost_capacity, explain_next_pods
-from gxsim.analysis.capacity.order_trial import OrderTrial
 from gxsim.analysis.capacity.reserves import NO_RESERVES, RemovalGuard, Reserves
 from gxsim.analysis.capacity.sizing.fewest_nodes import COST_ROUNDING, ConsolidationSearch
 from gxsim.analysis.capacity.sizing.orders import CheckedPlan, OrderScreen
@@ -29,20 +26,16 @@ from gxsim.analysis.capacity.sizing.verification import SavingsVerifier, SavingV
 from gxsim.analysis.drain.node_removal import describe_data_loss, describe_obstacle, find_running_jobs, judge_removal
 from gxsim.analysis.edits.edits import join_edits, parse_edits
 from gxsim.analysis.edits.revisions import Revision
+from gxsim.analysis.fit.checker import FitChecker, find_shortage
+from gxsim.analysis.fit.displaced_pods import NodeDisruption, belongs_to_node, can_be_emptied, pods_on_nodes
+from gxsim.analysis.fit.orders import OrderTrial
+from gxsim.analysis.fit.outcomes import PendingPods, nodes_out_of_memory
+from gxsim.analysis.fit.sampling import FailureTolerance
 from gxsim.analysis.inputs.input_summary import rejected_pods_table
 from gxsim.analysis.outage.effects import Effect
 from gxsim.analysis.placement.movable import find_removable_nodes
 from gxsim.analysis.placement.starved_pods import find_cpu_shortages
 from gxsim.analysis.runs.parallel import Nodes
-from gxsim.analysis.runs.pinned_pods import can_be_emptied
-from gxsim.analysis.runs.reschedule import (
-    NodeDisruption,
-    belongs_to_node,
-    nodes_out_of_memory,
-    pods_on_nodes,
-    simulate_rescheduling,
-)
-from gxsim.analysis.runs.trial_scheduler import TrialScheduler
 from gxsim.analysis.runs.work_budget import DEFAULT_WORK, WorkBudget, estimate_work
 from gxsim.analysis.state.pdb_eviction import eviction_blocker
 from gxsim.kube.controllers.admission.admission import Admission, AdmissionError, find_webhook_denial
@@ -279,7 +272,7 @@ class RemovalSearch:
             if blocker := self._unsafe.get(node) or self._describe_rejection(node):
                 self.blocker = blocker
                 continue
-            drained = simulate_rescheduling(state, [node], profile, disruption=NodeDisruption.DRAIN)
+            drained = FitChecker(state, profile, NodeDisruption.DRAIN).reschedule([node])
             after = _delete_node(drained.state, node)
             if failure := self._find_shortage(after, survive):
                 self.shortage = self.shortage or failure
@@ -310,7 +303,7 @@ class RemovalSearch:
         failures = [(nodes, zone) for nodes, zone in self._tight_failures if state.node_exists[list(nodes)].all()]
         if failures:
             select = partial(PendingPods.without, ignored=self.ignored)
-            trial = OrderTrial(TrialScheduler(trial_state(state), profile), select, WorkBudget(0))
+            trial = OrderTrial(FitChecker(state, profile, NodeDisruption.DRAIN), select, WorkBudget(0))
             for failure in reversed(failures):
                 if shortage := trial.try_first_order(*failure) or trial.try_worst_orders(*failure):
                     return shortage

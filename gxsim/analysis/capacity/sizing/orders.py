@@ -13,19 +13,18 @@ from typing import Any, NamedTuple
 import numpy as np
 
 from gxsim.analysis.binpacking.groups import PackingProblem
-from gxsim.analysis.binpacking.kinds import FailureTolerance
 from gxsim.analysis.buying.buyer import NodeBuyer, OfferMask
 from gxsim.analysis.buying.market import Counts, NodeMarket, weigh_nodes
 from gxsim.analysis.buying.offers import Offers
-from gxsim.analysis.buying.shortage import PendingPods
-from gxsim.analysis.capacity.feasibility import MAX_CHECKED_FAILURES, enumerate_failures, find_shortage
-from gxsim.analysis.capacity.order_trial import OrderTrial, count_by_workload
+from gxsim.analysis.fit.checker import FitChecker, find_shortage, reschedule_stranded_pods
+from gxsim.analysis.fit.displaced_pods import NodeDisruption
+from gxsim.analysis.fit.orders import OrderTrial, count_by_workload
+from gxsim.analysis.fit.outcomes import PendingPods
+from gxsim.analysis.fit.sampling import MAX_CHECKED_FAILURES, FailureTolerance, enumerate_failures
 from gxsim.analysis.placement.place import Placed, place_case
 from gxsim.analysis.runs.parallel import Nodes
-from gxsim.analysis.runs.reschedule import reschedule_stranded_pods
-from gxsim.analysis.runs.trial_scheduler import TrialScheduler
 from gxsim.analysis.runs.work_budget import WorkBudget
-from gxsim.kube.scheduler import SchedulerProfile, trial_state
+from gxsim.kube.scheduler import SchedulerProfile
 from gxsim.kube.state import ClusterState
 from gxsim.model.base.table import Column, Table, TableSchema
 
@@ -162,7 +161,7 @@ class OrderScreen:
         def select(shortage: PendingPods) -> PendingPods | None:
             return (respond(shortage) if respond else shortage).without(self.ignored)
 
-        return OrderTrial(TrialScheduler(trial_state(state), self.profile), select, self._budget)
+        return OrderTrial(FitChecker(state, self.profile, NodeDisruption.DRAIN), select, self._budget)
 
     def _find_shortages(self, state: ClusterState, trial: OrderTrial) -> Iterator[PendingPods]:
         for nodes, zone in enumerate_failures(state, self.survive, MAX_CHECKED_FAILURES):

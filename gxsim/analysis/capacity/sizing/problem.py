@@ -14,7 +14,7 @@ import numpy as np
 from numpy.typing import NDArray
 
 from gxsim.analysis.binpacking.groups import PackingProblem, build_packing_problem
-from gxsim.analysis.binpacking.kinds import FailureTolerance, is_pinned
+from gxsim.analysis.binpacking.kinds import is_pinned
 from gxsim.analysis.binpacking.mixes import COST_TOLERANCE
 from gxsim.analysis.binpacking.patterns import Floats
 from gxsim.analysis.buying.buyer import NodeBuyer, ReserveCut
@@ -27,9 +27,7 @@ from gxsim.analysis.buying.offers import (
     with_network_disks,
 )
 from gxsim.analysis.buying.replaced_pool import build_pool_offers
-from gxsim.analysis.buying.shortage import PendingPods
 from gxsim.analysis.capacity.changes import scale_to_recorded_peak
-from gxsim.analysis.capacity.feasibility import find_shortage
 from gxsim.analysis.capacity.pool_limits import POOL_LIMITS, PoolLimits
 from gxsim.analysis.capacity.raised_quotas import raise_rejecting_quotas
 from gxsim.analysis.capacity.reserve_cuts import are_cuts_exact, find_binding_reserve, find_reserve_cuts
@@ -58,13 +56,16 @@ from gxsim.analysis.capacity.sizing.spare_nodes import AutoscaledExpansion, Stay
 from gxsim.analysis.capacity.sizing.terminating_pods import find_blocked_replacements
 from gxsim.analysis.capacity.spare_replicas import RedundancySaving
 from gxsim.analysis.edits.stalled_rollouts import finish_stalled_rollouts
+from gxsim.analysis.fit.checker import find_shortage, reschedule_stranded_pods
+from gxsim.analysis.fit.displaced_pods import belongs_to_node
+from gxsim.analysis.fit.outcomes import PendingPods
+from gxsim.analysis.fit.sampling import FailureTolerance
 from gxsim.analysis.inputs.input_summary import rejected_pods_table
 from gxsim.analysis.placement.place import Placed, place_case
 from gxsim.analysis.placement.replacement_admission import find_rejected_replacements
 from gxsim.analysis.placement.reserves import find_hidden_pools
 from gxsim.analysis.placement.scattered_capacity import ClearingMoves
 from gxsim.analysis.placement.unschedulable import explain_denial
-from gxsim.analysis.runs.reschedule import belongs_to_node, reschedule_stranded_pods
 from gxsim.errors import Argument, ScenarioError
 from gxsim.kube.scheduler import Framework
 from gxsim.kube.scheduler.registry import enabled_filters

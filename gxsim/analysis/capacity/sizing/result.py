@@ -14,12 +14,10 @@ from gxsim.analysis.after.final_state import FinalState
 from gxsim.analysis.base.fix_table import FIXES
 from gxsim.analysis.base.result import CommandResult, tables_by_name
 from gxsim.analysis.base.verdict import Verdict, derive_verdict
-from gxsim.analysis.binpacking.kinds import FailureTolerance
 from gxsim.analysis.buying.market import Counts
 from gxsim.analysis.buying.offers import Offer, Offers
-from gxsim.analysis.buying.shortage import PendingPods
 from gxsim.analysis.capacity.demand import RequestTotal
-from gxsim.analysis.capacity.feasibility import enumerate_failures, find_unattached_pods
+from gxsim.analysis.capacity.feasibility import find_unattached_pods
 from gxsim.analysis.capacity.large_pods import PreemptionSaving
 from gxsim.analysis.capacity.load.load_result import LoadOverload
 from gxsim.analysis.capacity.pending_pods import PENDING_PODS
@@ -32,6 +30,10 @@ from gxsim.analysis.capacity.sizing.node_count_table import NODE_COUNT, charge_l
 from gxsim.analysis.capacity.spare_replicas import RedundancySaving
 from gxsim.analysis.edits.demand_growth import AddedDemand
 from gxsim.analysis.edits.replica_growth import ReplicaCap
+from gxsim.analysis.fit.checker import reschedule_stranded_pods
+from gxsim.analysis.fit.displaced_pods import belongs_to_node, is_pinned_to_nodes, pods_on_nodes
+from gxsim.analysis.fit.outcomes import PendingPods
+from gxsim.analysis.fit.sampling import FailureTolerance, enumerate_failures
 from gxsim.analysis.inputs.input_summary import InputSummary
 from gxsim.analysis.placement.cost import COST
 from gxsim.analysis.placement.devices import build_device_table
@@ -40,8 +42,6 @@ from gxsim.analysis.placement.place import BATCH_KINDS, Placed, place_case
 from gxsim.analysis.placement.price_basis import PriceBasis
 from gxsim.analysis.placement.required_quotas import RequiredQuotas, find_required_quotas
 from gxsim.analysis.placement.reserves import ReserveCheck, ReserveLevel
-from gxsim.analysis.runs.pinned_pods import is_pinned_to_nodes
-from gxsim.analysis.runs.reschedule import belongs_to_node, pods_on_nodes, reschedule_stranded_pods
 from gxsim.analysis.utilisation.extrapolation import CapacityRange
 from gxsim.errors import ScenarioError
 from gxsim.kube.state import ClusterState, pod_workload_key

@@ -8,9 +8,9 @@ from collections.abc import Collection, Sequence
 from dataclasses import replace
 
 from gxsim.analysis.buying.offers import Offers
+from gxsim.analysis.fit.displaced_pods import belongs_to_node
 from gxsim.analysis.overlay.state_overlay import as_snapshot_case
 from gxsim.analysis.placement.place import Placed
-from gxsim.analysis.runs.reschedule import belongs_to_node
 from gxsim.kube.state import ClusterState, pod_workload_key
 from gxsim.loader.case import Case
 from gxsim.loader.snapshot.missing_nodes import unbind

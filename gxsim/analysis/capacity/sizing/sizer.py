@@ -17,10 +17,10 @@ def size_for_node_failure(
     if pods > MAX_PODS and today is None:  # Only this search lets the pods of growth spread over the new nodes.
         return []
     # Most runs need no node, so these are imported late.
-    from gxsim.analysis.binpacking.kinds import FailureTolerance
     from gxsim.analysis.capacity.changes import daemon_sets_first
     from gxsim.analysis.capacity.reserves import NO_RESERVES, Reserves
     from gxsim.analysis.capacity.sizing.problem import SizingProblem
+    from gxsim.analysis.fit.sampling import FailureTolerance
     from gxsim.analysis.targets.suite import resolve_suite
 
     reserves = Reserves.from_suite(resolve_suite(case, None)) if with_reserves else NO_RESERVES

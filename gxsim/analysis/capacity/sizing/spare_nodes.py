@@ -10,12 +10,12 @@ from gxsim.analysis.binpacking.patterns import Floats
 from gxsim.analysis.buying.buyer import NodeBuyer, OfferMask, ReserveCut
 from gxsim.analysis.buying.market import Counts, NodeMarket
 from gxsim.analysis.buying.offers import Offer, Offers, build_offers
-from gxsim.analysis.buying.shortage import PendingPods
 from gxsim.analysis.capacity.pool_response import let_pools_respond
 from gxsim.analysis.capacity.sizing.orders import OrderScreen
 from gxsim.analysis.capacity.spare_replicas import SpareReplicas
+from gxsim.analysis.fit.checker import reschedule_stranded_pods
+from gxsim.analysis.fit.outcomes import PendingPods
 from gxsim.analysis.placement.place import place_case
-from gxsim.analysis.runs.reschedule import reschedule_stranded_pods
 from gxsim.kube.node_pools.capacity import ClusterTotals, PoolUsage
 from gxsim.kube.state import ClusterState
 from gxsim.loader.case import Case

@@ -8,7 +8,6 @@ the condition keeps. Only the removals of ``size`` itself are verified. The othe
 3. Pods need only capacity, whatever their affinity, their spread constraints and their volumes.
 """
 
-import heapq
 import math
 from collections import Counter, defaultdict
 from collections.abc import Collection, Iterator, Mapping, Sequence
@@ -18,18 +17,17 @@ from typing import NamedTuple
 
 import numpy as np
 
-from gxsim.analysis.binpacking.kinds import FailureTolerance
 from gxsim.analysis.binpacking.patterns import Floats
-from gxsim.analysis.buying.shortage import PendingPods
-from gxsim.analysis.capacity.feasibility import Nodes, enumerate_failures, find_shortages
 from gxsim.analysis.capacity.reserves import NO_RESERVES, RemovalGuard
 from gxsim.analysis.capacity.sizing.node_removal_search import RemovalSearch, find_unsafe_nodes
+from gxsim.analysis.fit.checker import FitChecker
+from gxsim.analysis.fit.displaced_pods import NodeDisruption, find_staying_pod, is_replica_host
+from gxsim.analysis.fit.outcomes import PendingPods
+from gxsim.analysis.fit.sampling import FailureTolerance, enumerate_failures, list_pool_failures
 from gxsim.analysis.placement.movable import explain_permanent_nodes
-from gxsim.analysis.runs.pinned_pods import find_staying_pod, is_replica_host
-from gxsim.analysis.runs.trial_scheduler import TrialScheduler
 from gxsim.kube.scheduler import SchedulerProfile, trial_state
 from gxsim.kube.scheduler.registry import enabled_filters
-from gxsim.kube.state import CPU, ClusterState, pod_workload_key
+from gxsim.kube.state import ClusterState, pod_workload_key
 from gxsim.loader.case import Case
 from gxsim.loader.node_pools.membership import Pool
 from gxsim.util.progress import SIMULATE, step
@@ -184,21 +182,21 @@ class SurplusSearch:
     def _count_pending(self, state: ClusterState, limit: Counter[str] | None = None) -> Counter[str]:
         """Count the Pending pods of each workload over all failures to survive. Stop once they exceed *limit*."""
         cluster, pending = self.cluster, Counter[str]()
-        scheduler = TrialScheduler(trial_state(state), cluster.case.profile)
-        for failure in dict.fromkeys([*self._list_pool_failures(state), *enumerate_failures(state, cluster.survive)]):
-            for shortage in find_shortages(scheduler, [failure], cluster.ignored):
-                pending.update(pod_workload_key(shortage.state, pod) for pod in shortage.pods)
+        # The largest failures of the cluster can miss a small pool.
+        of_pools = list_pool_failures(state, self._list_pool_rows(state), cluster.survive.nodes)
+        failures = dict.fromkeys([*of_pools, *enumerate_failures(state, cluster.survive)])
+        checker = FitChecker(state, cluster.case.profile, NodeDisruption.DRAIN)
+        for shortage in checker.find_shortages(failures, cluster.ignored):
+            pending.update(pod_workload_key(shortage.state, pod) for pod in shortage.pods)
             if limit is not None and not pending <= limit:
                 break
         return pending
 
-    def _list_pool_failures(self, state: ClusterState) -> Iterator[tuple[Nodes, str]]:
-        """Yield the failure of each pool's fullest nodes. The largest failures of the cluster can miss a small pool."""
+    def _list_pool_rows(self, state: ClusterState) -> Iterator[list[int]]:
+        """Yield the rows in *state* of the nodes that each pool has left."""
         for pool in self._pools:
             names = {self.cluster.peak.nodes[node].name for node in pool.nodes}
-            rows = [row for row in np.flatnonzero(state.node_exists).tolist() if state.nodes[row].name in names]
-            if fullest := heapq.nlargest(self.cluster.survive.nodes, rows, key=lambda row: state.requested[row, CPU]):
-                yield tuple(sorted(fullest)), ""
+            yield [row for row in np.flatnonzero(state.node_exists).tolist() if state.nodes[row].name in names]
 
 
 def _cordon_other_nodes(state: ClusterState, rows: Collection[int]) -> ClusterState:

@@ -7,9 +7,9 @@ that, so a plan assumes that the pod is gone, and the answer names the workloads
 from collections import Counter
 from collections.abc import Collection
 
-from gxsim.analysis.binpacking.kinds import FailureTolerance
-from gxsim.analysis.capacity.feasibility import enumerate_failures, list_displaced_pods, name_failure
-from gxsim.analysis.runs.reschedule import is_reschedulable, repels_beyond_node, simulate_rescheduling
+from gxsim.analysis.fit.checker import FitChecker
+from gxsim.analysis.fit.displaced_pods import is_reschedulable, list_displaced_pods, repels_beyond_node
+from gxsim.analysis.fit.sampling import FailureTolerance, enumerate_failures, name_failure
 from gxsim.kube.scheduler import Decision, SchedulerProfile
 from gxsim.kube.scheduler.nodes import NodeTable
 from gxsim.kube.state import ClusterState, pod_workload_key
@@ -42,7 +42,7 @@ def find_blocked_replacements(
         if not any(repels_beyond_node(state.template_of(pod), node_table) for pod in displaced):
             continue
         moving = [pod for pod in displaced if is_reschedulable(state, pod, nodes)]
-        after = simulate_rescheduling(state, nodes, profile, moving=moving)
+        after = FitChecker(state, profile).reschedule(nodes, moving)
         repelled = [decision.pod for decision in after.pending if _is_repelled(decision)]
         counts = Counter(
             pod_workload_key(after.state, pod) for pod in repelled if after.state.pod_key(pod) not in ignored

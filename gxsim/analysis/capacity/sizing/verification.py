@@ -11,9 +11,9 @@ from functools import cached_property
 from typing import NamedTuple
 
 from gxsim.analysis.base.verdict import Verdict, derive_verdict
-from gxsim.analysis.binpacking.kinds import FailureTolerance
 from gxsim.analysis.capacity.reserves import Reserves
 from gxsim.analysis.edits.stand_ins import is_stand_in
+from gxsim.analysis.fit.sampling import FailureTolerance
 from gxsim.analysis.inputs.case import with_settled_hpas, without_autoscaling
 from gxsim.analysis.inputs.input_summary import summarise_input
 from gxsim.analysis.inputs.replay_case import ReplayPeriod, choose_replay_period, prepare_replay

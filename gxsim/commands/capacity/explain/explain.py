@@ -8,6 +8,7 @@ import numpy as np
 from gxsim.analysis.base.fix_table import tabulate_fixes
 from gxsim.analysis.base.result import CommandResult
 from gxsim.analysis.base.verdict import Verdict, derive_verdict
+from gxsim.analysis.fit.outcomes import pending_reason
 from gxsim.analysis.gaps.gaps import workload_refs
 from gxsim.analysis.inputs.case import Input, resolve_case
 from gxsim.analysis.inputs.gap_needs import list_gap_needs
@@ -20,7 +21,6 @@ from gxsim.analysis.remediation.causes import Unschedulable
 from gxsim.analysis.remediation.proposal import Proposal
 from gxsim.analysis.remediation.unblock import Unblocker, WorkloadUnblocker
 from gxsim.analysis.remediation.unready_pods import propose_for_unready
-from gxsim.analysis.runs.reschedule import pending_reason
 from gxsim.analysis.state.unready_pods import explain_unready, find_reported_pod
 from gxsim.commands.capacity.explain.explain_failure import ExplainedFailure, explain_failure, is_podless_object
 from gxsim.commands.capacity.explain.fixes import advise_on_pod

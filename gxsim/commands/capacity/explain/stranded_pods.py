@@ -2,10 +2,10 @@
 
 from typing import NamedTuple
 
+from gxsim.analysis.fit.displaced_pods import NodeDisruption, rescheduling_blocker
 from gxsim.analysis.remediation.proposal import Proposal
 from gxsim.analysis.remediation.remedy import Remedy
 from gxsim.analysis.remediation.unready_pods import propose_for_broken_components, propose_reading_events
-from gxsim.analysis.runs.reschedule import NodeDisruption, rescheduling_blocker
 from gxsim.kube.state import PENDING, READY, ClusterState, pod_workload_key
 from gxsim.kube.state.records import CONTROLLERS, SCHEDULER
 from gxsim.loader.case import Case

@@ -11,11 +11,11 @@ import numpy as np
 from gxsim.analysis.base.verdict import Verdict, derive_verdict
 from gxsim.analysis.capacity.load.load_result import N_MINUS_1, NOW
 from gxsim.analysis.edits.load import LoadScope
+from gxsim.analysis.fit.checker import reschedule_stranded_pods
 from gxsim.analysis.placement.place import Placed
 from gxsim.analysis.remediation.proposal import Proposal
 from gxsim.analysis.remediation.propose import propose_for_overload
 from gxsim.analysis.remediation.volume_growth import describe_operator_resize, propose_larger_volume
-from gxsim.analysis.runs.reschedule import reschedule_stranded_pods
 from gxsim.analysis.runs.work_budget import WorkBudget
 from gxsim.analysis.utilisation.extrapolation import CapacityRange
 from gxsim.analysis.utilisation.meter import LoadMeter, find_ready_pods

@@ -2,7 +2,6 @@
 
 from collections.abc import Mapping
 from dataclasses import replace
-from functools import cache
 
 import numpy as np
 
@@ -12,12 +11,13 @@ from gxsim.analysis.capacity.copies.free_capacity import (
     plain_pod_template,
     run_filters,
 )
-from gxsim.analysis.capacity.failure_cases import MIN_FAILURES, FailureCases
+from gxsim.analysis.capacity.failure_cases import FailureCases
+from gxsim.analysis.fit.checker import FitChecker
+from gxsim.analysis.fit.displaced_pods import list_reschedulable_pods
+from gxsim.analysis.fit.sampling import MIN_FAILURES
 from gxsim.analysis.placement.increments import Increment
 from gxsim.analysis.placement.resource_measures import REQUESTS
 from gxsim.analysis.runs.parallel import Nodes
-from gxsim.analysis.runs.reschedule import count_further_failures, is_reschedulable, pods_on_nodes
-from gxsim.analysis.runs.reschedule_precheck import ReschedulePrecheck
 from gxsim.kube.state import ClusterState
 
 
@@ -33,39 +33,36 @@ def cover_node_failures(
     others: list[Nodes] = [(node,) for node in np.flatnonzero(state.node_exists).tolist() if (node,) not in checked]
     if cases.why or not others:  # No other failure is worse than one after which nothing can be scheduled.
         return cases
-    bounds = bound_headroom(state, others, increment, search) if by_requests else {}
+    checker = FitChecker(state, search.profile)
+    bounds = bound_headroom(checker, others, increment, search) if by_requests else {}
     unproven = [nodes for nodes in others if not bounds.get(nodes)]
     proven = sorted((nodes for nodes in others if bounds.get(nodes)), key=bounds.__getitem__)
-    max_failures, skipped = count_further_failures(state), []
-    if len(unproven) > max_failures:  # Those that may leave pods Pending go first.
-        all_pods_fit = cache(ReschedulePrecheck(state, search.profile).all_pods_fit)
-        unproven.sort(key=all_pods_fit)
-        skipped = [nodes for nodes in unproven[max_failures:] if not all_pods_fit(nodes)]
+    further = checker.choose_further_failures(unproven)
     return replace(
         cases,
-        schedulable=[*cases.schedulable, *unproven[:max_failures], *proven[:MIN_FAILURES]],
+        schedulable=[*cases.schedulable, *further.simulated, *proven[:MIN_FAILURES]],
         bounded={nodes: bounds[nodes] for nodes in proven[MIN_FAILURES:]},
-        skipped=skipped,
+        skipped=further.skipped,
     )
 
 
 def bound_headroom(
-    state: ClusterState, failures: list[Nodes], increment: Increment, search: SearchOptions
+    checker: FitChecker, failures: list[Nodes], increment: Increment, search: SearchOptions
 ) -> Mapping[Nodes, int]:
     """Return how many copies certainly fit by requests, after those *failures* that certainly leave no pod Pending.
 
     Wherever a displaced pod goes, it takes the place of at most as many copies as cover its requests. That holds for
     plain pods only. Quotas are left out, because a failure does not change their usage.
     """
-    template = plain_pod_template(increment, search.profile)
+    state, template = checker.state, plain_pod_template(increment, search.profile)
     if template is None or not run_filters(state, template, search.profile).is_static:
         return {}
     by_node = count_capacity(state, increment, REQUESTS, replace(search, quotas=False)).by_node
     size = state.request_vector(template)
     copies_by_template = np.ceil(state.template_requests[:, size > 0] / size[size > 0]).max(axis=1)
-    precheck, bounds = ReschedulePrecheck(state, search.profile), {}
-    for nodes in filter(precheck.all_pods_fit, failures):
-        displaced = [pod for pod in pods_on_nodes(state, nodes) if is_reschedulable(state, pod, nodes)]
+    bounds = {}
+    for nodes in filter(checker.is_certain_to_fit, failures):
+        displaced = list_reschedulable_pods(state, nodes)
         lost = by_node[list(nodes)].sum() + copies_by_template[state.pod_template[displaced]].sum()
         bounds[nodes] = max(0, int(by_node.sum() - lost))
     return bounds

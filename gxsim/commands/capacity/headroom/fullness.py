@@ -17,13 +17,13 @@ from gxsim.analysis.capacity.load.load_result import LOW_FACTOR, LimitRow, LoadL
 from gxsim.analysis.capacity.load.path_outages import PathOutageFinder
 from gxsim.analysis.edits.grown_case import grow_case
 from gxsim.analysis.edits.load import LoadScope
+from gxsim.analysis.fit.checker import reschedule_stranded_pods
 from gxsim.analysis.inputs.case import with_settled_hpas
 from gxsim.analysis.inputs.input_summary import InputSummary
 from gxsim.analysis.placement.place import Placed, place
 from gxsim.analysis.placement.pool_requests import PoolMeter
 from gxsim.analysis.runs.failures import fail_nodes
 from gxsim.analysis.runs.parallel import Nodes
-from gxsim.analysis.runs.reschedule import reschedule_stranded_pods
 from gxsim.analysis.runs.runner import SimulationStart
 from gxsim.analysis.runs.work_budget import WorkBudget
 from gxsim.analysis.utilisation.table import Load, Utilisation

@@ -15,7 +15,6 @@ from typing import TYPE_CHECKING, cast
 import numpy as np
 
 from gxsim.analysis.base.fix_table import Fix, defer_fixes
-from gxsim.analysis.buying.shortage import PendingPods
 from gxsim.analysis.buying.trial_nodes import find_pods_waiting_for_nodes
 from gxsim.analysis.capacity.copies.free_capacity import (
     DEFAULT_SEARCH,
@@ -51,6 +50,9 @@ from gxsim.analysis.capacity.sizing.sizer import size_for_node_failure
 from gxsim.analysis.capacity.spare_replicas import RedundancySaving, find_spare_workloads
 from gxsim.analysis.edits.load import LoadScope
 from gxsim.analysis.edits.percentile_requests import P95, percentile_coverage
+from gxsim.analysis.fit.checker import reschedule_stranded_pods
+from gxsim.analysis.fit.displaced_pods import find_stranded_pods
+from gxsim.analysis.fit.outcomes import PendingPods
 from gxsim.analysis.gaps.gap_notes import find_scheduling_notes
 from gxsim.analysis.gaps.gaps import node_refs, workload_refs
 from gxsim.analysis.inputs.case import Input, Scheduler, resolve_case, with_settled_hpas
@@ -80,10 +82,6 @@ from gxsim.analysis.placement.webhook_failures import WebhookFailures
 from gxsim.analysis.remediation.proposal import Proposal
 from gxsim.analysis.remediation.remedy import Remedy
 from gxsim.analysis.remediation.unblock import Unblocker
-from gxsim.analysis.runs.reschedule import (
-    find_stranded_pods,
-    reschedule_stranded_pods,
-)
 from gxsim.analysis.runs.work_budget import skipped_failure_notes
 from gxsim.analysis.utilisation.meter import has_load, has_requests
 from gxsim.commands.capacity.headroom.failure_bounds import cover_node_failures

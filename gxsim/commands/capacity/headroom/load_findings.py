@@ -7,7 +7,6 @@ from dataclasses import replace
 from gxsim.analysis.advice.candidate import TrialFinding, draft_fix
 from gxsim.analysis.advice.fix_sentences import name_field
 from gxsim.analysis.base.fix_table import Fix, Label, Measure
-from gxsim.analysis.binpacking.kinds import FailureTolerance
 from gxsim.analysis.capacity.capacity_fixes import describe_raises
 from gxsim.analysis.capacity.load.load_placement import LoadPlacer
 from gxsim.analysis.capacity.load.load_result import (
@@ -23,6 +22,7 @@ from gxsim.analysis.capacity.load.load_result import (
 )
 from gxsim.analysis.capacity.load_relief import Lever, LoadReliever, Relief
 from gxsim.analysis.capacity.sizing.load_changes import LoadChanges, apply_raises, lift_quotas
+from gxsim.analysis.fit.sampling import FailureTolerance
 from gxsim.analysis.placement.place import Placed, place_case
 from gxsim.analysis.remediation.propose import propose_for_overload
 from gxsim.commands.capacity.headroom.result import FirstLimit, HeadroomConcern

@@ -12,7 +12,6 @@ from gxsim.analysis.base.arguments import unknown_label_error
 from gxsim.analysis.base.fix_table import FIXES
 from gxsim.analysis.base.result import CommandResult, tables_by_name
 from gxsim.analysis.base.verdict import Verdict, derive_verdict
-from gxsim.analysis.buying.shortage import PendingPods
 from gxsim.analysis.capacity.copies.free_capacity import SEARCH_LIMIT, Capacity
 from gxsim.analysis.capacity.failure_cases import FailureCases
 from gxsim.analysis.capacity.load.load_result import NOW, LoadLimit, LoadLimits
@@ -22,6 +21,7 @@ from gxsim.analysis.capacity.requests.request_advice import REQUESTS_AND_USAGE
 from gxsim.analysis.capacity.spare_replicas import RedundancySaving
 from gxsim.analysis.edits.demand_growth import AddedDemand
 from gxsim.analysis.edits.percentile_requests import P95
+from gxsim.analysis.fit.outcomes import PendingPods
 from gxsim.analysis.inputs.input_summary import InputSummary
 from gxsim.analysis.placement.memory_pressure import FullNode
 from gxsim.analysis.placement.pool_table import POOLS, RequestedShare

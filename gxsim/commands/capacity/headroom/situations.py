@@ -18,11 +18,12 @@ from gxsim.analysis.capacity.failure_cases import FailureCases
 from gxsim.analysis.capacity.peak import Peak
 from gxsim.analysis.capacity.pending_pods import name_workload
 from gxsim.analysis.edits.percentile_requests import resize_to_p95
+from gxsim.analysis.fit.checker import FitChecker
+from gxsim.analysis.fit.displaced_pods import list_pods_needing_nodes
+from gxsim.analysis.fit.outcomes import list_unplaced_pods
 from gxsim.analysis.placement.increments import Increment, Tenant
 from gxsim.analysis.placement.resource_measures import REQUESTS, ResourceMeasure
 from gxsim.analysis.runs.parallel import Nodes, map_failures
-from gxsim.analysis.runs.pinned_pods import list_pods_needing_nodes, list_unplaced_pods
-from gxsim.analysis.runs.reschedule import simulate_rescheduling
 from gxsim.kube.state import ClusterState
 from gxsim.model.spec.model import Model
 
@@ -165,7 +166,7 @@ def evaluate_failures(
 
     def evaluate(failed_nodes: Nodes) -> Situation:
         moving = list_pods_needing_nodes(state, failed_nodes)
-        rescheduled = simulate_rescheduling(state, failed_nodes, search.profile, moving=moving)
+        rescheduled = FitChecker(state, search.profile).reschedule(failed_nodes, moving)
         return Situation(
             name=names[failed_nodes],
             capacities=capacities.after(rescheduled),

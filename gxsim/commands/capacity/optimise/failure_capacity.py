@@ -9,18 +9,12 @@ from typing import NamedTuple
 
 import numpy as np
 
-from gxsim.analysis.binpacking.kinds import FailureTolerance
 from gxsim.analysis.binpacking.layout import NODES, PENDING_PODS, PodLayout
 from gxsim.analysis.binpacking.patterns import Ints
-from gxsim.analysis.buying.shortage import PendingPods
-from gxsim.analysis.capacity.feasibility import (
-    MAX_CHECKED_FAILURES,
-    enumerate_failures,
-    find_shortage_after,
-    list_displaced_pods,
-)
-from gxsim.analysis.runs.reschedule import NodeDisruption
-from gxsim.analysis.runs.trial_scheduler import TrialScheduler
+from gxsim.analysis.fit.checker import FitChecker
+from gxsim.analysis.fit.displaced_pods import NodeDisruption
+from gxsim.analysis.fit.outcomes import PendingPods
+from gxsim.analysis.fit.sampling import MAX_CHECKED_FAILURES, FailureTolerance, enumerate_failures
 from gxsim.commands.capacity.optimise.mover import Mover
 from gxsim.kube.scheduler import Framework, trial_state
 from gxsim.kube.state import PENDING, pod_workload_key
@@ -90,8 +84,5 @@ def _list_shortages(layout: PodLayout, places: Ints, removed: list[int]) -> Iter
         state.delete(pod)
     for node in removed:
         state.remove_node(node)
-    scheduler = TrialScheduler(trial_state(state, with_history=False), profile)
-    for nodes, _ in enumerate_failures(state, FailureTolerance(nodes=1), MAX_CHECKED_FAILURES):
-        trial = scheduler.try_failure(nodes, list_displaced_pods(state, nodes, ""), NodeDisruption.DRAIN)
-        if not trial.all_fit and (shortage := find_shortage_after(state, profile, nodes, "", trial.new_nodes)):
-            yield shortage
+    failures = enumerate_failures(state, FailureTolerance(nodes=1), MAX_CHECKED_FAILURES)
+    yield from FitChecker(state, profile, NodeDisruption.DRAIN).find_shortages(failures)

@@ -8,7 +8,7 @@ from numpy.typing import NDArray
 
 from gxsim.analysis.binpacking.layout import NODES, PodLayout
 from gxsim.analysis.binpacking.patterns import Ints
-from gxsim.analysis.runs.reschedule import recreate
+from gxsim.analysis.fit.placer import recreate
 from gxsim.kube.scheduler import Framework, trial_state
 from gxsim.kube.scheduler.plugins.node_unschedulable import CORDON
 from gxsim.kube.scheduler.plugins.priority_sort import sorted_queue

@@ -7,7 +7,6 @@ from functools import cache
 import numpy as np
 
 from gxsim.analysis.buying.market import Counts, price_nodes
-from gxsim.analysis.buying.shortage import PendingPods
 from gxsim.analysis.capacity.large_pods import (
     LARGE_SHARE,
     PreemptionSaving,
@@ -21,6 +20,7 @@ from gxsim.analysis.capacity.pool_limits import PoolLimits
 from gxsim.analysis.capacity.sizing.after_rollouts import ROLLOUT_SHORTAGES, LastingPlan, RolloutRisk, RolloutScreen
 from gxsim.analysis.capacity.sizing.problem import SizingProblem
 from gxsim.analysis.capacity.sizing.result import MIXES, PREEMPTING, SCHEDULED, Sizing, build_mix_rows
+from gxsim.analysis.fit.outcomes import PendingPods
 from gxsim.analysis.placement.place import place_case
 from gxsim.kube.state import ClusterState
 from gxsim.loader.case import Case

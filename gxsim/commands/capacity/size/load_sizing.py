@@ -5,7 +5,6 @@ from collections.abc import Callable, Mapping
 from dataclasses import replace
 from fractions import Fraction
 
-from gxsim.analysis.binpacking.kinds import FailureTolerance
 from gxsim.analysis.capacity.changes import (
     ChangedInput,
     with_waiting_ordinals,
@@ -20,6 +19,7 @@ from gxsim.analysis.capacity.load_relief import (
 )
 from gxsim.analysis.capacity.sizing.load_changes import LoadChanges, apply_raises, lift_quotas
 from gxsim.analysis.capacity.sizing.result import REMOVED, Sizing
+from gxsim.analysis.fit.sampling import FailureTolerance
 from gxsim.analysis.inputs.rollout_run import find_unfinished_rollouts
 from gxsim.analysis.placement.place import place_case
 from gxsim.analysis.placement.required_quotas import round_quota

@@ -4,7 +4,6 @@ import math
 from collections.abc import Iterator
 
 from gxsim.analysis.base.fix_table import Fix, Label
-from gxsim.analysis.buying.shortage import PendingPods
 from gxsim.analysis.capacity.capacity_fixes import (
     Concern,
     advise_on_caps,
@@ -16,6 +15,7 @@ from gxsim.analysis.capacity.pool_limits import CLUSTER_RESOURCES
 from gxsim.analysis.capacity.requests.request_holds import HoldReason
 from gxsim.analysis.capacity.sizing.result import REMOVED, Sizing
 from gxsim.analysis.capacity.sizing.verification import CheckDoubt, list_new_overloads
+from gxsim.analysis.fit.outcomes import PendingPods
 from gxsim.analysis.placement.blocker_labels import list_blockers, resource_label
 from gxsim.analysis.placement.cost import ADDED
 from gxsim.analysis.placement.cost import REMOVED as REMOVED_COST

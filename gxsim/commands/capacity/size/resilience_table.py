@@ -7,11 +7,11 @@ from dataclasses import replace
 import numpy as np
 
 from gxsim.analysis.base.change import Change
-from gxsim.analysis.binpacking.kinds import FailureTolerance
-from gxsim.analysis.buying.shortage import PendingPods
 from gxsim.analysis.capacity.sizing.limit import surviving_nodes
 from gxsim.analysis.capacity.sizing.problem import NO_ZONE, SizingProblem
 from gxsim.analysis.capacity.sizing.result import REMOVED, SCHEDULED, Rows, Sizing
+from gxsim.analysis.fit.outcomes import PendingPods
+from gxsim.analysis.fit.sampling import FailureTolerance
 from gxsim.loader.nodes.prices import checked_price, format_money, monthly_cost
 from gxsim.model.base.table import Column, Table, TableSchema
 from gxsim.model.k8s.node import Node

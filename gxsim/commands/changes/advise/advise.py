@@ -20,6 +20,7 @@ from gxsim.analysis.buying.offers import build_offers
 from gxsim.analysis.capacity.requests.request_advice import RAISE, request_advice
 from gxsim.analysis.capacity.sizing.verification import SavingsVerifier
 from gxsim.analysis.edits.revisions import Revision
+from gxsim.analysis.fit.checker import reschedule_stranded_pods
 from gxsim.analysis.gaps.external_controllers import workloads_on_nodes
 from gxsim.analysis.inputs.case import Input, Scheduler, resolve_case
 from gxsim.analysis.inputs.gap_needs import list_gap_needs
@@ -31,7 +32,6 @@ from gxsim.analysis.remediation.fixes import find_copied_node
 from gxsim.analysis.remediation.gains import GAINS
 from gxsim.analysis.remediation.outcomes import NODE, ZONE, Outcomes
 from gxsim.analysis.remediation.plan import PatchPlan
-from gxsim.analysis.runs.reschedule import reschedule_stranded_pods
 from gxsim.analysis.runs.work_budget import SWEEP_WORK, WorkBudget
 from gxsim.analysis.targets.assessment import Assessment
 from gxsim.analysis.targets.risk_records import RiskRecord

@@ -10,9 +10,7 @@ from functools import partial
 from typing import NamedTuple
 
 from gxsim.analysis.base.change import Change
-from gxsim.analysis.binpacking.kinds import FailureTolerance
 from gxsim.analysis.capacity.changes import change_input
-from gxsim.analysis.capacity.feasibility import find_shortage
 from gxsim.analysis.capacity.future_pods import FuturePods
 from gxsim.analysis.capacity.sizing.limit import LOSS, RESERVE, STAYING
 from gxsim.analysis.capacity.sizing.problem import NO_ZONE, SizingProblem
@@ -20,6 +18,8 @@ from gxsim.analysis.capacity.sizing.result import REMOVED, SCHEDULED, Sizing
 from gxsim.analysis.capacity.sizing.verification import SavingsVerifier
 from gxsim.analysis.edits.edits import join_edits, parse_edits
 from gxsim.analysis.edits.revisions import Revision
+from gxsim.analysis.fit.checker import find_shortage
+from gxsim.analysis.fit.sampling import FailureTolerance
 from gxsim.analysis.inputs.edit import Edit
 from gxsim.analysis.placement.cost import summarise_cost
 from gxsim.analysis.runs.failures import zone_failures

@@ -7,6 +7,7 @@ from typing import NamedTuple
 from gxsim.analysis.advice.adviser import Adviser
 from gxsim.analysis.drain.blockers import Obstacle
 from gxsim.analysis.drain.impacts import find_obstacle_impact
+from gxsim.analysis.fit.displaced_pods import pods_on_nodes
 from gxsim.analysis.outage.effects import Effect
 from gxsim.analysis.outage.find_impacts import find_impacts
 from gxsim.analysis.outage.impact import Impact, is_route, object_ref
@@ -16,7 +17,6 @@ from gxsim.analysis.remediation.control_plane import can_host_control_plane
 from gxsim.analysis.remediation.proposal import Proposal
 from gxsim.analysis.remediation.propose import propose_control_plane_nodes
 from gxsim.analysis.remediation.remedy import Remedy
-from gxsim.analysis.runs.reschedule import pods_on_nodes
 from gxsim.analysis.targets.assessment import Assessment
 from gxsim.analysis.targets.judge import Judge, Judgement
 from gxsim.analysis.targets.mechanisms import Mechanism

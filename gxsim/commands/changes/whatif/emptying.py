@@ -5,19 +5,16 @@ from typing import Any
 
 import numpy as np
 
+from gxsim.analysis.fit.checker import FitChecker
+from gxsim.analysis.fit.displaced_pods import NodeDisruption, is_reschedulable
+from gxsim.analysis.fit.outcomes import nodes_out_of_memory
+from gxsim.analysis.fit.sampling import MAX_NODE_SETS
 from gxsim.analysis.placement.replacement_admission import find_rejected_replacements
 from gxsim.analysis.placement.scale_down import (
     describe_keeping,
     describe_scale_down_blockers,
 )
 from gxsim.analysis.runs.parallel import map_failures
-from gxsim.analysis.runs.reschedule import (
-    MAX_NODE_SETS,
-    NodeDisruption,
-    is_reschedulable,
-    nodes_out_of_memory,
-    simulate_rescheduling,
-)
 from gxsim.analysis.state.pdb_eviction import eviction_blocker
 from gxsim.kube.node_pools.disruption import NodeDecision
 from gxsim.kube.scheduler import DEFAULT_PROFILE, SchedulerProfile
@@ -78,7 +75,7 @@ def build_emptying_table(
         rows[decision.node]["keep_autoscaler"] = describe_keeping(decision)
     removed: list[int] = []
     for node in sorted((node for node, row in rows.items() if row["can"]), key=lambda node: (rows[node]["pods"], node)):
-        rescheduled = simulate_rescheduling(state, (*removed, node), profile, disruption=NodeDisruption.DRAIN)
+        rescheduled = FitChecker(state, profile, NodeDisruption.DRAIN).reschedule((*removed, node))
         must_stay = (
             rescheduled.pending or _find_pinned_pods(state, (*removed, node)) or nodes_out_of_memory(rescheduled, model)
         )
@@ -98,7 +95,7 @@ def _build_emptying_row(
     daemons = [pod for pod in pods if pod_workload_kind(state, pod) == "DaemonSet" or state.pod_static[pod]]
     bare = [pod for pod in pods if pod_workload_kind(state, pod) == "Pod" and not state.pod_static[pod]]
     pinned = _find_pinned_pods(state, (node,))
-    rescheduled = simulate_rescheduling(state, (node,), profile, disruption=NodeDisruption.DRAIN)
+    rescheduled = FitChecker(state, profile, NodeDisruption.DRAIN).reschedule((node,))
     pending, overcommitted = len(rescheduled.pending), nodes_out_of_memory(rescheduled, model)
     rejected = sum(pod in irreplaceable for pod in pods if pod not in daemons)
     return {

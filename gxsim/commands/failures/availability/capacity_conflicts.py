@@ -10,16 +10,11 @@ from typing import NamedTuple
 import numpy as np
 from numpy.typing import NDArray
 
+from gxsim.analysis.fit.checker import FitChecker
+from gxsim.analysis.fit.displaced_pods import NodeDisruption, is_reschedulable, pods_on_nodes
+from gxsim.analysis.fit.outcomes import Rescheduling, pending_despite_pools
 from gxsim.analysis.runs.control_plane_failures import ControlPlaneFailures
 from gxsim.analysis.runs.parallel import Nodes, map_failures
-from gxsim.analysis.runs.reschedule import (
-    NodeDisruption,
-    Rescheduling,
-    is_reschedulable,
-    pending_despite_pools,
-    pods_on_nodes,
-    simulate_rescheduling,
-)
 from gxsim.analysis.runs.runner import SimulationStart
 from gxsim.commands.failures.availability.failover_nodes import FailoverNodes
 from gxsim.commands.failures.availability.fault_tree.system import RepairablePart
@@ -127,7 +122,7 @@ class CapacityConflicts:
 
     def _reschedule(self, state: ClusterState, nodes: Sequence[int], moving: Sequence[int]) -> Rescheduling:
         """Simulate the failure of *nodes* in *state*, and run the scheduler for the displaced pods *moving*."""
-        return simulate_rescheduling(state, nodes, self._profile, moving=moving)
+        return FitChecker(state, self._profile).reschedule(nodes, moving)
 
     def _read_outcome(self, rescheduling: Rescheduling) -> _JointFailure:
         state, hosts = rescheduling.state, []

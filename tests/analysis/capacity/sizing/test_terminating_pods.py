@@ -4,8 +4,8 @@ import pytest
 
 import gxsim
 from gxsim.analysis.base.verdict import Verdict
-from gxsim.analysis.binpacking.kinds import FailureTolerance
 from gxsim.analysis.capacity.sizing.terminating_pods import find_blocked_replacements
+from gxsim.analysis.fit.sampling import FailureTolerance
 from gxsim.analysis.placement.place import place_case
 from tests.support import builders as b
 from tests.support.answers import screen, unwrapped

@@ -6,8 +6,7 @@ import pytest
 
 import gxsim
 from gxsim.analysis.base.verdict import Verdict
-from gxsim.analysis.capacity import failure_cases
-from gxsim.analysis.runs import reschedule
+from gxsim.analysis.fit import sampling
 from gxsim.commands.capacity.headroom import failure_bounds
 from gxsim.model.base.notes import GapReason
 from tests.support import builders
@@ -40,8 +39,8 @@ def large_cluster(monkeypatch):
     """Return a function after which only two of the largest failures are simulated."""
 
     def pretend() -> None:
-        monkeypatch.setattr(failure_cases, "MAX_POD_COPIES", 0)
-        monkeypatch.setattr(failure_cases, "MIN_FAILURES", 2)
+        monkeypatch.setattr(sampling, "MAX_POD_COPIES", 0)
+        monkeypatch.setattr(sampling, "MIN_FAILURES", 2)
         monkeypatch.setattr(failure_bounds, "MIN_FAILURES", 2)
 
     return pretend
@@ -78,7 +77,7 @@ def test_a_failure_beyond_the_cap_needs_a_proof(tmp_path, monkeypatch, large_clu
     objects = [*(builders.node(f"n{number}", cpu="8") for number in range(8)), builders.node("small", cpu="1")]
     objects.append(builders.deployment("a", 1, cpu="100m", pod_spec=pod_spec))
     large_cluster()
-    monkeypatch.setattr(reschedule, "MAX_FURTHER_POD_COPIES", 0)
+    monkeypatch.setattr(sampling, "MAX_FURTHER_POD_COPIES", 0)
     result = gxsim.headroom(builders.write_yaml(tmp_path / "cluster.yaml", objects))
     assert result.verdict == verdict
     assert [gap.reason for gap in result.beginning.gaps] == [GapReason.SKIPPED_FAILURES] * is_pinned

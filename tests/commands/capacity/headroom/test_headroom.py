@@ -17,6 +17,8 @@ from gxsim.analysis.capacity.copies.requested_increment import (
     median_pod,
 )
 from gxsim.analysis.capacity.peak import scale_to_peak
+from gxsim.analysis.fit.engines.reschedule import simulate_rescheduling
+from gxsim.analysis.fit.sampling import choose_node_sets
 from gxsim.analysis.placement.increments import PodIncrement
 from gxsim.analysis.placement.place import place
 from gxsim.analysis.placement.resource_measures import (
@@ -25,7 +27,6 @@ from gxsim.analysis.placement.resource_measures import (
     compute_free_resources,
     resource_measures,
 )
-from gxsim.analysis.runs.reschedule import choose_node_sets, simulate_rescheduling
 from gxsim.commands.capacity.headroom.headroom import compute_headroom, headroom
 from gxsim.commands.capacity.headroom.result import Headroom
 from gxsim.errors import ScenarioError

@@ -17,8 +17,10 @@ import gxsim
 from gxsim.analysis.base.fix_table import list_finding_fixes
 from gxsim.analysis.drain.drain import drain
 from gxsim.analysis.edits.keep_placement import place_case, roll_out_change
+from gxsim.analysis.fit.displaced_pods import is_reschedulable
+from gxsim.analysis.fit.engines.reschedule import simulate_rescheduling
+from gxsim.analysis.fit.sampling import choose_node_sets
 from gxsim.analysis.remediation.remedy import Remedy
-from gxsim.analysis.runs.reschedule import choose_node_sets, is_reschedulable, simulate_rescheduling
 from gxsim.analysis.state.initial_state import build_initial_state
 from gxsim.commands.failures.survive.survive import survive
 from gxsim.commands.report.render import render

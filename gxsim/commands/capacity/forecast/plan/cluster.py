@@ -9,8 +9,8 @@ from typing import NamedTuple
 from gxsim.analysis.buying.market import Counts
 from gxsim.analysis.buying.offers import Offer, build_offers, rank_existing_shapes
 from gxsim.analysis.buying.trial_nodes import add_nodes, create_pods
-from gxsim.analysis.runs.reschedule import reschedule_stranded_pods
-from gxsim.analysis.runs.trial_scheduler import TrialScheduler
+from gxsim.analysis.fit.checker import reschedule_stranded_pods
+from gxsim.analysis.fit.placer import PodPlacer
 from gxsim.kube.controllers.admission.pod_control import NewPod
 from gxsim.kube.scheduler import trial_state
 from gxsim.kube.state import CPU, MEMORY, ClusterState, pod_workload_key
@@ -63,7 +63,7 @@ class PlannedCluster:
     def __init__(self, case: Case, state: ClusterState, shapes: Sequence[str] = ()):
         self.case, self.profile = case, case.profile
         self.state = trial_state(reschedule_stranded_pods(state, case.profile))
-        self._scheduler: TrialScheduler | None = None
+        self._scheduler: PodPlacer | None = None
         self.floating: Sequence[NewPod] = ()
         self.originals: dict[str, str] = {}
         self.daemons: list[PodTemplate] = []
@@ -86,12 +86,12 @@ class PlannedCluster:
         return len(self.state.pod_names) + len(self.floating) <= MAX_SMALL_PODS
 
     @contextmanager
-    def schedule(self) -> Iterator[TrialScheduler]:
+    def schedule(self) -> Iterator[PodPlacer]:
         """Place the Pending pods of ``state``. Within the block, ``state`` has the floating pods too.
 
         The scheduler lasts from month to month, so it prepares a pod template again only after the nodes have changed.
         """
-        scheduler = self._scheduler = self._scheduler or TrialScheduler(self.state, self.profile)
+        scheduler = self._scheduler = self._scheduler or PodPlacer(self.state, self.profile)
         scheduler.place_pending()
         with scheduler.framework.temporary_pods():
             scheduler.place_pending(create_pods(self.state, self.floating))

@@ -10,8 +10,7 @@ from gxsim.analysis.buying.copies import choose_copied_nodes
 from gxsim.analysis.buying.trial_nodes import add_node, create_pods
 from gxsim.analysis.edits.revisions import apply_changes
 from gxsim.analysis.edits.stand_ins import build_stand_in
-from gxsim.analysis.runs.pinned_pods import is_pinned_to_nodes
-from gxsim.analysis.runs.reschedule import belongs_to_node, pods_on_nodes
+from gxsim.analysis.fit.displaced_pods import belongs_to_node, is_pinned_to_nodes, pods_on_nodes
 from gxsim.commands.capacity.forecast.plan.cluster import PlannedCluster
 from gxsim.commands.capacity.forecast.plan.launches import WithheldPods, withdraw_pod
 from gxsim.commands.capacity.forecast.plan.steps import Cause, CauseKind, PlanStep, StepKind

@@ -7,23 +7,20 @@ from itertools import compress
 
 import numpy as np
 
-from gxsim.analysis.binpacking.kinds import FailureTolerance
 from gxsim.analysis.buying.buyer import OfferMask
 from gxsim.analysis.buying.market import Counts, NodeMarket
-from gxsim.analysis.buying.shortage import PendingPods
 from gxsim.analysis.buying.trial_nodes import add_offered_nodes, find_accepting_offers
-from gxsim.analysis.capacity.feasibility import Nodes, enumerate_failures, failure_kind
-from gxsim.analysis.capacity.order_trial import OrderTrial
 from gxsim.analysis.capacity.spare_replicas import SpareReplicas
-from gxsim.analysis.runs.reschedule import belongs_to_node
-from gxsim.analysis.runs.trial_scheduler import TrialScheduler
+from gxsim.analysis.fit.checker import FitChecker
+from gxsim.analysis.fit.displaced_pods import belongs_to_node
+from gxsim.analysis.fit.orders import OrderTrial
+from gxsim.analysis.fit.outcomes import PendingPods
+from gxsim.analysis.fit.placer import PodPlacer
+from gxsim.analysis.fit.sampling import FailureTolerance, enumerate_failures, failure_kind, sample_failures
+from gxsim.analysis.runs.parallel import Nodes
 from gxsim.analysis.runs.work_budget import WorkBudget
 from gxsim.commands.capacity.forecast.plan.cluster import PlannedCluster
-from gxsim.commands.capacity.forecast.plan.failures import (
-    blame_preemptors,
-    let_planned_pools_respond,
-    sample_failures,
-)
+from gxsim.commands.capacity.forecast.plan.failures import blame_preemptors, let_planned_pools_respond
 from gxsim.commands.capacity.forecast.plan.limits import PoolSizes, measure_pools
 from gxsim.kube.scheduler import trial_state
 from gxsim.kube.state import CPU, MEMORY, ClusterState, pod_workload_key
@@ -99,9 +96,9 @@ class MonthExpansion:
             if earlier.shortage or earlier.cluster is not self._cluster:
                 earlier.cluster.release_scheduler()
         cluster = self._cluster.with_nodes(counts) if any(counts) else self._cluster
-        with cluster.schedule() as scheduler:
-            trial = MonthTrial(cluster, trial_state(scheduler.state))
-            trial.shortage = self._shortages.get(counts) or self._find_first_shortage(trial, scheduler)
+        with cluster.schedule() as placer:
+            trial = MonthTrial(cluster, trial_state(placer.state))
+            trial.shortage = self._shortages.get(counts) or self._find_first_shortage(trial, placer)
         return trial
 
     def commit(self, counts: Counts) -> MonthExpansion:
@@ -152,7 +149,7 @@ class MonthExpansion:
                 break
         return selected
 
-    def _find_first_shortage(self, trial: MonthTrial, scheduler: TrialScheduler) -> PendingPods | None:
+    def _find_first_shortage(self, trial: MonthTrial, placer: PodPlacer) -> PendingPods | None:
         """Return pods that lack a node now or after a failure, even though pools add and replace nodes."""
         cluster, state = trial.cluster, trial.scheduled
         pods = self._select_helpable(state, state.pending_pods(), "")
@@ -160,15 +157,15 @@ class MonthExpansion:
             pods = [pod for pod in pods if not cluster.is_autoscaled(cluster.home_of(state, pod))]
         if pods:
             return self._narrow_to_one_pool(PendingPods(state, cluster.profile, pods))
-        shortage = self._find_shortage_after_failures(trial, scheduler)
+        shortage = self._find_shortage_after_failures(trial, placer)
         if shortage is None:
             return None
         self._cluster.last_failure = () if shortage.zone else shortage.nodes
         return self._narrow_to_one_pool(shortage)
 
-    def _find_shortage_after_failures(self, trial: MonthTrial, scheduler: TrialScheduler) -> PendingPods | None:
+    def _find_shortage_after_failures(self, trial: MonthTrial, placer: PodPlacer) -> PendingPods | None:
         budget = WorkBudget(ORDERS_WORK if self._is_thorough or trial.cluster.is_small else 0)
-        orders = OrderTrial(scheduler, partial(self._select_needed, trial), budget)
+        orders = OrderTrial(FitChecker.for_drains(placer), partial(self._select_needed, trial), budget)
         for nodes, zone in self._list_failures(trial):
             if shortage := orders.try_first_order(nodes, zone):
                 return shortage
@@ -218,7 +215,7 @@ class MonthExpansion:
         if self._is_thorough:
             failures = list(enumerate_failures(state, self._survive))
         else:
-            failures = list(sample_failures(trial.cluster, state, self._survive))
+            failures = list(sample_failures(state, self._survive, trial.cluster.group_nodes().values()))
         if self._skips_autoscaled or (self._can_replace_nodes and self._can_replace_nodes(state)):
             failures = [(nodes, zone) for nodes, zone in failures if zone or trial.cluster.has_fixed_node(nodes)]
         if last and max(last) < len(state.nodes):  # It may name a node of a larger mix.

@@ -1,51 +1,15 @@
-"""Choose the failures that a plan checks in a month, and find the pods that one of them leaves without a node."""
+"""Find the pods that a failure leaves without a node in one month of a plan, once its pools have responded."""
 
-import math
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator
 from dataclasses import replace
 
-import numpy as np
-
-from gxsim.analysis.binpacking.kinds import FailureTolerance
 from gxsim.analysis.buying.offers import Offer
-from gxsim.analysis.buying.shortage import PendingPods
-from gxsim.analysis.capacity.feasibility import enumerate_failures, find_shortage_after
 from gxsim.analysis.capacity.pool_response import let_pools_respond
-from gxsim.analysis.runs.parallel import Nodes
-from gxsim.analysis.runs.reschedule import choose_node_sets, pods_on_nodes
+from gxsim.analysis.fit.checker import find_shortage_after
+from gxsim.analysis.fit.displaced_pods import pods_on_nodes
+from gxsim.analysis.fit.outcomes import PendingPods
 from gxsim.commands.capacity.forecast.plan.cluster import PlannedCluster
-from gxsim.kube.state import CPU, MEMORY, PODS, ClusterState
-
-MAX_EXHAUSTIVE_WORK = 4000  # failures times pods, up to which all are checked in every month
-MAX_SAMPLED_PODS = 2000  # beyond which one failure per pool is checked, because no single node matters much
-SAMPLED_SETS = 4  # of several nodes that fail at once
-
-
-def sample_failures(
-    cluster: PlannedCluster, state: ClusterState, survive: FailureTolerance
-) -> Iterator[tuple[Nodes, str]]:
-    """Yield like ``enumerate_failures``, but in a large cluster only the worst nodes of each pool."""
-    if math.comb(len(state.nodes), survive.nodes) * len(state.pod_names) <= MAX_EXHAUSTIVE_WORK:
-        yield from enumerate_failures(state, survive)
-        return
-    yield from enumerate_failures(state, survive._replace(nodes=0))
-    if survive.nodes > 1:
-        yield from ((nodes, "") for nodes in choose_node_sets(state, survive.nodes, SAMPLED_SETS))
-    for rows in cluster.group_nodes().values() if survive.nodes else ():
-        for order in np.argsort(-_score_nodes(state, rows), axis=0, kind="stable").T:
-            yield tuple(sorted(rows[index] for index in order[: survive.nodes].tolist())), ""
-
-
-def _score_nodes(state: ClusterState, rows: Sequence[int]) -> np.ndarray:
-    """Score how hard the pods of the nodes *rows* are to reschedule, with one column for each way of being hard."""
-    resources = [CPU, MEMORY, PODS]
-    pods = state.bound_pods()
-    shares = state.requested[rows][:, resources] / np.maximum(state.allocatable[rows][:, resources].sum(axis=0), 1)
-    if len(pods) > MAX_SAMPLED_PODS:
-        return np.asarray(shares[:, [shares.sum(axis=0).argmax()]])
-    largest = np.zeros((len(state.nodes), 2), np.int64)
-    np.maximum.at(largest, state.pod_node[pods], state.requests_of(pods)[:, [CPU, MEMORY]])
-    return np.column_stack([shares, largest[rows] + shares[:, :2]])
+from gxsim.kube.state import ClusterState
 
 
 def blame_preemptors(state: ClusterState, shortage: PendingPods) -> PendingPods:

@@ -14,7 +14,7 @@ from typing import NamedTuple
 import numpy as np
 from numpy.typing import NDArray
 
-from gxsim.analysis.runs.reschedule import belongs_to_node
+from gxsim.analysis.fit.displaced_pods import belongs_to_node
 from gxsim.commands.capacity.forecast.plan.measured_week import WEEK_HOURS, HourlyShares
 from gxsim.kube.state import CPU, MEMORY, ClusterState
 from gxsim.loader.node_pools.membership import Pool

@@ -11,7 +11,7 @@ import numpy as np
 
 from gxsim.analysis.capacity.changes import change_input
 from gxsim.analysis.edits.edits import CHANGE_ORDER, parse_edits
-from gxsim.analysis.runs.reschedule import belongs_to_node
+from gxsim.analysis.fit.displaced_pods import belongs_to_node
 from gxsim.commands.capacity.forecast.timeline import DatedChange
 from gxsim.errors import Argument, ScenarioError
 from gxsim.kube.controllers.admission.pod_control import NewPod

@@ -9,11 +9,11 @@ from functools import partial
 
 import numpy as np
 
-from gxsim.analysis.binpacking.kinds import FailureTolerance
 from gxsim.analysis.buying.buyer import NodeBuyer
 from gxsim.analysis.buying.market import Counts
 from gxsim.analysis.capacity.sizing.limit import surviving_nodes
 from gxsim.analysis.capacity.spare_replicas import SpareReplicas
+from gxsim.analysis.fit.sampling import FailureTolerance
 from gxsim.commands.capacity.forecast.plan.cluster import PlannedCluster
 from gxsim.commands.capacity.forecast.plan.expansion import MonthExpansion
 from gxsim.commands.capacity.forecast.plan.steps import Cause, CauseKind, PlanStep, StepKind, build_node_step

@@ -13,9 +13,9 @@ from typing import Any, NamedTuple
 from gxsim.analysis.base.change import Change, format_options
 from gxsim.analysis.base.result import tables_by_name
 from gxsim.analysis.base.verdict import Verdict, derive_verdict
-from gxsim.analysis.binpacking.kinds import FailureTolerance
 from gxsim.analysis.buying.offers import Offer
 from gxsim.analysis.capacity.changes import merge_changes
+from gxsim.analysis.fit.sampling import FailureTolerance
 from gxsim.analysis.placement.cost import summarise_cost
 from gxsim.analysis.placement.price_basis import PriceBasis
 from gxsim.commands.capacity.forecast.dates import first_day_of

@@ -1,7 +1,7 @@
 """Word the steps of a capacity plan as imperative clauses, and name disks and volumes."""
 
-from gxsim.analysis.binpacking.kinds import FailureTolerance
 from gxsim.analysis.capacity.pool_limits import CLUSTER_RESOURCES
+from gxsim.analysis.fit.sampling import FailureTolerance
 from gxsim.commands.capacity.forecast.plan.steps import CauseKind, PlanStep, StepKind
 from gxsim.model.k8s.node_pool import CLUSTER_LIMIT_FLAGS
 from gxsim.simulation.storage.plan import StorageRow

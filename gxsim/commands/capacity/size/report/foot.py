@@ -5,9 +5,9 @@ from collections.abc import Iterator
 from gxsim.analysis.base.fix_table import Label, list_fixes, select_fixes
 from gxsim.analysis.base.verdict import Verdict
 from gxsim.analysis.capacity.capacity_fixes import Concern
-from gxsim.analysis.capacity.feasibility import MAX_CHECKED_FAILURES
 from gxsim.analysis.capacity.sizing.idle_table import IdlePart
 from gxsim.analysis.capacity.sizing.result import REMOVED, SCHEDULED, Sizing
+from gxsim.analysis.fit.sampling import MAX_CHECKED_FAILURES
 from gxsim.analysis.placement.cost import is_spot_at_list_price
 from gxsim.commands.capacity.size.report.headline import describe_failures, is_left_to_autoscaler
 from gxsim.commands.capacity.size.report.idle import group_by_part

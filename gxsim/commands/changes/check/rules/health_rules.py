@@ -8,6 +8,8 @@ from functools import cached_property
 import numpy as np
 
 from gxsim.analysis.base.verdict import Verdict
+from gxsim.analysis.fit.displaced_pods import belongs_to_node
+from gxsim.analysis.fit.outcomes import pending_reason
 from gxsim.analysis.gaps.assumed_cluster import has_assumed_nodes
 from gxsim.analysis.inputs.input_summary import find_split_groups
 from gxsim.analysis.placement.admission_denials import describe_quota_fix, describe_required_resources
@@ -25,7 +27,6 @@ from gxsim.analysis.remediation.unready_pods import (
     propose_for_unready,
     propose_reading_events,
 )
-from gxsim.analysis.runs.reschedule import belongs_to_node, pending_reason
 from gxsim.analysis.state.service_status import ServiceStatus
 from gxsim.analysis.state.unready_pods import explain_unready
 from gxsim.commands.changes.check.rules.single_point_rules import describe_impact, name_hosts

@@ -4,6 +4,10 @@ import math
 from collections.abc import Hashable, Iterable, Iterator, Sequence
 from dataclasses import replace
 
+from gxsim.analysis.fit.checker import FitChecker
+from gxsim.analysis.fit.displaced_pods import belongs_to_node, pods_on_nodes
+from gxsim.analysis.fit.outcomes import list_unplaced_pods, pending_despite_pools
+from gxsim.analysis.fit.sampling import choose_node_sets
 from gxsim.analysis.gaps.assumed_cluster import has_assumed_nodes
 from gxsim.analysis.outage.damage import Damage
 from gxsim.analysis.outage.impact import Impact, is_election
@@ -12,15 +16,6 @@ from gxsim.analysis.remediation.causes import Unschedulable, find_too_few_pods
 from gxsim.analysis.remediation.proposal import Proposal
 from gxsim.analysis.remediation.propose import propose_control_plane
 from gxsim.analysis.runs.parallel import Nodes
-from gxsim.analysis.runs.pinned_pods import list_unplaced_pods
-from gxsim.analysis.runs.reschedule import (
-    belongs_to_node,
-    choose_node_sets,
-    count_further_failures,
-    pending_despite_pools,
-    pods_on_nodes,
-)
-from gxsim.analysis.runs.reschedule_precheck import ReschedulePrecheck
 from gxsim.commands.changes.check.rules.single_point_rules import (
     describe_impact,
     find_reported_objects,
@@ -167,18 +162,19 @@ def spare_capacity_findings(inspection: Inspection) -> Iterator[Finding]:
     if not inspection.has_all_nodes:
         return
     state = inspection.state
-    precheck = ReschedulePrecheck(state, inspection.case.profile)
+    checker = FitChecker(state, inspection.case.profile)
 
-    def find_unproven(failures: Iterable[Nodes]) -> list[int]:
-        return [node for (node,) in failures if state.node_ready[node] == READY and not precheck.all_pods_fit((node,))]
+    def find_unproven(failures: Iterable[Nodes]) -> list[Nodes]:
+        ready = (nodes for nodes in failures if state.node_ready[nodes[0]] == READY)
+        return [nodes for nodes in ready if not checker.is_certain_to_fit(nodes)]
 
     largest = choose_node_sets(state, 1)
     shortages = _find_shortages(inspection, find_unproven(largest))
     if not shortages:
         others = find_unproven(nodes for nodes in choose_node_sets(state, 1, len(state.nodes)) if nodes not in largest)
-        limit = count_further_failures(state)
-        shortages = _find_shortages(inspection, others[:limit])
-        inspection.skipped_nodes.update(others[limit:])
+        further = checker.choose_further_failures(others)
+        shortages = _find_shortages(inspection, further.simulated)
+        inspection.skipped_nodes.update(node for (node,) in further.skipped)
     if not shortages:
         return
     worst = max(shortages, key=lambda name: len(shortages[name]))
@@ -210,13 +206,13 @@ def spare_capacity_findings(inspection: Inspection) -> Iterator[Finding]:
     yield inspection.with_location(finding, [ObjectField(("Node", "", worst))])
 
 
-def _find_shortages(inspection: Inspection, nodes: Iterable[int]) -> dict[str, list[Unschedulable]]:
-    """Map the name of each of *nodes* to the pods that its failure leaves Pending, as ``headroom`` counts them.
+def _find_shortages(inspection: Inspection, failures: Iterable[Nodes]) -> dict[str, list[Unschedulable]]:
+    """Map the name of each node in *failures* to the pods that it leaves Pending, as ``headroom`` counts them.
 
     Placeholders, pods that get a new node, and pods that are Pending by design are left out.
     """
     shortages, profile = {}, inspection.case.profile
-    for node in nodes:
+    for (node,) in failures:
         after = inspection.side.fail_nodes((node,))
         after = replace(after, pending=tuple(pending_despite_pools(after, profile)))
         state, design = after.state, _DesignCheck(after.state, profile)

@@ -8,11 +8,12 @@ import numpy as np
 
 from gxsim.analysis.capacity.copies.free_capacity import CapacityAfterFailures, SearchOptions, count_capacity
 from gxsim.analysis.capacity.copies.requested_increment import median_pod
+from gxsim.analysis.fit.displaced_pods import belongs_to_node, pods_on_nodes
+from gxsim.analysis.fit.sampling import choose_node_sets
 from gxsim.analysis.placement.increments import PodIncrement
 from gxsim.analysis.placement.resource_measures import REQUESTS
 from gxsim.analysis.remediation.proposal import Proposal
 from gxsim.analysis.remediation.remedy import Remedy
-from gxsim.analysis.runs.reschedule import belongs_to_node, choose_node_sets, pods_on_nodes
 from gxsim.commands.changes.review.base.change import ClusterView, ReviewedChange
 from gxsim.commands.changes.review.findings import CLUSTER, WARNING, Finding, Key
 from gxsim.kube.state import CPU, MEMORY

@@ -18,10 +18,10 @@ from functools import cached_property
 
 import numpy as np
 
+from gxsim.analysis.fit.displaced_pods import NodeDisruption, is_reschedulable
 from gxsim.analysis.outage.failure_sweep import FailureSweep
 from gxsim.analysis.placement.later_pods import LaterPods
 from gxsim.analysis.runs.failures import Failure
-from gxsim.analysis.runs.reschedule import NodeDisruption, is_reschedulable
 from gxsim.commands.changes.review.base.change import ReviewedChange
 from gxsim.commands.changes.review.base.derived_input import read_cluster, read_settings, runs_known_software
 from gxsim.commands.changes.review.findings import Key

@@ -14,9 +14,9 @@ from functools import cached_property
 import numpy as np
 from numpy.typing import NDArray
 
+from gxsim.analysis.fit.outcomes import nodes_out_of_memory
 from gxsim.analysis.outage.failure_sweep import FailureSweep
 from gxsim.analysis.runs.failures import Failure, FailureKey, FailureKind
-from gxsim.analysis.runs.reschedule import nodes_out_of_memory
 from gxsim.analysis.runs.work_budget import DEFAULT_WORK, WORK_PER_PENDING_POD, WorkBudget
 from gxsim.analysis.utilisation.meter import has_requests
 from gxsim.commands.changes.diff.rules.control_plane import control_plane_leader, control_plane_node_names

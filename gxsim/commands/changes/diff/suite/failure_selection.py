@@ -8,8 +8,8 @@ to that.
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from functools import cache
 
+from gxsim.analysis.fit.displaced_pods import pods_on_nodes
 from gxsim.analysis.runs.failures import Failure
-from gxsim.analysis.runs.reschedule import pods_on_nodes
 from gxsim.analysis.targets.exceptions import RULE_FAILURES
 from gxsim.analysis.targets.judge import ANY_FAILURE_RULE, Judge, Status
 from gxsim.analysis.targets.suite import Target

@@ -14,6 +14,8 @@ from gxsim.analysis.capacity.sizing.sizer import size_for_node_failure
 from gxsim.analysis.edits.keep_placement import place_sides, roll_out_templates
 from gxsim.analysis.edits.rollout_result import RolloutResult
 from gxsim.analysis.edits.rollouts import build_still_waiting_rows, summarise_rollout
+from gxsim.analysis.fit.checker import FitChecker
+from gxsim.analysis.fit.outcomes import Rescheduling
 from gxsim.analysis.gaps.assumed_cluster import has_assumed_nodes
 from gxsim.analysis.outage.failure_sweep import FailureSweep
 from gxsim.analysis.outage.impact_classes import ImpactClassifier
@@ -25,10 +27,8 @@ from gxsim.analysis.remediation.proposal import Proposal
 from gxsim.analysis.remediation.remedy import Remedy
 from gxsim.analysis.remediation.replica_trials import WantedReplicas
 from gxsim.analysis.remediation.unblock import SharedUnblocker, Unblocker, WorkloadUnblocker
-from gxsim.analysis.runs.failure_rescheduler import FailureRescheduler
 from gxsim.analysis.runs.failures import Failure, FailureKey, failures_by_key
 from gxsim.analysis.runs.parallel import Nodes
-from gxsim.analysis.runs.reschedule import Rescheduling
 from gxsim.analysis.runs.runner import SimulationStart
 from gxsim.analysis.targets.applications import Applications
 from gxsim.analysis.targets.importance import Importance
@@ -82,7 +82,7 @@ CONFIG_VOLUME_TYPES = ("configMap", "secret", "projected", "downwardAPI")  # vol
 class ClusterView:
     """A placed cluster with its top-level workloads indexed by key.
 
-    All rules share its ``rescheduler`` of node failures. A cluster that *is_as_given* comes straight from the input.
+    All rules share its ``fit_checker`` of node failures. A cluster that *is_as_given* comes straight from the input.
     Its failures start from its snapshot, to compare with those after a rollout.
     """
 
@@ -90,7 +90,7 @@ class ClusterView:
         self.placed, self.state, self._is_as_given = placed, placed.state, is_as_given
         top_level_owners = (owner for owner in self.state.owners if owner.parent == NO_OWNER and not owner.deleted)
         self.workloads: dict[Key, Owner] = {owner.full_key: owner for owner in top_level_owners}
-        self.rescheduler = FailureRescheduler(self.state, placed.framework.profile)
+        self.fit_checker = FitChecker(self.state, placed.framework.profile)
         self._shortages: dict[Nodes, FailureShortfall] = {}
 
     @cached_property
@@ -169,7 +169,7 @@ class ClusterView:
         if proposal := replace(self.unblocker, sizer=sizer, awaits_repair=False).propose_for_nodes(failures):
             return proposal
         # The loop leaves out placeholders and pods that are tied to their node, so give the cause of the first.
-        after = self.rescheduler.simulate(failures[0])
+        after = self.fit_checker.reschedule(failures[0])
         for decision in after.pending:
             if decision.fit_error:
                 cause = Unschedulable.of_pod(after.state, decision.pod, decision.fit_error, failures[0])
@@ -178,7 +178,7 @@ class ClusterView:
 
     def fail_nodes(self, nodes: Nodes) -> Rescheduling:
         """Reschedule the pods of the failed *nodes* (row indices) on a copy, and record which stay Pending."""
-        rescheduling = self.rescheduler.simulate(nodes)
+        rescheduling = self.fit_checker.reschedule(nodes)
         self._shortages[nodes] = find_shortage(self.state, rescheduling)
         return rescheduling
 

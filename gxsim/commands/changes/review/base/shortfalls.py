@@ -6,7 +6,7 @@ from typing import NamedTuple
 import numpy as np
 from numpy.typing import NDArray
 
-from gxsim.analysis.runs.reschedule import Rescheduling
+from gxsim.analysis.fit.outcomes import Rescheduling
 from gxsim.commands.changes.review.findings import Key
 from gxsim.kube.state import NO_OWNER, PENDING, ClusterState, pod_top_owners
 from gxsim.model.k8s.fit_error import CAPACITY_CONSTRAINTS

@@ -7,9 +7,9 @@ from functools import cached_property
 from typing import TYPE_CHECKING
 
 from gxsim.analysis.capacity.copies.quality import PlacementQuality, measure_quality
+from gxsim.analysis.fit.sampling import MAX_NODE_SETS
 from gxsim.analysis.placement.increments import PodIncrement
 from gxsim.analysis.placement.reserves import measure_reserves, name_reserve_object
-from gxsim.analysis.runs.reschedule import MAX_NODE_SETS
 from gxsim.analysis.targets.judge import Judge
 from gxsim.commands.changes.review.base.change import ClusterView
 from gxsim.commands.changes.review.findings import CLUSTER, Key

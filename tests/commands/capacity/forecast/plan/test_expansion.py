@@ -5,9 +5,10 @@ import random
 import pytest
 
 import gxsim
-from gxsim.analysis.binpacking.kinds import FailureTolerance
-from gxsim.analysis.capacity.order_trial import OrderTrial
-from gxsim.analysis.runs.trial_scheduler import TrialScheduler
+from gxsim.analysis.fit.checker import FitChecker
+from gxsim.analysis.fit.displaced_pods import NodeDisruption
+from gxsim.analysis.fit.orders import OrderTrial
+from gxsim.analysis.fit.sampling import FailureTolerance
 from gxsim.analysis.runs.work_budget import WorkBudget
 from gxsim.commands.capacity.forecast.plan.cluster import PlannedCluster
 from gxsim.commands.capacity.forecast.plan.expansion import MonthExpansion
@@ -86,7 +87,9 @@ def test_the_worst_orders_of_a_failure_put_its_large_pod_last(gap, is_short):
     objects = [b.node("full", cpu="4"), b.node("roomy", cpu=str(gap)), b.node("tiny", cpu="1")]
     objects += [*pools.app("big", ["full"], cpu="3"), *pools.app("small", ["full"], cpu="1")]
     placed = gxsim.place(b.snapshot(*objects))
-    trial = OrderTrial(TrialScheduler(placed.state.copy(), placed.case.profile), lambda pods: pods, WorkBudget(0))
+    trial = OrderTrial(
+        FitChecker(placed.state, placed.case.profile, NodeDisruption.DRAIN), lambda pods: pods, WorkBudget(0)
+    )
     failed = (placed.state.node_index["full"],)
     assert trial.try_first_order(failed, "") is None
     assert bool(trial.try_worst_orders(failed, "")) == is_short

@@ -11,10 +11,10 @@ import numpy as np
 import pytest
 
 import gxsim
-from gxsim.analysis.binpacking.kinds import FailureTolerance
 from gxsim.analysis.capacity.load.load_placement import LoadPlacer
 from gxsim.analysis.edits.load import LoadScope
 from gxsim.analysis.edits.revisions import apply_changes
+from gxsim.analysis.fit.sampling import FailureTolerance
 from gxsim.analysis.placement.place import place_case
 from gxsim.analysis.targets.suite import Suite
 from gxsim.commands.capacity.forecast.load_growth import plan_load

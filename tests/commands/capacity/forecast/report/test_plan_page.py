@@ -7,7 +7,7 @@ from functools import partial
 
 import pytest
 
-from gxsim.analysis.binpacking.kinds import FailureTolerance
+from gxsim.analysis.fit.sampling import FailureTolerance
 from gxsim.commands.capacity.forecast.plan.spending import list_pool_changes, list_spending
 from gxsim.commands.capacity.forecast.plan.steps import (
     CapacityPlan,

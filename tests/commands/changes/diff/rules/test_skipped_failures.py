@@ -4,7 +4,7 @@ import pytest
 
 import gxsim
 from gxsim.analysis.base.verdict import Verdict
-from gxsim.analysis.runs import reschedule
+from gxsim.analysis.fit import sampling
 from gxsim.analysis.runs.work_budget import WorkBudget
 from gxsim.commands.changes.diff.rules import failure_domains, failures
 from gxsim.commands.changes.review.base import inspection
@@ -36,12 +36,12 @@ def test_check_is_unknown_if_a_skipped_failure_may_preempt(tmp_path, monkeypatch
 
 @pytest.mark.slow
 def test_check_tests_the_capacity_for_small_nodes_too(tmp_path, monkeypatch):
-    objects = [builders.node(f"n{number}", cpu="8") for number in range(reschedule.MAX_NODE_SETS)]
+    objects = [builders.node(f"n{number}", cpu="8") for number in range(sampling.MAX_NODE_SETS)]
     objects += [builders.node(name, cpu="1", labels={"pool": "small"}) for name in "ab"]
     objects.append(builders.deployment("web", 2, cpu="600m", pod_spec={"nodeSelector": {"pool": "small"}}))
     path = builders.write_yaml(tmp_path / "cluster.yaml", objects)
     assert "capacity" in gxsim.check(path).findings.columns["rule"]
-    monkeypatch.setattr(reschedule, "MAX_FURTHER_POD_COPIES", 0)
+    monkeypatch.setattr(sampling, "MAX_FURTHER_POD_COPIES", 0)
     assert skipped(gxsim.check(path)) == ["a", "b"]
 
 

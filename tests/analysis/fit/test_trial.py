@@ -12,13 +12,14 @@ import numpy as np
 import pytest
 
 import gxsim
-from gxsim.analysis.binpacking.kinds import FailureTolerance
 from gxsim.analysis.buying.trial_nodes import add_node, add_nodes, create_pods
-from gxsim.analysis.capacity.feasibility import enumerate_failures, list_displaced_pods
 from gxsim.analysis.edits.demand_growth import DemandGrowth
-from gxsim.analysis.runs.failure_rescheduler import FailureRescheduler
-from gxsim.analysis.runs.reschedule import NodeDisruption, simulate_rescheduling
-from gxsim.analysis.runs.trial_scheduler import TrialScheduler
+from gxsim.analysis.fit.checker import FitChecker
+from gxsim.analysis.fit.displaced_pods import NodeDisruption, list_displaced_pods
+from gxsim.analysis.fit.engines.reschedule import simulate_rescheduling
+from gxsim.analysis.fit.engines.trial import TrialScheduler
+from gxsim.analysis.fit.placer import PodPlacer
+from gxsim.analysis.fit.sampling import FailureTolerance, enumerate_failures
 from gxsim.commands.capacity.forecast.plan.cluster import PlannedCluster
 from gxsim.kube.scheduler import Framework, place
 from gxsim.loader.nodes.cloned_nodes import new_node_like
@@ -91,8 +92,9 @@ def test_placements_and_failures_match_those_of_new_schedulers(tmp_path):
         place_afresh(afresh, create_pods(afresh, new_pods), profile)
         state = growth.state.copy()
         add_nodes(state, originals, profile)
-        scheduler = TrialScheduler(state, profile)
-        scheduler.place_pending(create_pods(state, new_pods))
+        placer = PodPlacer(state, profile)
+        placer.place_pending(create_pods(state, new_pods))
+        scheduler = TrialScheduler(placer)
 
         for nodes, zone in enumerate_failures(afresh, FailureTolerance(nodes=1, zone=True)):
             assert np.array_equal(state.pod_node, afresh.pod_node), seed
@@ -128,15 +130,15 @@ def test_unreachable_nodes_fail_as_in_new_simulations(tmp_path):
     for seed in SEEDS:
         placed = place_random_cluster(tmp_path, seed)
         state, profile = placed.state, placed.case.profile
-        rescheduler = FailureRescheduler(state, profile)
+        checker = FitChecker(state, profile)
         failures = [nodes for nodes, _ in enumerate_failures(state, FailureTolerance(nodes=1, zone=True))]
 
-        counts = rescheduler.count_pending(failures)
+        counts = checker.count_pending(failures)
         for nodes in failures:
-            expected, has_slack = simulate_rescheduling(state, nodes, profile), rescheduler.has_slack(nodes)
+            expected, has_slack = simulate_rescheduling(state, nodes, profile), checker.has_slack(nodes)
             assert counts[nodes] == len(expected.pending), (seed, nodes)
             assert has_slack == has_slack_afresh(state, profile, nodes), (seed, nodes)
-            assert np.array_equal(rescheduler.simulate(nodes).state.pod_node, expected.state.pod_node), (seed, nodes)
+            assert np.array_equal(checker.reschedule(nodes).state.pod_node, expected.state.pod_node), (seed, nodes)
             outcomes[bool(expected.pending), has_slack] += 1
 
     assert outcomes.keys() == {(True, False), (False, False), (False, True)}
@@ -149,7 +151,7 @@ def test_a_terminating_pod_keeps_its_replacement_out_of_its_zone_unless_it_is_fo
     placed = gxsim.place(b.write_list(tmp_path / "cluster.json", [*nodes, web]))
     failure = (placed.state.pod_node.item(0),)
 
-    assert FailureRescheduler(placed.state, placed.case.profile).count_pending([failure]) == {failure: pending}
+    assert FitChecker(placed.state, placed.case.profile).count_pending([failure]) == {failure: pending}
 
 
 def test_the_scheduler_of_a_plan_places_each_month_as_a_new_one_does(tmp_path):
@@ -168,16 +170,17 @@ def test_the_scheduler_of_a_plan_places_each_month_as_a_new_one_does(tmp_path):
             afresh = lasting.copy()
             place_afresh(afresh, create_pods(afresh, cluster.floating), profile)
 
-            with cluster.schedule() as scheduler:
+            with cluster.schedule() as placer:
                 assert np.array_equal(cluster.state.pod_node, afresh.pod_node), (seed, month)
                 nodes = (month % len(afresh.nodes),)
-                trial = scheduler.try_failure(nodes, list_displaced_pods(afresh, nodes, ""), NodeDisruption.DRAIN)
+                moving = list_displaced_pods(afresh, nodes, "")
+                trial = TrialScheduler(placer).try_failure(nodes, moving, NodeDisruption.DRAIN)
             if trial.all_fit:
                 assert trial.new_nodes == list_new_nodes(reschedule(afresh, profile, nodes, "")), (seed, month)
             assert np.array_equal(cluster.state.pod_node, lasting.pod_node), (seed, month)
             assert cluster.state.storage.claims == lasting.storage.claims
             cluster.state.check()
-            schedulers.append(scheduler)
+            schedulers.append(placer)
 
         assert len(set(schedulers)) == 1
 
@@ -187,7 +190,7 @@ def test_a_pod_for_which_a_pool_adds_a_node_is_not_pending_although_a_simulation
     karpenter = node_pools.autoscaler("karpenter", "public.ecr.aws/karpenter/controller:1.0.0", "b")
     objects = b.snapshot(*nodes, node_pools.node_pool(), *karpenter, *node_pools.app("web", "ab"))
     placed = gxsim.place(b.write_list(tmp_path / "cluster.json", objects))
-    rescheduler, failure = FailureRescheduler(placed.state, placed.case.profile), (placed.state.node_index["a"],)
+    checker, failure = FitChecker(placed.state, placed.case.profile), (placed.state.node_index["a"],)
 
-    assert len(rescheduler.simulate(failure).pending) == 1
-    assert rescheduler.count_pending([failure]) == {failure: 0}
+    assert len(checker.reschedule(failure).pending) == 1
+    assert checker.count_pending([failure]) == {failure: 0}

@@ -3,7 +3,7 @@
 import pytest
 
 import gxsim
-from gxsim.analysis.runs import arrival_orders
+from gxsim.analysis.fit import orders
 from gxsim.analysis.runs.runner import SimulationStart
 from tests.support import builders as k8s
 from tests.support.node_pools import app, karpenter_node, node_pool
@@ -14,7 +14,7 @@ def can_strand(*, cpu="2", pools=(), stranded=()):
     nodes = [karpenter_node(name, cpu=size) for name, size in (("a", "4"), ("b", cpu), ("c", "600m"))]
     apps = [*app("large", ["a"], cpu="1800m"), *app("small", ["a"], cpu="500m")]
     start = SimulationStart(gxsim.load([*k8s.snapshot(*nodes, *pools), *apps]))
-    return arrival_orders.can_strand_pod(start.state, start.case.profile, (start.state.node_index["a"],), 40, stranded)
+    return orders.can_strand_pod(start.state, start.case.profile, (start.state.node_index["a"],), 40, stranded)
 
 
 @pytest.mark.parametrize(
@@ -34,6 +34,6 @@ def test_an_order_counts_only_if_it_leaves_another_pod_without_a_node(options, e
 
 def test_the_pools_are_asked_about_only_a_few_orders(monkeypatch):
     asked = []
-    monkeypatch.setattr(arrival_orders, "pending_despite_pools", lambda after, _profile: asked.append(after) or [])
+    monkeypatch.setattr(orders, "pending_despite_pools", lambda after, _profile: asked.append(after) or [])
     assert not can_strand(pools=[node_pool()])
-    assert len(asked) == arrival_orders.ORDERS_WITH_POOLS
+    assert len(asked) == orders.ORDERS_WITH_POOLS

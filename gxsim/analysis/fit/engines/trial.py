@@ -1,4 +1,4 @@
-"""Place Pending pods and try one failure after another with a single scheduler.
+"""Try one failure after another with a single scheduler.
 
 Most of the time of a new scheduler goes into preparing each pod template. Cordoning a failed node would discard that
 work, so a trial only passes over the node, and puts its pods back afterwards.
@@ -6,17 +6,15 @@ work, so a trial only passes over the node, and puts its pods back afterwards.
 
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
-from dataclasses import replace
 from itertools import chain
 from typing import NamedTuple
 
 import numpy as np
 from numpy.typing import NDArray
 
+from gxsim.analysis.fit.displaced_pods import NodeDisruption, list_eviction_waves, stays_terminating
+from gxsim.analysis.fit.placer import PodPlacer
 from gxsim.analysis.runs.parallel import Nodes
-from gxsim.analysis.runs.reschedule import NodeDisruption, list_eviction_waves, stays_terminating
-from gxsim.kube.scheduler import Framework, SchedulerProfile
-from gxsim.kube.scheduler.plugins.priority_sort import sorted_queue
 from gxsim.kube.state import PENDING, ClusterState
 from gxsim.kube.state.columns import LONG_AGO_S
 from gxsim.model.k8s.pod import PodTemplate
@@ -35,24 +33,10 @@ class FailureTrial(NamedTuple):
 
 
 class TrialScheduler:
-    """Schedules the pods of *state* in place. It never preempts, and does not work out where preemption would help."""
+    """Moves pods in the state of *placer*, and puts them back."""
 
-    def __init__(self, state: ClusterState, profile: SchedulerProfile):
-        self.state, self.profile = state, profile
-        self.framework = Framework(state, replace(profile, preemption=False))
-
-    def place_pending(self, pods: Sequence[int] | None = None) -> list[int]:
-        """Schedule *pods*, by default all Pending ones, until no more of them fit. Return the others."""
-        state = self.state
-        waiting = state.pending_pods() if pods is None else list(pods)
-        while waiting:
-            for batch in self.framework.decide_batches(sorted_queue(state, waiting)):
-                self.framework.bind_all(batch)
-            left = [pod for pod in waiting if state.pod_node[pod] == PENDING]
-            if len(left) == len(waiting):
-                break
-            waiting = left
-        return waiting
+    def __init__(self, placer: PodPlacer):
+        self.state, self.profile, self.framework = placer.state, placer.profile, placer.framework
 
     def try_failure(
         self, nodes: Nodes, moving: Sequence[int], disruption: NodeDisruption, *, by_priority: bool = True

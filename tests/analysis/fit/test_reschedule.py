@@ -7,18 +7,10 @@ from pathlib import Path
 import pytest
 
 import gxsim
-from gxsim.analysis.binpacking.kinds import FailureTolerance
-from gxsim.analysis.capacity.feasibility import find_shortage
+from gxsim.analysis.fit.displaced_pods import NodeDisruption, pods_on_nodes, rescheduling_blocker
+from gxsim.analysis.fit.engines.precheck import ReschedulePrecheck
+from gxsim.analysis.fit.engines.reschedule import simulate_rescheduling
 from gxsim.analysis.runs.failures import BEGIN_S
-from gxsim.analysis.runs.reschedule import (
-    MAX_NODE_SETS,
-    NodeDisruption,
-    choose_node_sets,
-    pods_on_nodes,
-    rescheduling_blocker,
-    simulate_rescheduling,
-)
-from gxsim.analysis.runs.reschedule_precheck import ReschedulePrecheck
 from gxsim.analysis.runs.runner import CompletedRun, RunSpec, SimulationStart, node_stop_fault, simulate_failures
 from gxsim.analysis.state.pdb_eviction import eviction_blocker
 from gxsim.commands.failures.availability.capacity_conflicts import CapacityConflicts
@@ -30,7 +22,6 @@ from gxsim.model.spec.fault import Fault, FaultSelector
 from gxsim.simulation.reasons import ReasonCode
 from tests.support import builders
 from tests.support.builders import HOSTNAME, ZONE, Object, anti_affinity, deployment, node, running
-from tests.support.gpus import gpu_node
 from tests.support.random_clusters import UNREACHABLE, random_cluster
 
 SEEDS = range(20)
@@ -176,68 +167,3 @@ def test_precheck_of_availability_skips_only_harmless_failures(tmp_path: Path, m
     assert any(pods for _, _, pods in skipped)
     for state, nodes, pods in skipped:
         assert not simulate_rescheduling(state, nodes, disruption=NodeDisruption.FAILURE, moving=sorted(pods)).pending
-
-
-@pytest.mark.parametrize(
-    ("small", "chosen"),
-    [
-        (gpu_node("small"), ["n4", "n3", "n2", "small"]),
-        (node("small", cpu="2", taints=[{"key": "db", "effect": "NoSchedule"}]), ["n4", "n3", "n2", "small"]),
-        (node("small", cpu="2", memory="1Gi"), ["n4", "n3", "n2", "n1"]),
-    ],
-    ids=["GPUs", "taint", "alike"],
-)
-def test_a_sample_of_node_failures_includes_each_kind_of_node(tmp_path: Path, small: Object, chosen: list[str]) -> None:
-    large = [
-        node(f"n{number}", cpu=str(32 + number), memory=f"{64 + number}Gi", pods=str(250 + number))
-        for number in range(5)
-    ]
-    state = load(tmp_path, small, *large).state
-    assert [state.nodes[row].name for (row,) in choose_node_sets(state, 1, limit=4)] == chosen
-
-
-def require_pool(pool: str) -> Object:
-    term = {"matchExpressions": [{"key": "pool", "operator": "In", "values": [pool]}]}
-    required = {"requiredDuringSchedulingIgnoredDuringExecution": {"nodeSelectorTerms": [term]}}
-    return {"affinity": {"nodeAffinity": required}}
-
-
-def build_labelled_pool(pod_spec: Object, kind: str = "Deployment") -> list[Object]:
-    """Five large nodes and a pool of two small ones. The smallest has a pod that does not fit on the other."""
-    nodes = [
-        node(f"n{number}", cpu=str(32 + number), memory=f"{64 + number}Gi", pods=str(250 + number), labels={"os": "a"})
-        for number in range(5)
-    ]
-    nodes.append(node("small", cpu="2", memory="4Gi", labels={"pool": "db", "os": "a"}))
-    nodes.append(node("other", cpu="1", memory="16Gi", labels={"pool": "db", "os": "a"}))
-    containers = [{"name": "db", "image": "db:1", "resources": {"requests": {"cpu": "1500m"}}}]
-    db = builders.workload(kind, "shop/db", containers=containers, pod_spec=pod_spec)
-    return [*builders.snapshot(*nodes), *running(db, on=["small"])]
-
-
-@pytest.mark.parametrize(
-    ("pod_spec", "kind", "is_sampled"),
-    [
-        ({"nodeSelector": {"pool": "db"}}, "Deployment", True),
-        (require_pool("db"), "Deployment", True),
-        ({}, "Deployment", False),
-        ({"nodeSelector": {"os": "a"}}, "Deployment", False),
-        ({"nodeSelector": {HOSTNAME: "small"}}, "Deployment", False),
-        ({"nodeSelector": {"pool": "db"}}, "DaemonSet", False),
-    ],
-    ids=["nodeSelector", "affinity", "unselected", "label of all nodes", "pinned", "DaemonSet"],
-)
-def test_a_sample_of_node_failures_includes_each_pool_that_pods_select(
-    pod_spec: Object, kind: str, is_sampled: bool
-) -> None:
-    state = gxsim.place(build_labelled_pool(pod_spec, kind)).state
-    chosen = [state.nodes[row].name for (row,) in choose_node_sets(state, 1, limit=4)]
-    assert chosen == ["n4", "n3", "n2", "small" if is_sampled else "n1"]
-
-
-def test_a_large_cluster_lacks_capacity_if_only_a_labelled_pool_does() -> None:
-    others = [node(f"m{number}", cpu="32", memory="64Gi") for number in range(MAX_NODE_SETS)]
-    placed = gxsim.place([*build_labelled_pool({"nodeSelector": {"pool": "db"}}), *builders.snapshot(*others)])
-    shortage = find_shortage(placed.state, placed.case.profile, FailureTolerance(nodes=1), ())
-    assert shortage is not None
-    assert (shortage.lost, shortage.workload) == ("small", "shop/db")

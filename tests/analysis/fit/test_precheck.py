@@ -6,8 +6,9 @@ import numpy as np
 import pytest
 from hypothesis import given, settings
 
-from gxsim.analysis.runs.reschedule import choose_node_sets, simulate_rescheduling
-from gxsim.analysis.runs.reschedule_precheck import ReschedulePrecheck
+from gxsim.analysis.fit.engines.precheck import ReschedulePrecheck
+from gxsim.analysis.fit.engines.reschedule import simulate_rescheduling
+from gxsim.analysis.fit.sampling import choose_node_sets
 from gxsim.kube.scheduler import DEFAULT_PROFILE
 from gxsim.kube.state import CPU, MEMORY
 from gxsim.model.k8s.cluster import Cluster, Workload

@@ -6,32 +6,29 @@ many. The first few put such a pod last, which finds most shortages even if ther
 """
 
 from collections import Counter
-from collections.abc import Callable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterator, Sequence
 from itertools import islice
 from typing import NamedTuple
 
-import numpy as np
-
-from gxsim.analysis.buying.shortage import PendingPods
-from gxsim.analysis.capacity.feasibility import (
-    describe_shortage,
+from gxsim.analysis.fit.checker import FitChecker
+from gxsim.analysis.fit.displaced_pods import (
+    NodeDisruption,
     list_displaced_pods,
-    reschedule_displaced,
+    list_eviction_waves,
+    list_reschedulable_pods,
 )
-from gxsim.analysis.runs.arrival_orders import draw_arrivals
-from gxsim.analysis.runs.failure_rescheduler import list_pods_without_slack
+from gxsim.analysis.fit.outcomes import PendingPods, Rescheduling, describe_shortage, pending_despite_pools
 from gxsim.analysis.runs.order_search import MIN_RUNS, OrderSearch
 from gxsim.analysis.runs.parallel import Nodes
-from gxsim.analysis.runs.reschedule import NodeDisruption, Rescheduling
-from gxsim.analysis.runs.trial_scheduler import TrialScheduler
 from gxsim.analysis.runs.work_budget import WorkBudget
-from gxsim.kube.scheduler import Framework
+from gxsim.kube.scheduler import SchedulerProfile
 from gxsim.kube.state import CPU, MEMORY, ClusterState, pod_workload_key
 from gxsim.util.rng import Streams
 
 # Fitted to the CPU time of one order on production-shaped clusters of 30 and 200 nodes. A displaced pod costs 1.
 WORK_PER_ORDER = 4
 PODS_PER_WORK = 200  # of the whole cluster, whose state is copied if a pod does not fit
+ORDERS_WITH_POOLS = 4  # if pools add nodes for the pods of so many orders, they would for those of any other
 
 # Given the pods that a failure leaves Pending, it returns those that count, or None if none does.
 ShortageFilter = Callable[[PendingPods], PendingPods | None]
@@ -52,43 +49,27 @@ class TightFailure(NamedTuple):
 
 
 class OrderTrial:
-    """Tries failures in the state of *scheduler*: each in one order, and then the ``tight_failures`` in others.
+    """Tries failures with *checker*: each in one order, and then the ``tight_failures`` in others.
 
     Only the Pending pods that *select* keeps are a shortage. The further orders are charged to *budget*.
     """
 
-    def __init__(self, scheduler: TrialScheduler, select: ShortageFilter, budget: WorkBudget):
-        self._scheduler, self._select, self._budget = scheduler, select, budget
+    def __init__(self, checker: FitChecker, select: ShortageFilter, budget: WorkBudget):
+        self._checker, self._select, self._budget = checker, select, budget
         self.tight_failures: dict[tuple[Nodes, str], TightFailure] = {}
 
     def try_first_order(self, nodes: Nodes, zone: str) -> PendingPods | None:
-        """Do as ``find_shortage_after``. Without a shortage, record the failure if it is tight."""
-        scheduler, state = self._scheduler, self._scheduler.state
-        moving, tight = list_displaced_pods(state, nodes, zone), list[int]()
-        with scheduler.failing(nodes, moving, NodeDisruption.DRAIN) as trial:
-            if trial.all_fit:
-                tight = list_pods_without_slack(scheduler.framework, _select_on_full_nodes(state, moving), nodes)
-        if not trial.all_fit:
-            after = reschedule_displaced(state, scheduler.profile, nodes, moving, trial.new_nodes)
-            shortage = describe_shortage(state, scheduler.profile, after, zone)
-            if shortage and (shortage := self._select(shortage)):
-                return shortage
-            originals = {replacement: pod for pod, replacement in after.moved}
-            moving, tight = list(originals.values()), self._list_tight_pods(after, originals)
+        """Return the shortage after the failure of *nodes*. Without one, record the failure if it is tight."""
+        state = self._checker.state
+        moving, tight, after = self._checker.measure_slack(nodes, list_displaced_pods(state, nodes, zone))
+        if shortage := self._select_shortage(after, zone):
+            return shortage
         if tight and len(set(state.pod_template[moving].tolist())) > 1:  # Equal pods have only one order.
             search = OrderSearch(self._budget, WORK_PER_ORDER + len(moving) + len(state.pod_names) // PODS_PER_WORK)
             search.record(frozenset(), is_tight=True)
             tight = _sort_by_size(state, tight)
             self.tight_failures[nodes, zone] = TightFailure(nodes, zone, moving, tight, search, iter(search))
         return None
-
-    def _list_tight_pods(self, after: Rescheduling, originals: Mapping[int, int]) -> list[int]:
-        """Return the *originals* of the replacements that have no slack *after* a failure, or had to preempt."""
-        tight = _select_on_full_nodes(after.state, list(originals))
-        if tight:
-            framework = Framework(after.state, self._scheduler.profile.without_scoring())
-            tight = list_pods_without_slack(framework, tight, after.nodes)
-        return [originals[pod] for pod in dict.fromkeys([*tight, *after.preemptors]) if pod in originals]
 
     def try_worst_orders(self, nodes: Nodes, zone: str) -> PendingPods | None:
         """Try the few orders that a tight failure gets on any budget now, instead of when its turn comes."""
@@ -109,29 +90,17 @@ class OrderTrial:
                     yield shortage
 
     def _try_order(self, failure: TightFailure, order: int) -> PendingPods | None:
-        scheduler, streams = self._scheduler, Streams(order)
+        streams = Streams(order)
         last = failure.tight[(order - 1) % len(failure.tight)] if order < MIN_RUNS else None
-        arrivals = draw_arrivals(scheduler.state, failure.nodes, failure.moving, streams, last)
-        with scheduler.framework.random_ties(streams):
-            trial = scheduler.try_failure(failure.nodes, arrivals, NodeDisruption.DRAIN, by_priority=False)
-        shortage = None
-        if not trial.all_fit:
-            state, profile = scheduler.state, scheduler.profile
-            after = reschedule_displaced(state, profile, failure.nodes, arrivals, trial.new_nodes, ties=streams)
-            shortage = describe_shortage(state, profile, after, failure.zone)
-        shortage = shortage and self._select(shortage)
+        arrivals = _draw_arrivals(self._checker.state, failure.nodes, failure.moving, streams, last)
+        after = self._checker.find_pending_in_order(failure.nodes, arrivals, streams)
+        shortage = self._select_shortage(after, failure.zone)
         failure.search.record(frozenset(count_by_workload(shortage) if shortage else ()), is_tight=bool(shortage))
         return shortage
 
-
-def _select_on_full_nodes(state: ClusterState, pods: list[int]) -> list[int]:
-    """Return the bound *pods* whose node lacks the resources for another copy.
-
-    The others have slack even if a rule allows them only that node.
-    """
-    nodes, requests = state.pod_node[pods], state.requests_of(pods)
-    is_full = ((requests > state.allocatable[nodes] - state.requested[nodes]) & (requests > 0)).any(axis=1)
-    return [pods[index] for index in np.flatnonzero(is_full).tolist()]
+    def _select_shortage(self, after: Rescheduling | None, zone: str) -> PendingPods | None:
+        shortage = describe_shortage(self._checker.state, self._checker.profile, after, zone) if after else None
+        return shortage and self._select(shortage)
 
 
 def _sort_by_size(state: ClusterState, pods: list[int]) -> list[int]:
@@ -143,3 +112,41 @@ def _sort_by_size(state: ClusterState, pods: list[int]) -> list[int]:
 def count_by_workload(shortage: PendingPods) -> Counter[str]:
     """Count the Pending pods of each workload."""
     return Counter(pod_workload_key(shortage.state, pod) for pod in shortage.pods)
+
+
+def _draw_arrivals(
+    state: ClusterState, nodes: Nodes, moving: Sequence[int], streams: Streams, last: int | None = None
+) -> list[int]:
+    """Shuffle the pods *moving* off *nodes*, and put the pod *last* at the end.
+
+    Those that tolerate the failure for longer still come later.
+    """
+    draws = streams.draw("capacity/arrival", state.pod_draw_key[list(moving)])
+    shuffled = [moving[index] for index in draws.argsort().tolist()]
+    shuffled.sort(key=lambda pod: pod == last)
+    waves, displaced = list_eviction_waves(state, nodes, shuffled, NodeDisruption.FAILURE), set(shuffled)
+    return [pod for wave in waves for pod in wave if pod in displaced]
+
+
+def can_strand_pod(
+    state: ClusterState, profile: SchedulerProfile, nodes: Nodes, orders: int, stranded: Collection[str]
+) -> bool:
+    """Return True if one of so many *orders* leaves a pod without a node, beyond the workloads that are *stranded*."""
+    moving = list_reschedulable_pods(state, nodes)
+    if len(set(state.pod_template[moving].tolist())) < 2:  # equal pods have only one order
+        return False
+    checker, awaits_pool = FitChecker(state, profile), 0
+    for order in range(1, orders):
+        streams = Streams(order)
+        arrivals = _draw_arrivals(state, nodes, moving, streams)
+        after = checker.reschedule(nodes, arrivals, ties=streams, by_priority=False)
+        pending = {pod_workload_key(after.state, decision.pod) for decision in after.pending}
+        if not pending.difference(stranded):
+            continue
+        refused = {pod_workload_key(after.state, decision.pod) for decision in pending_despite_pools(after, profile)}
+        if refused.difference(stranded):
+            return True
+        awaits_pool += 1
+        if awaits_pool == ORDERS_WITH_POOLS:
+            break
+    return False
