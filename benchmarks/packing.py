@@ -19,9 +19,9 @@ import numpy as np
 
 import gxsim
 from benchmarks.realistic import CPUS, MEMORIES, SHAPE, Object, manifests_without_nodes
-from gxsim.analysis.binpacking.groups import build_packing_problem
-from gxsim.analysis.binpacking.kinds import MixChecker
 from gxsim.analysis.capacity.sizing.repacking import unbind_movable_pods
+from gxsim.analysis.fit.packing.groups import build_packing_problem
+from gxsim.analysis.fit.packing.kinds import MixChecker
 from gxsim.analysis.fit.sampling import FailureTolerance
 from gxsim.analysis.placement.place import place_case
 from gxsim.kube.state import ClusterState

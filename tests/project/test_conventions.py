@@ -10,7 +10,7 @@ from tests.support.source_files import Source, read_sources
 
 LIBRARY_OWNERS = {
     "simpy": "gxsim/simulation",
-    "highspy": "gxsim/analysis/binpacking",
+    "highspy": "gxsim/analysis/fit/packing",
     "oxidd": "gxsim/commands/failures/availability/fault_tree",
     "promql_parser": "gxsim/monitoring/promql",
     "SALib": "gxsim/commands/studies/sweep",

@@ -14,10 +14,11 @@ from typing import NamedTuple, Protocol
 import numpy as np
 from numpy.typing import NDArray
 
-from gxsim.analysis.binpacking.patterns import Cut, Floats, Ints
 from gxsim.analysis.buying.market import Counts, NodeMarket
 from gxsim.analysis.fit.displaced_pods import belongs_to_node
 from gxsim.analysis.fit.outcomes import PendingPods
+from gxsim.analysis.fit.packing.groups import Floats, Ints
+from gxsim.analysis.fit.packing.mixes import Cut
 from gxsim.kube.state import PENDING
 from gxsim.loader.files.size_limits import MAX_NODES
 from gxsim.model.spec.expectation import Expectation

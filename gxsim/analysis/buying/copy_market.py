@@ -5,11 +5,11 @@ from functools import cached_property
 
 import numpy as np
 
-from gxsim.analysis.binpacking.patterns import Floats
 from gxsim.analysis.buying.buyer import OfferMask
 from gxsim.analysis.buying.market import Counts, NodeMarket, weigh_nodes
 from gxsim.analysis.buying.offers import list_copies
 from gxsim.analysis.buying.trial_nodes import add_offered_nodes
+from gxsim.analysis.fit.packing.groups import Floats
 from gxsim.kube.scheduler import DEFAULT_PROFILE, SchedulerProfile, trial_state
 from gxsim.kube.state import ClusterState
 from gxsim.loader.control_plane.nodes import has_control_plane_label

@@ -9,8 +9,8 @@ from itertools import compress
 import numpy as np
 from numpy.typing import NDArray
 
-from gxsim.analysis.binpacking.patterns import Floats, Ints
 from gxsim.analysis.buying.offers import Offer
+from gxsim.analysis.fit.packing.groups import Floats, Ints
 from gxsim.errors import ScenarioError
 from gxsim.kube.state import ClusterState
 from gxsim.loader.node_pools.membership import name_pools, round_shape

@@ -7,9 +7,9 @@ from typing import TYPE_CHECKING, NamedTuple
 import numpy as np
 from numpy.typing import NDArray
 
-from gxsim.analysis.binpacking.groups import build_packing_problem
-from gxsim.analysis.binpacking.layout import PodLayout
 from gxsim.analysis.fit.displaced_pods import NodeDisruption, belongs_to_node, pods_on_nodes, rescheduling_blocker
+from gxsim.analysis.fit.packing.groups import build_packing_problem
+from gxsim.analysis.fit.packing.layout import PodLayout
 from gxsim.analysis.fit.placer import recreate
 from gxsim.analysis.state.entry_nodes import find_entry_nodes
 from gxsim.analysis.state.pdb_eviction import eviction_blocker

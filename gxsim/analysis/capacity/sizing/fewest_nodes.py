@@ -6,10 +6,6 @@ from typing import NamedTuple
 
 import numpy as np
 
-from gxsim.analysis.binpacking.groups import PackingProblem
-from gxsim.analysis.binpacking.kinds import MixChecker
-from gxsim.analysis.binpacking.mixes import MixSolver
-from gxsim.analysis.binpacking.patterns import Floats, Ints
 from gxsim.analysis.capacity.sizing.repacking import (
     MAX_PACKINGS,
     extra_node_steps,
@@ -17,6 +13,9 @@ from gxsim.analysis.capacity.sizing.repacking import (
     group_equivalent_nodes,
     remove_nodes_from_problem,
 )
+from gxsim.analysis.fit.packing.groups import Floats, Ints, PackingProblem
+from gxsim.analysis.fit.packing.kinds import MixChecker
+from gxsim.analysis.fit.packing.mixes import MixSolver
 from gxsim.analysis.fit.sampling import FailureTolerance
 from gxsim.kube.scheduler import trial_state
 from gxsim.kube.state import ClusterState

@@ -12,10 +12,6 @@ from itertools import islice
 
 import numpy as np
 
-from gxsim.analysis.binpacking.groups import PackingProblem, build_packing_problem
-from gxsim.analysis.binpacking.kinds import MAX_GREEDY_PODS, MixChecker
-from gxsim.analysis.binpacking.mixes import COST_TOLERANCE, MixSolver
-from gxsim.analysis.binpacking.patterns import TOLERANCE, Cut, Floats, Ints
 from gxsim.analysis.buying.buyer import NodeBuyer, OfferMask, ReserveCut
 from gxsim.analysis.buying.market import Counts, NodeMarket
 from gxsim.analysis.buying.offers import Offers
@@ -29,6 +25,9 @@ from gxsim.analysis.capacity.sizing.repacking import (
 from gxsim.analysis.fit.checker import FitChecker, find_shortage, reschedule_stranded_pods
 from gxsim.analysis.fit.displaced_pods import NodeDisruption
 from gxsim.analysis.fit.outcomes import PendingPods
+from gxsim.analysis.fit.packing.groups import Floats, Ints, PackingProblem, build_packing_problem
+from gxsim.analysis.fit.packing.kinds import MAX_GREEDY_PODS, MixChecker
+from gxsim.analysis.fit.packing.mixes import COST_TOLERANCE, TOLERANCE, Cut, MixSolver
 from gxsim.analysis.fit.sampling import MAX_CHECKED_FAILURES, FailureTolerance, enumerate_failures
 from gxsim.analysis.placement.place import Placed, place_case
 from gxsim.analysis.runs.parallel import Nodes

@@ -14,8 +14,6 @@ from typing import NamedTuple
 
 import numpy as np
 
-from gxsim.analysis.binpacking.groups import PackingProblem
-from gxsim.analysis.binpacking.patterns import Floats
 from gxsim.analysis.buying.trial_nodes import add_copies
 from gxsim.analysis.capacity.feasibility import find_overload, find_unattached_pods
 from gxsim.analysis.capacity.future_pods import describe_lost_capacity, explain_next_pods
@@ -30,6 +28,7 @@ from gxsim.analysis.fit.checker import FitChecker, find_shortage
 from gxsim.analysis.fit.displaced_pods import NodeDisruption, belongs_to_node, can_be_emptied, pods_on_nodes
 from gxsim.analysis.fit.orders import OrderTrial
 from gxsim.analysis.fit.outcomes import PendingPods, nodes_out_of_memory
+from gxsim.analysis.fit.packing.groups import Floats, PackingProblem
 from gxsim.analysis.fit.sampling import FailureTolerance
 from gxsim.analysis.inputs.input_summary import rejected_pods_table
 from gxsim.analysis.outage.effects import Effect

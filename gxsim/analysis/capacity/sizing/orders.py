@@ -12,7 +12,6 @@ from typing import Any, NamedTuple
 
 import numpy as np
 
-from gxsim.analysis.binpacking.groups import PackingProblem
 from gxsim.analysis.buying.buyer import NodeBuyer, OfferMask
 from gxsim.analysis.buying.market import Counts, NodeMarket, weigh_nodes
 from gxsim.analysis.buying.offers import Offers
@@ -20,6 +19,7 @@ from gxsim.analysis.fit.checker import FitChecker, find_shortage, reschedule_str
 from gxsim.analysis.fit.displaced_pods import NodeDisruption
 from gxsim.analysis.fit.orders import OrderTrial, count_by_workload
 from gxsim.analysis.fit.outcomes import PendingPods
+from gxsim.analysis.fit.packing.groups import PackingProblem
 from gxsim.analysis.fit.sampling import MAX_CHECKED_FAILURES, FailureTolerance, enumerate_failures
 from gxsim.analysis.placement.place import Placed, place_case
 from gxsim.analysis.runs.parallel import Nodes

@@ -13,10 +13,6 @@ from typing import TYPE_CHECKING, NamedTuple
 import numpy as np
 from numpy.typing import NDArray
 
-from gxsim.analysis.binpacking.groups import PackingProblem, build_packing_problem
-from gxsim.analysis.binpacking.kinds import is_pinned
-from gxsim.analysis.binpacking.mixes import COST_TOLERANCE
-from gxsim.analysis.binpacking.patterns import Floats
 from gxsim.analysis.buying.buyer import NodeBuyer, ReserveCut
 from gxsim.analysis.buying.market import Counts, NodeMarket, price_nodes, weigh_nodes
 from gxsim.analysis.buying.offers import (
@@ -59,6 +55,9 @@ from gxsim.analysis.edits.stalled_rollouts import finish_stalled_rollouts
 from gxsim.analysis.fit.checker import find_shortage, reschedule_stranded_pods
 from gxsim.analysis.fit.displaced_pods import belongs_to_node
 from gxsim.analysis.fit.outcomes import PendingPods
+from gxsim.analysis.fit.packing.groups import Floats, PackingProblem, build_packing_problem
+from gxsim.analysis.fit.packing.kinds import is_pinned
+from gxsim.analysis.fit.packing.mixes import COST_TOLERANCE
 from gxsim.analysis.fit.sampling import FailureTolerance
 from gxsim.analysis.inputs.input_summary import rejected_pods_table
 from gxsim.analysis.placement.place import Placed, place_case

@@ -4,10 +4,9 @@ from collections.abc import Collection, Hashable, Sequence
 
 import numpy as np
 
-from gxsim.analysis.binpacking.groups import PackingProblem, build_packing_problem
-from gxsim.analysis.binpacking.kinds import MAX_KINDS, MixChecker, is_pinned
-from gxsim.analysis.binpacking.patterns import Ints
 from gxsim.analysis.fit.displaced_pods import NodeDisruption, belongs_to_node, is_reschedulable
+from gxsim.analysis.fit.packing.groups import Ints, PackingProblem, build_packing_problem
+from gxsim.analysis.fit.packing.kinds import MAX_KINDS, MixChecker, is_pinned
 from gxsim.analysis.fit.placer import recreate
 from gxsim.analysis.state.initial_state import build_unscheduled_state
 from gxsim.kube.scheduler import place, trial_state

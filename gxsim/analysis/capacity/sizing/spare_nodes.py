@@ -6,7 +6,6 @@ from functools import partial
 
 import numpy as np
 
-from gxsim.analysis.binpacking.patterns import Floats
 from gxsim.analysis.buying.buyer import NodeBuyer, OfferMask, ReserveCut
 from gxsim.analysis.buying.market import Counts, NodeMarket
 from gxsim.analysis.buying.offers import Offer, Offers, build_offers
@@ -15,6 +14,7 @@ from gxsim.analysis.capacity.sizing.orders import OrderScreen
 from gxsim.analysis.capacity.spare_replicas import SpareReplicas
 from gxsim.analysis.fit.checker import reschedule_stranded_pods
 from gxsim.analysis.fit.outcomes import PendingPods
+from gxsim.analysis.fit.packing.groups import Floats
 from gxsim.analysis.placement.place import place_case
 from gxsim.kube.node_pools.capacity import ClusterTotals, PoolUsage
 from gxsim.kube.state import ClusterState

@@ -17,12 +17,12 @@ from typing import NamedTuple
 
 import numpy as np
 
-from gxsim.analysis.binpacking.patterns import Floats
 from gxsim.analysis.capacity.reserves import NO_RESERVES, RemovalGuard
 from gxsim.analysis.capacity.sizing.node_removal_search import RemovalSearch, find_unsafe_nodes
 from gxsim.analysis.fit.checker import FitChecker
 from gxsim.analysis.fit.displaced_pods import NodeDisruption, find_staying_pod, is_replica_host
 from gxsim.analysis.fit.outcomes import PendingPods
+from gxsim.analysis.fit.packing.groups import Floats
 from gxsim.analysis.fit.sampling import FailureTolerance, enumerate_failures, list_pool_failures
 from gxsim.analysis.placement.movable import explain_permanent_nodes
 from gxsim.kube.scheduler import SchedulerProfile, trial_state

@@ -10,10 +10,10 @@ from typing import Any, NamedTuple
 import numpy as np
 
 from gxsim.analysis.base.patch import Patch
-from gxsim.analysis.binpacking.layout import LOAD, NODES, ceil_percent
-from gxsim.analysis.binpacking.patterns import Ints
 from gxsim.analysis.edits.revisions import Revision
 from gxsim.analysis.fit.displaced_pods import belongs_to_node
+from gxsim.analysis.fit.packing.groups import Ints
+from gxsim.analysis.fit.packing.layout import LOAD, NODES, ceil_percent
 from gxsim.analysis.inputs.edit import Edit
 from gxsim.analysis.overlay.rebuild import build_edited_cluster
 from gxsim.analysis.placement.movable import MovablePods

@@ -9,11 +9,11 @@ from typing import NamedTuple
 
 import numpy as np
 
-from gxsim.analysis.binpacking.layout import NODES, PENDING_PODS, PodLayout
-from gxsim.analysis.binpacking.patterns import Ints
 from gxsim.analysis.fit.checker import FitChecker
 from gxsim.analysis.fit.displaced_pods import NodeDisruption
 from gxsim.analysis.fit.outcomes import PendingPods
+from gxsim.analysis.fit.packing.groups import Ints
+from gxsim.analysis.fit.packing.layout import NODES, PENDING_PODS, PodLayout
 from gxsim.analysis.fit.sampling import MAX_CHECKED_FAILURES, FailureTolerance, enumerate_failures
 from gxsim.commands.capacity.optimise.mover import Mover
 from gxsim.kube.scheduler import Framework, trial_state

@@ -1,11 +1,11 @@
-"""Greedily find a few moves that improve a placement of any size. ``binpacking.exact_placement`` solves small ones."""
+"""Greedily find a few moves that improve a placement of any size. ``packing.exact_placement`` solves small ones."""
 
 from collections.abc import Callable, Iterator
 
 import numpy as np
 
-from gxsim.analysis.binpacking.layout import LOAD, NODES, ROUNDING, PodLayout
-from gxsim.analysis.binpacking.patterns import Floats
+from gxsim.analysis.fit.packing.groups import Floats
+from gxsim.analysis.fit.packing.layout import LOAD, NODES, ROUNDING, PodLayout
 from gxsim.commands.capacity.optimise.mover import Mask, Mover
 from gxsim.kube.scheduler.nodes import NodeTable
 from gxsim.kube.scheduler.plugins.pod_topology_spread import PodTopologySpread

@@ -6,8 +6,8 @@ from typing import NamedTuple
 import numpy as np
 from numpy.typing import NDArray
 
-from gxsim.analysis.binpacking.layout import NODES, PodLayout
-from gxsim.analysis.binpacking.patterns import Ints
+from gxsim.analysis.fit.packing.groups import Ints
+from gxsim.analysis.fit.packing.layout import NODES, PodLayout
 from gxsim.analysis.fit.placer import recreate
 from gxsim.kube.scheduler import Framework, trial_state
 from gxsim.kube.scheduler.plugins.node_unschedulable import CORDON

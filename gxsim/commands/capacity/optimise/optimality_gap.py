@@ -2,10 +2,10 @@
 
 import numpy as np
 
-from gxsim.analysis.binpacking.groups import build_packing_problem
-from gxsim.analysis.binpacking.layout import NODES, PENDING_PODS, PodLayout
 from gxsim.analysis.capacity.sizing.repacking import unbind_movable_pods
 from gxsim.analysis.fit.displaced_pods import belongs_to_node
+from gxsim.analysis.fit.packing.groups import build_packing_problem
+from gxsim.analysis.fit.packing.layout import NODES, PENDING_PODS, PodLayout
 from gxsim.analysis.placement.movable import find_removable_nodes
 from gxsim.analysis.placement.place import Placed
 from gxsim.commands.capacity.optimise.optimum import lower_bound

@@ -12,8 +12,8 @@ import numpy as np
 from gxsim.analysis.base.fix_table import tabulate_fixes
 from gxsim.analysis.base.result import CommandResult, tables_by_name
 from gxsim.analysis.base.verdict import Verdict, derive_verdict
-from gxsim.analysis.binpacking.layout import GOALS, LOAD, NODES, PENDING_PODS, PodLayout
-from gxsim.analysis.binpacking.patterns import Ints
+from gxsim.analysis.fit.packing.groups import Ints
+from gxsim.analysis.fit.packing.layout import GOALS, LOAD, NODES, PENDING_PODS, PodLayout
 from gxsim.analysis.gaps.gaps import workload_refs
 from gxsim.analysis.inputs.case import Input, Scheduler
 from gxsim.analysis.inputs.gap_needs import list_gap_needs

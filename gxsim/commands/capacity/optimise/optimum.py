@@ -4,10 +4,10 @@ from typing import NamedTuple
 
 import numpy as np
 
-from gxsim.analysis.binpacking.exact_placement import ExactPlacementSolver
-from gxsim.analysis.binpacking.layout import LOAD, NODES, PENDING_PODS, PodLayout
-from gxsim.analysis.binpacking.patterns import Ints
 from gxsim.analysis.capacity.sizing.fewest_nodes import ConsolidationSearch
+from gxsim.analysis.fit.packing.exact_placement import ExactPlacementSolver
+from gxsim.analysis.fit.packing.groups import Ints
+from gxsim.analysis.fit.packing.layout import LOAD, NODES, PENDING_PODS, PodLayout
 from gxsim.analysis.fit.sampling import FailureTolerance
 from gxsim.commands.capacity.optimise.move_search import MoveSearch
 from gxsim.commands.capacity.optimise.mover import MovePlan, is_reachable, plan_moves

@@ -8,7 +8,7 @@ from typing import Any
 import msgspec
 
 from gxsim.analysis.base.fix_table import list_finding_fixes
-from gxsim.analysis.binpacking.layout import LOAD, NODES, PENDING_PODS
+from gxsim.analysis.fit.packing.layout import LOAD, NODES, PENDING_PODS
 from gxsim.commands.capacity.optimise.optimise import GOALS_TABLE, PLANNED_MOVES, Optimised
 from gxsim.loader.nodes.prices import format_money
 from gxsim.model.base.notes import ABOUT_OUTAGES

@@ -5,8 +5,8 @@ from typing import NamedTuple
 
 import numpy as np
 
-from gxsim.analysis.binpacking.layout import NODES, PENDING_PODS
-from gxsim.analysis.binpacking.patterns import Ints
+from gxsim.analysis.fit.packing.groups import Ints
+from gxsim.analysis.fit.packing.layout import NODES, PENDING_PODS
 from gxsim.analysis.placement.movable import MovablePods, find_movable_pods
 from gxsim.analysis.runs.runner import SimulationStart
 from gxsim.commands.capacity.optimise.failure_capacity import FailureCapacity, WorstFailure, choose_spare_node

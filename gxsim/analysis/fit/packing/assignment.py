@@ -11,10 +11,9 @@ from itertools import product
 import numpy as np
 from numpy.typing import NDArray
 
-from gxsim.analysis.binpacking.binding import TargetCounts
-from gxsim.analysis.binpacking.groups import InterchangeablePods, PackingProblem
-from gxsim.analysis.binpacking.patterns import Floats, Ints
-from gxsim.analysis.binpacking.program import LinearProgram, Status
+from gxsim.analysis.fit.packing.binding import TargetCounts
+from gxsim.analysis.fit.packing.groups import Floats, InterchangeablePods, Ints, PackingProblem
+from gxsim.analysis.fit.packing.program import LinearProgram, Status
 from gxsim.kube.scheduler import Framework
 from gxsim.kube.scheduler.nodes import NodeTable
 from gxsim.kube.scheduler.plugins.node_ports import ports_conflict

@@ -5,9 +5,9 @@ from typing import NamedTuple
 
 import numpy as np
 
-from gxsim.analysis.binpacking.assignment import AssignmentProgram, merge_equivalent_groups
-from gxsim.analysis.binpacking.layout import LOAD, NODES, PENDING_PODS, PodLayout
-from gxsim.analysis.binpacking.patterns import Ints
+from gxsim.analysis.fit.packing.assignment import AssignmentProgram, merge_equivalent_groups
+from gxsim.analysis.fit.packing.groups import Ints
+from gxsim.analysis.fit.packing.layout import LOAD, NODES, PENDING_PODS, PodLayout
 from gxsim.kube.state import CPU, MEMORY, PENDING
 
 MAX_VARIABLES, MAX_BRANCHES = 600, 200  # chosen to keep a solve within a few seconds

@@ -7,11 +7,11 @@ from typing import NamedTuple
 import numpy as np
 from numpy.typing import NDArray
 
-from gxsim.analysis.binpacking.assignment import solve_assignment
-from gxsim.analysis.binpacking.binding import TargetCounts, bind_pods
-from gxsim.analysis.binpacking.groups import InterchangeablePods, PackingProblem
-from gxsim.analysis.binpacking.mixes import MixSolver
-from gxsim.analysis.binpacking.patterns import Cut, Ints, Pattern, PatternSolver
+from gxsim.analysis.fit.packing.assignment import solve_assignment
+from gxsim.analysis.fit.packing.binding import TargetCounts, bind_pods
+from gxsim.analysis.fit.packing.groups import InterchangeablePods, Ints, PackingProblem
+from gxsim.analysis.fit.packing.mixes import Cut, MixSolver
+from gxsim.analysis.fit.packing.patterns import Pattern, PatternSolver
 from gxsim.analysis.fit.sampling import FailureTolerance
 from gxsim.kube.state import CPU, MEMORY, ClusterState
 from gxsim.kube.state.volume_nodes import disk_nodes

@@ -7,8 +7,8 @@ from functools import cached_property
 import numpy as np
 from numpy.typing import NDArray
 
-from gxsim.analysis.binpacking.groups import PackingProblem
-from gxsim.analysis.binpacking.patterns import MAX_SETS, Floats, Ints
+from gxsim.analysis.fit.packing.groups import Floats, Ints, PackingProblem
+from gxsim.analysis.fit.packing.patterns import MAX_SETS
 from gxsim.kube.state import CPU, MEMORY, PENDING
 
 NODES, PENDING_PODS, LOAD = "nodes", "pending", "load"

@@ -20,6 +20,8 @@ from gxsim.kube.state.selection import term_selects
 from gxsim.model.k8s.node import HOSTNAME
 from gxsim.model.k8s.pod import PodAffinityTerm, PodTemplate
 
+Ints = NDArray[np.int64]
+Floats = NDArray[np.float64]
 NO_LIMIT = 2**30  # for a node without an attach limit for a CSI driver
 
 

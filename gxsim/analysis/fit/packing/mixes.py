@@ -1,13 +1,26 @@
 """Find the cheapest node count per kind that satisfies all constraints collected so far."""
 
 from collections.abc import Sequence
+from typing import NamedTuple
 
 import numpy as np
 
-from gxsim.analysis.binpacking.patterns import TOLERANCE, Cut, Floats, Ints
-from gxsim.analysis.binpacking.program import LinearProgram, Solution, Status
+from gxsim.analysis.fit.packing.groups import Floats, Ints
+from gxsim.analysis.fit.packing.program import LinearProgram, Solution, Status
 
+TOLERANCE = 1e-5  # in nodes
 COST_TOLERANCE = 1e-7  # as a fraction of the most expensive node
+
+
+class Cut(NamedTuple):
+    """A linear inequality that every sufficient mix satisfies: ``weights @ counts >= minimum``."""
+
+    weights: Floats
+    minimum: float
+
+    def is_violated_by(self, counts: Ints) -> bool:
+        """Return True if the node *counts* per kind violate the inequality."""
+        return bool(self.weights @ counts < self.minimum - TOLERANCE * self.weights.max(initial=0))
 
 
 class MixSolver:

@@ -7,10 +7,9 @@ import numpy as np
 import pytest
 
 import gxsim
-from gxsim.analysis.binpacking.mixes import MixSolver
-from gxsim.analysis.binpacking.patterns import Cut
-from gxsim.analysis.binpacking.program import LinearProgram, Status
 from gxsim.analysis.capacity.sizing.result import REMOVED, SCHEDULED
+from gxsim.analysis.fit.packing.mixes import Cut, MixSolver
+from gxsim.analysis.fit.packing.program import LinearProgram, Status
 from tests.support.builders import deployment, node, write_list
 
 SHAPE = "cpu=4,memory=8Gi"

@@ -6,7 +6,7 @@ from typing import NamedTuple
 import numpy as np
 from numpy.typing import NDArray
 
-from gxsim.analysis.binpacking.groups import PackingProblem
+from gxsim.analysis.fit.packing.groups import PackingProblem
 from gxsim.kube.scheduler import Framework, trial_state
 from gxsim.kube.state import CPU, MEMORY, ClusterState
 

@@ -10,25 +10,13 @@ from typing import NamedTuple
 import numpy as np
 from numpy.typing import NDArray
 
-from gxsim.analysis.binpacking.program import LinearProgram
+from gxsim.analysis.fit.packing.groups import Floats, Ints
+from gxsim.analysis.fit.packing.mixes import TOLERANCE, Cut
+from gxsim.analysis.fit.packing.program import LinearProgram
 
-Ints = NDArray[np.int64]
-Floats = NDArray[np.float64]
-TOLERANCE = 1e-5  # in nodes
 MAX_ROUNDS, MAX_EXACT_ROUNDS = 300, 12  # rounds of column generation, and those with exact pricing
 MAX_SETS = 32  # subsets of kinds for which resource totals are compared
 GREEDY_STARTS = 4  # different first pods from which a greedy pattern is built
-
-
-class Cut(NamedTuple):
-    """A linear inequality that every sufficient mix satisfies: ``weights @ counts >= minimum``."""
-
-    weights: Floats
-    minimum: float
-
-    def is_violated_by(self, counts: Ints) -> bool:
-        """Return True if the node *counts* per kind violate the inequality."""
-        return bool(self.weights @ counts < self.minimum - TOLERANCE * self.weights.max(initial=0))
 
 
 class Pattern(NamedTuple):
