@@ -4,17 +4,18 @@ Each kind of thing has one wide table, so HPAs, PDBs and schedules are columns o
 """
 
 from collections import Counter, defaultdict
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Hashable, Mapping, Sequence
+from datetime import UTC, datetime
 from functools import cache
-from typing import NamedTuple
+from typing import Any, NamedTuple
 
 import numpy as np
+from numpy.typing import NDArray
 
 from gxsim.analysis.placement.cost import COST
-from gxsim.analysis.placement.eligibility import eligibility_table
 from gxsim.analysis.placement.grouping import Grouping, group_nodes
 from gxsim.analysis.placement.place import NODE_REQUESTS, PODS_PLACED, Placed
-from gxsim.analysis.placement.quota_table import quota_table
+from gxsim.analysis.placement.required_quotas import sum_rejected_usage
 from gxsim.analysis.placement.resource_table import (
     EXTENDED,
     GIVEN_BY,
@@ -30,29 +31,28 @@ from gxsim.analysis.placement.resource_table import (
     Row,
     resource_table,
 )
-from gxsim.analysis.placement.usage_history import usage_history_table
 from gxsim.analysis.placement.workload_pods import KIND, WORKLOAD, ListedWorkload, list_workload_pods
-from gxsim.kube.apiserver.pod_requests import qos_class
+from gxsim.kube.apiserver.admission_context import object_name, object_namespace
+from gxsim.kube.apiserver.pod_requests import Quantities, qos_class, read_resources
+from gxsim.kube.apiserver.quota import add_usage, is_pod_or_pvc_resource
+from gxsim.kube.controllers.admission.admission import Admission
+from gxsim.kube.controllers.admission.node_name import selects_node
 from gxsim.kube.controllers.disruption.pdb import pdbs_for_labels, pdbs_for_pod, pdbs_with_current_status
 from gxsim.kube.scheduler.plugins.node_volume_limits import list_csi_volumes
-from gxsim.kube.state import (
-    CPU,
-    MEMORY,
-    PENDING,
-    PODS,
-    READY,
-    STORAGE,
-    ClusterState,
-    pod_workload_key,
-)
+from gxsim.kube.scheduler.plugins.taint_toleration import first_untolerated
+from gxsim.kube.state import CPU, MEMORY, PENDING, PODS, READY, STORAGE, ClusterState, pod_workload_key
 from gxsim.kube.state.selection import service_pod_mask
 from gxsim.kube.state.volume_nodes import volume_nodes
 from gxsim.loader.nodes.machine_types import machine_type_of
 from gxsim.loader.nodes.unknown_sizes import has_made_up_size
+from gxsim.loader.usage.table import list_common_times_s, sum_over_pods
 from gxsim.model.base.table import Column, Table, TableSchema
 from gxsim.model.k8s.cluster import SCALABLE_KINDS
+from gxsim.model.k8s.metrics import TYPICAL_POD, ContainerUsage, CpuSeries, MetricSeries
+from gxsim.model.k8s.node import Node
 from gxsim.model.k8s.pod import PodTemplate
 from gxsim.model.k8s.volume_drivers import ZONE
+from gxsim.util.nested_fields import mapping_at
 
 PRIORITY = Column("priority", int, "The priority of a pod, from its PriorityClass")
 QOS = Column("qos", str, "The QoS class of a pod: Guaranteed, Burstable or BestEffort")
@@ -175,6 +175,44 @@ VOLUMES = TableSchema(
 )
 
 
+QUOTAS = TableSchema(
+    "quotas",
+    "Each limit of each ResourceQuota, in cores, bytes or objects",
+    (
+        NAMESPACE,
+        Column("quota", str, "Name of the ResourceQuota"),
+        Column("resource", str, "What it limits, such as requests.cpu"),
+        Column("hard", float, "The limit"),
+        Column("used", float, "What pods and PVCs use; for other objects, what its status reports; empty: unknown"),
+        Column("wanted", float, "What would be used if the pods that quotas reject were admitted, with their PVCs"),
+    ),
+    GIVEN_BY,
+)
+NODE_AFFINITY, TAINTS = "node affinity", "taints"
+CONDITION_TAINTS = "node.kubernetes.io/"  # Kubernetes sets these while a node is cordoned or unhealthy.
+ELIGIBILITY = TableSchema(
+    "eligibility",
+    "Each workload with each node. Capacity, volumes, other pods, cordons and the node's health are ignored",
+    (
+        WORKLOAD,
+        KIND,
+        NODE_REQUESTS["node"],
+        Column("eligible", bool, "Whether its node selector, required node affinity and tolerations allow the node"),
+        Column("why", str, f"The first rule against it: {NODE_AFFINITY}, then {TAINTS}; empty: it is eligible"),
+    ),
+    GIVEN_BY,
+)
+USAGE_HISTORY = TableSchema(
+    "usage_history",
+    "Each workload at each time at which it was measured. Changes and failures do not alter it",
+    (
+        Column("time", str, "The time in UTC; a timestamp in Python"),
+        WORKLOAD,
+        Column("usage_cpu_milli", float, "CPU that all its pods used; empty: not measured"),
+        Column("usage_memory_bytes", float, "Memory that all its pods used; empty: not measured"),
+    ),
+    GIVEN_BY,
+)
 UNITS_OF_LIMITS = {"cpu": "_milli", "memory": "_bytes", "ephemeral": "_bytes"}  # the others are counts
 
 
@@ -364,6 +402,127 @@ def _count_nodes(state: ClusterState, pods: list[int]) -> int:
 
 
 # For ``Cluster.NAME``, ``gxsim place --table NAME`` and the reference.
+def quota_table(placed: Placed) -> Table:
+    """Build the ``quotas`` table, sorted by namespace, quota and resource."""
+    state, admission = placed.state, Admission(placed.state)
+    rejected, rows = sum_rejected_usage(state, admission), []
+    manifests = {(object_namespace(quota), object_name(quota)): quota for quota in state.cluster.quotas}
+    for namespace, quotas in sorted(admission.quotas.items()):
+        used = admission.quota_usage(state, namespace, 0.0)
+        wanted = add_usage(used, rejected.get(namespace, {}))
+        for name, quota in sorted(quotas.items()):
+            reported = _read_reported_usage(manifests.get((namespace, name), {}))
+            for resource, hard in sorted(quota.hard.items()):
+                rows.append(
+                    {
+                        "namespace": namespace,
+                        "quota": name,
+                        "resource": resource,
+                        "hard": float(hard.value),
+                        "used": _find_amount(resource, used.get(name, {}), reported),
+                        "wanted": _find_amount(resource, wanted.get(name, {}), reported),
+                    }
+                )
+    return QUOTAS.table(rows)
+
+
+def _read_reported_usage(quota: Mapping[str, Any]) -> Quantities:
+    return read_resources(mapping_at(quota, "status", "used"))
+
+
+def _find_amount(resource: str, simulated: Quantities, reported: Quantities) -> float | None:
+    """The input need not have all Services, Secrets and the like, so only the API server can count those."""
+    if is_pod_or_pvc_resource(resource):
+        return float(simulated[resource].value) if resource in simulated else 0.0
+    return float(reported[resource].value) if resource in reported else None
+
+
+def eligibility_table(placed: Placed) -> Table:
+    """Build the ``eligibility`` table by columns, because it has workloads times nodes rows."""
+    state = placed.state
+    workloads, names = list_workload_pods(state), [node.name for node in state.nodes]
+    reasons, by_rules = list[str](), dict[Hashable, list[str]]()
+    for workload in workloads:
+        if fixed_node := _find_fixed_node(state, workload):
+            reasons += ["" if name == fixed_node else NODE_AFFINITY for name in names]
+            continue
+        template = workload.template
+        rules = frozenset(template.node_selector.items()), template.node_affinity, template.tolerations
+        if rules not in by_rules:
+            by_rules[rules] = [_find_obstacle(template, node) for node in state.nodes]
+        reasons += by_rules[rules]
+    columns: dict[str, Sequence[str | bool]] = {
+        "workload": [workload.key for workload in workloads for _ in names],
+        "kind": [workload.kind for workload in workloads for _ in names],
+        "node": names * len(workloads),
+        "eligible": [not reason for reason in reasons],
+        "why": reasons,
+    }
+    return Table(ELIGIBILITY, columns)
+
+
+def _find_fixed_node(state: ClusterState, workload: ListedWorkload) -> str:
+    """Return the node of a static pod or of a template with ``nodeName``, which bypass the scheduler, or ""."""
+    if workload.pods and state.pod_static[workload.pods[0]]:
+        return state.node_name(int(state.pod_node[workload.pods[0]]))
+    return workload.template.node_name
+
+
+def _find_obstacle(template: PodTemplate, node: Node) -> str:
+    if not selects_node(template, node):
+        return NODE_AFFINITY
+    taints = (taint for taint in node.taints if not taint.key.startswith(CONDITION_TAINTS))
+    return TAINTS if first_untolerated(taints, template.tolerations) else ""
+
+
+def usage_history_table(placed: Placed) -> Table:
+    """Build the ``usage_history`` table by columns, sorted by workload and time."""
+    measured = placed.case.cluster.measured
+    columns: dict[str, list[Any]] = {column.name: [] for column in USAGE_HISTORY.columns}
+    format_time = cache(_format_time)  # most workloads are sampled at the same times
+    pod_counts = {workload.key: len(workload.pods) for workload in list_workload_pods(placed.state)}
+    for key, pod_count in pod_counts.items():
+        usage = measured.table[key].pod if key in measured.table else ContainerUsage()
+        replicas = measured.replicas.get(key, max(pod_count, 1))
+        cpu = usage.cpu.for_replicas(replicas) if usage.cpu else None
+        totals = {
+            "usage_cpu_milli": MetricSeries(cpu.times_s, cpu.total_milli) if cpu else None,
+            "usage_memory_bytes": _sum_memory(usage, cpu, replicas),
+        }
+        if not (known := [series for series in totals.values() if series]):
+            continue
+        times_s = np.unique(np.concatenate([series.times_s for series in known]).round())
+        columns["time"] += map(format_time, times_s.astype(int).tolist())
+        columns["workload"] += [key] * len(times_s)
+        for name, series in totals.items():
+            columns[name] += _sample(series, times_s).tolist()
+    return Table(USAGE_HISTORY, columns)
+
+
+def _format_time(unix_s: int) -> str:
+    return f"{datetime.fromtimestamp(unix_s, UTC):%Y-%m-%dT%H:%M:%SZ}"
+
+
+def _sum_memory(usage: ContainerUsage, cpu: CpuSeries | None, replicas: int) -> MetricSeries | None:
+    """Return the memory of all pods over time. As for *cpu*, a pod without samples uses the mean of the others."""
+    pods = [series for pod, series in usage.memory_by_pod.items() if pod != TYPICAL_POD]
+    if not pods:
+        typical = usage.memory_by_pod.get(TYPICAL_POD)
+        return MetricSeries(typical.times_s, typical.values * replicas) if typical else None
+    times_s = list_common_times_s(pods)
+    total_bytes, counts = sum_over_pods(pods, times_s)
+    if cpu and cpu.pods is not None:
+        total_bytes *= np.maximum(cpu.pods[cpu.last_samples(times_s)] / counts, 1)
+    return MetricSeries(times_s, total_bytes)
+
+
+def _sample(series: MetricSeries | None, times_s: NDArray[np.float64]) -> NDArray[np.float64]:
+    """Interpolate *series* at the whole seconds *times_s*. The result is NaN outside the period that it covers."""
+    if series is None:
+        return np.full(len(times_s), np.nan)
+    return np.interp(times_s, series.times_s.round(), series.values, left=np.nan, right=np.nan)
+
+
 CLUSTER_TABLES: Mapping[str, Callable[[Placed], Table]] = {
     "nodes": node_table,
     "workloads": workload_table,
