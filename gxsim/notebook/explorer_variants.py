@@ -128,7 +128,7 @@ class Variants[ClusterT: ClusterCommands]:
     @cached_property
     def missing_inputs(self) -> dict[str, str]:
         """Each view that lacks its input, and ``load`` if that control does, with a sentence on what to add."""
-        placed, missing = self.get_placed(()), {}
+        placed, missing = self.get_placed(()), dict[str, str]()
         model = placed.case.model
         if not has_load(model, placed.state):
             missing["load"] = NEEDS_USAGE
