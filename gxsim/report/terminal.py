@@ -1,11 +1,10 @@
 """Show an Answer in a terminal: its headline, numbered blocks, tables and foot."""
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Sequence
 from dataclasses import dataclass, replace
 from functools import cache
 from typing import NamedTuple
 
-from gxsim.analysis.base.fix_table import Fix, Label
 from gxsim.report.common.answer import Answer
 from gxsim.report.common.block import Block
 from gxsim.report.common.caveats import NOTES_GRID, detail_grids, with_brief_assumptions
@@ -143,22 +142,11 @@ def _list_others(outline: Outline) -> list[Grid]:
 
 
 def _lay_out_blocks(answer: Answer, outline: Outline, screen: Screen) -> list[list[Line]]:
-    parts = [_block_lines(number, block, screen) for number, block in enumerate(_name_actions_once(outline.blocks), 1)]
+    parts = [_block_lines(number, block, screen) for number, block in enumerate(outline.blocks, 1)]
     if screen.wide and answer.risks:
         header, rows, _ = lay_out(risks_grid(answer.risks), screen.width, wide=True)
         parts.insert(0, [*header, *(line for row in rows for line in row)])
     return parts
-
-
-def _name_actions_once(blocks: Sequence[Block]) -> Iterator[Block]:
-    """Yield *blocks*. One that shares its untried action with an earlier one refers to that by its number."""
-    all_fixes = [list(block.fixes) for block in blocks]
-    for position, (block, fixes) in enumerate(zip(blocks, all_fixes, strict=True)):
-        first = all_fixes.index(fixes)
-        if first < position and len(fixes) == 1 and fixes[0].label is not Label.FIX and len(fixes[0].subjects) > 1:
-            yield replace(block, fixes=[Fix(fixes[0].label, f"The same as in {first + 1}.")], place="")
-        else:
-            yield block
 
 
 def _block_lines(number: int, block: Block, screen: Screen) -> list[Line]:

@@ -53,7 +53,7 @@ def test_check_shows_each_reason_why_pods_could_not_start_again(tmp_path: Path) 
     answer = render(gxsim.check(tmp_path / "cluster.json"))
     findings = {risk.harm for risk in risks(answer)}
     assert findings >= {"cannot restart (quota full)", "cannot restart (PVC not found)"}
-    assert "with errors in loki" in unwrapped(screen(answer))  # a tool gets no block, but its error is named
+    assert "found errors for loki" in unwrapped(screen(answer))  # a tool gets no block, but its error is named
 
 
 def calling(folder: Path, host: str) -> Path:

@@ -10,7 +10,6 @@ from gxsim.analysis.base.change import Change
 from gxsim.analysis.base.fix_table import Effort, Fix, Label, Measure, MeasuredFinding
 from gxsim.analysis.base.step_names import list_setting_changes
 from gxsim.analysis.edits.edits import list_changes
-from gxsim.analysis.outage.comparison import DOWNTIME_NOISE_S
 from gxsim.analysis.placement.admission_denials import describe_quota_limits
 from gxsim.analysis.placement.required_quotas import RequiredQuotas
 from gxsim.analysis.remediation.fixes import (
@@ -30,8 +29,6 @@ from gxsim.util.sentences import NamedNode, Sentence, join_sentences
 from gxsim.util.units import approximate_duration, counted, listed
 
 MAX_NAMES = 3
-# A shorter downtime is mostly the time to detect the failure. That varies with the node on which a trial puts the pod.
-MAX_NOISY_DOWNTIME_S = 120
 
 
 @dataclass(eq=False)
@@ -169,8 +166,6 @@ def describe_switchover(candidate: Fix, finding: TrialFinding) -> Fix:
 def describe_downtime(before_s: float, after_s: float, without_outage: str = "none") -> str:
     """Word a gain in downtime. *without_outage* is what remains of it if there is none."""
     after = approximate_duration(after_s) if after_s else without_outage
-    if DOWNTIME_NOISE_S < after_s < MAX_NOISY_DOWNTIME_S:
-        after += " in one trial"
     if before_s == inf:  # the title of the block says how long that is
         return "ends the downtime" if after == "none" else f"cuts the downtime to {after}"
     return f"downtime {approximate_duration(before_s)} → {after}"

@@ -65,7 +65,7 @@ TEXTS = {
         "Restore the webhook's Service, or delete its configuration if the software is uninstalled.",
     ),
     GapReason.UNKNOWN_MIGRATION: GapText(
-        "The input does not show whether {names} can migrate live.",
+        "The input does not show whether the VM of {names} can migrate live.",
         Sentence("Export the objects of kind {cause} with their status, and add them with ", Option("-f"), "."),
     ),
     GapReason.UNKNOWN_QUORUM: GapText(

@@ -67,8 +67,8 @@ def describe_spot_fix(prices: PriceBasis) -> str:
     """Say how to replace the on-demand prices of Spot nodes."""
     if not prices.spot:
         return Sentence("Add the Spot price to ", Option("--shape"), ", as in price=0.07USD.")
-    subject = "each type's" if prices.spot[1:] else "your hourly"
-    return Sentence(f"Set {subject} price: ", build_price_option(prices.spot[0], "0.07", prices))
+    subject = "each type's" if prices.spot[1:] else "your"
+    return Sentence(f"Set {subject} hourly price: ", build_price_option(prices.spot[0], "0.07", prices))
 
 
 def build_price_option(target: str, amount: str, prices: PriceBasis) -> Option:

@@ -251,7 +251,9 @@ class MechanismFinder:
     def _describe_placement(self, pods: Sequence[int]) -> Reason:
         code = PLACEMENT_CODES[min(len(pods), len(PLACEMENT_CODES)) - 1]
         has_unready = self._points.workloads[pods[0]] in self._partly_ready
-        noun = "ready replica" if has_unready else "replica"
+        managed = self._state.template_of(pods[0]).managed
+        noun = "VM" if managed and managed.component.migration else "replica"
+        noun = f"ready {noun}" if has_unready else noun
         return Reason(code, details={"count": len(pods), "noun": noun, "place": ""})
 
     @cached_property

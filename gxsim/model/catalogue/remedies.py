@@ -156,7 +156,7 @@ REDIS = (
         preconditions=(_THREE_NODES_OR_PENDING, _FREE_VOLUMES),
         versions=(CheckedVersions(chart="redis-ha", first="4.53.0", last="4.53.0"),),
         becomes=RemedyStandIn(chart=REDIS_CHART),
-        downside="the new pods start empty, unless writes stop for a copy",
+        downside="to keep the data, you must stop writes and copy it",
         source="DandyDeveloper/charts: charts/redis-ha",
     ),
 )

@@ -9,12 +9,12 @@ EVEN_GAPS = "Such a pod needs a large gap on one node, but the scheduler fills a
 
 def describe_large_pods(saving: PreemptionSaving, nodes: float) -> str:
     """Say, for a headline, that a plan buys so many *nodes* for the workloads of *saving*."""
-    return f"The large pods of {join_names(saving.workloads, MAX_NAMES_LENGTH)} account for {_count(nodes)}."
+    return f"Making room for the large pods of {join_names(saving.workloads, MAX_NAMES_LENGTH)} takes {_count(nodes)}."
 
 
 def title_large_pods(saving: PreemptionSaving, nodes: float) -> str:
     """Title the block that says the same."""
-    return f"{join_names(saving.workloads, MAX_NAMES_LENGTH)}: large pods account for {_count(nodes)}"
+    return f"{join_names(saving.workloads, MAX_NAMES_LENGTH)}: room for large pods takes {_count(nodes)}"
 
 
 def _count(nodes: float) -> str:

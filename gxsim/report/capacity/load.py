@@ -54,8 +54,11 @@ def format_factor(limit: LoadLimit | FullAt) -> str:
     return f"{limit.factor:g}x" if limit.factor else "none"
 
 
-def load_headline(load: LoadLimits, *, ignores_objective: bool = False) -> str:
-    """Say how much load is carried with all nodes up, and with a node down. A zone counts only if less than all is."""
+def load_headline(load: LoadLimits, *, ignores_objective: bool = False, has_pending: bool = False) -> str:
+    """Say how much load is carried with all nodes up, and with a node down. A zone counts only if less than all is.
+
+    *has_pending* means that a node failure leaves pods Pending.
+    """
     subject = f"namespace {load.scope.namespace}" if load.scope.namespace else "the cluster"
     if load.stops_all_requests:
         return f"All requests fail now, so {subject} has no headroom for load."
@@ -67,13 +70,15 @@ def load_headline(load: LoadLimits, *, ignores_objective: bool = False) -> str:
         if situation == NOW or shortfall or (load.list_stops(situation) and not limit.factor):
             continue
         failure = f"a different {DOMAINS[situation]}" if load.list_stops(situation) else FAILURES[situation]
-        exception = f" (none for {name_stopped(sorted(map(str, limit.stranded)))})" if limit.stranded else ""
+        exception = f" ({describe_stopped(sorted(map(str, limit.stranded)))})" if limit.stranded else ""
         if not limit.factor:
-            shortfall = f" With {failure} down, {name_overloaded(limit) or 'it'} may stop."
+            stopped = name_overloaded(limit) or "it"
+            shortfall = f" With the worst {DOMAINS[situation]} down, {stopped} can serve no load."
         elif limit.factor < 1:
             shortfall = f" With {failure} down, only {limit.factor:.0%} of {load.reference} fits{exception}."
         elif situation == N_MINUS_1:
-            carried += f", or {limit.factor:g} times with {failure} down{exception}"
+            remark = " (without the Pending pods)" if has_pending else ""
+            carried += f", or {limit.factor:g} times with {failure} down{exception or remark}"
     return f"{carried}.{shortfall}"
 
 
@@ -92,9 +97,9 @@ def _describe_carried(load: LoadLimits) -> str:
     return f"about {amount}"
 
 
-def name_stopped(workloads: Sequence[str]) -> str:
-    """Name the only one of the *workloads* that a failure stops, or count them."""
-    return counted(len(workloads), "workload") if workloads[1:] else workloads[0]
+def describe_stopped(workloads: Sequence[str]) -> str:
+    """Say that a failure stops *workloads*. Several are only counted."""
+    return f"{len(workloads)} workloads are down" if workloads[1:] else f"{workloads[0]} is down"
 
 
 def name_overloaded(limit: LoadLimit) -> str:

@@ -22,7 +22,8 @@ def with_pinned_outages(answer: Answer, outages: Table | None, *, is_asked: bool
     grid = result_grid(outages, "Down until repair", "workload", "failure", "why")
     answer = replace(answer, details=lambda: [*details(), grid])
     if not is_asked:
-        outage = f"With any number of nodes, a failure keeps {names} down until repair; the pods cannot move."
+        verb, owner = ("are", "their") if len(outages) > 1 else ("is", "its")
+        outage = f"{names} {verb} down until repair if {owner} node fails; more nodes do not help."
         return replace(answer, foot=answer.foot + Foot(findings=[outage]))
     first = next(outages.rows())
     block = Block(

@@ -12,7 +12,7 @@ def describe_missing_prices(prices: PriceBasis) -> Iterator[str]:
     """Yield why nodes have no total cost, each reason with its fix."""
     for target in prices.unpriced[:1]:
         nodes, option = counted(prices.unpriced_nodes, "node"), build_price_option(target, "0.20", prices)
-        yield Sentence(f"The input has no price for {nodes}. To give one per hour, add ", option)
+        yield Sentence(f"The input has no price for {nodes}. Set an hourly price: ", option)
     if prices.has_unpriced_shape:
         yield Sentence("The new nodes have no price. Add it to ", Option("--shape"), " per hour, as in price=0.20USD.")
     if len(prices.currencies) > 1:

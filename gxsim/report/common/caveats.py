@@ -33,7 +33,7 @@ from gxsim.report.text.formatting import listed
 from gxsim.report.text.grid import Cell, Grid, Heading, row
 from gxsim.report.text.name_lists import current_name_lists
 from gxsim.util.sentences import Option, Sentence, as_sentence, join_sentences, without_full_stop
-from gxsim.util.units import counted, plural
+from gxsim.util.units import counted
 
 NOTES_GRID = "notes"  # JSON has them beside the tables
 MAX_CAVEAT_LENGTH = 110
@@ -207,10 +207,9 @@ def describe_notes(notes: Sequence[Note]) -> Foot:
         elif others:
             foot += _summarise_notes(category, others)
         if category == NOT_MODELLED and operators:
-            kinds = list(dict.fromkeys(note.subject.partition(" ")[0] for note in operators))
-            owned = f"Pods that belong to {listed(kinds, 3)} objects may recover differently"
-            operator = plural(len(kinds), "operator is", "operators are")
-            foot += Foot(not_checked=[f"{owned}: their {operator} not simulated."])
+            owners = list(dict.fromkeys(note.subject for note in operators))
+            unsimulated = f"gxsim does not simulate the operator of {listed(owners, 2)}"
+            foot += Foot(not_checked=[f"{unsimulated}, whose pods may recover differently."])
     for note in notes:
         if note.code is NoteCode.GIVEN_PLACEMENT:
             foot += _summarise_notes(note.category, [note]).map(Detail)
@@ -239,8 +238,9 @@ def _summarise(category: str, notes: Sequence[Note]) -> str:
     """Return the most informative sentence about *notes* that fits one line."""
     subjects = list(dict.fromkeys(_subject(note) for note in notes))
     reasons = list(dict.fromkeys(without_full_stop(note.reason) for note in notes))
-    # A subject may itself end in "and 6 more", which a second count would seem to continue.
-    candidates = [listed(subjects, 3), subjects[0] + (", among other things" if subjects[1:] else "")]
+    # A subject may itself end in "and 6 more", which a second "more" would seem to continue.
+    others = f", and {counted(len(subjects) - 1, 'other item')}" if subjects[1:] else ""
+    candidates = [listed(subjects, 3), subjects[0] + others]
     is_conflict = category == UNKNOWN and notes[0].code is NoteCode.DUPLICATE
     opening = "The input has conflicting definitions of" if is_conflict else OPENINGS[category]
     if len(reasons) == 1:

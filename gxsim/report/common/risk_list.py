@@ -167,7 +167,7 @@ def _count_minor(tools: Sequence[Risk], not_production: Sequence[Risk]) -> str:
     for risks, kind in ((tools, "in platform tools"), (not_production, OUTSIDE_PRODUCTION)):
         if risks:
             errors = _list_names(risk for risk in risks if risk.stake.is_error)
-            remark = f", with errors in {listed(errors, MAX_NAMESPACES)}" if errors else ""
+            remark = f", where gxsim found errors for {listed(errors, MAX_NAMESPACES)}" if errors else ""
             namespaces = list(_list_namespaces(risks))
             # Only the reader can tell whether the guess about production is right.
             names_kind = len(namespaces) > 1 or kind == OUTSIDE_PRODUCTION

@@ -47,7 +47,7 @@ def disk_loss_facts(impacts: Sequence[Impact], condition: str) -> Iterator[str]:
     names = list(dict.fromkeys(name_in(name_holder(impact)) for impact in alike))
     causes = {describe_copy(impact) for impact in alike}
     if len(causes) > 1 and impacts[0].payload_as(StoreLoss).recovery.copy is Copy.NONE:
-        causes = {"no copy is on another node"}
+        causes = {"it is not replicated or backed up to another node"}
     cause = f" ({causes.pop()})" if len(causes) == 1 else ""
     fact = f"{condition}, {listed(names, 3)} {plural(len(names), 'loses', 'lose')} {loss}{cause}."
     recovery = impacts[0].payload_as(StoreLoss).recovery

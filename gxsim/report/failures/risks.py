@@ -18,7 +18,7 @@ from gxsim.report.failures.dependants import VERBS, choose_verbs, name_affected,
 from gxsim.report.failures.mechanisms import describe_mechanism, mechanism_key
 from gxsim.report.failures.user_harms import describe_request_share
 from gxsim.report.text.formatting import listed
-from gxsim.simulation.dependencies.graph import ENTRY, Vertex
+from gxsim.simulation.dependencies.graph import ENTRY, PATH, Vertex
 from gxsim.util.sentences import NamedNode, Sentence, capitalise
 
 APPLICATION_TITLES = {
@@ -122,6 +122,10 @@ def name_subject(judge: Judge, ref: ObjectRef) -> str:
 def describe_victims(judge: Judge, dependants: Sequence[Judgement], cause_s: float | None) -> str:
     """Name what a cause that lasts *cause_s* takes down, and then what it may take down or degrades."""
     worst_first = sorted(dependants, key=Consequence.of, reverse=True)
+    possible = [item for item in worst_first if Consequence.of(item) is Consequence.MAY_BE_DOWN]
+    paths = [item for item in possible if item.impact.object.kind == PATH]
+    if len(paths) < len(possible) < len(worst_first):  # a share that only may fail would blur the one that does
+        worst_first = [item for item in worst_first if all(item is not path for path in paths)]
     texts = OUTAGE_TEXTS if choose_verbs(worst_first) is VERBS else ERROR_TEXTS
     object_names = {name_affected(judge, judgement.impact) for judgement in dependants}
     sentences: list[str] = []

@@ -296,6 +296,7 @@ class ReasonCode(Enum):
         "It needs {needed} (a quorum), but has {left} left"
     )
     MEMBERS_DOWN_ALREADY = "{count:count=other member} {count:is|are} down already"
+    MEMBERS_DOWN_AFTER_CHANGE = "the change leaves {count:count=other member} down"
     ONLY_MEMBER_FAILS = "{object} has a single member, which runs {place}"
     ONLY_MEMBER_STOPS = "{object} has a single member, which stops while its node is drained or rebooted"
     NO_API_SERVER_UP = "at times no API server is up, or the controllers have no leader"

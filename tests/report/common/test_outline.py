@@ -220,13 +220,6 @@ def test_only_a_shortened_list_points_to_all_names(names, has_pointer):
     assert ("-o wide" in " ".join(terminal_lines(answer(foot=foot)))) == has_pointer
 
 
-@pytest.mark.parametrize(("subjects", "copies", "references"), [(("a", "b"), 1, 1), (("a",), 1, 0), (("a", "b"), 2, 0)])
-def test_a_screen_prints_a_shared_untried_action_once(subjects, copies, references):
-    fixes = [Fix(Label.TO_DO, "Unseal it.", subjects)] * copies
-    text = screen(answer(blocks=[block(1), *(replace(block(number), fixes=fixes) for number in (2, 3))]))
-    assert (text.count("Unseal it."), text.count("The same as in 2.")) == (2 * copies - references, references)
-
-
 @pytest.mark.parametrize(("option", "pointers"), [(Option("-v"), 1), (Option("--by", "zone"), 2)])
 def test_no_second_sentence_points_to_the_same_option(option, pointers):
     foot = Foot(checked=[Detail("Minor.")], more=[Sentence("Add ", option, " for more.")])

@@ -81,7 +81,7 @@ def test_the_rest_is_named_in_production_and_counted_elsewhere():
         ("down if one zone fails", "queue"),
     ]
     assert shown.summarise_rest().min_rows == 3
-    assert shown.point_to_rest()[0].endswith("2 in ops and 1 outside production (qa), with errors in db.")
+    assert shown.point_to_rest()[0].endswith("2 in ops and 1 outside production (qa), where gxsim found errors for db.")
 
 
 def test_a_control_plane_in_one_zone_is_always_shown_and_a_shared_trigger_heads_the_table():

@@ -64,10 +64,10 @@ def build_trial_finding(finding: Finding, candidates: Sequence[Fix]) -> TrialFin
         if finding.downtime:
             return describe_downtime(before, after)
         if after and _counts_pending_pods(finding):
-            return f"a node failure leaves {counted(round(after), 'pod')} Pending instead of {before:.0f}"
+            return f"a node failure then leaves only {counted(round(after), 'pod')} Pending"
         if finding.rule == "drain" and finding.impacts:
             return "the drain no longer does this harm"
-        return GAINS.get(finding.rule, f"clears this {finding.severity}")
+        return GAINS.get(finding.rule, "that prevents it")
 
     return TrialFinding((finding.key,), (measure_finding(finding),), candidates, describe_gain)
 

@@ -55,7 +55,7 @@ def test_an_error_that_becomes_a_warning_is_not_cleared(severities, remains):
     ("after_s", "ending"),
     [
         (0.0, ""),
-        (65.0, "; for shop/api, cuts the downtime to ~65s in one trial"),
+        (65.0, "; for shop/api, cuts the downtime to ~65s"),
         (120.0, "; for shop/api, cuts the downtime to ~2m"),
     ],
 )

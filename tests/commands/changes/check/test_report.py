@@ -192,5 +192,5 @@ def test_a_count_of_pods_for_several_workloads_says_that_it_is_per_workload(chec
         checked = check(*NODES, *(deployment(f"shop/{name}", 2, cpu="900") for name in names))
         return [risk.title for risk in check_answer(checked, with_fixes=False).risks]
 
-    assert list_titles("api", "web") == ["ERROR shop/api and shop/web: 2 pods Pending (per workload)"]
+    assert list_titles("api", "web") == ["ERROR shop/api and shop/web: 2 pods Pending in each"]
     assert list_titles("api") == ["ERROR shop/api: 2 pods Pending"]

@@ -130,7 +130,7 @@ class StorageAdviser:
         """Return the tried move of the backups *name* off the disks that they have *filled*, if one then lasts."""
         candidate = Fix(
             Label.TO_DO,
-            f"Store the backups {name} off the node, such as in object storage",
+            f"Store the {name} backups off the node, such as in object storage",
             changes=(to_change(Shorthand.for_backup(name)),),
             assumes=(f"the backups {name} have a place off the node, and the Model then gets offNode: true for them",),
         )
@@ -139,7 +139,7 @@ class StorageAdviser:
 
     def _describe_gain(self, before: float, after: float) -> str:
         horizon = describe_horizon(self._levels.horizon_days)
-        return f"the chance that it fills within {horizon} falls from {before:.0%} to {after:.0%}"
+        return f"the chance of a full disk within {horizon} falls from {before:.0%} to {after:.0%}"
 
     def _describe_resize(self, purchase: Purchase, field: SizeField | None) -> tuple[str, Sequence[Change]]:
         """Say what size the disk of *purchase* needs by when. Also return the changes, if they suffice."""

@@ -80,7 +80,7 @@ def list_price_caveats(plan: CapacityPlan) -> Foot:
         if plan.spot_bill:
             assumed.append(Sentence("Spot nodes count at on-demand prices. ", describe_spot_fix(plan.prices)))
         if names := _list_billed_at_peak(plan):
-            assumed.append(f"Without a week of usage, the cost counts {join_names(names, 30)} at peak size all day.")
+            assumed.append(f"The cost assumes that {join_names(names, 30)} will never scale down.")
         if plan.prices.list_dates:
             assumed.append(describe_list_prices(plan.prices.list_dates, plan.prices.list_regions))
     is_needed = plan.autoscaled_nodes or (plan.budget.orders and not plan.purchase_currency)

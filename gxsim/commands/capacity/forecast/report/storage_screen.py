@@ -23,7 +23,7 @@ from gxsim.simulation.storage.forecast import ALERT_SHARE, FULL, P10, P50, has_h
 from gxsim.simulation.storage.growth_drivers import DAY_S, MONTH_DAYS
 from gxsim.simulation.storage.measured_growth import MEASURED_DATA
 from gxsim.simulation.storage.plan import StorageRow
-from gxsim.util.sentences import Sentence, capitalise, set_in_model, with_remark
+from gxsim.util.sentences import Sentence, capitalise, set_in_model
 
 UNCHECKED_DISKS = "Longhorn's disks are not in the input, so they may be too small for the resize."
 
@@ -66,7 +66,7 @@ def _build_headline(result: StorageForecast, filling: Sequence[int]) -> str:
         when = describe_day(levels.dates[FULL, filling[0], P50], result.origin)
         fact = f"The {name_storage(levels.rows[filling[0]])} is full {when}"
         if any(filling[0] in outage.rows and outage.paths for outage in result.outages):
-            consequence = "; then requests fail"
+            consequence = ", and requests then fail"
     elif result.plan and resizes:  # They are steps of the plan.
         when = describe_day(resizes[0].by_days, result.origin)
         fact = f"The {name_storage(resizes[0].row)} may be {ALERT_SHARE:.0%} full {when}"
@@ -80,7 +80,7 @@ def _build_headline(result: StorageForecast, filling: Sequence[int]) -> str:
             consequence = f", but {counted(outgrown, 'local volume')} {excess}"
         elif result.contradicted_growth:
             consequence = ", but the write rate in the Model contradicts that"
-    return f"{with_remark(fact, 'assumed growth') if result.assumed_growth else fact}{consequence}."
+    return f"{fact}{' at the assumed growth' if result.assumed_growth else ''}{consequence}."
 
 
 def _build_disk_blocks(result: StorageForecast, fixes: Sequence[Fix]) -> Iterator[DatedBlock]:
@@ -106,12 +106,12 @@ def _describe_growth(result: StorageForecast, index: int, days: float) -> str:
     size, free_bytes = disk.size_bytes, disk.size_bytes - result.levels.levels_bytes[index, 0, P50]
     backups = [retention.backup for retention in result.retentions if retention.row == disk]
     names = [name for name in disk.holds if all(name != backup.name for backup in backups)]
-    data = f"Its data ({listed(names, 3)})" if names else "Its data"
+    data = f"The data of {listed(names, 3)}" if names else "Its data"
     copies = "".join(f", counting the {backup.keep} copies of the backup {backup.name}" for backup in backups[:1])
     if free_bytes <= 0 or not days:
         return f"{data} already takes all of its {format_size(size)}{copies}."
     free, rate = (format_bytes_like(amount, size) for amount in (free_bytes, free_bytes / days))
-    return f"It has {free} of {format_size(size)} free. {data} takes {rate} more a day on average{copies}."
+    return f"It has {free} of {format_size(size)} free. {data} grows by {rate} a day on average{copies}."
 
 
 def _describe_outage(result: StorageForecast, index: int) -> str:

@@ -18,12 +18,13 @@ from gxsim.analysis.capacity.load.load_result import (
 from gxsim.commands.capacity.headroom.result import FirstLimit, Headroom
 from gxsim.kube.demand.containers import long_running_containers
 from gxsim.model.k8s.pod import Container
-from gxsim.report.capacity.load import DOMAINS, bottleneck_cells, format_factor, name_overloaded, name_stopped
+from gxsim.report.capacity.load import DOMAINS, bottleneck_cells, describe_stopped, format_factor, name_overloaded
 from gxsim.report.capacity.names import join_names, shared_namespace
+from gxsim.report.text.formatting import counted
 from gxsim.report.text.grid import Cell, Grid, Heading, Wrapping, row
 from gxsim.simulation.results.overloads import Basis, Bottleneck, Resource, Shortage
 from gxsim.util.sentences import join_sentences
-from gxsim.util.units import human_cpu, plural
+from gxsim.util.units import human_cpu
 
 if TYPE_CHECKING:
     from gxsim.analysis.latency.highest_load import ObjectiveLimit
@@ -139,10 +140,10 @@ def list_stopped_workloads(load: LoadLimits, situation: str) -> list[str]:
 def _describe_load(load: LoadLimits, situation: str) -> str:
     limit = load.limits[situation]
     if not limit.factor:
-        return f"none for {name_overloaded(limit)}; the rest is not checked" if limit.overloaded else "none"
+        return f"{name_overloaded(limit)} can serve none; the rest is not checked" if limit.overloaded else "none"
     text = _factor_cell(FullAt(limit.factor, limit.is_lower_bound)).text
     if stopped := list_stopped_workloads(load, situation):
-        text = f"none for {name_stopped(stopped)}; {text} for the rest"
+        text = f"{describe_stopped(stopped)}; {text} for the rest"
     return f"{text} until pods are replaced" if limit.factor < 1 <= limit.sustained.factor else text
 
 
@@ -156,8 +157,8 @@ def _describe_pods(result: Headroom, situation: str) -> str:
         return f"{fits.now}{exception}"
     if fits.fatal_failure or not fits.n_minus_1:
         return "none"
-    others = f"{fits.pending} {plural(fits.pending, 'other stays', 'others stay')}"
-    return f"{fits.n_minus_1}, though {others} Pending" if fits.pending else str(fits.n_minus_1)
+    pending = f", but {counted(fits.pending, 'existing pod')} cannot be rescheduled" if fits.pending else ""
+    return f"{fits.n_minus_1}{pending}"
 
 
 def name_cause(cause: Shortage) -> str:

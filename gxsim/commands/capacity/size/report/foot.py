@@ -134,7 +134,7 @@ def _choose_next_step(result: Sizing) -> NextStep | None:
     tried = [fix for fix in select_fixes(fixes, [Concern.NODE_FAILURE]) if fix.label is Label.FIX]
     if tried and result.idle and IdlePart.WITHHELD in group_by_part(result.idle):
         command = gxsim_command("size", *(Option(item.flag, item.value) for item in tried[0].changes), *result.options)
-        return NextStep("See whether other nodes can be removed after the fix", command)
+        return NextStep("Simulate the fix, which copies a node, and see whether others can then be removed", command)
     if (result.lacks_n_minus_1 and result.pending_fix and not tried) or _replaces_without_spare(result):
         command = gxsim_command("size", Option("--survive", "node"), *result.options)
         return NextStep("Find the cheapest nodes that survive any node failure", command)

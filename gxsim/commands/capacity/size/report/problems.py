@@ -223,7 +223,7 @@ def _describe_node_failure(result: Sizing) -> CapacityProblem:
     assert shortage is not None
     why = [explain_pending(shortage)]
     if result.waits_for_new_node:
-        why.append("An autoscaler would add a node, but only after the failure.")
+        why.append("The wait lasts until an autoscaler has added a node.")
     if result.order_check and result.depends_on_order:
         why.append(_explain_order(result.order_check.recommended.shortages[0]))
     why += describe_shortfall(result.overload) if result.is_overloaded_for_lack_of_nodes else ()

@@ -86,7 +86,7 @@ def check_answer(checked: CheckResult, *, with_fixes: bool = True) -> Answer:
         more.append(Sentence("To accept releases that are not rendered, add ", Option("--allow-unrendered"), "."))
     unready = [item.risk for item in ranked if item.finding.rule == NOT_READY]  # their counts of pods are per workload
     risks = [
-        replace(risk, trigger="(per workload)") if risk.subjects[1:] and risk.parts[0] in unready else risk
+        replace(risk, trigger="in each") if risk.subjects[1:] and risk.parts[0] in unready else risk
         for risk in merge_risks(risks)
     ]
     answer = Answer(

@@ -48,7 +48,7 @@ def drain_findings(inspection: Inspection) -> Iterator[Finding]:
                 after=coverage.limit_text,
                 message=f"{text} ({why})",
                 summary=f"a PDB blocks the eviction of {deployments.get(name, name)}",
-                problem="PDB blocks every drain" if severity == ERROR else "PDB blocks drains at times",
+                problem="PDB blocks every drain of its node" if severity == ERROR else "PDB blocks drains at times",
                 fix=find_pdb_fix(side, key, coverage),
                 cause=coverage.keys[0],
                 root_cause=coverage.keys[0],

@@ -168,7 +168,7 @@ def describe_restart_gaps(inspection: Inspection, namespace: str) -> Iterator[st
         counts = Counter(kind for pod_kinds in kinds for kind in pod_kinds).most_common()
         missing = listed([_plural_kind(kind) for kind, _ in counts], 3)
         pods = f"{len(kinds)} of {counted(len(running), 'running pod')}"
-        yield f"Restarts of {pods} are unchecked ({missing} not in the input)"
+        yield f"It is unknown whether {pods} can restart (the input lacks their {missing})"
 
 
 def describe_missing_nodes(inspection: Inspection) -> Iterator[str]:

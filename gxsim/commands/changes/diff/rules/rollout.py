@@ -153,10 +153,13 @@ def _outage_findings(change: ReviewedChange) -> Iterator[Finding]:
         text = _describe_outage(outage)
         proposal = propose_for_downtime(change, outage)
         fix = proposal or f"Keep a ready pod behind {outage.name} throughout the change"
-        explanation = ""
+        explanation, problem = "", ""
+        effect = Verdict.PERMANENT_OUTAGE if outage.is_permanent else Verdict.OUTAGE
         if not outage.is_direct and outage.dependency and outage.dependency.kind == VOLUME_REPLICAS:
             fix = "First copy its volume to a node that the change does not affect"
             explanation = "The change leaves no usable copy of its volume."
+            if outage.is_permanent and change.rollout.removals:  # the copies go with the nodes
+                effect, problem = Verdict.DATA_LOSS, "data loss"
         elif not outage.is_direct:
             dependency = _name_dependency(outage.dependency)
             fix = f"Keep {dependency} available throughout the change"
@@ -178,7 +181,8 @@ def _outage_findings(change: ReviewedChange) -> Iterator[Finding]:
             cause=(SERVICE, outage.vertex.namespace, outage.vertex.name),
             workloads=_workloads_behind(change, outage.name),
             weight=outage.downtime_s if outage.is_direct else 0.0,
-            effect=Verdict.PERMANENT_OUTAGE if outage.is_permanent else Verdict.OUTAGE,
+            effect=effect,
+            problem=problem,
             explanation=explanation,
             is_symptom=True,
             preemptor=_find_preemptor(change, outage),

@@ -159,6 +159,11 @@ class ChangeRisks:
         for index, item in enumerate(blockers):  # one PDB may block the drain of several nodes
             if any(_list_codes(item.risk) == _list_codes(earlier.risk) for earlier in blockers[:index]):
                 others = [other for other in others if other is not item]
+        last_copy = next((item for item in blockers if ReasonCode.HOLDS_LAST_COPY in _list_codes(item.risk)), None)
+        if last_copy and last_copy.risk.mechanism and outages and loses_data(outages[0].risk):  # one cause, one fix
+            risk = replace(_with_mechanism(outages[0].risk, last_copy.risk.mechanism), fixes=last_copy.risk.fixes)
+            outages[0] = ChangeRisk(risk, outages[0].finding)
+            others = [item for item in others if item is not last_copy]
         scaling = next((item for item in others if item.finding.rule == REPLICAS_RULE), None)
         if scaling and len(group) > 1:
             harm = next(item for item in (*outages, *others) if item is not scaling)
@@ -285,7 +290,7 @@ def _complete(item: ChangeRisk) -> Risk:
     if risk.stake.is_permanent and not risk.stake.needs_later_failure:
         return replace(risk, stake=replace(risk.stake, severe_harm=SevereHarm.ENDLESS_OUTAGE))
     if item.finding.rule == NOT_READY and not risk.stake.is_down:  # its count of pods is per workload
-        return replace(risk, shared_trigger="(per workload)")
+        return replace(risk, shared_trigger="in each")
     return risk
 
 
@@ -300,6 +305,8 @@ def _after_preemption(risk: Risk, outage: Finding) -> Risk:
 def _after_failure(risk: Risk, downtime: Downtime | None) -> Risk:
     """Rank *risk*, which also needs a failure, after what the change does by itself."""
     risk = replace(risk, stake=replace(risk.stake, urgency=Urgency.OUTAGE, needs_later_failure=True))
+    if risk.mechanism and ReasonCode.MEMBERS_DOWN_ALREADY in _list_codes(risk):
+        risk = _with_mechanism(risk, replace(risk.mechanism, reasons=tuple(map(_blame_change, risk.mechanism.reasons))))
     if downtime is None:
         return risk
     before = f" (before the change: {approximate_duration(downtime.before_s)})" if downtime.before_s else ""
@@ -309,6 +316,12 @@ def _after_failure(risk: Risk, downtime: Downtime | None) -> Risk:
         risk = replace(risk, harm="down", downtimes_s=(downtime.after_s,))
     trigger = Sentence("if ", NamedNode(downtime.failure), " fails")
     return replace(risk, trigger=trigger, failure="if a node or zone fails later", remark=before)
+
+
+def _blame_change(reason: Reason) -> Reason:
+    if reason.code is ReasonCode.MEMBERS_DOWN_ALREADY:
+        return Reason(ReasonCode.MEMBERS_DOWN_AFTER_CHANGE, details=reason.details)
+    return reason
 
 
 def is_harm(finding: Finding) -> bool:

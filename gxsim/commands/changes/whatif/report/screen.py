@@ -405,7 +405,7 @@ def _removal_caveats(result: WhatIf, verdict: Verdict) -> Iterator[str]:
     """Say that manifests are deployed before a node is removed, if data is lost because of that."""
     removed = result.before.state.node_index.keys() - result.after.state.node_index.keys()
     if removed and verdict is Verdict.DATA_LOSS and not result.before.case.cluster.pods:
-        yield "The manifests are deployed already, so their data is on the node that you remove."
+        yield "The local volumes on the removed node already hold data."
 
 
 def _pool_caveats(result: WhatIf, review: DiffResult) -> Iterator[str]:

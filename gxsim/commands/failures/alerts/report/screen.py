@@ -16,7 +16,7 @@ from gxsim.commands.failures.alerts.report.tables import (
     rules_grid,
 )
 from gxsim.commands.failures.alerts.result import AlertConcern, Alerting, judge_failure
-from gxsim.model.base.notes import ABOUT_CONTROL_PLANE, ABOUT_NODE_FAILURE, ABOUT_OUTAGES
+from gxsim.model.base.notes import ABOUT_CONTROL_PLANE, ABOUT_NODE_FAILURE, ABOUT_OUTAGES, GapReason
 from gxsim.model.prometheus.alert_verdicts import NEVER, UNKNOWN, WITHOUT_NEED
 from gxsim.model.spec.expectation import ALERT_METRICS
 from gxsim.monitoring.diagnosis.alert_tables import ALERTS, FAILURES
@@ -60,10 +60,13 @@ def alerts_answer(result: Alerting) -> Answer:
         grids.insert(0, grids.pop(1))
     main, *others = [grid for grid in grids if grid.rows] or grids
     remarks = [statement for statement in statements[1:] if not statement.title]
+    if is_doubted := _is_delivery_unknown(result):  # the gap then heads the screen, and no notification has held
+        remarks = [item for item in statements if not (item.title or (item.holds and item.concern))]
     return Answer(
         verdict=result.verdict,
         status="" if result.passed else "FAILED",
         headline=statements[0].text,
+        bound="Alerts may not arrive." if is_doubted else "",
         blocks=list(_list_blocks(result, statements)),
         table=main,
         foot=Foot(
@@ -87,6 +90,13 @@ def alerts_answer(result: Alerting) -> Answer:
         about=(ABOUT_NODE_FAILURE, ABOUT_CONTROL_PLANE, *ABOUT_OUTAGES),
         is_namespace_filtered=bool(result.kinds),
     )
+
+
+def _is_delivery_unknown(result: Alerting) -> bool:
+    """Return True if the verdict is UNKNOWN only because NetworkPolicies may deny a monitoring connection."""
+    reasons = {gap.reason for gap in result.gaps}
+    is_uncertain = result.refused_connections is not None and not all(result.refused_connections.columns["is_certain"])
+    return result.verdict is Verdict.UNKNOWN and is_uncertain and reasons == {GapReason.UNCERTAIN_CONNECTION}
 
 
 def alerts_checks(result: Alerting) -> list[JUnitCase]:
@@ -264,7 +274,9 @@ def _list_omissions(result: Alerting, failures: Sequence[Row]) -> Iterator[str]:
     elif len(failures) > MAX_EXPLAINED_FAILURES and not result.verdicts:
         yield f"Silent rules are explained for the first {MAX_EXPLAINED_FAILURES} failures only."
     elif skipped := len(expectations) - len(result.verdicts):
-        yield Sentence("Use ", gxsim_command("run"), f" to check {counted(skipped, 'other expectation')}.")
+        yield Sentence(
+            "Use ", gxsim_command("run"), f" to check the Scenario's {counted(skipped, 'other expectation')}."
+        )
 
 
 def _point_to_reasons(result: Alerting) -> Iterator[str]:

@@ -58,7 +58,7 @@ def firing_grid(result: Alerting) -> Grid:
         rows.append(
             row(
                 first["alert"],
-                _describe_subjects(subjects),
+                _first_of(subjects) or "–",
                 _delays(group, "fires_after_s") if first["failure"] else Cell("false alarm", "warn"),
                 first["receiver"] or "–",
                 _notified(group, is_unknown=first["notifications"] is None),
@@ -169,11 +169,6 @@ def _grouped(rows: Iterable[Row], key: Callable[[Row], object]) -> list[list[Row
 
 def _first_of(names: Sequence[str]) -> str:
     return listed(list(dict.fromkeys(names)), 1)
-
-
-def _describe_subjects(subjects: Sequence[str]) -> str:
-    names = list(dict.fromkeys(subjects))
-    return f"{len(names)} objects" if len(names) > 1 else "".join(names) or "–"
 
 
 def _delays(rows: Sequence[Row], column: str) -> str:

@@ -20,6 +20,7 @@ from gxsim.analysis.outage.effects import DrainOutage, UnselectedPods
 from gxsim.analysis.outage.impact import Impact, is_route
 from gxsim.analysis.targets.judge import Judge
 from gxsim.analysis.targets.mechanisms import FailureSite, MechanismFinder
+from gxsim.kube.state import pod_workload_key
 from gxsim.report.failures.impact_rows import (
     ImpactRow,
     describe_row,
@@ -100,7 +101,7 @@ class DrainWording:
 
     def __init__(self, plan: Plan, judge: Judge):
         self._plan, self._mechanisms = plan, MechanismFinder(judge, FailureSite())
-        self.impacts = list_notable_impacts(plan)
+        self.impacts, self._state = list_notable_impacts(plan), judge.classifier.state
         self._blocking_pods = {obstacle["pod"] for obstacle in plan.obstacles.rows() if obstacle["blocks"]}
 
     def describe(self, impact: Impact) -> ImpactRow:
@@ -114,7 +115,11 @@ class DrainWording:
         if impact.obstacle and impact.missing_pods:
             is_pending = impact.obstacle.cause in (NO_CAPACITY, PREEMPTED, Cause.VOLUME, Cause.VOLUME_ZONE)
             effect = f"a pod is {'Pending' if is_pending else 'missing'} {UNTIL[impact.obstacle.until]}"
-            if impact.obstacle.pod in self._blocking_pods:
+            if impact.obstacle.pod in self._blocking_pods:  # no outage reports it, since the run never evicts it
+                state = self._state
+                pods = sum(pod_workload_key(state, pod) == impact.name for pod in state.bound_pods().tolist())
+                if pods == 1:
+                    effect = f"it is down {UNTIL[impact.obstacle.until]}"
                 effect = f"once evicted, {effect}"
             return replace(row, effect=effect)
         if lasts_while_blocked(impact) and not impact.is_pause:

@@ -51,7 +51,7 @@ def expectation_caveats(result: Result) -> Iterator[str]:
     if empty := [
         name for name in services_without_pods(result.tables) if any(fnmatchcase(name, glob) for glob in patterns)
     ]:
-        yield f"The expectations skip Services that have no pods: {listed(empty, MAX_NAMES)}."
+        yield f"These Services have no pods, so no expectation covers them: {listed(empty, MAX_NAMES)}."
     if result.not_judged:
         yield f"gxsim skipped {counted(len(result.not_judged), 'expectation')} about other namespaces."
 

@@ -35,6 +35,7 @@ from gxsim.report.sections.beyond_horizon import horizon_caveats
 from gxsim.report.sections.node_pools import describe_pool_response, find_pool_tables
 from gxsim.report.text.grid import Grid
 from gxsim.util.sentences import Option, gxsim_command, join_sentences
+from gxsim.util.units import DAY_S, human_time
 
 
 def run_answer(
@@ -126,7 +127,9 @@ def _choose_next_step(summary: RunSummary) -> NextStep | None:
     worst = next((impact for impact in summary.services_down if impact.name in keys), summary.services_down[0])
     assert worst.outage is not None
     longest = max(worst.outage.intervals, key=lambda interval: interval.to_s - interval.from_s)
-    service, time = f"{worst.object.namespace}/svc/{worst.object.name}", f"{math.floor(longest.from_s) + 1}s"
+    service, time_s = f"{worst.object.namespace}/svc/{worst.object.name}", math.floor(longest.from_s) + 1
+    # A time of day means its first occurrence.
+    time = human_time((result.case.scenario.clock_s + time_s) % DAY_S) if time_s < DAY_S else f"{time_s}s"
     return NextStep(f"See why {worst.name} is down", gxsim_command("explain", service, Option("--at", time)))
 
 

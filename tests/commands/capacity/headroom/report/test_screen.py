@@ -155,5 +155,5 @@ def test_a_figure_has_its_exceptions_in_its_cell():
     answer = render(gxsim.headroom("gx"), with_fixes=False)
     (_, now, _, pods), (_, node_down, *_) = ([cell.text for cell in cells] for cells in answer.table.rows)
     assert (now, pods) == ("1.42 times", "83, but a quota allows 4 in backend-mainnet")
-    assert node_down.startswith("none for 12 workloads; 71% for the rest")
+    assert node_down.startswith("12 workloads are down; 71% for the rest")
     assert_fits_screen(screen(answer))

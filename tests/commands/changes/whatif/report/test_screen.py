@@ -122,7 +122,7 @@ def test_the_headline_counts_the_pending_pods_of_the_workloads_that_it_names():
     objects = [*nodes, *app("api", "ab", "1"), *app("web", "ab", "1"), *app("cart", "b", "1")]
     answer = render(gxsim.whatif(objects, remove_node="b"))
     assert "leaves 2 pods Pending (shop/api and shop/web)" in answer.headline
-    assert "shop/api and shop/web: 1 pod does not become Ready (per workload)" in [risk.title for risk in answer.risks]
+    assert "shop/api and shop/web: 1 pod does not become Ready in each" in [risk.title for risk in answer.risks]
 
 
 @pytest.mark.slow

@@ -111,6 +111,14 @@ def test_a_pod_that_blocks_the_drain_is_pending_only_once_it_is_evicted(tmp_path
     assert harm.startswith("once evicted") == is_protected
 
 
+@pytest.mark.slow
+def test_a_workload_whose_only_pod_blocks_the_drain_is_down_once_that_is_evicted(tmp_path):
+    path = written(tmp_path, *workers(2), *workload("db", 1, local=True), builders.pdb("db", minAvailable=1))
+    answers = (render(gxsim.drain(path, [node], timeout_s="2m", advise=False)) for node in ("n1", "n2"))
+    harms = [risk.harm for answer in answers for risk in answer.risks if risk.harm.startswith("once evicted")]
+    assert harms == ["once evicted, it is down until uncordon"]
+
+
 @pytest.mark.parametrize(("names", "blocker"), [("a", "a PDB (default/a)"), ("ab", "default/a and default/b")])
 def test_the_headline_names_a_pdb_only_for_a_single_blocker(tmp_path, names, blocker):
     objects = [item for name in names for item in (*workload(name, 2), builders.pdb(name, minAvailable=2))]
