@@ -157,6 +157,12 @@ def describe_rejected(candidate: Fix, finding: TrialFinding, objection: Objectio
     )
 
 
+def with_rejected_quota(undo: Fix, quota: Fix, objection: Objection) -> Fix:
+    """Add to the tried *undo* the *quota* that the change would need, and the *objection* to raising it."""
+    failure = f'A higher quota alone is not enough ({objection}). gxsim tried: "'
+    return replace(undo, text=Sentence("Undo the change. ", undo.text, " ", failure, as_full_sentence(quota.text), '"'))
+
+
 def describe_switchover(candidate: Fix, finding: TrialFinding) -> Fix:
     """Return the standby of *candidate* as an action, since it ends a blocked drain only at the cost of an outage."""
     action = _with_remark(candidate.text, "this unblocks the drain, which then causes an outage")

@@ -25,6 +25,7 @@ from gxsim.analysis.advice.fix_sentences import (
     describe_tried,
     describe_untried,
     name_field,
+    with_rejected_quota,
 )
 from gxsim.analysis.advice.question import ChangedCluster, Question, TrialReply
 from gxsim.analysis.advice.trial_checks import ClusterBefore, ClusterChecks, Setback
@@ -348,6 +349,14 @@ class _Search:
             return False
         return all(_has_gain(value) for finding in findings for value in self._read_values(finding, reply)[:1])
 
+    def _describe_accepted(self, attempt: Attempt) -> Fix:
+        earlier = self._accepted[: self._accepted.index(attempt)]
+        fix = describe_tried(attempt, earlier, self._question.case.cluster.nodes)
+        for candidate, objection in filter(None, map(self._rejected.get, attempt.measured)):
+            if attempt.candidate.terms.is_undo and candidate.terms.raises_quota:
+                return with_rejected_quota(fix, candidate, objection)
+        return fix
+
     def _list_fixes(self) -> Iterator[Fix]:
         attempts = {finding: attempt for attempt in reversed(self._accepted) for finding in attempt.measured}
         left: dict[tuple[Fix, str], list[TrialFinding]] = {}
@@ -356,8 +365,7 @@ class _Search:
                 left.setdefault((queue[0], self._untried.get(finding, "")), []).append(finding)
         for finding, queue in self._queues.items():
             if attempt := attempts.get(finding):
-                earlier = self._accepted[: self._accepted.index(attempt)]
-                yield describe_tried(attempt, earlier, self._question.case.cluster.nodes)
+                yield self._describe_accepted(attempt)
                 continue
             if finding in self._rejected:
                 candidate, objection = self._rejected[finding]

@@ -115,6 +115,8 @@ class TrialTerms(NamedTuple):
         Whether it helps only if the pods of its workloads get different nodes.
     raises_quota
         Whether it raises a ResourceQuota or the limit of a pool, which may also admit the pods of another fix.
+    is_undo
+        Whether it only takes back the edit that is being reviewed.
     adds_standby
         Whether it gives a store a standby. The switchover to that is the shortest outage that a drain can cause.
     keeps_nodes
@@ -129,6 +131,7 @@ class TrialTerms(NamedTuple):
     prerequisite: str = ""
     spreads_pods: bool = False
     raises_quota: bool = False
+    is_undo: bool = False
     adds_standby: bool = False
     keeps_nodes: bool = False
     spared_clients: frozenset[str] = frozenset()

@@ -13,7 +13,7 @@ from gxsim.analysis.advice.fix_sentences import describe_gains, describe_untried
 from gxsim.analysis.advice.question import ChangedCluster, Question, TrialReply
 from gxsim.analysis.advice.try_fix import TrialBudget, choose_budget, try_fix
 from gxsim.analysis.base.change import WITH, Change
-from gxsim.analysis.base.fix_table import Fix, Label, MeasuredFinding
+from gxsim.analysis.base.fix_table import Fix, Label, MeasuredFinding, TrialTerms
 from gxsim.analysis.edits.revisions import Revision
 from gxsim.analysis.remediation.changes import set_field
 from gxsim.analysis.remediation.fixes import find_copied_node
@@ -227,7 +227,8 @@ def propose_old_values(finding: Finding, edits: ObjectEdits, changes: Sequence[O
             return None
     options = tuple(_assign(change.key, path, value) for path, value in values.items())
     workloads = frozenset(map(qualified_name, finding.workloads))
-    return Fix(Label.TO_DO, _describe(change.key, values), changes=options, workloads=workloads)
+    text = _describe(change.key, values)
+    return Fix(Label.TO_DO, text, changes=options, workloads=workloads, terms=TrialTerms(is_undo=True))
 
 
 def _choose_paths(change: ObjectChange, blamed: FieldPath) -> list[FieldPath]:
