@@ -8,8 +8,8 @@ from unittest.mock import Mock, patch
 import pytest
 
 import gxsim
+from gxsim.analysis.fit.checker import FitChecker
 from gxsim.analysis.scenario import quorum_tables
-from gxsim.commands.capacity.headroom import situations
 from gxsim.commands.studies.fleet.fleet import _headroom_cells
 from gxsim.model.base.table import Column, Joined, Table, TableSchema
 from gxsim.notebook.reply import Reply
@@ -76,7 +76,7 @@ def test_quorum_simulates_hidden_elections_later_and_alike_in_any_order(tmp_path
 def test_headroom_fails_pairs_of_nodes_only_for_its_full_table(tmp_path):
     objects = [*(builders.node(name, cpu="4") for name in "abc"), builders.deployment("shop/web", 3, cpu="1")]
     path = builders.write_yaml(tmp_path / "cluster.yaml", objects)
-    with patch.object(situations, "simulate_rescheduling", wraps=situations.simulate_rescheduling) as simulate:
+    with patch.object(FitChecker, "reschedule", autospec=True, side_effect=FitChecker.reschedule) as simulate:
         result = gxsim.headroom(path, workload="shop/web")
         report = str(result)
     assert {len(call.args[1]) for call in simulate.call_args_list} == {1}
@@ -90,7 +90,7 @@ def test_headroom_fails_pairs_of_nodes_only_for_its_full_table(tmp_path):
 def test_a_fleet_report_fails_no_pairs_of_nodes(tmp_path):
     objects = [*(builders.node(name, cpu="4") for name in "abc"), builders.deployment("shop/web", 3, cpu="1")]
     path = builders.write_yaml(tmp_path / "cluster.yaml", objects)
-    with patch.object(situations, "simulate_rescheduling", wraps=situations.simulate_rescheduling) as simulate:
+    with patch.object(FitChecker, "reschedule", autospec=True, side_effect=FitChecker.reschedule) as simulate:
         cells = _headroom_cells(gxsim.load(path))
     assert {len(call.args[1]) for call in simulate.call_args_list} == {1}
     assert (cells["room"], type(cells["room_limited_by"])) == (5, str)

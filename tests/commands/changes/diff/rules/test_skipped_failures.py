@@ -37,12 +37,16 @@ def test_check_is_unknown_if_a_skipped_failure_may_preempt(tmp_path, monkeypatch
 @pytest.mark.slow
 def test_check_tests_the_capacity_for_small_nodes_too(tmp_path, monkeypatch):
     objects = [builders.node(f"n{number}", cpu="8") for number in range(sampling.MAX_NODE_SETS)]
-    objects += [builders.node(name, cpu="1", labels={"pool": "small"}) for name in "ab"]
-    objects.append(builders.deployment("web", 2, cpu="600m", pod_spec={"nodeSelector": {"pool": "small"}}))
-    path = builders.write_yaml(tmp_path / "cluster.yaml", objects)
+    objects += [builders.node(name, cpu=cpu, labels={"pool": "small"}) for name, cpu in zip("abc", "211", strict=True)]
+    # The sample has the largest node of the pool, whose pods fit elsewhere.
+    in_pool = {"nodeSelector": {"pool": "small"}}
+    apps = [("web", "100m", "aab", in_pool), ("api", "1500m", ["a", "n0"], {}), ("db", "600m", "bc", in_pool)]
+    for name, cpu, nodes, pod_spec in apps:
+        objects += builders.running(builders.deployment(name, len(nodes), cpu=cpu, pod_spec=pod_spec), on=nodes)
+    path = builders.write_list(tmp_path / "cluster.json", builders.snapshot(*objects))
     assert "capacity" in gxsim.check(path).findings.columns["rule"]
     monkeypatch.setattr(sampling, "MAX_FURTHER_POD_COPIES", 0)
-    assert skipped(gxsim.check(path)) == ["a", "b"]
+    assert skipped(gxsim.check(path)) == ["b", "c"]
 
 
 @pytest.mark.slow
