@@ -219,3 +219,11 @@ def test_a_standby_that_unblocks_a_drain_is_advised_despite_its_switchover(befor
         checks_cluster=False,
     )
     assert [fix.label for fix in try_fix(question, [finding])] == [label]
+
+
+@pytest.mark.parametrize("is_undo", [True, False])
+def test_an_undo_names_the_quota_that_was_tried_before_it(is_undo):
+    useless = replica("cart", raises_quota=True)
+    [fix] = try_for_loss(ROOMY, outage("web", useless, replica("web", is_undo=is_undo)))
+    assert (fix.label, fix.changes) == (Label.FIX, replica("web").changes)
+    assert (useless.text in fix.text) == is_undo

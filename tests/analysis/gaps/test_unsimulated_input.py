@@ -97,4 +97,4 @@ def test_closing_connections_beside_a_path_that_cannot_be_followed():
     model = b.document("Model", paths=[{"name": "buy", "share": 1, "steps": ["shop/web", "shop/absent"]}])
     apps = [*workload("web"), *workload("cart"), model]
     result = gxsim.diff(apps, [*apps, policy("cart", "cart", ingress=[])])
-    assert unread_subjects(result.notes) == ["requests denied by NetworkPolicies"]
+    assert unread_subjects(result.notes) == ["whether NetworkPolicies deny requests"]

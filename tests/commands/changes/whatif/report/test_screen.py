@@ -9,6 +9,7 @@ from gxsim.report.common.risk import split_risks
 from gxsim.simulation.reasons import ReasonCode
 from tests.support import builders
 from tests.support.answers import assert_fits_screen, assert_transcript, reason_codes, risks, screen
+from tests.support.cases import operator_clusters
 from tests.support.cases.capacity import (
     FOUR,
     constrained_deployment,
@@ -218,8 +219,8 @@ def test_the_volumes_of_a_removed_node_are_one_cause_and_its_users_no_error_of_t
     answer = render(gxsim.whatif("gx", remove_node="srv1089624"))
     [lost] = [risk for risk in answer.risks if risk.harm == answer.risks[0].harm]
     assert {"fabric/orderer2", "fabric/couchdb-peer0-org2", "fabric/ca-org2"} <= set(lost.subjects)
-    [note] = [note for note in answer.beginning.notes if note.subject == "requests denied by NetworkPolicies"]
-    assert note.reason == "some requests enter on srv1089624, which the change removes"
+    [note] = [note for note in answer.beginning.notes if note.subject == "whether NetworkPolicies deny requests"]
+    assert note.reason == "the change removes their entry point srv1089624"
 
 
 @pytest.mark.parametrize(("allowed_pods", "stalled"), [("2", ["shop/web"]), ("3", [])])
@@ -229,3 +230,14 @@ def test_a_later_stall_has_its_own_block_if_nothing_fails_now(tmp_path, allowed_
     quota = builders.resource("ResourceQuota", "shop/pods", spec={"hard": {"pods": allowed_pods}})
     result = gxsim.whatif([*nodes, *web], apply=builders.write_yaml(tmp_path / "quota.yaml", [quota]))
     assert [risk.name for risk in risks(result)] == stalled
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(("copies", "is_lost"), [("a", True), ("ab", False)])
+def test_removing_the_only_copy_of_a_volume_is_data_loss_with_one_block(copies, is_lost):
+    ops = operator_clusters
+    nodes = builders.snapshot(*(builders.node(name, cpu=cpu) for name, cpu in zip("abc", "468", strict=True)))
+    volume = [*ops.csi_volume("shop/files", ops.LONGHORN), *ops.longhorn_replicas("pv-files", copies)]
+    result = gxsim.whatif([*nodes, *ops.longhorn(), *ops.app("shop/web", "c", "files"), *volume], remove_node="a")
+    assert (result.verdict is Verdict.DATA_LOSS) == is_lost
+    assert [risk.stake.loses_data for risk in render(result).risks if risk.name == "shop/web"] == [True] * is_lost
