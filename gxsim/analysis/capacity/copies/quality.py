@@ -43,7 +43,7 @@ def measure_quality(
 ) -> PlacementQuality:
     """Compute all metrics of *placed*. Headroom is counted in *typical* pods, by default of the median size.
 
-    If there are more than *max_failures* failures of one size, only the largest are checked.
+    If there are more than *max_failures* failures of one size, only a sample is checked.
     """
     state, profile = placed.state, placed.framework.profile
     typical = typical or median_pod(state)
