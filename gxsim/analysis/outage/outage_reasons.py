@@ -321,7 +321,7 @@ class OutageReasons:
             for owner in set(pod_top_owners(state)[list(pods)].tolist())
         )
         are_replicas = {pod_workload_kind(state, pod) for pod in pods} <= {"Deployment", "StatefulSet", "ReplicaSet"}
-        noun = "replica" if are_replicas and not has_other_roles else "pod"
+        noun = name_replica(state, pods[0]) if are_replicas and not has_other_roles else "pod"
         ready = "ready " if len(at_start) > len(pods) else ""
         code = {1: ReasonCode.ONLY_POD_AFFECTED, 2: ReasonCode.BOTH_PODS_AFFECTED}.get(len(pods))
         details = {"count": len(pods), "noun": f"{ready}{noun}", "place": self.failure.location_phrase}
@@ -538,3 +538,9 @@ def _combine_with_placement(placement: Reason, reason: Reason) -> Reason:
     if reason.cause in DETAILED_CAUSES:
         return placement.wrap(ReasonCode.BECAUSE, other=reason)
     return placement.also(reason)
+
+
+def name_replica(state: ClusterState, pod: int) -> str:
+    """Return the noun for *pod* as a replica. Only a VM has a live migration."""
+    managed = state.template_of(pod).managed
+    return "VM" if managed and managed.component.migration else "replica"

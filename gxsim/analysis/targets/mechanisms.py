@@ -13,6 +13,7 @@ from gxsim.analysis.fit.displaced_pods import NodeDisruption, rescheduling_block
 from gxsim.analysis.gaps.assumed_cluster import has_assumed_nodes
 from gxsim.analysis.outage.effects import DrainOutage, Effect, OomKill, Pauses
 from gxsim.analysis.outage.impact import Impact, is_election, is_route
+from gxsim.analysis.outage.outage_reasons import name_replica
 from gxsim.analysis.state.unready_pods import explain_unready, find_reported_pod
 from gxsim.analysis.targets.judge import Judge
 from gxsim.analysis.targets.root_causes import RootCause
@@ -251,8 +252,7 @@ class MechanismFinder:
     def _describe_placement(self, pods: Sequence[int]) -> Reason:
         code = PLACEMENT_CODES[min(len(pods), len(PLACEMENT_CODES)) - 1]
         has_unready = self._points.workloads[pods[0]] in self._partly_ready
-        managed = self._state.template_of(pods[0]).managed
-        noun = "VM" if managed and managed.component.migration else "replica"
+        noun = name_replica(self._state, pods[0])
         noun = f"ready {noun}" if has_unready else noun
         return Reason(code, details={"count": len(pods), "noun": noun, "place": ""})
 
