@@ -30,7 +30,7 @@ from gxsim.kube.controllers.node.node_lifecycle import UNREACHABLE
 from gxsim.kube.kubelet.replication_slots import ReplicationSlotStates
 from gxsim.kube.scheduler import Framework
 from gxsim.kube.scheduler.plugins.taint_toleration import first_untolerated
-from gxsim.kube.state import pod_top_owners, pod_workload_key, pod_workload_kind
+from gxsim.kube.state import ClusterState, pod_top_owners, pod_workload_key, pod_workload_kind
 from gxsim.kube.state.operators import managed_groups
 from gxsim.kube.state.ownership import describe_unsimulated_owner
 from gxsim.kube.state.roles import follows_role
