@@ -10,7 +10,7 @@ from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass, replace
 from decimal import ROUND_FLOOR, Context
 from functools import partial
-from typing import Any
+from typing import Annotated, Any
 
 from gxsim.errors import Argument, ScenarioError
 from gxsim.fabric.caliper import LATENCY_STEP_S, RATE_STEP, CaliperReport, CaliperRound
@@ -27,9 +27,8 @@ from gxsim.fabric.channel import Channel
 from gxsim.fabric.peer_speed import speed_at
 from gxsim.fabric.ranges import cost_range
 from gxsim.fabric.sharing import share_peer_resources
-from gxsim.fabric.tables import CHANNEL
 from gxsim.loader.files.fields import suggest_name
-from gxsim.model.base.table import Column, Table, TableSchema
+from gxsim.model.base.table import Row, Table, TableSchema
 from gxsim.model.spec.ledger import GATEWAY
 from gxsim.model.spec.model import Model
 from gxsim.model.spec.rates import write_rate
@@ -50,44 +49,46 @@ CALIPER_STAGES = (GATEWAY, "endorsement", "ordering", "consensus")
 _READS = re.compile(r"quer(y\w*|ies)|read(s|all\w*|asset\w*)?|get|list|search|find|fetch|lookup|retrieve|history")
 _WRITES = re.compile(r"create|update|delete|put|set|add|insert|transfer|mint|open|init|register|issue|change|modify")
 
-LEDGER_FIT = TableSchema(
-    "ledger_fit",
-    "With `--fit`: the Caliper round that was used, and the peer costs fitted to it",
-    (
-        CHANNEL,
-        Column("report", str, "Report file"),
-        Column("round", str, "Name of the round"),
-        Column("measured_per_s", float, "Successful transactions per second"),
-        Column("lower_bound", bool, "Whether the peers may commit more, so that capacity remains a range"),
-        Column("limited_by", str, "Another stage that allows about the measured rate; empty: none"),
-        Column("scale_low", float, "The first value for costs.scale; empty: the round changes nothing"),
-        Column("scale_high", float, "The second value for costs.scale"),
-        Column("contradicts", str, "Fields of the Model that rule out the measured rate; empty: none"),
-        Column("remedy", str, "What to set instead"),
-    ),
-    given_by=("gxsim ledger",),
-)
-LEDGER_FIT_ROUNDS = TableSchema(
-    "ledger_fit_rounds",
-    "With `--fit`: each round of the Caliper report, and whether and why it was used",
-    (
-        Column("number", int, "Position in the report, from 1", "#"),
-        Column("round", str, "Name of the round", "Round"),
-        Column("line", int, "Line in the report"),
-        Column("succeeded", int, "Successful transactions"),
-        Column("failed", int, "Failed transactions", "Failed"),
-        Column("sent_per_s", float, "Caliper's Send Rate", "Sent"),
-        Column("throughput_per_s", float, "Caliper's Throughput, which counts failed transactions from version 0.4 on"),
-        Column("succeeded_per_s", float, "Successful transactions", "Succeeded"),
-        Column("latency_s", float, "Their mean latency", "Latency"),
-        Column("controller", str, "Its rate controller; empty: the report does not say"),
-        Column("shows", str, "What the round measures: capacity, lower bound, query or nothing", "Shows"),
-        Column("evidence", str, "Evidence for that"),
-        Column("used", bool, "Whether the costs are fitted to it"),
-        Column("reason", str, "Why the round was used or skipped", "Reason"),
-    ),
-    given_by=("gxsim ledger",),
-)
+
+class LedgerFitRow(LedgerChannelRow, frozen=True):
+    """With `--fit`: the Caliper round that was used, and the peer costs fitted to it."""
+
+    report: Annotated[str, "Report file"]
+    round: Annotated[str, "Name of the round"]
+    measured_per_s: Annotated[float, "Successful transactions per second"]
+    lower_bound: Annotated[bool, "Whether the peers may commit more, so that capacity remains a range"]
+    limited_by: Annotated[str, "Another stage that allows about the measured rate; empty: none"]
+    scale_low: Annotated[float | None, "The first value for costs.scale; empty: the round changes nothing"]
+    scale_high: Annotated[float | None, "The second value for costs.scale"]
+    contradicts: Annotated[str, "Fields of the Model that rule out the measured rate; empty: none"]
+    remedy: Annotated[str, "What to set instead"]
+
+
+LEDGER_FIT = TableSchema.of(LedgerFitRow, "ledger_fit", given_by=("gxsim ledger",))
+
+
+class CaliperRoundRow(Row, frozen=True):
+    """With `--fit`: each round of the Caliper report, and whether and why it was used."""
+
+    number: Annotated[int, "Position in the report, from 1", "#"]
+    round: Annotated[str, "Name of the round", "Round"]
+    line: Annotated[int, "Line in the report"]
+    succeeded: Annotated[int, "Successful transactions"]
+    failed: Annotated[int, "Failed transactions", "Failed"]
+    sent_per_s: Annotated[float | None, "Caliper's Send Rate", "Sent"]
+    throughput_per_s: Annotated[
+        float | None, "Caliper's Throughput, which counts failed transactions from version 0.4 on"
+    ]
+    succeeded_per_s: Annotated[float | None, "Successful transactions", "Succeeded"]
+    latency_s: Annotated[float | None, "Their mean latency", "Latency"]
+    controller: Annotated[str, "Its rate controller; empty: the report does not say"]
+    shows: Annotated[str, "What the round measures: capacity, lower bound, query or nothing", "Shows"]
+    evidence: Annotated[str, "Evidence for that"]
+    used: Annotated[bool, "Whether the costs are fitted to it"]
+    reason: Annotated[str, "Why the round was used or skipped", "Reason"]
+
+
+LEDGER_FIT_ROUNDS = TableSchema.of(CaliperRoundRow, "ledger_fit_rounds", given_by=("gxsim ledger",))
 
 
 @dataclass(frozen=True, slots=True)
@@ -137,43 +138,43 @@ class CaliperFit:
     costs: PeerCosts
 
     @property
-    def tables(self) -> tuple[Table, Table]:
+    def tables(self) -> tuple[Table[LedgerFitRow], Table[CaliperRoundRow]]:
         """The tables ``ledger_fit`` and ``ledger_fit_rounds``."""
         costs = self.costs
         low, high = costs.scale or (None, None)
-        row = {
-            "channel": self.channel,
-            "report": self.report.file,
-            "round": self.used.round.name,
-            "measured_per_s": self.used.round.rate,
-            "lower_bound": costs.is_lower_bound,
-            "limited_by": costs.limited_by.stage if costs.limited_by else "",
-            "scale_low": low,
-            "scale_high": high,
-            "contradicts": "; ".join(contradiction.field for contradiction in costs.contradictions),
-            "remedy": "; ".join(contradiction.remedy for contradiction in costs.contradictions),
-        }
-        return LEDGER_FIT.table([row]), LEDGER_FIT_ROUNDS.table(map(self._row, self.readings))
+        row = LedgerFitRow(
+            channel=self.channel,
+            report=self.report.file,
+            round=self.used.round.name,
+            measured_per_s=self.used.round.rate,
+            lower_bound=costs.is_lower_bound,
+            limited_by=costs.limited_by.stage if costs.limited_by else "",
+            scale_low=low,
+            scale_high=high,
+            contradicts="; ".join(contradiction.field for contradiction in costs.contradictions),
+            remedy="; ".join(contradiction.remedy for contradiction in costs.contradictions),
+        )
+        return LEDGER_FIT.build([row]), LEDGER_FIT_ROUNDS.build(map(self._row, self.readings))
 
-    def _row(self, reading: RoundAssessment) -> dict[str, Any]:
+    def _row(self, reading: RoundAssessment) -> CaliperRoundRow:
         """Build the ``ledger_fit_rounds`` row for the round that *reading* assesses."""
         round_ = reading.round
-        return {
-            "number": round_.number,
-            "round": round_.name,
-            "line": round_.line,
-            "succeeded": round_.succeeded,
-            "failed": round_.failed,
-            "sent_per_s": round_.send_rate,
-            "throughput_per_s": round_.throughput,
-            "succeeded_per_s": None if round_.throughput is None else round_.rate,
-            "latency_s": round_.mean_latency_s,
-            "controller": round_.config.controller,
-            "shows": reading.shows,
-            "evidence": reading.evidence,
-            "used": reading is self.used,
-            "reason": self._reason(reading),
-        }
+        return CaliperRoundRow(
+            number=round_.number,
+            round=round_.name,
+            line=round_.line,
+            succeeded=round_.succeeded,
+            failed=round_.failed,
+            sent_per_s=round_.send_rate,
+            throughput_per_s=round_.throughput,
+            succeeded_per_s=None if round_.throughput is None else round_.rate,
+            latency_s=round_.mean_latency_s,
+            controller=round_.config.controller,
+            shows=reading.shows,
+            evidence=reading.evidence,
+            used=reading is self.used,
+            reason=self._reason(reading),
+        )
 
     def _reason(self, reading: RoundAssessment) -> str:
         """Explain why the round of *reading* was used or skipped."""

@@ -1,6 +1,7 @@
 """Tables of a channel's capacity, per stage and overall, with ranges and bottlenecks."""
 
 from dataclasses import replace
+from typing import Annotated
 
 import numpy as np
 
@@ -8,76 +9,75 @@ from gxsim.fabric.capacity import gateway_rejection_rate, stage_limits, with_cha
 from gxsim.fabric.channel import Channel
 from gxsim.fabric.peer_speed import speed_at
 from gxsim.fabric.ranges import MAX_LOCAL_ROUND_TRIP_S, cost_range
-from gxsim.fabric.saturation import HIGH_LATENCY, LOW_LATENCY, simulate_latency_range_s
-from gxsim.fabric.tables import CHANNEL, GIVEN_BY
-from gxsim.model.base.table import Column, Joined, Table, TableSchema
+from gxsim.fabric.saturation import HighLatency, LowLatency, simulate_latency_range_s
+from gxsim.fabric.tables import GIVEN_BY
+from gxsim.model.base.table import Joined, Table, TableSchema
 
 KINDS = "submitter, gateway, endorsement, order, validation, database or projector"
-LOW = Column("low_per_s", float, "Capacity with peers at the slow end of their range", "At least")
-HIGH = Column("high_per_s", float, "Capacity with peers at the fast end of their range", "At most")
-LIMIT = Column("limit", str, f"Bottleneck: {KINDS}", "Limited by")
-CAUSE = Column("cause", str, "The values that determine this limit", "Cause")
-
-LEDGER_CAPACITY = TableSchema(
-    "ledger_capacity",
-    "Transactions per second that each stage of the channel can sustain, by its costs alone",
-    (
-        CHANNEL,
-        Column("stage", str, "Stage of the pipeline, such as endorsement", "Stage"),
-        Column("per_s", float, "Maximum commands per second", "Capacity"),
-        LOW,
-        HIGH,
-        LIMIT,
-        CAUSE,
-    ),
-    GIVEN_BY,
-)
-LEDGER_LIMIT = TableSchema(
-    "ledger_limit",
-    "Baseline capacity of each channel, its bottleneck, and the uncertainty of the estimate",
-    (
-        CHANNEL,
-        Column("per_s", float, "Commands per second that the slowest stage sustains"),
-        LOW,
-        HIGH,
-        LIMIT,
-        CAUSE,
-        Column("low_limit", str, "Bottleneck with slow peers"),
-        Column("low_cause", str, "The values that determine this limit"),
-        Column("unmeasured", str, "Conditions that no published benchmark covers; they widen the range"),
-        Column("own_range", bool, "Whether the range comes from costs.scale in the Model"),
-        LOW_LATENCY,
-        HIGH_LATENCY,
-        Column("refuses_from_per_s", float, "Rate at which the gateway starts rejecting; empty: not below capacity"),
-        Column("submitters", int, "Commands that are prepared at a time"),
-        Column("waiting_per_s", float, "Capacity if each submitter waited for its commit; empty: they already do"),
-        Column("local_low_latency_s", float, "low_latency_s with chaincode beside each peer; empty: it is nearby"),
-        Column("local_high_latency_s", float, "high_latency_s with chaincode beside each peer"),
-    ),
-    GIVEN_BY,
-)
+LowRate = Annotated[float, "Capacity with peers at the slow end of their range", "At least"]
+HighRate = Annotated[float, "Capacity with peers at the fast end of their range", "At most"]
+LimitKind = Annotated[str, f"Bottleneck: {KINDS}", "Limited by"]
+LimitCause = Annotated[str, "The values that determine this limit", "Cause"]
 
 
-def stage_capacities(channel: Channel) -> Table:
+class StageCapacityRow(LedgerChannelRow, frozen=True):
+    """Transactions per second that each stage of the channel can sustain, by its costs alone."""
+
+    stage: Annotated[str, "Stage of the pipeline, such as endorsement", "Stage"]
+    per_s: Annotated[float, "Maximum commands per second", "Capacity"]
+    low_per_s: LowRate
+    high_per_s: HighRate
+    limit: LimitKind
+    cause: LimitCause
+
+
+LEDGER_CAPACITY = TableSchema.of(StageCapacityRow, "ledger_capacity", given_by=GIVEN_BY)
+
+
+class LedgerLimitRow(LedgerChannelRow, frozen=True):
+    """Baseline capacity of each channel, its bottleneck, and the uncertainty of the estimate."""
+
+    per_s: Annotated[float, "Commands per second that the slowest stage sustains"]
+    low_per_s: LowRate
+    high_per_s: HighRate
+    limit: LimitKind
+    cause: LimitCause
+    low_limit: Annotated[str, "Bottleneck with slow peers"]
+    low_cause: Annotated[str, "The values that determine this limit"]
+    unmeasured: Annotated[Joined, "Conditions that no published benchmark covers; they widen the range"]
+    own_range: Annotated[bool, "Whether the range comes from costs.scale in the Model"]
+    low_latency_s: LowLatency
+    high_latency_s: HighLatency
+    refuses_from_per_s: Annotated[float | None, "Rate at which the gateway starts rejecting; empty: not below capacity"]
+    submitters: Annotated[int, "Commands that are prepared at a time"]
+    waiting_per_s: Annotated[float | None, "Capacity if each submitter waited for its commit; empty: they already do"]
+    local_low_latency_s: Annotated[float | None, "low_latency_s with chaincode beside each peer; empty: it is nearby"]
+    local_high_latency_s: Annotated[float | None, "high_latency_s with chaincode beside each peer"]
+
+
+LEDGER_LIMIT = TableSchema.of(LedgerLimitRow, "ledger_limit", given_by=GIVEN_BY)
+
+
+def stage_capacities(channel: Channel) -> Table[StageCapacityRow]:
     """Build the ``ledger_capacity`` table with the maximum rate of each stage, lowest first."""
     channel = without_faults(channel)
     costs = cost_range(channel)
     low, high = ({limit.stage: limit.rate for limit in stage_limits(end)} for end in (costs.slowest, costs.fastest))
-    return LEDGER_CAPACITY.table(
-        {
-            "channel": channel.ledger.name,
-            "stage": limit.stage,
-            "per_s": limit.rate,
-            "low_per_s": low[limit.stage],
-            "high_per_s": high[limit.stage],
-            "limit": limit.kind,
-            "cause": limit.cause,
-        }
+    return LEDGER_CAPACITY.build(
+        StageCapacityRow(
+            channel=channel.ledger.name,
+            stage=limit.stage,
+            per_s=limit.rate,
+            low_per_s=low[limit.stage],
+            high_per_s=high[limit.stage],
+            limit=limit.kind,
+            cause=limit.cause,
+        )
         for limit in stage_limits(channel)
     )
 
 
-def limit_table(channel: Channel, rate: float) -> Table:
+def limit_table(channel: Channel, rate: float) -> Table[LedgerLimitRow]:
     """Build the one-row ``ledger_limit`` table for *channel*. Latencies are for *rate* commands per second."""
     channel = without_faults(channel)
     ledger, costs = channel.ledger, cost_range(channel)
@@ -86,26 +86,26 @@ def limit_table(channel: Channel, rate: float) -> Table:
     rejection_rate = gateway_rejection_rate(channel, speed_at(channel, 0.0)) if channel.can_fill_gateway else np.inf
     low_latency_s, high_latency_s = simulate_latency_range_s(channel, rate, is_random=True)
     local_low_s, local_high_s = _try_local_chaincode(channel, rate)
-    row = {
-        "channel": ledger.name,
-        "per_s": limit.rate,
-        "low_per_s": low.rate,
-        "high_per_s": high.rate,
-        "limit": limit.kind,
-        "cause": limit.cause,
-        "low_limit": low.kind,
-        "low_cause": low.cause,
-        "unmeasured": Joined(tuple(costs.unmeasured), "; "),
-        "own_range": costs.is_configured,
-        "low_latency_s": low_latency_s,
-        "high_latency_s": high_latency_s,
-        "refuses_from_per_s": rejection_rate if rejection_rate < limit.rate else None,
-        "submitters": ledger.costs.submitters,
-        "waiting_per_s": None if ledger.waits_for_commit else stage_limits(waiting)[0].rate,
-        "local_low_latency_s": local_low_s,
-        "local_high_latency_s": local_high_s,
-    }
-    return LEDGER_LIMIT.table([row])
+    row = LedgerLimitRow(
+        channel=ledger.name,
+        per_s=limit.rate,
+        low_per_s=low.rate,
+        high_per_s=high.rate,
+        limit=limit.kind,
+        cause=limit.cause,
+        low_limit=low.kind,
+        low_cause=low.cause,
+        unmeasured=Joined(tuple(costs.unmeasured), "; "),
+        own_range=costs.is_configured,
+        low_latency_s=low_latency_s,
+        high_latency_s=high_latency_s,
+        refuses_from_per_s=rejection_rate if rejection_rate < limit.rate else None,
+        submitters=ledger.costs.submitters,
+        waiting_per_s=None if ledger.waits_for_commit else stage_limits(waiting)[0].rate,
+        local_low_latency_s=local_low_s,
+        local_high_latency_s=local_high_s,
+    )
+    return LEDGER_LIMIT.build([row])
 
 
 def _try_local_chaincode(channel: Channel, rate: float) -> tuple[float | None, float | None]:

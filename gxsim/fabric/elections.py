@@ -2,24 +2,22 @@
 
 import math
 from collections.abc import Sequence
-from typing import NamedTuple
+from typing import Annotated, NamedTuple
 
 from gxsim.fabric.channel import Channel
-from gxsim.fabric.tables import CHANNEL
-from gxsim.model.base.table import Column, Table, TableSchema
+from gxsim.model.base.table import Table, TableSchema
 
-LEDGER_ELECTIONS = TableSchema(
-    "ledger_elections",
-    "Intervals in which the orderers of a channel have no Raft leader that can commit",
-    (
-        CHANNEL,
-        Column("from_s", float, "When the leader fails or loses its quorum"),
-        Column("gap_s", float, "Time until a leader can commit again; inf if none does within the run"),
-        Column("old_leader", str, "The leader before"),
-        Column("new_leader", str, "The leader afterwards; empty if there is none"),
-    ),
-    given_by=("gxsim ledger",),
-)
+
+class LedgerElectionRow(LedgerChannelRow, frozen=True):
+    """Intervals in which the orderers of a channel have no Raft leader that can commit."""
+
+    from_s: Annotated[float, "When the leader fails or loses its quorum"]
+    gap_s: Annotated[float, "Time until a leader can commit again; inf if none does within the run"]
+    old_leader: Annotated[str, "The leader before"]
+    new_leader: Annotated[str, "The leader afterwards; empty if there is none"]
+
+
+LEDGER_ELECTIONS = TableSchema.of(LedgerElectionRow, "ledger_elections", given_by=("gxsim ledger",))
 
 
 class ChannelElection(NamedTuple):
@@ -50,10 +48,10 @@ def find_elections(channel: Channel) -> list[ChannelElection]:
     return elections
 
 
-def election_table(channels: Sequence[Channel]) -> Table:
+def election_table(channels: Sequence[Channel]) -> Table[LedgerElectionRow]:
     """Build the table ``ledger_elections``."""
-    return LEDGER_ELECTIONS.table(
-        {"channel": channel.ledger.name, **election._asdict()}
+    return LEDGER_ELECTIONS.build(
+        LedgerElectionRow(channel=channel.ledger.name, **election._asdict())
         for channel in channels
         for election in find_elections(channel)
     )

@@ -2,45 +2,49 @@
 
 from collections.abc import Sequence
 from dataclasses import fields
-from typing import Any
+from typing import Annotated
 
-from gxsim.fabric.tables import CHANNEL, GIVEN_BY
+from gxsim.fabric.tables import GIVEN_BY
 from gxsim.model.base.fields import yaml_name
-from gxsim.model.base.table import Column, Table, TableSchema
+from gxsim.model.base.table import Table, TableSchema
 from gxsim.model.spec.ledger import Ledger, LedgerCosts
 from gxsim.model.spec.model import Model
 from gxsim.model.spec.rates import mean_write_rate, write_rate
 from gxsim.model.spec.request_paths import DAY_S
 
-LEDGER_INPUTS = TableSchema(
-    "ledger_inputs",
-    "Inputs of each channel: its write rate, any storage growth in the Model that contradicts it, and the "
-    "costs that are at their defaults",
-    (
-        CHANNEL,
-        Column("writes_per_s", float, "Mean commands per second in the baseline"),
-        Column("source", str, "Source of that rate, as given in the Model"),
-        Column("contradicted_by", str, "Growth whose perDay and perWrite do not allow that rate; empty: none"),
-        Column("growth_low_per_s", float, "Lowest write rate that this growth implies; empty: no contradiction"),
-        Column("growth_high_per_s", float, "Highest write rate that this growth implies; empty: no contradiction"),
-        Column("default_costs", str, "Fields of `costs` that have their default values"),
-    ),
-    GIVEN_BY,
-)
+
+class LedgerInputRow(LedgerChannelRow, frozen=True):
+    """Inputs of each channel: its write rate, any storage growth in the Model that contradicts it, and the costs
+    that are at their defaults.
+    """
+
+    writes_per_s: Annotated[float, "Mean commands per second in the baseline"]
+    source: Annotated[str, "Source of that rate, as given in the Model"]
+    contradicted_by: Annotated[str, "Growth whose perDay and perWrite do not allow that rate; empty: none"]
+    growth_low_per_s: Annotated[float | None, "Lowest write rate that this growth implies; empty: no contradiction"]
+    growth_high_per_s: Annotated[float | None, "Highest write rate that this growth implies; empty: no contradiction"]
+    default_costs: Annotated[str, "Fields of `costs` that have their default values"]
 
 
-def input_table(model: Model, ledgers: Sequence[Ledger]) -> Table:
+LEDGER_INPUTS = TableSchema.of(LedgerInputRow, "ledger_inputs", given_by=GIVEN_BY)
+
+
+def input_table(model: Model, ledgers: Sequence[Ledger]) -> Table[LedgerInputRow]:
     """Build the ``ledger_inputs`` table, with one row of assumptions per channel."""
-    return LEDGER_INPUTS.table(
-        {
-            "channel": ledger.name,
-            "writes_per_s": write_rate(model, ledger),
-            "source": _rate_source(model, ledger),
-            **_find_growth_contradiction(model, ledger),
-            "default_costs": ", ".join(default_costs(ledger.costs)),
-        }
-        for ledger in ledgers
-    )
+    rows = []
+    for ledger in ledgers:
+        growth, low_per_s, high_per_s = _find_growth_contradiction(model, ledger)
+        row = LedgerInputRow(
+            channel=ledger.name,
+            writes_per_s=write_rate(model, ledger),
+            source=_rate_source(model, ledger),
+            contradicted_by=growth,
+            growth_low_per_s=low_per_s,
+            growth_high_per_s=high_per_s,
+            default_costs=", ".join(default_costs(ledger.costs)),
+        )
+        rows.append(row)
+    return LEDGER_INPUTS.build(rows)
 
 
 def default_costs(costs: LedgerCosts) -> list[str]:
@@ -56,11 +60,11 @@ def _rate_source(model: Model, ledger: Ledger) -> str:
     return "; ".join(dict.fromkeys(population.source for population in model.populations))
 
 
-def _find_growth_contradiction(model: Model, ledger: Ledger) -> dict[str, Any]:
-    """Return the ``ledger_inputs`` cells for the first data growth in *model* that contradicts the mean write rate.
+def _find_growth_contradiction(model: Model, ledger: Ledger) -> tuple[str, float | None, float | None]:
+    """Return the name and range of rates of the first data growth in *model* that contradicts the mean write rate.
 
     A growth's bytes per day and bytes per write imply a range of write rates. Only growth in the namespace of a peer of
-    *ledger* counts. The cells are empty if nothing contradicts the rate.
+    *ledger* counts. The name is empty if nothing contradicts the rate.
     """
     for growth in model.growth:
         if growth.namespace not in _namespaces(ledger) or not growth.per_day_bytes[1]:
@@ -71,8 +75,8 @@ def _find_growth_contradiction(model: Model, ledger: Ledger) -> dict[str, Any]:
         low, high = growth.per_day_bytes[0] / max_bytes / DAY_S, growth.per_day_bytes[1] / min_bytes / DAY_S
         rate = sum(mean_write_rate(model, other) for other in model.ledgers if growth.namespace in _namespaces(other))
         if not low <= rate <= high:
-            return {"contradicted_by": growth.name, "growth_low_per_s": low, "growth_high_per_s": high}
-    return {"contradicted_by": "", "growth_low_per_s": None, "growth_high_per_s": None}
+            return growth.name, low, high
+    return "", None, None
 
 
 def _namespaces(ledger: Ledger) -> set[str]:

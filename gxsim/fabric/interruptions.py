@@ -2,7 +2,7 @@
 
 from collections.abc import Sequence
 from enum import StrEnum
-from typing import NamedTuple
+from typing import Annotated, NamedTuple
 
 import numpy as np
 from numpy.typing import NDArray
@@ -10,23 +10,22 @@ from numpy.typing import NDArray
 from gxsim.fabric.backlog import STALLED, Pause
 from gxsim.fabric.series import LedgerSeries
 from gxsim.fabric.stalls import overlap_s
-from gxsim.fabric.tables import CHANNEL
-from gxsim.model.base.table import Column, Table, TableSchema
+from gxsim.model.base.table import Table, TableSchema
 
 MIN_UNORDERED_SHARE = 0.5  # of a stall; if blocks are cut for more of it, the event peer holds them up
-LEDGER_INTERRUPTIONS = TableSchema(
-    "ledger_interruptions",
-    "Intervals in which a stage of a channel holds up its writes, with the backlog and the time to catch up",
-    (
-        CHANNEL,
-        Column("stage", str, "ordering: no new blocks; event peer or projector: blocks continue, but reads are stale"),
-        Column("from_s", float, "When it begins"),
-        Column("to_s", float, "When it ends, at the latest with the run"),
-        Column("backlog", int, "Peak number of writes that wait for the stage"),
-        Column("catch_up_s", float, "Time from its end until latency is back to normal; empty: not within the run"),
-    ),
-    given_by=("gxsim ledger",),
-)
+
+
+class LedgerInterruptionRow(LedgerChannelRow, frozen=True):
+    """Intervals in which a stage of a channel holds up its writes, with the backlog and the time to catch up."""
+
+    stage: Annotated[str, "ordering: no new blocks; event peer or projector: blocks continue, but reads are stale"]
+    from_s: Annotated[float, "When it begins"]
+    to_s: Annotated[float, "When it ends, at the latest with the run"]
+    backlog: Annotated[int, "Peak number of writes that wait for the stage"]
+    catch_up_s: Annotated[float | None, "Time from its end until latency is back to normal; empty: not within the run"]
+
+
+LEDGER_INTERRUPTIONS = TableSchema.of(LedgerInterruptionRow, "ledger_interruptions", given_by=("gxsim ledger",))
 
 
 class Stage(StrEnum):
@@ -76,17 +75,17 @@ def _peak(series: LedgerSeries, peaks: NDArray, stall: Pause) -> int:
     return int(peaks[first : last + 1].max())
 
 
-def interruption_table(channels: Sequence[LedgerSeries]) -> Table:
+def interruption_table(channels: Sequence[LedgerSeries]) -> Table[LedgerInterruptionRow]:
     """Build the table ``ledger_interruptions``."""
-    return LEDGER_INTERRUPTIONS.table(
-        {
-            "channel": series.name,
-            "stage": interruption.stage.value,
-            "from_s": interruption.pause.from_s,
-            "to_s": interruption.pause.to_s,
-            "backlog": interruption.backlog,
-            "catch_up_s": interruption.catch_up_s,
-        }
+    return LEDGER_INTERRUPTIONS.build(
+        LedgerInterruptionRow(
+            channel=series.name,
+            stage=interruption.stage.value,
+            from_s=interruption.pause.from_s,
+            to_s=interruption.pause.to_s,
+            backlog=interruption.backlog,
+            catch_up_s=interruption.catch_up_s,
+        )
         for series in channels
         for interruption in find_interruptions(series)
     )

@@ -6,6 +6,7 @@ A stage counts as saturated when its wait keeps growing. Utilisation would miss 
 from collections.abc import Sequence
 from dataclasses import dataclass, replace
 from itertools import pairwise
+from typing import Annotated
 
 import numpy as np
 from numpy.typing import NDArray
@@ -14,7 +15,7 @@ from gxsim.fabric.capacity import ENDORSEMENT, SUBMITTER, stage_limits, without_
 from gxsim.fabric.channel import STAGES, Channel
 from gxsim.fabric.pipeline import simulate_transactions
 from gxsim.fabric.ranges import cost_range
-from gxsim.model.base.table import Column, Table, TableSchema
+from gxsim.model.base.table import Table, TableSchema
 from gxsim.util.kernels.uptime import within
 
 DURATION_S = 240.0  # of one load test; long compared with batches, polls and gossip
@@ -24,32 +25,30 @@ MIN_BLOCKS = 40  # per load test; also the minimum number of outbox polls
 SLOT_ROUNDS = 30  # a load test may end early once each in-flight slot could be used this often
 LATENCY_SAMPLES, MAX_POLLS = 1000, 1_000_000  # random arrivals for a mean latency, unless that takes more outbox polls
 
-LOW_LATENCY = Column("low_latency_s", float, "Mean time from submission to commit with fast peers; empty: unbounded")
-HIGH_LATENCY = Column("high_latency_s", float, "Mean time from submission to commit with slow peers; empty: unbounded")
+LowLatency = Annotated[float | None, "Mean time from submission to commit with fast peers; empty: unbounded"]
+HighLatency = Annotated[float | None, "Mean time from submission to commit with slow peers; empty: unbounded"]
 
-LEDGER_SATURATION = TableSchema(
-    "ledger_saturation",
-    "Throughput, latency and failures of the channel at each simulated rate without faults, and the "
-    "stage whose queue grows fastest",
-    (
-        Column("channel", str, "Name of the channel", "Channel"),
-        Column("offered_per_s", float, "Commands offered per second", "Offered"),
-        Column("committed_per_s", float, "Commands committed per second", "Committed"),
-        Column("saturated", bool, "Whether a stage does not keep up"),
-        Column("stage", str, "The stage that falls behind most; empty: none", "Falls behind"),
-        Column("growth", float, "Seconds by which its wait grows each second", "Delay added per second"),
-        Column("confirmed_per_s", float, "Commits per second that are confirmed to the client", "Confirmed"),
-        Column(
-            "failed_per_s", float, "Commands that a saturated gateway rejects, or that exceed commitTimeout", "Failed"
-        ),
-        Column("retried_per_s", float, "Commands that the gateway rejects at first, but that succeed on retry"),
-        Column("latency_s", float, "Mean time from submission to commit; empty: unbounded", "Latency"),
-        LOW_LATENCY,
-        HIGH_LATENCY,
-        Column("conflicts_per_s", float, "Committed commands that a read conflict invalidates", "Conflicts"),
-    ),
-    given_by=("gxsim run", "gxsim ledger"),
-)
+
+class LoadTestRow(LedgerChannelRow, frozen=True):
+    """Throughput, latency and failures of the channel at each simulated rate without faults, and the stage whose
+    queue grows fastest.
+    """
+
+    offered_per_s: Annotated[float, "Commands offered per second", "Offered"]
+    committed_per_s: Annotated[float, "Commands committed per second", "Committed"]
+    saturated: Annotated[bool, "Whether a stage does not keep up"]
+    stage: Annotated[str, "The stage that falls behind most; empty: none", "Falls behind"]
+    growth: Annotated[float, "Seconds by which its wait grows each second", "Delay added per second"]
+    confirmed_per_s: Annotated[float, "Commits per second that are confirmed to the client", "Confirmed"]
+    failed_per_s: Annotated[float, "Commands that a saturated gateway rejects, or that exceed commitTimeout", "Failed"]
+    retried_per_s: Annotated[float, "Commands that the gateway rejects at first, but that succeed on retry"]
+    latency_s: Annotated[float | None, "Mean time from submission to commit; empty: unbounded", "Latency"]
+    low_latency_s: LowLatency
+    high_latency_s: HighLatency
+    conflicts_per_s: Annotated[float, "Committed commands that a read conflict invalidates", "Conflicts"]
+
+
+LEDGER_SATURATION = TableSchema.of(LoadTestRow, "ledger_saturation", given_by=("gxsim run", "gxsim ledger"))
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -183,28 +182,28 @@ def _wait_growth(at_s: NDArray, wait_s: NDArray, duration_s: float) -> float:
     )
 
 
-def saturation_sweep(channel: Channel, rates: Sequence[float] = ()) -> Table:
+def saturation_sweep(channel: Channel, rates: Sequence[float] = ()) -> Table[LoadTestRow]:
     """Build the ``ledger_saturation`` table from a load test at each of *rates*, by default six around the capacity."""
     channel = without_faults(channel)
     rates = sorted(rates) or [float(f"{load * stage_limits(channel)[0].rate:.3g}") for load in LOADS]
-    return LEDGER_SATURATION.table(_sweep_row(channel, rate) for rate in rates)
+    return LEDGER_SATURATION.build(_sweep_row(channel, rate) for rate in rates)
 
 
-def _sweep_row(channel: Channel, rate: float) -> dict[str, object]:
+def _sweep_row(channel: Channel, rate: float) -> LoadTestRow:
     point = run_load_test(channel, rate, load_test_duration_s(channel, rate))
     low_latency_s, high_latency_s = simulate_latency_range_s(channel, rate, is_random=False)
-    return {
-        "channel": channel.ledger.name,
-        "offered_per_s": point.rate,
-        "committed_per_s": point.committed_per_s,
-        "saturated": bool(point.stage),
-        "stage": point.stage,
-        "growth": point.growth,
-        "confirmed_per_s": point.confirmed_per_s,
-        "failed_per_s": point.failed_per_s,
-        "conflicts_per_s": point.conflicts_per_s,
-        "retried_per_s": point.retried_per_s,
-        "latency_s": None if point.stage or np.isnan(point.latency_s) else point.latency_s,
-        "low_latency_s": low_latency_s,
-        "high_latency_s": high_latency_s,
-    }
+    return LoadTestRow(
+        channel=channel.ledger.name,
+        offered_per_s=point.rate,
+        committed_per_s=point.committed_per_s,
+        saturated=bool(point.stage),
+        stage=point.stage,
+        growth=point.growth,
+        confirmed_per_s=point.confirmed_per_s,
+        failed_per_s=point.failed_per_s,
+        conflicts_per_s=point.conflicts_per_s,
+        retried_per_s=point.retried_per_s,
+        latency_s=None if point.stage or np.isnan(point.latency_s) else point.latency_s,
+        low_latency_s=low_latency_s,
+        high_latency_s=high_latency_s,
+    )

@@ -5,10 +5,12 @@ the value's 95% confidence interval. With a node down, it must hold for one node
 """
 
 import math
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, replace
 from functools import cached_property
-from typing import Any, NamedTuple
+from typing import Annotated, NamedTuple
+
+from msgspec import structs
 
 from gxsim.analysis.base.verdict import Verdict
 from gxsim.analysis.latency.steady_state import P99_REQUESTS, SteadyState
@@ -29,12 +31,12 @@ from gxsim.errors import ScenarioError
 from gxsim.kube.state import ClusterState
 from gxsim.loader.case import Case
 from gxsim.model.base.input_limits import LIMIT_FACTOR, RAISE_LIMIT_HINT
-from gxsim.model.base.table import Column, Table, TableSchema
+from gxsim.model.base.table import Row, Table, TableSchema
 from gxsim.model.spec.expectation import Expectation
 from gxsim.model.spec.suite import ANSWERED, Accepted, Disruption, select_paths
 from gxsim.simulation.dependencies.build import get_graph
 from gxsim.simulation.results.overloads import Shortage
-from gxsim.traffic.results.tables import QUANTILES
+from gxsim.traffic.results.tables import PATHS, QUANTILES, PathRow
 from gxsim.traffic.simulated import Traffic
 from gxsim.util.units import counted, listed
 
@@ -47,20 +49,20 @@ MAX_FAILED_NODES = 30 * LIMIT_FACTOR  # that are simulated for one objective
 COLUMNS = {"p50": "p50_s", "p99": "observed_p99_s"}  # those that the measures read
 NO_PATHS = "it needs traces, or a Model with paths and a rate"
 
-OBJECTIVES = TableSchema(
-    "objectives",
-    "Objectives on latency and success, each with its value",
-    (
-        Column("objective", str, "The objective as written", "Objective"),
-        Column("status", str, "met, accepted (by an exception), undecided or violated", "Status"),
-        Column("value", float, "Seconds or percent; infinite: requests stop or queue without bound; empty: unknown"),
-        Column("low", float, "Lower bound of its 95% confidence interval"),
-        Column("high", float, "Upper bound of its 95% confidence interval"),
-        Column("failed_node", str, "The node that is down, for an objective with a failure"),
-        Column("why_undecided", str, "What is missing for a decision"),
-    ),
-    given_by=("gxsim paths",),
-)
+
+class ObjectiveRow(Row, frozen=True):
+    """Objectives on latency and success, each with its value."""
+
+    objective: Annotated[str, "The objective as written", "Objective"]
+    status: Annotated[str, "met, accepted (by an exception), undecided or violated", "Status"]
+    value: Annotated[float | None, "Seconds or percent; infinite: requests stop or queue without bound; empty: unknown"]
+    low: Annotated[float | None, "Lower bound of its 95% confidence interval"]
+    high: Annotated[float | None, "Upper bound of its 95% confidence interval"]
+    failed_node: Annotated[str, "The node that is down, for an objective with a failure"]
+    why_undecided: Annotated[str, "What is missing for a decision"]
+
+
+OBJECTIVES = TableSchema.of(ObjectiveRow, "objectives", given_by=("gxsim paths",))
 
 
 class Estimate(NamedTuple):
@@ -137,16 +139,16 @@ class ObjectiveResult:
         return text
 
 
-def build_objective_table(results: Iterable[ObjectiveResult]) -> Table:
+def build_objective_table(results: Iterable[ObjectiveResult]) -> Table[ObjectiveRow]:
     """Build the table ``objectives``."""
-    return OBJECTIVES.table(
-        {
-            "objective": result.objective.text,
-            "status": str(result.status),
+    return OBJECTIVES.build(
+        ObjectiveRow(
+            objective=result.objective.text,
+            status=str(result.status),
             **(result.estimate._asdict() if result.estimate else dict.fromkeys(Estimate._fields)),
-            "failed_node": result.failed_node,
-            "why_undecided": "sampling error" if result.is_close_call else result.why_unknown,
-        }
+            failed_node=result.failed_node,
+            why_undecided="sampling error" if result.is_close_call else result.why_unknown,
+        )
         for result in results
     )
 
@@ -327,7 +329,7 @@ def _describe_missing_usage(steps: Iterable[str]) -> str:
     return f"the CPU usage of {listed(sorted(steps), 2)} is unknown; add it with -f"
 
 
-def _judge_table(objective: Expectation, paths: Table) -> ObjectiveResult:
+def _judge_table(objective: Expectation, paths: Table[PathRow]) -> ObjectiveResult:
     """Decide *objective* by the table *paths* of a steady run."""
     try:
         return _decide(objective, _estimate(objective, paths))
@@ -335,7 +337,7 @@ def _judge_table(objective: Expectation, paths: Table) -> ObjectiveResult:
         return _leave_undecided(objective, error)
 
 
-def judge_run(expectation: Expectation, paths: Table) -> ObjectiveResult:
+def judge_run(expectation: Expectation, paths: Table[PathRow]) -> ObjectiveResult:
     """Decide an *expectation* of a Scenario by the table *paths* of its run, without a margin, as ``run`` does."""
     try:
         value = MEASURERS[expectation.measure]({paths.name: paths}, expectation)
@@ -364,40 +366,44 @@ def _rank(result: ObjectiveResult) -> tuple[Status, float]:
     return result.status, -value if result.objective.measure == ANSWERED else value
 
 
-def _is_stopped(paths: Table, path: str) -> bool:
+def _is_stopped(paths: Table[PathRow], path: str) -> bool:
     """Return True if most requests on *path* fail for another reason than load."""
-    rows = [row for row in paths.rows() if row["path"] == path and row["population"] in all_users(paths)]
-    return any(2 * (row["answered"] + row["excess"]) < row["sent"] for row in rows)
+    users = all_users(paths)
+    rows = [row for row in paths.records() if row.path == path and row.population in users]
+    return any(2 * (row.answered + row.excess) < row.sent for row in rows)
 
 
-def _estimate(objective: Expectation, paths: Table) -> Estimate:
+def _estimate(objective: Expectation, paths: Table[PathRow]) -> Estimate:
     """Apply the Scenario's measure to *paths*, and to copies that have the ends of each confidence interval."""
-    measure, rows = MEASURERS[objective.measure], list(paths.rows())
+    measure, rows = MEASURERS[objective.measure], paths.records()
     if objective.measure != ANSWERED:
         rows = [_without_successes_as_endless(row) for row in rows]
-    value = measure({paths.name: paths.schema.table(rows)}, objective)
+    value = measure({paths.name: PATHS.build(rows)}, objective)
     low, high = (
-        measure({paths.name: paths.schema.table(_at_bound(row, objective.measure, side) for row in rows)}, objective)
+        measure({paths.name: PATHS.build(_at_bound(row, objective.measure, side) for row in rows)}, objective)
         for side in ("low", "high")
     )
     return Estimate(float(value), float(min(low, value)), float(max(high, value)))
 
 
-def _without_successes_as_endless(row: dict[str, Any]) -> dict[str, Any]:
+def _without_successes_as_endless(row: PathRow) -> PathRow:
     """Give a row in which every request fails an infinite latency, where the measure would have none."""
-    if not row["sent"] or row["answered"]:
+    if not row.sent or row.answered:
         return row
-    return {**row, **dict.fromkeys(COLUMNS.values(), math.inf)}
+    return structs.replace(row, p50_s=math.inf, observed_p99_s=math.inf)
 
 
-def _at_bound(row: Mapping[str, Any], measure: str, side: str) -> Mapping[str, Any]:
+def _at_bound(row: PathRow, measure: str, side: str) -> PathRow:
     """Return *row* with the value that *measure* reads at the low or the high *side* of its confidence interval."""
     if measure == ANSWERED:
-        percent = row[f"answered_{side}_percent"]
-        return row if percent is None or percent == 100 else {**row, "answered": int(row["sent"] * percent / 100)}
-    value_s, bound_s = row[COLUMNS[measure]], row[f"{measure}_{side}_s"]
+        percent = row.answered_high_percent if side == "high" else row.answered_low_percent
+        return (
+            row if percent is None or percent == 100 else structs.replace(row, answered=int(row.sent * percent / 100))
+        )
+    _, low_s, high_s = row.get_quantile_s(measure)
+    value_s, bound_s = getattr(row, COLUMNS[measure]), high_s if side == "high" else low_s
     if bound_s is None and value_s is not None and math.isfinite(value_s):
-        is_rough = row["answered"] * (1 - QUANTILES[measure]) >= MIN_TAIL_REQUESTS
+        is_rough = row.answered * (1 - QUANTILES[measure]) >= MIN_TAIL_REQUESTS
         factor = ROUGH_FACTOR if is_rough else math.inf
         bound_s = value_s * factor if side == "high" else value_s / factor
-    return {**row, COLUMNS[measure]: value_s if bound_s is None else bound_s}
+    return structs.replace(row, **{COLUMNS[measure]: value_s if bound_s is None else bound_s})

@@ -30,7 +30,7 @@ from gxsim.simulation.results.overloads import Resource, Shortage
 from gxsim.traffic.results.growing_queues import find_growing_queues
 from gxsim.traffic.results.overloads import Overloads
 from gxsim.traffic.results.placeholders import hide_assumed_latency
-from gxsim.traffic.results.tables import ALL, path_table, waterfall_table
+from gxsim.traffic.results.tables import ALL, PathRow, path_table, waterfall_table
 from gxsim.traffic.run import run_traffic
 from gxsim.traffic.simulated import Traffic
 from gxsim.traffic.topology.phases import AFTER, BEFORE, PHASES
@@ -49,7 +49,7 @@ class SteadyRun:
     """The simulated ``traffic``, and the rows of its table ``paths`` for the time in which the cluster is at rest."""
 
     traffic: Traffic
-    paths: Table
+    paths: Table[PathRow]
 
 
 class SteadyState:
@@ -110,7 +110,7 @@ class SteadyState:
         queues = find_growing_queues(Overloads(traffic))
         traffic = replace(traffic, slots=replace(slots, phase=np.where(is_at_rest, AFTER, BEFORE)))
         paths = hide_assumed_latency(path_table(traffic, queues), traffic.plan)
-        return SteadyRun(traffic, paths.where(lambda row: row["phase"] == PHASES[AFTER]))
+        return SteadyRun(traffic, paths.keep(lambda row: row.phase == PHASES[AFTER]))
 
     @cached_property
     def _without_new_pods(self) -> SimulationStart:
@@ -176,9 +176,9 @@ class SteadyState:
         The delay of a step is estimated as its time per request, multiplied by the saturation of its fullest limit.
         """
         time_s = defaultdict[str, float](float)
-        for calls in waterfall_table(run.traffic).rows():
-            if calls["path"] in paths and calls["population"] != ALL:
-                time_s[calls["step"]] += calls["visits"] * (calls["wait_s"] + calls["service_s"])
+        for calls in waterfall_table(run.traffic).records():
+            if calls.path in paths and calls.population != ALL:
+                time_s[calls.step] += calls.visits * ((calls.wait_s or 0.0) + (calls.service_s or 0.0))
         utilisation, delays = self._measure(failed_node), dict[int, tuple[float, float]]()
         for step in self.list_steps(paths):
             for row in self._find_limits([step], utilisation):

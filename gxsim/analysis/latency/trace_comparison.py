@@ -3,25 +3,25 @@
 import math
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
-from typing import NamedTuple
+from typing import Annotated, NamedTuple
 
 import numpy as np
 from numpy.typing import NDArray
 
-from gxsim.analysis.scenario.traffic_problems import Row, all_users
+from gxsim.analysis.scenario.traffic_problems import all_users
 from gxsim.kube.demand.containers import cpu_limit_milli
 from gxsim.kube.demand.processes import find_pod_process_limit
 from gxsim.kube.state import ClusterState
 from gxsim.loader.case import Case
 from gxsim.model.base.notes import Note, NoteCode
-from gxsim.model.base.table import Column, Table, TableSchema
+from gxsim.model.base.table import Row, Table, TableSchema
 from gxsim.model.spec.call_tree import USER
 from gxsim.model.spec.rates import visits_by_step
 from gxsim.model.spec.request_paths import TracedPath
 from gxsim.simulation.dependencies.graph import service_vertex
 from gxsim.simulation.dependencies.workloads import index_workloads
 from gxsim.traffic.results.replica_sums import replica_sums, work_done_s
-from gxsim.traffic.results.tables import ALL, PATH, QUANTILES, is_endless
+from gxsim.traffic.results.tables import ALL, QUANTILES, PathName, PathRow
 from gxsim.traffic.simulated import Traffic
 from gxsim.traffic.topology.routes import RouteStop
 from gxsim.traffic.traces.untraced_calls import list_untraced_steps
@@ -35,24 +35,33 @@ MIN_GROWTH = 1.1  # assumed: of the busy workers, to stand out from the noise be
 SIGMAS = 2.0
 COMPARED = ("p99", "p50")
 
-TRACED_LATENCY = TableSchema(
-    "traced_latency",
-    "Latency in the traces, beside the simulated latency of successful requests. Infinite: a queue grows without bound",
-    (
-        PATH,
-        Column("traces", int, "Traced requests", "Traces"),
-        *(
-            Column(f"{basis}_{name}_s", float, f"{name} latency {meaning}")
-            for basis, meaning in (
-                ("traced", "in the traces"),
-                ("today", "of the unchanged cluster at the traced load"),
-                ("changed", "after the change, in the slowest phase; empty: no change, or too few requests"),
-            )
-            for name in sorted(COMPARED)
-        ),
-    ),
-    given_by=("gxsim paths",),
-)
+
+class TracedLatencyRow(Row, frozen=True):
+    """Latency in the traces, beside the simulated latency of successful requests. Infinite: a queue grows without
+    bound.
+    """
+
+    path: PathName
+    traces: Annotated[int, "Traced requests", "Traces"]
+    traced_p50_s: Annotated[float, "p50 latency in the traces"]
+    traced_p99_s: Annotated[float, "p99 latency in the traces"]
+    today_p50_s: Annotated[float | None, "p50 latency of the unchanged cluster at the traced load"]
+    today_p99_s: Annotated[float | None, "p99 latency of the unchanged cluster at the traced load"]
+    changed_p50_s: Annotated[
+        float | None, "p50 latency after the change, in the slowest phase; empty: no change, or too few requests"
+    ]
+    changed_p99_s: Annotated[
+        float | None, "p99 latency after the change, in the slowest phase; empty: no change, or too few requests"
+    ]
+
+    def get_latencies_s(self, percentile: str) -> tuple[float, float | None, float | None]:
+        """Return the *percentile*, p50 or p99, as traced, as simulated today, and after the change."""
+        if percentile == "p50":
+            return self.traced_p50_s, self.today_p50_s, self.changed_p50_s
+        return self.traced_p99_s, self.today_p99_s, self.changed_p99_s
+
+
+TRACED_LATENCY = TableSchema.of(TracedLatencyRow, "traced_latency", given_by=("gxsim paths",))
 
 
 class LatencyShift(NamedTuple):
@@ -83,7 +92,7 @@ class TraceComparison:
         The steps at which requests wait for a worker before their first span starts, if that can explain the mismatch.
     """
 
-    table: Table
+    table: Table[TracedLatencyRow]
     is_changed: bool
     load_factor: float
     mismatch: LatencyShift | None
@@ -92,42 +101,50 @@ class TraceComparison:
     untraced_queues: tuple[str, ...]
 
     @property
-    def total(self) -> Row:
+    def total(self) -> TracedLatencyRow:
         """The row for all paths together."""
-        return list(self.table.rows())[-1]
+        return self.table.records()[-1]
 
     @property
     def serves_traced_load(self) -> bool:
         """True if the simulation of today has enough capacity, whatever its latency."""
-        return all(self.total[f"today_{name}_s"] not in (None, math.inf) for name in COMPARED)
+        return {self.total.today_p50_s, self.total.today_p99_s}.isdisjoint((None, math.inf))
 
     @property
     def has_few_traces(self) -> bool:
-        return bool(self.total["traces"] < MIN_TRACES)
+        return self.total.traces < MIN_TRACES
 
     @property
     def has_many_errors(self) -> bool:
         return self.error_share > MAX_ERROR_SHARE
 
 
-def compare_with_traces(today: Traffic, today_paths: Table, asked: Traffic, asked_paths: Table) -> TraceComparison:
+def compare_with_traces(
+    today: Traffic, today_paths: Table[PathRow], asked: Traffic, asked_paths: Table[PathRow]
+) -> TraceComparison:
     """Compare the runs of *today* and of the question *asked*, which may be one. Each has its table ``paths``."""
     paths = [route.path for route in today.plan.routes if isinstance(route.path, TracedPath)]
     traced_s = {path.name: path.latencies_s for path in paths}
     traced_s[ALL] = np.sort(np.concatenate(list(traced_s.values())))
     rows = []
     for path, latencies_s in traced_s.items():
-        row: dict = {"path": path, "traces": len(latencies_s)}
-        for name in COMPARED:
-            row[f"traced_{name}_s"] = float(np.quantile(latencies_s, QUANTILES[name], method="inverted_cdf"))
-            row[f"today_{name}_s"] = _highest_latency_s(today_paths, path, name)
-            row[f"changed_{name}_s"] = None if asked is today else _highest_latency_s(asked_paths, path, name)
+        p50_s, p99_s = np.quantile(latencies_s, [QUANTILES["p50"], QUANTILES["p99"]], method="inverted_cdf").tolist()
+        row = TracedLatencyRow(
+            path=path,
+            traces=len(latencies_s),
+            traced_p50_s=p50_s,
+            traced_p99_s=p99_s,
+            today_p50_s=_highest_latency_s(today_paths, path, "p50"),
+            today_p99_s=_highest_latency_s(today_paths, path, "p99"),
+            changed_p50_s=None if asked is today else _highest_latency_s(asked_paths, path, "p50"),
+            changed_p99_s=None if asked is today else _highest_latency_s(asked_paths, path, "p99"),
+        )
         rows.append(row)
     today_rate, asked_rate = (sum(users.rate for users in run.plan.model.populations) for run in (today, asked))
     mismatch = next(find_mismatches(traced_s[ALL], rows[-1]), None)
     is_slower = mismatch is not None and mismatch.from_s < mismatch.to_s < math.inf
     return TraceComparison(
-        table=TRACED_LATENCY.table(rows),
+        table=TRACED_LATENCY.build(rows),
         is_changed=asked is not today,
         load_factor=asked_rate / today_rate if today_rate else 1.0,
         mismatch=mismatch,
@@ -144,34 +161,35 @@ def _find_untraced_queues(today: Traffic, paths: Sequence[TracedPath]) -> tuple[
     return tuple(stop.name for stop in stops if stop.station.seen_concurrency == stop.station.servers)
 
 
-def _highest_latency_s(paths: Table, path: str, percentile: str) -> float | None:
+def _highest_latency_s(paths: Table[PathRow], path: str, percentile: str) -> float | None:
     """Return the highest *percentile* of *path* in any phase that has enough requests for a median."""
     users, values_s = all_users(paths), []
-    for phase in paths.rows():
-        if phase["path"] != path or phase["population"] not in users:
+    for phase in paths.records():
+        if phase.path != path or phase.population not in users:
             continue
-        if is_endless(phase, percentile):
+        if phase.is_endless(percentile):
             return math.inf
-        if phase["p50_s"] is not None:
-            values_s.append(phase[f"{percentile}_s"] or phase["observed_p99_s"])
+        if phase.p50_s is not None:
+            values_s.append(phase.get_quantile_s(percentile)[0] or phase.observed_p99_s or 0.0)
     return max(values_s, default=None)
 
 
-def find_mismatches(sorted_s: NDArray, total: Row) -> Iterator[LatencyShift]:
+def find_mismatches(sorted_s: NDArray, total: TracedLatencyRow) -> Iterator[LatencyShift]:
     """Yield the percentiles of today that are far from the confidence interval of the traced latencies *sorted_s*."""
     count = len(sorted_s)
     for name in COMPARED:
         rank = QUANTILES[name] * count
         margin = SIGMAS * math.sqrt(rank * (1 - QUANTILES[name]))  # the rank of a quantile is binomial
         low_s, high_s = sorted_s.take([math.floor(rank - margin), math.ceil(rank + margin)], mode="clip")
-        simulated_s = total[f"today_{name}_s"] or math.inf
+        traced_s, today_s, _ = total.get_latencies_s(name)
+        simulated_s = today_s or math.inf
         if not (1 - TOLERANCE) * low_s <= simulated_s <= (1 + TOLERANCE) * high_s:
-            yield LatencyShift(name, total[f"traced_{name}_s"], simulated_s)
+            yield LatencyShift(name, traced_s, simulated_s)
 
 
-def _find_slowdowns(total: Row) -> Iterator[LatencyShift]:
+def _find_slowdowns(total: TracedLatencyRow) -> Iterator[LatencyShift]:
     for name in COMPARED:
-        today_s, changed_s = total[f"today_{name}_s"], total[f"changed_{name}_s"]
+        _, today_s, changed_s = total.get_latencies_s(name)
         if today_s and changed_s and MIN_SLOWDOWN * today_s <= changed_s < math.inf:
             yield LatencyShift(name, today_s, changed_s)
 

@@ -18,6 +18,7 @@ from gxsim.model.k8s.cluster import Workload
 from gxsim.model.spec.fault import FaultEffect
 from gxsim.simulation.dependencies.graph import DNS, Vertex, service_vertex
 from gxsim.simulation.dependencies.health import Health
+from gxsim.traffic.results.request_failures import RequestFailureRow
 from gxsim.traffic.topology.endpoints import REFUSED, EndpointHistory, service_endpoints
 from gxsim.traffic.topology.keepalive import keepalive_settings
 from gxsim.traffic.topology.routes import TrafficPlan
@@ -58,14 +59,14 @@ NO_REPLICAS = "scaled to 0"
 KEEP_REPLICA = "keep a replica for as long as it is called"
 
 
-def remedy_table(failures: Table, plan: TrafficPlan, health: Health) -> Table:
+def remedy_table(failures: Table[RequestFailureRow], plan: TrafficPlan, health: Health) -> Table:
     """Build the table ``remedies`` from the request *failures* of *plan*."""
     endpoints = {stop.name: stop.endpoints for stop in plan.stops if stop.edge is None and not stop.is_pool}
     dns = next((dependency.target.key for dependency in health.graph.direct_dependencies(DNS)), "")
     failed, causes = Counter[str](), defaultdict[str, set[str]](set)
     lost_in_flight = Counter[str]()
     with_own_timeout = {stop.name for stop in plan.stops if stop.station.upstream or stop.station.retries}
-    for row in failures.rows():
+    for row in failures.records():
         step = dns if row["cause"] == "no_lookup" else row["step"]
         if row["cause"] == "timed_out" and step not in with_own_timeout:
             continue  # The step was slow, which says nothing about its endpoints.
@@ -100,10 +101,10 @@ def remedy_table(failures: Table, plan: TrafficPlan, health: Health) -> Table:
     return REMEDIES.table(sorted(rows, key=itemgetter("failed"), reverse=True))
 
 
-def _rate_limit_rows(failures: Table, plan: TrafficPlan) -> Iterator[dict[str, Any]]:
+def _rate_limit_rows(failures: Table[RequestFailureRow], plan: TrafficPlan) -> Iterator[dict[str, Any]]:
     """Yield a row for each rate limit on a request path that had rate-limited requests."""
     routes, failed = {route.path.name: route for route in plan.routes}, Counter[tuple[str, float, bool]]()
-    for row in (row for row in failures.rows() if row["cause"] == "rate_limited"):
+    for row in (row for row in failures.records() if row["cause"] == "rate_limited"):
         route = routes[row["path"]]
         for step, stop in enumerate(plan.stops[number] for number in route.stops):
             limits = [*(route.path.rate_limits if step == 0 else ()), stop.station.rate_limit]

@@ -1,6 +1,6 @@
 """The impacts on a Fabric channel that only its simulated writes show. ``impacts.py`` adds the stalls."""
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator
 from typing import Any
 
 from gxsim.analysis.base.verdict import Verdict
@@ -8,11 +8,14 @@ from gxsim.analysis.outage.effects import Count, Effect, Elapsed, ReadConflicts,
 from gxsim.analysis.outage.impact import Impact
 from gxsim.analysis.scenario.result import Result
 from gxsim.fabric.backlog import STALLED
+from gxsim.fabric.capacity_tables import LedgerLimitRow
+from gxsim.fabric.inputs import LEDGER_INPUTS
+from gxsim.fabric.saturation import LoadTestRow
 from gxsim.fabric.series import LedgerSeries
+from gxsim.fabric.tables import get_channel_row
 from gxsim.model.base.object_ref import ObjectRef
 from gxsim.simulation.dependencies.graph import CHANNEL
 
-Row = Mapping[str, Any]
 MAX_CONFLICT_SHARE = 0.01  # assumed: fewer read conflicts are only a warning
 MAX_PROJECTOR_LAG_S = 60.0  # assumed: users notice if a read does not show their write after this long
 
@@ -31,7 +34,7 @@ def find_write_impacts(result: Result, series: LedgerSeries) -> Iterator[Impact]
     if series.applied_twice:
         yield Impact(channel, Effect.WRITES_REPEATED, payload=Count(series.applied_twice))
     if series.void:
-        rate = channel_row(result, "ledger_inputs", series.name)["writes_per_s"]
+        rate = get_channel_row(LEDGER_INPUTS, result.tables, series.name).writes_per_s
         yield _conflicts(channel, series.void / max(int(series.committed.sum()), series.void), rate)
     lag_s = float(series.projector_lag_s.max())
     if series.longest_pause(STALLED):  # it explains timeouts, and any lag but that of a stopped projector
@@ -42,26 +45,26 @@ def find_write_impacts(result: Result, series: LedgerSeries) -> Iterator[Impact]
         yield Impact(channel, Effect.PROJECTION_LAGS, payload=Elapsed(lag_s))
 
 
-def find_capacity_impacts(limit: Row, rate: float) -> Iterator[Impact]:
+def find_capacity_impacts(limit: LedgerLimitRow, rate: float) -> Iterator[Impact]:
     """Yield an impact if *rate* reaches the range of capacities in *limit*, a row of the table ``ledger_limit``."""
-    if rate >= limit["low_per_s"]:
+    if rate >= limit.low_per_s:
         yield Impact(
-            ObjectRef(CHANNEL, "", limit["channel"]),
+            ObjectRef(CHANNEL, "", limit.channel),
             Effect.SATURATED,
-            payload=WriteLoad(rate, limit["low_limit"]),
-            severity=Verdict.AT_RISK if rate < limit["high_per_s"] else None,
+            payload=WriteLoad(rate, limit.low_limit),
+            severity=Verdict.AT_RISK if rate < limit.high_per_s else None,
         )
 
 
-def find_load_test_impacts(limit: Row, load: Row) -> Iterator[Impact]:
+def find_load_test_impacts(limit: LedgerLimitRow, load: LoadTestRow) -> Iterator[Impact]:
     """Yield the impacts at a rate that the user asked about, given its rows of the limit and saturation tables."""
-    channel, rate = ObjectRef(CHANNEL, "", load["channel"]), load["offered_per_s"]
-    if load["saturated"] or load["failed_per_s"]:
-        yield Impact(channel, Effect.SATURATED, payload=WriteLoad(rate, limit["limit"], load["failed_per_s"] or 0.0))
+    channel, rate = ObjectRef(CHANNEL, "", load.channel), load.offered_per_s
+    if load.saturated or load.failed_per_s:
+        yield Impact(channel, Effect.SATURATED, payload=WriteLoad(rate, limit.limit, load.failed_per_s or 0.0))
     else:
         yield from find_capacity_impacts(limit, rate)
-    if load["conflicts_per_s"]:
-        yield _conflicts(channel, load["conflicts_per_s"] / load["committed_per_s"], rate)
+    if load.conflicts_per_s:
+        yield _conflicts(channel, load.conflicts_per_s / load.committed_per_s, rate)
 
 
 def _conflicts(channel: ObjectRef, share: float, rate: float) -> Impact:

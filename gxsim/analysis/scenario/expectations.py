@@ -552,7 +552,6 @@ def _longest_detection_s(tables: Tables, expectation: Expectation) -> float:
 
 def _latency_s(column: str, tables: Tables, expectation: Expectation) -> float:
     """Return the worst latency in *column* of ``PATH`` or ``PATH/POPULATION``; inf if a queue grows without bound."""
-    from gxsim.traffic.results.tables import is_endless  # deferred: most runs have no traffic
 
     paths = list(_data_plane_table(tables, "paths", "traffic").rows())
     path, _, population = expectation.argument.rpartition("/")
@@ -562,7 +561,7 @@ def _latency_s(column: str, tables: Tables, expectation: Expectation) -> float:
     if not rows:
         names = sorted({f"{row['path']}/{row['population']}" for row in paths})
         raise LookupError(f"no path/users matches; {suggest_name(expectation.argument, names)}")
-    if any(row["answered"] and is_endless(row, "p99") for row in rows):
+    if any(row["answered"] and row.is_endless("p99") for row in rows):
         return float("inf")
     if any(row[column] is None and row["observed_p99_s"] is not None for row in rows):
         raise NotMeasurable("a phase has too few requests for a median; raise the rate or the duration, or use p99")

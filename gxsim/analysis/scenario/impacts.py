@@ -35,6 +35,8 @@ from gxsim.simulation.reasons import Cause, Reason, ReasonCode
 from gxsim.simulation.results.connection_errors import connection_error_table
 from gxsim.simulation.results.uptime import services_without_pods
 from gxsim.simulation.results.workloads import summarize_ready_pods
+lazy from gxsim.traffic.results.retried import BRIDGED
+lazy from gxsim.traffic.results.tables import TRAFFIC_OVER_TIME, TrafficIntervalRow
 
 SYMPTOMS = (Cause.DEPENDENCY, Cause.ORDER, Cause.DAEMON_SET)  # of another pod or a node being down
 
@@ -103,7 +105,7 @@ class _OutageImpacts:
         for pods in result.tables["unrecovered"].typed_rows():
             self._unready[pods["workload"]].append(pods)
         self._services = {service["service"]: service for service in result.tables["services"].rows()}
-        self._bridged = {path["path"]: path for path in optional_rows(result, "bridged")}
+        self._bridged = {path.path: path for path in BRIDGED.read(result.tables)} if "bridged" in result.tables else {}
         self._oom_killed = {
             node_and_workload
             for node_and_workload, events in run.derive(find_memory_kills).items()
@@ -172,11 +174,11 @@ class _OutageImpacts:
     def _soften_path(self, impact: Impact) -> Impact:
         """Soften the outage of a path on which some requests succeed, through retries or queues."""
         path = self._bridged.get(impact.name)
-        if not (path and path["sent"]):
+        if not (path and path.sent):
             return impact
-        if not path["failed"]:
+        if not path.failed:
             return replace(impact, effect=Effect.DELAYED)
-        failed = FailedRequests(100 * path["failed"] / path["sent"])
+        failed = FailedRequests(100 * path.failed / path.sent)
         return replace(impact, effect=Effect.SOME_REQUESTS_FAIL, payload=failed)
 
     def _backends(self, outage: Outage) -> Sequence[Vertex]:
@@ -230,37 +232,37 @@ def _with_failed_requests(impacts: Sequence[Impact], result: Result) -> Iterator
 
     for impact in impacts:
         if impact.is_down and impact.object.kind == ENTRY and (failing := _find_failing(result, [impact.name])):
-            windows = np.array([(row["from_s"], row["to_s"]) for row in failing])
+            windows = np.array([(row.from_s, row.to_s) for row in failing])
             yield extend_outage(impact, windows, result.timeline.horizon_s)
         elif impact.effect is Effect.REQUESTS_FAIL and (
             failing := _find_failing(result, all_users(result.tables["paths"]))
         ):
-            answered = np.average([row["answered_percent"] for row in failing], weights=[*map(_count_sent, failing)])
-            has_ended = failing[-1]["to_s"] < result.timeline.horizon_s
-            failed = impact.payload_as(FailedRequests)._replace(
-                failed_percent=100 - float(answered), is_measured=has_ended
-            )
-            yield replace(impact, payload=failed, downtime_s=sum(row["to_s"] - row["from_s"] for row in failing))
+            answered = _average_success_percent(failing)
+            has_ended = failing[-1].to_s < result.timeline.horizon_s
+            failed = impact.payload_as(FailedRequests)._replace(failed_percent=100 - answered, is_measured=has_ended)
+            yield replace(impact, payload=failed, downtime_s=sum(row.to_s - row.from_s for row in failing))
         else:
             yield impact
 
 
-def _find_failing(result: Result, populations: Collection[str]) -> list[dict[str, Any]]:
+def _find_failing(result: Result, populations: Collection[str]) -> list[TrafficIntervalRow]:
     """Return the rows of ``traffic_over_time`` in which *populations* fail more often than before the faults."""
-    rows = [
-        row for row in result.tables["traffic_over_time"].rows() if row["population"] in populations and row["rate"]
-    ]
-    before = [row for row in rows if row["phase"] == "before"]
+    rows = [row for row in TRAFFIC_OVER_TIME.read(result.tables) if row.population in populations and row.rate]
+    before = [row for row in rows if row.phase == "before"]
     if not before:
         return []
-    usual = float(np.average([row["answered_percent"] for row in before], weights=[*map(_count_sent, before)]))
+    usual = _average_success_percent(before)
 
-    def is_failing(row: dict[str, Any]) -> bool:
+    def is_failing(row: TrafficIntervalRow) -> bool:
         noise = NOISE_SIGMAS * math.sqrt(max(usual * (100 - usual), 0.0) / _count_sent(row))
-        return row["phase"] != "before" and usual - row["answered_percent"] > max(MAX_FAILED_PERCENT, noise)
+        return row.phase != "before" and usual - (row.answered_percent or 0.0) > max(MAX_FAILED_PERCENT, noise)
 
     return list(filter(is_failing, rows))
 
 
-def _count_sent(row: dict[str, Any]) -> float:
-    return float(row["rate"] * (row["to_s"] - row["from_s"]))
+def _average_success_percent(rows: Sequence[TrafficIntervalRow]) -> float:
+    return float(np.average([row.answered_percent or 0.0 for row in rows], weights=[*map(_count_sent, rows)]))
+
+
+def _count_sent(row: TrafficIntervalRow) -> float:
+    return row.rate * (row.to_s - row.from_s)

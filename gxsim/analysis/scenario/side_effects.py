@@ -5,6 +5,8 @@ from collections import defaultdict
 from collections.abc import Collection, Iterator
 from typing import Any
 
+from msgspec import structs
+
 from gxsim.analysis.base.verdict import Verdict
 from gxsim.analysis.outage.effects import (
     ConnectionShortage,
@@ -42,6 +44,8 @@ from gxsim.simulation.results.cron_jobs import ON_SCHEDULE, STILL_RUNNING
 from gxsim.simulation.results.degradations import OVER_QUOTA
 from gxsim.simulation.results.lags import WRITES
 from gxsim.simulation.results.rollouts import last_rollouts, stalled_rollouts
+from gxsim.traffic.results.connections import CONNECTIONS
+lazy from gxsim.traffic.results.tables import ALL, FAILURES, PATHS, PathRow
 
 Row = dict[str, Any]
 SOON_S = 3 * 86400.0  # a probe that fails later than a weekend after the run is no immediate risk
@@ -270,7 +274,6 @@ def _requests(result: Result) -> Iterator[Impact]:
         return
     # Start-up time: most runs have no traffic.
     from gxsim.analysis.scenario.traffic_problems import POOL_SEPARATOR, all_users, find_problems
-    from gxsim.traffic.results.tables import ALL
 
     for problem in find_problems(result.tables, result.case.scenario.clock_s, result.state):
         step = object_ref(problem.step.rpartition(POOL_SEPARATOR)[2], SERVICE)
@@ -284,60 +287,59 @@ def _requests(result: Result) -> Iterator[Impact]:
             extra_details={"problem": problem},
         )
     users = all_users(result.tables["paths"])
-    phases = [row for row in optional_rows(result, "paths") if row["path"] == ALL and row["population"] in users]
-    phases = [phase for phase in phases if phase["sent"]]
+    phases = [row for row in PATHS.read(result.tables) if row.path == ALL and row.population in users]
+    phases = [phase for phase in phases if phase.sent]
     if phases:
-        before = phases[0] if result.has_baseline and phases[0]["phase"] == "before" and phases[1:] else None
+        before = phases[0] if result.has_baseline and phases[0].phase == "before" and phases[1:] else None
         outcome = _failed_requests(phases, before)
-        if outcome.effect is Effect.REQUESTS_FAIL or not any(phase["excess"] for phase in phases):
+        if outcome.effect is Effect.REQUESTS_FAIL or not any(phase.excess for phase in phases):
             yield outcome
         yield from _slow_requests(phases, before)
 
 
-def _failed_requests(phases: Collection[Row], before: Row | None) -> Impact:
+def _failed_requests(phases: Collection[PathRow], before: PathRow | None) -> Impact:
     """Measure the share of requests that fail in *phases*, compared with the phase *before* the faults."""
-    from gxsim.traffic.results.tables import FAILURES  # start-up time: most runs have no traffic
 
-    def failed_share(phase: Row) -> float:
-        return float(1 - phase["answered"] / phase["sent"])
+    def failed_share(phase: PathRow) -> float:
+        return 1 - phase.answered / phase.sent
 
     usual = failed_share(before) if before else 0.0
     failing = [phase for phase in phases if failed_share(phase) - usual > MIN_FAILED_SHARE]
     if not failing:
-        sent, answered = (sum(phase[column] for phase in phases) for column in ("sent", "answered"))
+        sent, answered = sum(phase.sent for phase in phases), sum(phase.answered for phase in phases)
         payload = FailedRequests(100 * (1 - answered / sent), 100 * usual, sent)
         return Impact(REQUESTS, Effect.REQUESTS_SUCCEED, payload=payload)
-    worst = max(failing, key=lambda phase: (failed_share(phase) - usual) * phase["sent"])
+    worst = max(failing, key=lambda phase: (failed_share(phase) - usual) * phase.sent)
     return Impact(
         REQUESTS,
         Effect.REQUESTS_FAIL,
-        FAILURES[max(FAILURES, key=lambda column: worst[column])],
+        FAILURES[max(FAILURES, key=lambda cause: worst.failures[cause])],
         FailedRequests(100 * failed_share(worst), 100 * usual),
-        downtime_s=worst["lasts_s"],
+        downtime_s=worst.lasts_s,
         severity=Verdict.OUTAGE if failed_share(worst) - usual >= OUTAGE_SHARE else None,
     )
 
 
-def _slow_requests(phases: Collection[Row], before: Row | None) -> Iterator[Impact]:
+def _slow_requests(phases: Collection[PathRow], before: PathRow | None) -> Iterator[Impact]:
     """Yield an impact if p99 latency in *phases* exceeds ``MIN_SLOWDOWN`` times that *before* the faults."""
-    worst_s = max((phase["p99_s"] for phase in phases if phase["p99_s"] is not None), default=0.0)
-    if before and before["p99_s"] and worst_s > MIN_SLOWDOWN * before["p99_s"]:
-        yield Impact(LATENCY, Effect.SLOW_REQUESTS, payload=Slowdown(before["p99_s"], worst_s))
+    worst_s = max((phase.p99_s for phase in phases if phase.p99_s is not None), default=0.0)
+    if before and before.p99_s and worst_s > MIN_SLOWDOWN * before.p99_s:
+        yield Impact(LATENCY, Effect.SLOW_REQUESTS, payload=Slowdown(before.p99_s, worst_s))
 
 
 def _connections(result: Result) -> Iterator[Impact]:
     """Yield impacts for database connection limits, and replicas that lack their Service's data."""
-    for database in optional_rows(result, "connections") if "paths" not in result.tables else ():
-        if database["refused_from_s"] is not None:
-            severity = Verdict.AT_RISK if database["by_default"] else None
-            shortage = ConnectionShortage(database["accepted"], database["most"])
+    for database in CONNECTIONS.read(result.tables) if "paths" not in result.tables else ():
+        if database.refused_from_s is not None:
+            severity = Verdict.AT_RISK if database.by_default else None
+            shortage = ConnectionShortage(database.accepted, database.most)
             yield Impact(
-                object_ref(database["step"], SERVICE),
+                object_ref(database.step, SERVICE),
                 Effect.CONNECTION_LIMIT,
                 "",
                 shortage,
                 severity=severity,
-                extra_details=database,
+                extra_details=structs.asdict(database),
             )
     for split in result.beginning.separate_databases if result.beginning else ():
         if split.is_called and split.without_data:

@@ -14,13 +14,16 @@ from gxsim.model.base.table import Table
 from gxsim.model.catalogue.lookup import find_software, guess_datastore
 from gxsim.model.catalogue.software import Category
 from gxsim.traffic.capacity import CPU, MAX_CONNECTIONS, POOL
-from gxsim.traffic.results.callers import AFFINITY, KEPT, NO_POD_AT_CALLER, NOT_READY, STOPPING
-from gxsim.traffic.results.overloads import BRIEF_S, RETRIES
-from gxsim.traffic.results.tables import ALL
+from gxsim.traffic.results.caches import CACHES
+from gxsim.traffic.results.callers import AFFINITY, CALLERS, KEPT, NO_POD_AT_CALLER, NOT_READY, STOPPING, CallerRow
+from gxsim.traffic.results.connections import CONNECTIONS
+from gxsim.traffic.results.growing_queues import GROWING_QUEUES, GrowingQueueRow
+from gxsim.traffic.results.overloads import BRIEF_S, OVERLOADS, RETRIES, StepOverloadRow
+from gxsim.traffic.results.saturation import SATURATION, SaturationRow
+from gxsim.traffic.results.tables import ALL, PATHS, STATIONS, PathRow, StationRow, TrafficIntervalRow, WaterfallRow
 from gxsim.traffic.topology.configured_load import BURST, PROFILE, TRACE
 from gxsim.util.units import approximate_duration, counted, human_duration, listed, plural, time_of_day
 
-Row = Mapping[str, Any]
 Tables = Mapping[str, Table]
 LOAD_RISES = {BURST: "a burst from {}", PROFILE: "a peak in the profile of {}", TRACE: "a peak in the trace of {}"}
 NEAR_SATURATION_PERCENT = 80.0  # at this load, requests to a single server wait four times their service time
@@ -64,12 +67,12 @@ def find_problems(tables: Tables, clock_s: float = 0.0, state: ClusterState | No
     if "paths" not in tables:
         return []
     overloads = _significant_overloads(tables)
-    overloaded = {overload["step"] for overload in overloads}
+    overloaded = {overload.step for overload in overloads}
     problems = [
         *(_overload(overload, clock_s, state) for overload in overloads),
         *_growing_queues(tables, overloaded),
         *_connection_limits(tables, clock_s),
-        *map(_routing_problem, sorted(table_rows(tables, "callers"), key=lambda caller: -caller["requests"])),
+        *map(_routing_problem, sorted(CALLERS.read(tables), key=lambda caller: -caller.requests)),
         *_thin_margins(tables, overloaded, state),
         *_cold_caches(tables),
         *_amplified_calls(tables),
@@ -82,9 +85,9 @@ def table_rows(tables: Tables, name: str) -> list[dict[str, Any]]:
     return list(tables[name].rows()) if name in tables else []
 
 
-def all_users(table: Table) -> set[str]:
+def all_users(table: Table[PathRow] | Table[WaterfallRow] | Table[TrafficIntervalRow]) -> set[str]:
     """Return the population that stands for all users in *table*: ``all``, or the only one."""
-    names = set(table.columns["population"])
+    names = {row.population for row in table.records()}
     return {ALL} if ALL in names else names
 
 
@@ -101,44 +104,46 @@ def step_name(step: str) -> str:
     return f"{caller} → {callee.removeprefix(caller.partition('/')[0] + '/')} pool"
 
 
-def _duration_s(interval: Row) -> float:
-    return float(interval["to_s"] - interval["from_s"])
+def _duration_s(interval: StepOverloadRow | GrowingQueueRow) -> float:
+    return interval.to_s - interval.from_s
 
 
-def _significant_overloads(tables: Tables) -> list[Row]:
+def _significant_overloads(tables: Tables) -> list[StepOverloadRow]:
     """Return the overloads that are more than a brief transient, the largest excess first."""
     overloads = [
         overload
-        for overload in table_rows(tables, "overloads")
-        if _duration_s(overload) >= BRIEF_S or overload["cause"] in LOAD_RISES or not overload["ended_by"]
+        for overload in OVERLOADS.read(tables)
+        if _duration_s(overload) >= BRIEF_S or overload.cause in LOAD_RISES or not overload.ended_by
     ]
     return sorted(overloads, key=_count_excess, reverse=True)
 
 
-def _count_excess(overload: Row) -> float:
-    return 0.0 if overload["assumed"] else _duration_s(overload) * (_load(overload) - overload["saturation_rate"])
+def _count_excess(overload: StepOverloadRow) -> float:
+    if overload.assumed or overload.saturation_rate is None:
+        return 0.0
+    return _duration_s(overload) * (_load(overload) - overload.saturation_rate)
 
 
-def _load(overload: Row) -> float:
-    return float(overload["retried_rate" if overload["cause"] == RETRIES else "offered_rate"])
+def _load(overload: StepOverloadRow) -> float:
+    return overload.offered_rate if overload.retried_rate is None else overload.retried_rate
 
 
-def _overload(overload: Row, clock_s: float, state: ClusterState | None) -> Problem:
+def _overload(overload: StepOverloadRow, clock_s: float, state: ClusterState | None) -> Problem:
     """Describe an interval in which a step is overloaded. *clock_s* is the time of day at which the run starts."""
-    step, name = overload["step"], step_name(overload["step"])
-    when = f"from {time_of_day(overload['from_s'], clock_s) if overload['from_s'] else 'the start'}"
-    if overload["ended_by"]:
+    step, name = overload.step, step_name(overload.step)
+    when = f"from {time_of_day(overload.from_s, clock_s) if overload.from_s else 'the start'}"
+    if overload.ended_by:
         when = f"for {approximate_duration(_duration_s(overload))} {when}"
-    if overload["assumed"]:
+    if overload.assumed or overload.saturation_rate is None:
         text = f"{name} may be overloaded {when}; its service time is assumed."
         return Problem(ProblemKind.OVERLOAD, Verdict.UNKNOWN, step, text)
-    load = f"load {format_rate(_load(overload))}, capacity {format_rate(overload['saturation_rate'])}"
-    if overload["cause"] == RETRIES:
+    load = f"load {format_rate(_load(overload))}, capacity {format_rate(overload.saturation_rate)}"
+    if overload.cause == RETRIES:
         field = "poolTimeout" if POOL_SEPARATOR in step else "places"
-        fix = f"Reduce retries to {name}." if overload["bounded"] else f"Reduce retries, or bound the queue ({field})."
+        fix = f"Reduce retries to {name}." if overload.bounded else f"Reduce retries, or bound the queue ({field})."
         return Problem(ProblemKind.RETRY_STORM, Verdict.DEGRADED, step, f"Retries overload {name} {when}: {load}.", fix)
-    if overload["pods"] < overload["pods_at_start"]:
-        load += f" with {overload['pods']} of {overload['pods_at_start']} pods"
+    if overload.pods < overload.pods_at_start:
+        load += f" with {overload.pods} of {overload.pods_at_start} pods"
     text = f"{name} is overloaded {when}: {load}."
     return Problem(ProblemKind.OVERLOAD, Verdict.DEGRADED, step, text, _capacity_fix(overload, state))
 
@@ -158,31 +163,32 @@ def _can_add_replicas(state: ClusterState, pod: int | None) -> bool:
     return not is_datastore and check_scale_up(state, pod) is None
 
 
-def _capacity_fix(step: Row, state: ClusterState | None) -> str:
+def _capacity_fix(step: StepOverloadRow | SaturationRow, state: ClusterState | None) -> str:
     """Say what the busiest pod of *step* needs to serve the offered rate."""
-    if step["limit"] == MAX_CONNECTIONS:
-        return _connections_fix(step["step"])
-    needed = step["pod_servers"] * step["offered_rate"] / (step["saturation_rate"] or 1.0)
-    name = step_name(step["step"])
-    pod = _find_pod(state, step["pod"]) if state else None
+    if step.limit == MAX_CONNECTIONS:
+        return _connections_fix(step.step)
+    assert step.pod_servers is not None  # only an assumed capacity lacks them
+    needed = step.pod_servers * step.offered_rate / (step.saturation_rate or 1.0)
+    name = step_name(step.step)
+    pod = _find_pod(state, step.pod) if state else None
     can_scale = state is not None and _can_add_replicas(state, pod)
     or_replicas = ", or add replicas if it is stateless" if can_scale else ""
-    if step["limit"] == CPU:
+    if step.limit == CPU:
         wanted_cores = needed * 100 / NEAR_SATURATION_PERCENT
         if state and 0 < max(node.allocatable.get("cpu", 0) for node in state.nodes) < 1000 * wanted_cores:
             remedy = "add replicas if it is stateless" if can_scale else "use larger nodes or send it less work"
             return f"Each pod of {name} needs {wanted_cores:.3g} CPUs, more than any node has; {remedy}."
         processes = find_pod_process_limit(state, pod) if state and pod is not None else ProcessLimit()
-        if step["pod_servers"] <= processes.milli / 1000 < wanted_cores:
+        if step.pod_servers <= processes.milli / 1000 < wanted_cores:
             cores = math.ceil(wanted_cores)
             setting = f"{processes.variable}={cores}" if processes.variable else f"{cores} processes"
             return f"Give each pod of {name} {setting} and as many CPUs{or_replicas}."
-        missing_cores = wanted_cores - step["pod_servers"]
+        missing_cores = wanted_cores - step.pod_servers
         missing_milli = math.floor(1000 * max(missing_cores, 0.0) + 1e-6)
         amount = f"over {missing_milli}m " if missing_milli else ""
         goal = f"to stay below {NEAR_SATURATION_PERCENT:.0f}% busy"
         return f"Give each pod of {name} {amount}more CPU (by its limit, or on its node) {goal}{or_replicas}."
-    if step["limit"] == POOL:
+    if step.limit == POOL:
         return f"Raise the {name} above {counted(math.floor(needed + 1e-9), 'connection')}."
     return f"Raise the concurrency (servers) of {name} above {math.floor(needed + 1e-9)} per pod{or_replicas}."
 
@@ -195,65 +201,63 @@ def _connections_fix(step: str) -> str:
 def _growing_queues(tables: Tables, overloaded: set[str]) -> Iterator[Problem]:
     """Yield the fastest-growing queue of each step that is not already reported as *overloaded*."""
     reported = set(overloaded)
-    for queue in table_rows(tables, "growing_queues"):
-        if queue["step"] in reported or not (queue["endless"] or _duration_s(queue) >= BRIEF_S):
+    for queue in GROWING_QUEUES.read(tables):
+        if queue.step in reported or not (queue.endless or _duration_s(queue) >= BRIEF_S):
             continue
-        reported.add(queue["step"])
-        if queue["served_rate"] is None:
-            text = f"The queue at {queue['pod']} may grow; that depends on an assumed service time."
-            yield Problem(ProblemKind.GROWING_QUEUE, Verdict.UNKNOWN, queue["step"], text)
+        reported.add(queue.step)
+        if queue.served_rate is None:
+            text = f"The queue at {queue.pod} may grow; that depends on an assumed service time."
+            yield Problem(ProblemKind.GROWING_QUEUE, Verdict.UNKNOWN, queue.step, text)
             continue
-        lasts = "without bound" if queue["endless"] else f"for {approximate_duration(_duration_s(queue))}"
-        load = f"load {format_rate(queue['offered_rate'])}, served {format_rate(queue['served_rate'])}"
-        text = f"The queue at {queue['pod']} grows {lasts}: {load}."
-        yield Problem(ProblemKind.GROWING_QUEUE, Verdict.DEGRADED, queue["step"], text)
+        lasts = "without bound" if queue.endless else f"for {approximate_duration(_duration_s(queue))}"
+        load = f"load {format_rate(queue.offered_rate)}, served {format_rate(queue.served_rate)}"
+        text = f"The queue at {queue.pod} grows {lasts}: {load}."
+        yield Problem(ProblemKind.GROWING_QUEUE, Verdict.DEGRADED, queue.step, text)
 
 
 def _connection_limits(tables: Tables, clock_s: float) -> Iterator[Problem]:
     """Yield a problem for each database that accepts fewer connections than its clients' pools need."""
-    for database in table_rows(tables, "connections"):
-        if database["refused_from_s"] is None:
+    for database in CONNECTIONS.read(tables):
+        if database.refused_from_s is None:
             continue
-        step, since = database["step"], time_of_day(database["refused_from_s"], clock_s)
-        verdict, default = (Verdict.AT_RISK, " by default") if database["by_default"] else (Verdict.DEGRADED, "")
-        text = (
-            f"{step} accepts {database['accepted']} connections{default}; pools need {database['most']} from {since}."
-        )
+        step, since = database.step, time_of_day(database.refused_from_s, clock_s)
+        verdict, default = (Verdict.AT_RISK, " by default") if database.by_default else (Verdict.DEGRADED, "")
+        text = f"{step} accepts {database.accepted} connections{default}; pools need {database.most} from {since}."
         # The setting also counts PostgreSQL's reserved connections, so the peak itself would be too low.
-        missing = database["most"] - database["accepted"]
+        missing = database.most - database.accepted
         fix = f"Raise max_connections of {step} by {missing}, or shrink the connection pools."
         yield Problem(ProblemKind.CONNECTION_LIMIT, verdict, step, text, fix)
 
 
 def _thin_margins(tables: Tables, overloaded: set[str], state: ClusterState | None) -> Iterator[Problem]:
     """Yield steps that serve their load, but only barely or only thanks to a cache."""
-    steps = table_rows(tables, "saturation")
+    steps = SATURATION.read(tables)
     for step in steps:
-        name, offered = step_name(step["step"]), step["offered_rate"]
-        is_nearly_full = step["bottleneck"] and NEAR_SATURATION_PERCENT <= step["peak_percent"] < 100
-        if is_nearly_full and step["step"] not in overloaded:
-            text = f"{name} runs at {step['peak_percent']:.0f}% of its capacity at peak load."
-            fix = _capacity_fix(step, state) if step["limit"] == CPU else f"Add capacity to {name}."
-            yield Problem(ProblemKind.NEAR_SATURATION, Verdict.WARNING, step["step"], text, fix)
-        uncached = step["rate_without_cache"]
-        if uncached is not None and uncached <= offered < steps[0]["saturation_rate"]:
+        name, offered = step_name(step.step), step.offered_rate
+        is_nearly_full = step.bottleneck and NEAR_SATURATION_PERCENT <= (step.peak_percent or 0) < 100
+        if is_nearly_full and step.step not in overloaded:
+            text = f"{name} runs at {step.peak_percent:.0f}% of its capacity at peak load."
+            fix = _capacity_fix(step, state) if step.limit == CPU else f"Add capacity to {name}."
+            yield Problem(ProblemKind.NEAR_SATURATION, Verdict.WARNING, step.step, text, fix)
+        uncached = step.rate_without_cache
+        if uncached is not None and uncached <= offered < (steps[0].saturation_rate or 0):
             text = f"Without its cache, {name} serves {format_rate(uncached)}; the load is {format_rate(offered)}."
             fix = f"Add capacity to {name}, or warm new caches before they receive traffic."
-            yield Problem(ProblemKind.CACHE_DEPENDENCE, Verdict.AT_RISK, step["step"], text, fix)
+            yield Problem(ProblemKind.CACHE_DEPENDENCE, Verdict.AT_RISK, step.step, text, fix)
 
 
-def _routing_problem(caller: Row) -> Problem:
+def _routing_problem(caller: CallerRow) -> Problem:
     """Describe how routing leaves pods idle or sends requests where no pod serves, from a row of ``callers``."""
-    step, cause, places = caller["step"], caller["cause"], caller["where"].split()
+    step, cause, places = caller.step, caller.cause, caller.where.split()
     if cause in (KEPT, AFFINITY):
-        pods = counted(len(places), "new pod" if caller["new_pods"] == len(places) else "pod")
+        pods = counted(len(places), "new pod" if caller.new_pods == len(places) else "pod")
         reason = "sessionAffinity" if cause == AFFINITY else "long-lived connections"
         text = f"{pods} of {step} {plural(len(places), 'stays', 'stay')} idle because of {reason}."
         fix = "" if cause == AFFINITY else f"Set a maximum age for connections to {step}."
         return Problem(ProblemKind.IDLE_PODS, Verdict.WARNING, step, text, fix)
-    requests = f"{caller['requests']:,} {plural(caller['requests'], 'request', 'requests')}"
+    requests = f"{caller.requests:,} {plural(caller.requests, 'request', 'requests')}"
     if cause == STOPPING:
-        text = f"Pods of {step} stop before proxies notice ({human_duration(caller['delay_s'])}) and refuse {requests}."
+        text = f"Pods of {step} stop before proxies notice ({human_duration(caller.delay_s)}) and refuse {requests}."
         return Problem(ProblemKind.STALE_ENDPOINTS, Verdict.DEGRADED, step, text, _pre_stop_fix(caller))
     if cause == NOT_READY:
         text = f"Unready pods of {step} refuse {requests} because of {NOT_READY}."
@@ -262,41 +266,41 @@ def _routing_problem(caller: Row) -> Problem:
     text = f"{listed(places, 2)} {plural(len(places), 'drops', 'drop')} {requests} to {step} ({cause}: Local)."
     if cause == NO_POD_AT_CALLER:
         fix = f"Replace {cause} on {step} with trafficDistribution: PreferSameNode."
-    elif caller["delay_s"] is None:
+    elif caller.delay_s is None:
         fix = "Health-check the nodes from the load balancer (healthCheck on the edge in the Model)."
     else:
         fix = _pre_stop_fix(caller)
     return Problem(ProblemKind.NO_LOCAL_ENDPOINT, Verdict.DEGRADED, step, text, fix)
 
 
-def _pre_stop_fix(caller: Row) -> str:
+def _pre_stop_fix(caller: CallerRow) -> str:
     """Say how pods can keep serving until proxies notice that they stop. Empty if they already do."""
-    step, delay_s, pre_stop_s = caller["step"], caller["delay_s"], caller["pre_stop_s"]
-    if pre_stop_s is None:
+    step, delay_s, pre_stop_s, grace_s = caller.step, caller.delay_s, caller.pre_stop_s, caller.grace_s
+    if delay_s is None or pre_stop_s is None or grace_s is None:
         return ""
     if pre_stop_s > delay_s:
-        if caller["grace_s"] > delay_s:
+        if grace_s > delay_s:
             return ""
         return (
             f"Set terminationGracePeriodSeconds: {int(pre_stop_s) + SLEEP_STEP_S} on {step} to cover its preStop sleep."
         )
     sleep_s = SLEEP_STEP_S * (int(delay_s // SLEEP_STEP_S) + 1)
-    target = f"{step} (container {caller['container']})" if caller["container"] else step
-    grace = f" and terminationGracePeriodSeconds: {sleep_s + SLEEP_STEP_S}" if caller["grace_s"] <= sleep_s else ""
+    target = f"{step} (container {caller.container})" if caller.container else step
+    grace = f" and terminationGracePeriodSeconds: {sleep_s + SLEEP_STEP_S}" if grace_s <= sleep_s else ""
     return f"Set preStop: sleep {sleep_s}{grace} on {target}."
 
 
 def _cold_caches(tables: Tables) -> Iterator[Problem]:
     """Yield a problem for each cache that restarts, with the time that it takes to warm up."""
-    all_starts = table_rows(tables, "caches")
-    for step in dict.fromkeys(start["step"] for start in all_starts):
-        starts = [start for start in all_starts if start["step"] == step]
-        if starts[0]["pages"] is None:
+    all_starts = CACHES.read(tables)
+    for step in dict.fromkeys(start.step for start in all_starts):
+        starts = [start for start in all_starts if start.step == step]
+        if starts[0].pages is None:
             text = f"Cache {step} restarts and is assumed to be warm at once (pages is not set)."
-        elif max(starts, key=lambda start: start["empty_s"])["warm_s"] is None:
+        elif max(starts, key=lambda start: start.empty_s).warm_s is None:
             text = f"Cache {step} restarts empty and is still cold at the end of the run."
         else:
-            warm_up_s = max(start["warm_s"] - start["empty_s"] for start in starts if start["warm_s"] is not None)
+            warm_up_s = max(start.warm_s - start.empty_s for start in starts if start.warm_s is not None)
             text = f"Cache {step} restarts empty and takes {approximate_duration(warm_up_s)} to warm up."
         yield Problem(ProblemKind.COLD_CACHE, Verdict.WARNING, step, text)
 
@@ -304,21 +308,21 @@ def _cold_caches(tables: Tables) -> Iterator[Problem]:
 def _amplified_calls(tables: Tables) -> Iterator[Problem]:
     """Yield the steps that retries call much more often per request while they fail."""
     # The rows for all users together come last, so they win.
-    rates = {phase["phase"]: phase["rate"] for phase in table_rows(tables, "paths") if phase["path"] == ALL}
-    stations = [station for station in table_rows(tables, "stations") if rates.get(station["phase"])]
-    usual = {step["step"]: step["visits_per_request"] for step in table_rows(tables, "saturation")}
-    for step in dict.fromkeys(station["step"] for station in stations if POOL_SEPARATOR not in station["step"]):
-        phases = [station for station in stations if station["step"] == step]
-        failing = [phase for phase in phases if _attempts_per_s(phase) > phase["visits_per_second"]]
+    rates = {phase.phase: phase.rate for phase in PATHS.read(tables) if phase.path == ALL}
+    stations = [station for station in STATIONS.read(tables) if rates.get(station.phase)]
+    usual = {step.step: step.visits_per_request for step in SATURATION.read(tables)}
+    for step in dict.fromkeys(station.step for station in stations if POOL_SEPARATOR not in station.step):
+        phases = [station for station in stations if station.step == step]
+        failing = [phase for phase in phases if _attempts_per_s(phase) > phase.visits_per_second]
         if not failing:
             continue
         worst = max(failing, key=_attempts_per_s)
-        per_request = _attempts_per_s(worst) / rates[worst["phase"]]
-        baseline = max(_attempts_per_s(phases[0]) / rates[phases[0]["phase"]], usual.get(step, 0.0))
+        per_request = _attempts_per_s(worst) / rates[worst.phase]
+        baseline = max(_attempts_per_s(phases[0]) / rates[phases[0].phase], usual.get(step, 0.0))
         if per_request >= MIN_AMPLIFICATION * baseline:
             text = f"Retries call {step} {per_request:.1f} times per request while it fails."
             yield Problem(ProblemKind.RETRY_AMPLIFICATION, Verdict.WARNING, step, text)
 
 
-def _attempts_per_s(station: Row) -> float:
-    return float(station["visits_per_second"] + station["unserved_per_second"] + station["no_endpoint_per_second"])
+def _attempts_per_s(station: StationRow) -> float:
+    return station.visits_per_second + station.unserved_per_second + station.no_endpoint_per_second

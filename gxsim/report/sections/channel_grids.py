@@ -2,18 +2,26 @@
 
 import math
 from collections.abc import Iterable
+from functools import partial
 
 from gxsim.analysis.scenario.result import Result
-from gxsim.analysis.scenario.traffic_problems import Row, Tables, format_rate
+from gxsim.analysis.scenario.traffic_problems import Tables, format_rate
 from gxsim.fabric.backlog import IDLE, STALLED
-from gxsim.fabric.capacity_tables import LEDGER_CAPACITY
+from gxsim.fabric.capacity_tables import LEDGER_LIMIT, StageCapacityRow
+from gxsim.fabric.inputs import LEDGER_INPUTS
 from gxsim.fabric.ranges import has_unconfirmed_latency
-from gxsim.fabric.saturation import LEDGER_SATURATION
+from gxsim.fabric.saturation import LoadTestRow
 from gxsim.fabric.series import LedgerSeries
-from gxsim.fabric.tables import LEDGER_CLIENTS, LEDGER_LATENCY, LEDGER_PEERS, PROBABILITIES
+from gxsim.fabric.tables import (
+    PROBABILITIES,
+    LedgerClientRow,
+    LedgerLatencyRow,
+    LedgerPeerRow,
+)
 from gxsim.model.base.table import Table
 from gxsim.report.text.formatting import duration, time_of_day
-from gxsim.report.text.grid import Cell, Grid, Heading, heading, headings, row
+from gxsim.report.text.grid import Cell, Grid, Heading, row
+from gxsim.report.text.table_drawing import draw_table
 
 LATENCY_CAVEAT = "Latency is checked against Fabric 2.5 only up to 36 writes/s, and not with CouchDB."
 LATENCY_NAMES = {
@@ -47,9 +55,8 @@ def latency_caveats(ledgers: Iterable[LedgerSeries]) -> list[str]:
     return [LATENCY_CAVEAT] if any(has_unconfirmed_latency(series.channel) for series in ledgers) else []
 
 
-def format_latency_range(latencies: Row) -> str:
+def format_latency_range(low_s: float | None, high_s: float | None) -> str:
     """Format the mean latency from fast to slow peers as ``1.2s to 2s``. Empty if even fast peers have none."""
-    low_s, high_s = latencies["low_latency_s"], latencies["high_latency_s"]
     if low_s is None:
         return ""
     if high_s is None:
@@ -82,128 +89,123 @@ def _channels_grid(result: Result) -> Grid:
     return Grid(name="ledger", title="Channels", legend=legend, columns=columns, rows=tuple(rows))
 
 
-def _latency_grid(table: Table, caveat: str) -> Grid:
-    rows = tuple(
-        row(
-            stage["channel"],
-            LATENCY_NAMES[stage["latency"]],
-            f"{stage['count']:,}",
-            *("–" if stage[name] is None else duration(stage[name]) for name in PROBABILITIES),
-        )
-        for stage in table.rows()
-    )
-    if any(None in table.columns[name] for name in PROBABILITIES):
+def _latency_grid(table: Table[LedgerLatencyRow], caveat: str) -> Grid:
+    if any(None in stage.quantiles_s for stage in table.records()):
         caveat = f"Percentiles with too few samples are left out; a longer horizon gives more. {caveat}".strip()
-    columns = headings(LEDGER_LATENCY, "channel", "latency", "count", *PROBABILITIES)
-    return Grid(name="ledger_latency", title="Write latency", legend=caveat, columns=columns, rows=rows)
+    return draw_table(
+        table,
+        "Write latency",
+        "channel",
+        ("latency", lambda stage: LATENCY_NAMES[stage.latency]),
+        ("count", lambda stage: f"{stage.count:,}"),
+        *PROBABILITIES,
+        legend=caveat,
+    )
 
 
-def _peers_grid(table: Table, clock_s: float) -> Grid:
+def _peers_grid(table: Table[LedgerPeerRow], clock_s: float) -> Grid:
     """Tabulate how far each peer falls behind and when it catches up. The run starts at time of day *clock_s*."""
-    rows = []
-    for peer in table.rows():
-        fell_behind = peer["behind_from_s"] is not None
-        rows.append(
-            row(
-                peer["channel"],
-                peer["peer"],
-                f"{peer['height']:,}",
-                Cell(f"{peer['behind']:,}", "warn" if fell_behind else ""),
-                time_of_day(peer["behind_from_s"], clock_s),
-                time_of_day(peer["level_s"] if fell_behind else None, clock_s),
-                "–" if peer["catch_up_per_s"] is None else format_rate(peer["catch_up_per_s"]),
-            )
-        )
-    columns = tuple(heading(column) for column in LEDGER_PEERS.columns if column.name != "organisation")
-    return Grid(name="ledger_peers", title="Peers (in blocks)", columns=columns, rows=tuple(rows))
+    return draw_table(
+        table,
+        "Peers (in blocks)",
+        "channel",
+        "peer",
+        ("height", lambda peer: f"{peer.height:,}"),
+        ("behind", lambda peer: Cell(f"{peer.behind:,}", "" if peer.behind_from_s is None else "warn")),
+        ("behind_from_s", lambda peer: time_of_day(peer.behind_from_s, clock_s)),
+        ("level_s", lambda peer: time_of_day(None if peer.behind_from_s is None else peer.level_s, clock_s)),
+        ("catch_up_per_s", lambda peer: format_known_rate(peer.catch_up_per_s)),
+    )
 
 
-def _clients_grid(table: Table) -> Grid:
+def _clients_grid(table: Table[LedgerClientRow]) -> Grid:
     """Tabulate the lost and repeated commands of each channel that has any."""
-    errors = [name for name in CLIENT_ERRORS if any(table.columns[name])]
-    rows = tuple(
-        row(
-            client["channel"],
-            client["broadcast"],
-            client["resubmission"],
-            *(Cell(f"{client[name]:,}", "bad" if client[name] and name == "applied_twice" else "") for name in errors),
-        )
-        for client in table.rows()
-        if any(client[name] for name in errors)
-    )
-    columns = headings(LEDGER_CLIENTS, "channel", "broadcast", "resubmission", *errors)
-    return Grid(name="ledger_clients", title="Lost and repeated commands", columns=columns, rows=rows)
+
+    def format_count(error: str, client: LedgerClientRow) -> Cell:
+        count = getattr(client, error)
+        return Cell(f"{count:,}", "bad" if count and error == "applied_twice" else "")
+
+    clients = [client for client in table.records() if any(getattr(client, error) for error in CLIENT_ERRORS)]
+    errors = [error for error in CLIENT_ERRORS if any(getattr(client, error) for client in clients)]
+    counts = [(error, partial(format_count, error)) for error in errors]
+    title = "Lost and repeated commands"
+    return draw_table(table, title, "channel", "broadcast", "resubmission", *counts, rows=clients)
 
 
-def _stages_grid(table: Table) -> Grid:
-    rows = tuple(
-        row(stage["channel"], stage["stage"], rate_range(stage), stage["cause"])
-        for stage in table.rows()
-        if math.isfinite(stage["per_s"])
+def _stages_grid(table: Table[StageCapacityRow]) -> Grid:
+    return draw_table(
+        table.keep(lambda stage: math.isfinite(stage.per_s)),
+        "Capacity by stage",
+        "channel",
+        "stage",
+        ("per_s", lambda stage: rate_range(stage.low_per_s, stage.high_per_s)),
+        "cause",
     )
-    columns = headings(LEDGER_CAPACITY, "channel", "stage", "per_s", "cause")
-    return Grid(name="ledger_capacity", title="Capacity by stage", columns=columns, rows=rows)
 
 
 def _assumptions_grid(tables: Tables) -> Grid:
     """Tabulate the write rate, default costs and throughput limits that each channel is simulated with."""
-    limits = {limit["channel"]: limit for limit in tables["ledger_limit"].typed_rows()}
+    limits = {limit.channel: limit for limit in LEDGER_LIMIT.read(tables)}
     rows = []
-    for inputs in tables["ledger_inputs"].rows():
-        limit = limits[inputs["channel"]]
-        source = f" (source: {inputs['source']})" if inputs["source"] else ""
+    for inputs in LEDGER_INPUTS.read(tables):
+        limit = limits[inputs.channel]
+        source = f" (source: {inputs.source})" if inputs.source else ""
         values = {
-            "write rate": format_rate(inputs["writes_per_s"]) + source,
-            "mean latency without faults": format_latency_range(limit),
-            "default costs": inputs["default_costs"],
-            "not benchmarked": str(limit["unmeasured"] or ""),
+            "write rate": format_rate(inputs.writes_per_s) + source,
+            "mean latency without faults": format_latency_range(limit.low_latency_s, limit.high_latency_s),
+            "default costs": inputs.default_costs,
+            "not benchmarked": str(limit.unmeasured),
         }
-        if inputs["contradicted_by"]:
-            implied = rate_range(inputs, "growth_low_per_s", "growth_high_per_s")
-            values[f"rate implied by growth {inputs['contradicted_by']!r}"] = implied
-        if limit["low_limit"] != limit["limit"]:
-            values["bottleneck with slow peers"] = f"{limit['low_limit']}: {limit['low_cause']}"
-        if limit["refuses_from_per_s"] is not None:
-            values["gateway rejects from"] = format_rate(limit["refuses_from_per_s"])
-        if limit["waiting_per_s"] is not None:
-            values["capacity with waitsForCommit"] = format_rate(limit["waiting_per_s"])
-        rows += [row(inputs["channel"], name, value) for name, value in values.items() if value]
+        if inputs.growth_low_per_s is not None and inputs.growth_high_per_s is not None:
+            implied = rate_range(inputs.growth_low_per_s, inputs.growth_high_per_s)
+            values[f"rate implied by growth {inputs.contradicted_by!r}"] = implied
+        if limit.low_limit != limit.limit:
+            values["bottleneck with slow peers"] = f"{limit.low_limit}: {limit.low_cause}"
+        if limit.refuses_from_per_s is not None:
+            values["gateway rejects from"] = format_rate(limit.refuses_from_per_s)
+        if limit.waiting_per_s is not None:
+            values["capacity with waitsForCommit"] = format_rate(limit.waiting_per_s)
+        rows += [row(inputs.channel, name, value) for name, value in values.items() if value]
     columns = (Heading("Channel"), Heading("Item"), Heading("Value"))
     return Grid(name="ledger_inputs", title="Channel assumptions and limits", columns=columns, rows=tuple(rows))
 
 
-def saturation_grid(table: Table, caveat: str = "") -> Grid:
+def saturation_grid(table: Table[LoadTestRow], caveat: str = "") -> Grid:
     """Tabulate throughput and latency at each simulated write rate."""
-    rates = ("offered_per_s", "committed_per_s", "confirmed_per_s")
-    rows = tuple(
-        row(
-            load["channel"],
-            *(format_rate(load[name]) for name in rates),
-            _failed_writes(load),
-            _sweep_latency(load),
-            Cell(load["stage"] or "–", "bad" if load["saturated"] else ""),
-        )
-        for load in table.rows()
+    return draw_table(
+        table,
+        "Load sweep, without faults",
+        "channel",
+        ("offered_per_s", lambda load: format_rate(load.offered_per_s)),
+        ("committed_per_s", lambda load: format_rate(load.committed_per_s)),
+        ("confirmed_per_s", lambda load: format_rate(load.confirmed_per_s)),
+        ("failed_per_s", _failed_writes),
+        ("latency_s", _sweep_latency),
+        ("stage", lambda load: Cell(load.stage or "–", "bad" if load.saturated else "")),
+        legend=caveat,
     )
-    columns = headings(LEDGER_SATURATION, "channel", *rates, "failed_per_s", "latency_s", "stage")
-    return Grid(name="ledger_saturation", title="Load sweep, without faults", legend=caveat, columns=columns, rows=rows)
 
 
-def _sweep_latency(load: Row) -> str:
-    if load["latency_s"] is None:
-        return "unbounded" if load["growth"] else duration(None)
-    return format_latency_range(load) or duration(load["latency_s"])
+def _sweep_latency(load: LoadTestRow) -> str:
+    if load.latency_s is None:
+        return "unbounded" if load.growth else duration(None)
+    return format_latency_range(load.low_latency_s, load.high_latency_s) or duration(load.latency_s)
 
 
-def _failed_writes(load: Row) -> Cell:
-    if load["failed_per_s"]:
-        return Cell(format_rate(load["failed_per_s"]), "bad")
-    if load["conflicts_per_s"]:
-        return Cell(f"{format_rate(load['conflicts_per_s'])} conflict", "bad")
-    return Cell(f"{format_rate(load['retried_per_s'])} retried", "warn") if load["retried_per_s"] else Cell("–")
+def _failed_writes(load: LoadTestRow) -> Cell:
+    if load.failed_per_s:
+        return Cell(format_rate(load.failed_per_s), "bad")
+    if load.conflicts_per_s:
+        return Cell(f"{format_rate(load.conflicts_per_s)} conflict", "bad")
+    return Cell(f"{format_rate(load.retried_per_s)} retried", "warn") if load.retried_per_s else Cell("–")
 
 
-def rate_range(limit: Row, low: str = "low_per_s", high: str = "high_per_s") -> str:
+def format_known_rate(rate: float | None) -> str:
+    """Format a *rate* per second, or a dash for None."""
+    return "–" if rate is None else format_rate(rate)
+
+
+def rate_range(low: float, high: float) -> str:
     """Format the range of a capacity as ``57-208/s``."""
-    slowest, fastest = format_rate(limit[low]), format_rate(limit[high])
+    slowest, fastest = format_rate(low), format_rate(high)
     return fastest if slowest == fastest else f"{slowest.removesuffix('/s')}-{fastest}"

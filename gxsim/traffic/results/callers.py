@@ -1,13 +1,14 @@
 """Build the ``callers`` table: failures from stale endpoints and traffic policies, and idle pods."""
 
 from collections.abc import Iterator
-from typing import Any
+from typing import Annotated
 
 import numpy as np
+from msgspec import structs
 from numpy.typing import NDArray
 
 from gxsim.kube.state import ClusterState
-from gxsim.model.base.table import Column, Table, TableSchema
+from gxsim.model.base.table import Row, Table, TableSchema
 from gxsim.traffic.simulated import Traffic
 from gxsim.traffic.topology.dns import entry_node_changes
 from gxsim.traffic.topology.endpoints import REFUSED, SILENT, EndpointHistory
@@ -21,37 +22,37 @@ STOPPING, NO_POD_AT_ENTRY, NO_POD_AT_CALLER = "stopping pods", "externalTrafficP
 KEPT, AFFINITY, NOT_READY = "kept connections", "sessionAffinity", "publishNotReadyAddresses"
 MAX_TRANSIT_S = 1.0  # assumed: requests are counted when sent, and reach a step up to this much later
 IDLE_SHARE, MIN_MEAN_VISITS = 0.05, 20  # assumed: a pod below this share of the mean is idle, given enough visits
-CALLERS = TableSchema(
-    "callers",
-    "Requests that fail because of stale endpoints, unready pods or a Local traffic policy, and pods that "
-    "long-lived connections leave idle; absent if there are none. Simultaneous failures of one kind "
-    "are shared among causes",
-    (
-        Column("step", str, "The Service that is called", "Step"),
-        Column(
-            "cause", str, ", ".join([STOPPING, NOT_READY, NO_POD_AT_ENTRY, NO_POD_AT_CALLER, KEPT, AFFINITY]), "Cause"
-        ),
-        Column("requests", int, "User requests that fail for this cause", "Requests"),
-        Column("requests_percent", float, "Their share of all requests"),
-        Column("where", str, "Space-separated pods that refuse or are idle, or nodes that drop requests"),
-        Column("delay_s", float, "Time until callers notice a stopped pod, including health checks; empty: never"),
-        Column("pre_stop_s", float, "Shortest preStop sleep of the stopping pods, or of all if none stops"),
-        Column("grace_s", float, "Shortest grace period of those pods"),
-        Column("container", str, "Container with that sleep, if the pod has several"),
-        Column("new_pods", int, "How many of the idle pods are new; the others have recovered from a fault"),
-    ),
-    given_by=("gxsim run", "gxsim paths"),
-)
+
+
+class CallerRow(Row, frozen=True):
+    """Requests that fail because of stale endpoints, unready pods or a Local traffic policy, and pods that
+    long-lived connections leave idle; absent if there are none. Simultaneous failures of one kind are shared among
+    causes.
+    """
+
+    step: Annotated[str, "The Service that is called", "Step"]
+    cause: Annotated[str, ", ".join([STOPPING, NOT_READY, NO_POD_AT_ENTRY, NO_POD_AT_CALLER, KEPT, AFFINITY]), "Cause"]
+    requests: Annotated[int, "User requests that fail for this cause", "Requests"]
+    requests_percent: Annotated[float, "Their share of all requests"]
+    where: Annotated[str, "Space-separated pods that refuse or are idle, or nodes that drop requests"]
+    delay_s: Annotated[float | None, "Time until callers notice a stopped pod, including health checks; empty: never"]
+    pre_stop_s: Annotated[float | None, "Shortest preStop sleep of the stopping pods, or of all if none stops"]
+    grace_s: Annotated[float | None, "Shortest grace period of those pods"]
+    container: Annotated[str, "Container with that sleep, if the pod has several"]
+    new_pods: Annotated[int | None, "How many of the idle pods are new; the others have recovered from a fault"]
+
+
+CALLERS = TableSchema.of(CallerRow, "callers", given_by=("gxsim run", "gxsim paths"))
 StopCause = tuple[int, str]  # stop index and cause
 
 
 def caller_tables(traffic: Traffic, state: ClusterState) -> list[Table]:
     """Return a list with the ``callers`` table, or an empty list if it has no rows."""
     rows = [*_failure_rows(traffic, state), *_idle_pod_rows(traffic, state)]
-    return [CALLERS.table(rows)] if rows else []
+    return [CALLERS.build(rows)] if rows else []
 
 
-def _failure_rows(traffic: Traffic, state: ClusterState) -> Iterator[dict[str, Any]]:
+def _failure_rows(traffic: Traffic, state: ClusterState) -> Iterator[CallerRow]:
     """Yield a ``callers`` row for each called Service and each reason why calls to it are refused or time out.
 
     The failed requests are attributed to the reasons in proportion to how long each one applied.
@@ -148,7 +149,7 @@ def _integrate_by_slot(grid: NDArray, share: NDArray, edges_s: NDArray) -> NDArr
     return np.interp(edges_s[1:] + MAX_TRANSIT_S, times_s, integral_s) - np.interp(edges_s[:-1], times_s, integral_s)
 
 
-def _idle_pod_rows(traffic: Traffic, state: ClusterState) -> Iterator[dict[str, Any]]:
+def _idle_pod_rows(traffic: Traffic, state: ClusterState) -> Iterator[CallerRow]:
     """Yield a ``callers`` row for each Service whose new or recovered pods are ready but have had almost no calls."""
     edges_s = traffic.slots.edges_s
     for stop_index, stop in enumerate(traffic.plan.stops):
@@ -171,10 +172,10 @@ def _idle_pod_rows(traffic: Traffic, state: ClusterState) -> Iterator[dict[str, 
         if idle:
             cause = AFFINITY if stop.service.session_affinity == "ClientIP" else KEPT
             new_pods = sum(np.count_nonzero(replicas.owner == owner) == 1 for owner in idle)
-            yield _row(traffic, state, (stop_index, cause), 0, idle) | {"new_pods": int(new_pods)}
+            yield structs.replace(_row(traffic, state, (stop_index, cause), 0, idle), new_pods=int(new_pods))
 
 
-def _row(traffic: Traffic, state: ClusterState, key: StopCause, requests: int, locations: list[int]) -> dict[str, Any]:
+def _row(traffic: Traffic, state: ClusterState, key: StopCause, requests: int, locations: list[int]) -> CallerRow:
     """Build the ``callers`` row for *requests* that fail. *key* is the index of the called Service and the cause.
 
     *locations* are node rows if the cause is a traffic policy, and otherwise indices into the Service's pod names.
@@ -193,20 +194,20 @@ def _row(traffic: Traffic, state: ClusterState, key: StopCause, requests: int, l
         else []
     )
     container, container_template = min(serving, key=lambda pair: pair[0].listens_for_s, default=(None, None))
-    return {
-        "step": stop.name,
-        "cause": cause,
-        "requests": requests,
-        "requests_percent": 100 * requests / int(traffic.tally.sent.sum()),
-        "where": " ".join(dict.fromkeys(names[index] for index in locations)),
-        "delay_s": _delay_s(plan, key),
-        "pre_stop_s": container.listens_for_s if container else None,
-        "grace_s": min((template.termination_grace_period_s for template in templates), default=None),
-        "container": container.name
-        if container and container_template and len(container_template.containers) > 1
-        else "",
-        "new_pods": None,
-    }
+    return CallerRow(
+        step=stop.name,
+        cause=cause,
+        requests=requests,
+        requests_percent=100 * requests / int(traffic.tally.sent.sum()),
+        where=" ".join(dict.fromkeys(names[index] for index in locations)),
+        delay_s=_delay_s(plan, key),
+        pre_stop_s=container.listens_for_s if container else None,
+        grace_s=min((template.termination_grace_period_s for template in templates), default=None),
+        container=(
+            container.name if container and container_template and len(container_template.containers) > 1 else ""
+        ),
+        new_pods=None,
+    )
 
 
 def _delay_s(plan: TrafficPlan, key: StopCause) -> float | None:

@@ -1,35 +1,36 @@
 """List the calls on request paths that NetworkPolicies deny or may deny, with the deciding policies."""
 
 from collections.abc import Iterator
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Annotated
 
-from gxsim.model.base.table import Column, Joined, Table, TableSchema
+from gxsim.model.base.table import Joined, Row, Table, TableSchema
 from gxsim.traffic.topology.denials import CallDenial, is_denial_certain
 
 if TYPE_CHECKING:
     from gxsim.traffic.simulated import Traffic
     from gxsim.traffic.topology.routes import RequestRoute, TrafficPlan
 
-DENIED_CALLS = TableSchema(
-    "denied_calls",
-    "Calls on a request path, or to a dependency of its pods, that NetworkPolicies deny or may deny; absent if there "
-    "are none",
-    (
-        Column("path", str, "Name of the request path", "Path"),
-        Column("step", str, "The step of the path that is called, or whose pods depend on the call"),
-        Column("caller", str, "Users, a step, or a workload with a configured dependency", "Caller"),
-        Column("called", str, "The Service that is called", "Called"),
-        Column("lookup", bool, "Whether the DNS lookup before the call is denied"),
-        Column("port", str, "Protocol and port of the called pod or the DNS pod", "Port"),
-        Column("from_s", float, "Start of the denial", "From"),
-        Column("to_s", float, "End of the denial", "To"),
-        Column("played", bool, "Whether the calls are simulated as denied; false if an address or node is unknown"),
-        Column("certain", bool, "Whether the denial is simulated, and the call and both its ends are known"),
-        Column("why", str, "Why the call is denied", "Reason"),
-        Column("source", str, "File and line of the policies that decide", "Source"),
-    ),
-    given_by=("gxsim run", "gxsim paths"),
-)
+
+class DeniedCallRow(Row, frozen=True):
+    """Calls on a request path, or to a dependency of its pods, that NetworkPolicies deny or may deny; absent if
+    there are none.
+    """
+
+    path: Annotated[str, "Name of the request path", "Path"]
+    step: Annotated[str, "The step of the path that is called, or whose pods depend on the call"]
+    caller: Annotated[str, "Users, a step, or a workload with a configured dependency", "Caller"]
+    called: Annotated[str, "The Service that is called", "Called"]
+    lookup: Annotated[bool, "Whether the DNS lookup before the call is denied"]
+    port: Annotated[str, "Protocol and port of the called pod or the DNS pod", "Port"]
+    from_s: Annotated[float, "Start of the denial", "From"]
+    to_s: Annotated[float, "End of the denial", "To"]
+    played: Annotated[bool, "Whether the calls are simulated as denied; false if an address or node is unknown"]
+    certain: Annotated[bool, "Whether the denial is simulated, and the call and both its ends are known"]
+    why: Annotated[str, "Why the call is denied", "Reason"]
+    source: Annotated[Joined, "File and line of the policies that decide", "Source"]
+
+
+DENIED_CALLS = TableSchema.of(DeniedCallRow, "denied_calls", given_by=("gxsim run", "gxsim paths"))
 
 
 def denied_call_tables(traffic: Traffic) -> list[Table]:
@@ -40,7 +41,7 @@ def denied_call_tables(traffic: Traffic) -> list[Table]:
         for step, denial in dict.fromkeys(route_denials(traffic.plan, route))
         if denial.from_s < traffic.horizon_s
     ]
-    return [DENIED_CALLS.table(rows)] if rows else []
+    return [DENIED_CALLS.build(rows)] if rows else []
 
 
 def route_denials(plan: TrafficPlan, route: RequestRoute) -> Iterator[tuple[str, CallDenial]]:
@@ -52,20 +53,20 @@ def route_denials(plan: TrafficPlan, route: RequestRoute) -> Iterator[tuple[str,
         )
 
 
-def _row(traffic: Traffic, route: RequestRoute, step: str, denial: CallDenial) -> dict[str, Any]:
+def _row(traffic: Traffic, route: RequestRoute, step: str, denial: CallDenial) -> DeniedCallRow:
     """Build the ``denied_calls`` row for one NetworkPolicy *denial* at a *step* of the request path *route*."""
     (port, protocol), verdict = denial.port, denial.verdict
-    return {
-        "path": route.path.name,
-        "step": step,
-        "caller": denial.caller,
-        "called": denial.step,
-        "lookup": denial.is_lookup,
-        "port": protocol if port is None else f"{protocol} {port}",
-        "from_s": denial.from_s,
-        "to_s": min(denial.to_s, traffic.horizon_s),
-        "played": not verdict.allowed,
-        "certain": is_denial_certain(traffic.plan.model, route.path, step, denial),
-        "why": verdict.why,
-        "source": Joined(tuple(dict.fromkeys(policy.source for policy in verdict.policies if policy.source))),
-    }
+    return DeniedCallRow(
+        path=route.path.name,
+        step=step,
+        caller=denial.caller,
+        called=denial.step,
+        lookup=denial.is_lookup,
+        port=protocol if port is None else f"{protocol} {port}",
+        from_s=denial.from_s,
+        to_s=min(denial.to_s, traffic.horizon_s),
+        played=not verdict.allowed,
+        certain=is_denial_certain(traffic.plan.model, route.path, step, denial),
+        why=verdict.why,
+        source=Joined(tuple(dict.fromkeys(policy.source for policy in verdict.policies if policy.source))),
+    )

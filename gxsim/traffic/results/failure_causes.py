@@ -9,7 +9,7 @@ from numpy.typing import NDArray
 from gxsim.kube.state.timeline import FaultEvent
 from gxsim.model.base.table import Table
 from gxsim.model.spec.fault import FaultEffect
-from gxsim.traffic.results.overloads import LESS_CAPACITY, RETRIES, START
+from gxsim.traffic.results.overloads import LESS_CAPACITY, RETRIES, START, StepOverloadRow
 from gxsim.traffic.results.request_failures import LOAD_CAUSES, RequestFailures
 from gxsim.traffic.simulated import Traffic
 from gxsim.traffic.topology.phases import AFTER, BEFORE, POD_CHURN_GAP_S
@@ -27,7 +27,7 @@ class LoadIncrease(NamedTuple):
 
 
 def find_failure_causes(
-    failures: RequestFailures, events: Sequence[FaultEvent], overloads: Table | None
+    failures: RequestFailures, events: Sequence[FaultEvent], overloads: Table[StepOverloadRow] | None
 ) -> list[FaultEvent | LoadIncrease]:
     """Return the fault starts among *events* and the load increases during which requests fail, in order of time.
 
@@ -59,16 +59,16 @@ def find_failure_causes(
 
 
 def _load_increases(
-    traffic: Traffic, overloads: Table | None, failing: NDArray
+    traffic: Traffic, overloads: Table[StepOverloadRow] | None, failing: NDArray
 ) -> Iterator[tuple[LoadIncrease | None, NDArray, bool]]:
     """Yield each load increase, a mask of the reporting intervals that it affects, and whether it causes overload.
 
     The increase is None for a run that starts above capacity. *failing* marks the intervals with load-related failures.
     """
-    for row in overloads.rows() if overloads else ():
-        if row["cause"] not in (LESS_CAPACITY, RETRIES):
-            rise = None if row["cause"] == START else LoadIncrease(row["from_s"], row["cause"], row["population"])
-            yield rise, _overlapping_slots(traffic, row["from_s"], row["busy_until_s"]), True
+    for row in overloads.records() if overloads else ():
+        if row.cause not in (LESS_CAPACITY, RETRIES):
+            rise = None if row.cause == START else LoadIncrease(row.from_s, row.cause, row.population)
+            yield rise, _overlapping_slots(traffic, row.from_s, row.busy_until_s), True
     for first, past in zip(*runs(failing), strict=True):
         begin_s = float(traffic.slots.edges_s[first])
         if (traffic.load.rises_s <= begin_s).any() and (cause := traffic.load.rise_at(begin_s)):

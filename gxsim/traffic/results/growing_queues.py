@@ -5,11 +5,12 @@ Percentiles of such a queue reflect the length of the run rather than the cluste
 
 from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass, replace
+from typing import Annotated
 
 import numpy as np
 from numpy.typing import NDArray
 
-from gxsim.model.base.table import Column, Table, TableSchema
+from gxsim.model.base.table import Row, Table, TableSchema
 from gxsim.model.spec.call_tree import USER, is_awaited_by_user
 from gxsim.traffic.capacity import LIMITS, is_sticky, limiting_resource
 from gxsim.traffic.results.overloads import BRIEF_S, FULL_LOAD, Overloads
@@ -23,25 +24,26 @@ SIGMAS = 3.0  # standard deviations by which growth must exceed the random walk 
 # Assumed: if requests wait at a pod for less than this share of its apparent backlog, the real queue is upstream.
 MIN_LOCAL_WAIT_SHARE = 0.25
 
-GROWING_QUEUES = TableSchema(
-    "growing_queues",
-    "Pods that receive more requests than they serve at the end of an interval, fastest growth first. Rates cover "
-    "the second half of the interval; a steep change in load starts a new interval. The table is absent "
-    "if no queue grows",
-    (
-        Column("step", str, "Step of a request path; `A > B`: the connections of A to B"),
-        Column("pod", str, "Pod, or host of an edge, at which the requests wait"),
-        Column("limit", str, f"What they wait for: {', '.join(LIMITS)}"),
-        Column("phase", str, f"Phase of the run: {', '.join(PHASES)}"),
-        Column("from_s", float, "Start of the interval"),
-        Column("to_s", float, "End of the interval"),
-        Column("offered_rate", float, "Visits per second that are sent to the pod"),
-        Column("served_rate", float, "Visits per second that it serves"),
-        Column("growth_rate", float, "Growth of the queue in requests per second"),
-        Column("endless", bool, "Whether it grows at the end of the run, or from the start until the step fails"),
-    ),
-    given_by=("gxsim run", "gxsim paths"),
-)
+
+class GrowingQueueRow(Row, frozen=True):
+    """Pods that receive more requests than they serve at the end of an interval, fastest growth first. Rates cover
+    the second half of the interval; a steep change in load starts a new interval. The table is absent if no queue
+    grows.
+    """
+
+    step: Annotated[str, "Step of a request path; `A > B`: the connections of A to B"]
+    pod: Annotated[str, "Pod, or host of an edge, at which the requests wait"]
+    limit: Annotated[str, f"What they wait for: {', '.join(LIMITS)}"]
+    phase: Annotated[str, f"Phase of the run: {', '.join(PHASES)}"]
+    from_s: Annotated[float, "Start of the interval"]
+    to_s: Annotated[float, "End of the interval"]
+    offered_rate: Annotated[float, "Visits per second that are sent to the pod"]
+    served_rate: Annotated[float | None, "Visits per second that it serves"]
+    growth_rate: Annotated[float | None, "Growth of the queue in requests per second"]
+    endless: Annotated[bool, "Whether it grows at the end of the run, or from the start until the step fails"]
+
+
+GROWING_QUEUES = TableSchema.of(GrowingQueueRow, "growing_queues", given_by=("gxsim run", "gxsim paths"))
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -194,28 +196,30 @@ def _unserved_visits(traffic: Traffic, stop_index: int, slots: NDArray, *, stret
     return visits - np.divide(typical_visits * done_s, offered_s, out=visits.copy(), where=offered_s > 0)
 
 
-def growing_queue_table(traffic: Traffic, queues: Sequence[GrowingQueue]) -> Table:
+def growing_queue_table(traffic: Traffic, queues: Sequence[GrowingQueue]) -> Table[GrowingQueueRow]:
     """Build the ``growing_queues`` table, with one row for each of *queues*."""
     rows = []
     for queue in queues:
         stop, edges_s = traffic.plan.stops[queue.stop], traffic.slots.edges_s
         rows.append(
-            {
-                "step": stop.name,
-                "pod": stop.replica_name(queue.replica),
-                "limit": limiting_resource(
-                    stop, queue.replica, float(edges_s[queue.slots[-1]]), is_cpu_bound=queue.is_cpu_bound
+            GrowingQueueRow(
+                step=stop.name,
+                pod=stop.replica_name(queue.replica),
+                limit=(
+                    limiting_resource(
+                        stop, queue.replica, float(edges_s[queue.slots[-1]]), is_cpu_bound=queue.is_cpu_bound
+                    )
                 ),
-                "phase": PHASES[traffic.slots.phase[queue.slots[0]]],
-                "from_s": float(edges_s[queue.slots[0]]),
-                "to_s": float(edges_s[queue.slots[-1] + 1]),
-                "offered_rate": queue.offered_rate,
-                "served_rate": queue.served_rate,
-                "growth_rate": queue.offered_rate - queue.served_rate,
-                "endless": queue.endless,
-            }
+                phase=PHASES[traffic.slots.phase[queue.slots[0]]],
+                from_s=float(edges_s[queue.slots[0]]),
+                to_s=float(edges_s[queue.slots[-1] + 1]),
+                offered_rate=queue.offered_rate,
+                served_rate=queue.served_rate,
+                growth_rate=queue.offered_rate - queue.served_rate,
+                endless=queue.endless,
+            )
         )
-    return GROWING_QUEUES.table(rows)
+    return GROWING_QUEUES.build(rows)
 
 
 def count_in_endless_queues(traffic: Traffic, queues: Sequence[GrowingQueue]) -> NDArray:

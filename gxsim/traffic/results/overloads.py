@@ -1,12 +1,13 @@
 """Find when a step receives more than its busiest pod can serve, why, and until when its queue lasts."""
 
 from collections.abc import Iterator
-from typing import Any
+from typing import Annotated
 
 import numpy as np
+from msgspec import structs
 from numpy.typing import NDArray
 
-from gxsim.model.base.table import Column, Table, TableSchema
+from gxsim.model.base.table import Row, Table, TableSchema
 from gxsim.traffic.capacity import LIMITS, is_sticky, limiting_resource
 from gxsim.traffic.offered_load import OfferedLoad, offered_loads
 from gxsim.traffic.results.placeholders import is_limit_assumed
@@ -24,33 +25,34 @@ BUSY = 0.5  # assumed: a slot in which no pod reaches this utilisation has no ov
 MIN_RETRY_FACTOR, SIGMAS = 1.2, 4.0  # assumed: retries must multiply calls by this factor, and beyond random variation
 BRIEF_S = 10.0  # assumed: shorter overloads, and shorter gaps between them, are insignificant
 
-OVERLOADS = TableSchema(
-    "overloads",
-    "Intervals in which the configured load, with or without retries, saturates the busiest pod of a step. "
-    "Values are for the worst moment, and rates cover all paths; absent if there is no overload",
-    (
-        Column("step", str, "Step of a request path; `A > B`: the connections of A to B"),
-        Column("from_s", float, "Start of the overload"),
-        Column("to_s", float, "End of the overload"),
-        Column("busy_until_s", float, "When the pods have worked off their queues"),
-        Column("cause", str, f"Cause: {', '.join((START, BURST, PROFILE, TRACE, LESS_CAPACITY, RETRIES))}"),
-        Column("population", str, "Population whose rate rose most; empty: none rose"),
-        Column("ended_by", str, f"{LOAD_FALLS} or {MORE_CAPACITY}; empty: it lasts to the end of the run"),
-        Column("offered_rate", float, "Requests per second that users send, excluding retries and closed-loop users"),
-        Column("retried_rate", float, "Requests per second including retries, if those are the cause"),
-        Column("saturation_rate", float, "Requests per second that saturate the busiest pod"),
-        Column("pods", int, "Pods that receive requests"),
-        Column("pods_at_start", int, "Pods that received requests at the start of the run"),
-        Column("pod", str, "Most loaded pod or edge host"),
-        Column("node", str, "Node of that pod"),
-        Column("limit", str, f"Limiting resource: {', '.join(LIMITS)}"),
-        Column("pod_servers", float, "Servers, cores or connections of that pod"),
-        Column("taken_s", float, "Mean time that a call holds one of them"),
-        Column("bounded", bool, "Whether the pod rejects requests that exceed its queue length or timeout"),
-        Column("assumed", bool, "Whether the limit is a placeholder; its capacity is then empty"),
-    ),
-    given_by=("gxsim run", "gxsim paths"),
-)
+
+class StepOverloadRow(Row, frozen=True):
+    """Intervals in which the configured load, with or without retries, saturates the busiest pod of a step. Values
+    are for the worst moment, and rates cover all paths; absent if there is no overload.
+    """
+
+    step: Annotated[str, "Step of a request path; `A > B`: the connections of A to B"]
+    from_s: Annotated[float, "Start of the overload"]
+    to_s: Annotated[float, "End of the overload"]
+    busy_until_s: Annotated[float, "When the pods have worked off their queues"]
+    cause: Annotated[str, f"Cause: {', '.join((START, BURST, PROFILE, TRACE, LESS_CAPACITY, RETRIES))}"]
+    population: Annotated[str | None, "Population whose rate rose most; empty: none rose"]
+    ended_by: Annotated[str | None, f"{LOAD_FALLS} or {MORE_CAPACITY}; empty: it lasts to the end of the run"]
+    offered_rate: Annotated[float, "Requests per second that users send, excluding retries and closed-loop users"]
+    retried_rate: Annotated[float | None, "Requests per second including retries, if those are the cause"]
+    saturation_rate: Annotated[float | None, "Requests per second that saturate the busiest pod"]
+    pods: Annotated[int, "Pods that receive requests"]
+    pods_at_start: Annotated[int, "Pods that received requests at the start of the run"]
+    pod: Annotated[str, "Most loaded pod or edge host"]
+    node: Annotated[str, "Node of that pod"]
+    limit: Annotated[str, f"Limiting resource: {', '.join(LIMITS)}"]
+    pod_servers: Annotated[float | None, "Servers, cores or connections of that pod"]
+    taken_s: Annotated[float | None, "Mean time that a call holds one of them"]
+    bounded: Annotated[bool, "Whether the pod rejects requests that exceed its queue length or timeout"]
+    assumed: Annotated[bool, "Whether the limit is a placeholder; its capacity is then empty"]
+
+
+OVERLOADS = TableSchema.of(StepOverloadRow, "overloads", given_by=("gxsim run", "gxsim paths"))
 
 
 class Overloads:
@@ -72,10 +74,10 @@ class Overloads:
         self.busy = [utilisation_by_slot(traffic, stop_index) for stop_index in range(len(stops))]
         self.loads = self._compute_loads()
 
-    def table(self) -> Table:
+    def table(self) -> Table[StepOverloadRow]:
         """Build the ``overloads`` table, in order of time."""
         rows = [row for stop_index in self.loads for row in self._rows(stop_index)]
-        return OVERLOADS.table(sorted(rows, key=lambda row: row["from_s"]))
+        return OVERLOADS.build(sorted(rows, key=lambda row: row.from_s))
 
     def mean_load(self, stop_index: int, slots: NDArray) -> tuple[NDArray, NDArray]:
         """Return the mean utilisation and calls per second that the configured load gives each pod of a Service or
@@ -128,7 +130,7 @@ class Overloads:
         shares = np.array([route.path.share for route in plan.routes])
         return (1 - limited / sent.clip(min=1)).T[self.slot] * shares / shares.sum()
 
-    def _rows(self, stop_index: int) -> Iterator[dict[str, Any]]:
+    def _rows(self, stop_index: int) -> Iterator[StepOverloadRow]:
         """Yield an ``overloads`` row for each overload of the Service or pool ``plan.stops[stop_index]``.
 
         Overloads by the configured load come first, followed by those that retries sustain.
@@ -150,7 +152,7 @@ class Overloads:
             lengths_s = self.lengths_s[pieces]
             row = self._row(stop_index, first, past, pieces[np.searchsorted(lengths_s.cumsum(), lengths_s.sum() / 2)])
             factor = np.average(factors[self.slot[pieces]], weights=lengths_s)
-            yield row | {"cause": RETRIES, "retried_rate": float(factor * row["offered_rate"])}
+            yield structs.replace(row, cause=RETRIES, retried_rate=float(factor * row.offered_rate))
 
     def _fill_short_gaps(self, mask: NDArray) -> NDArray:
         """Return a copy of *mask*, one flag per piece of time, with the gaps shorter than ``BRIEF_S`` set to True."""
@@ -175,7 +177,7 @@ class Overloads:
         )
         return np.divide(all_tries, first_tries, out=np.ones(slots), where=is_significant)
 
-    def _row(self, stop_index: int, first: int, past: int, worst: int) -> dict[str, Any]:
+    def _row(self, stop_index: int, first: int, past: int, worst: int) -> StepOverloadRow:
         """Build the ``overloads`` row of a Service or pool that is overloaded in the time pieces ``range(first,
         past)``.
 
@@ -193,27 +195,27 @@ class Overloads:
         ended_by = None
         if past < len(sent):
             ended_by = LOAD_FALLS if (self.rates[past] < self.rates[past - 1]).any() else MORE_CAPACITY
-        return {
-            "step": stop.name,
-            "from_s": float(self.edges_s[first]),
-            "to_s": float(self.edges_s[past]),
-            "busy_until_s": self._busy_until_s(stop_index, past),
-            "cause": cause,
-            "population": rise and rise[1],
-            "ended_by": ended_by,
-            "offered_rate": float(sent[worst]),
-            "retried_rate": None,
-            "saturation_rate": float(sent[worst] / load.utilisation[worst, replica]),
-            "pods": int(np.count_nonzero(load.visits[worst])),
-            "pods_at_start": int((stop.endpoints.target[0] >= 0).sum()),
-            "pod": stop.replica_name(replica),
-            "node": self.traffic.plan.node_names[stop.endpoints.replicas.node[replica]],
-            "limit": limit,
-            "pod_servers": float(load.servers[worst, replica]),
-            "taken_s": float(load.work[worst, replica] / load.visits[worst, replica]),
-            "bounded": stop.is_bounded,
-            "assumed": is_limit_assumed(self.traffic.plan, stop, limit),
-        }
+        return StepOverloadRow(
+            step=stop.name,
+            from_s=float(self.edges_s[first]),
+            to_s=float(self.edges_s[past]),
+            busy_until_s=self._busy_until_s(stop_index, past),
+            cause=cause,
+            population=rise[1] if rise else None,
+            ended_by=ended_by,
+            offered_rate=float(sent[worst]),
+            retried_rate=None,
+            saturation_rate=float(sent[worst] / load.utilisation[worst, replica]),
+            pods=int(np.count_nonzero(load.visits[worst])),
+            pods_at_start=int((stop.endpoints.target[0] >= 0).sum()),
+            pod=stop.replica_name(replica),
+            node=self.traffic.plan.node_names[stop.endpoints.replicas.node[replica]],
+            limit=limit,
+            pod_servers=float(load.servers[worst, replica]),
+            taken_s=float(load.work[worst, replica] / load.visits[worst, replica]),
+            bounded=stop.is_bounded,
+            assumed=is_limit_assumed(self.traffic.plan, stop, limit),
+        )
 
     def _busy_until_s(self, stop_index: int, past: int) -> float:
         """Return when a Service or pool has recovered from an overload that ends before the time piece *past*.

@@ -2,11 +2,14 @@
 
 from collections.abc import Container, Iterable
 
-from gxsim.model.base.table import Table
+from msgspec import structs
+
+from gxsim.model.base.table import Row, Table
 from gxsim.model.spec.call_tree import USER
 from gxsim.model.spec.request_paths import UNKNOWN_SERVERS
 from gxsim.traffic.capacity import CPU
 from gxsim.traffic.topology.routes import RouteStop, TrafficPlan
+lazy from gxsim.traffic.results.saturation import SaturationRow
 
 PERIOD_COLUMNS = ("lasts_s", "from_s", "to_s")  # the other durations in a table by path are latencies
 STEP_COLUMNS = {
@@ -45,7 +48,7 @@ def is_limit_assumed(plan: TrafficPlan, stop: RouteStop, limit: str) -> bool:
     return stop.station.has_stand_in_servers or stop.name in find_untimed_steps(plan)
 
 
-def hide_assumed_latency(table: Table, plan: TrafficPlan) -> Table:
+def hide_assumed_latency[R: Row](table: Table[R], plan: TrafficPlan) -> Table[R]:
     """Empty the latencies in *table*, except in the rows of the paths of *plan* that have all their service times."""
     untimed = find_untimed_paths(plan)
     if not untimed:
@@ -90,9 +93,10 @@ def _empty_cells(table: Table, columns: Iterable[str], key: str, values: Contain
     return table.schema.table(row | empty if row[key] in values else row for row in table.rows())
 
 
-def _rank_known_steps(saturation: Table) -> Table:
+def _rank_known_steps(saturation: Table[SaturationRow]) -> Table[SaturationRow]:
     """Move the steps of unknown capacity to the end, and make the first of the others the bottleneck."""
-    rows = sorted(saturation.rows(), key=lambda row: row["saturation_rate"] is None)
-    for position, row in enumerate(rows):
-        row["bottleneck"] = position == 0 and row["saturation_rate"] is not None
-    return saturation.schema.table(rows)
+    steps = sorted(saturation.records(), key=lambda step: step.saturation_rate is None)
+    return saturation.schema.build(
+        structs.replace(step, bottleneck=position == 0 and step.saturation_rate is not None)
+        for position, step in enumerate(steps)
+    )

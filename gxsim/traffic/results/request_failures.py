@@ -3,12 +3,12 @@
 import math
 from collections import defaultdict
 from collections.abc import Iterator
-from typing import Any, NamedTuple
+from typing import Annotated, NamedTuple
 
 import numpy as np
 from numpy.typing import NDArray
 
-from gxsim.model.base.table import Column, Table, TableSchema
+from gxsim.model.base.table import Row, Table, TableSchema
 from gxsim.model.spec.call_tree import call_stack, is_awaited_by_user
 from gxsim.simulation.dependencies.paths import is_lookup_certain
 from gxsim.traffic.capacity import call_tree_factory
@@ -22,24 +22,23 @@ from gxsim.traffic.topology.routes import RequestRoute, RouteStop, is_external
 from gxsim.traffic.vectorized import tally
 from gxsim.util.kernels.uptime import within
 
-REQUEST_FAILURES = TableSchema(
-    "request_failures",
-    "Failed requests by path, cause and step, largest count first. If several steps fail in one way at the same "
-    "time, requests are attributed in proportion to their failing endpoints",
-    (
-        Column("path", str, "Name of the request path", "Path"),
-        Column("step", str, "Step at which they fail; empty: before the first, or unknown", "Step"),
-        Column("cause", str, "Cause, named as in the columns of the table `paths`", "Cause"),
-        Column("failed", int, "Requests that fail", "Failed"),
-        Column(
-            "certain", bool, "Whether the failure is certain; false if the call is inferred or its DNS lookup assumed"
-        ),
-        Column("from_start", bool, "Whether they fail from the start; a later surge has its own row"),
-        Column("from_s", float, "Start of the first interval with such failures", "From"),
-        Column("to_s", float, "End of the last such interval", "To"),
-    ),
-    given_by=("gxsim paths",),
-)
+
+class RequestFailureRow(Row, frozen=True):
+    """Failed requests by path, cause and step, largest count first. If several steps fail in one way at the same
+    time, requests are attributed in proportion to their failing endpoints.
+    """
+
+    path: Annotated[str, "Name of the request path", "Path"]
+    step: Annotated[str, "Step at which they fail; empty: before the first, or unknown", "Step"]
+    cause: Annotated[str, "Cause, named as in the columns of the table `paths`", "Cause"]
+    failed: Annotated[int, "Requests that fail", "Failed"]
+    certain: Annotated[bool, "Whether the failure is certain; false if the call is inferred or its DNS lookup assumed"]
+    from_start: Annotated[bool, "Whether they fail from the start; a later surge has its own row"]
+    from_s: Annotated[float, "Start of the first interval with such failures", "From"]
+    to_s: Annotated[float, "End of the last such interval", "To"]
+
+
+REQUEST_FAILURES = TableSchema.of(RequestFailureRow, "request_failures", given_by=("gxsim paths",))
 LOAD_CAUSES = (tally.FULL, tally.TOO_LATE, tally.TIMED_OUT, tally.RATE_LIMITED)  # causes that can occur without a fault
 MIN_SIGNIFICANT_FAILURES = 10  # assumed: with this many failures per slot, several slots without any are not random
 SURGE_FACTOR, SURGE_SHARE = 2.0, 0.05  # assumed: how far a failure share must exceed the baseline to be a surge
@@ -89,9 +88,9 @@ class RequestFailures:
                     }
                     self.counts |= {key: part for key, part in parts.items() if part.any()}
 
-    def table(self) -> Table:
+    def table(self) -> Table[RequestFailureRow]:
         """Build the ``request_failures`` table, largest count first."""
-        return REQUEST_FAILURES.table(sorted(map(self._row, self.counts), key=lambda row: -row["failed"]))
+        return REQUEST_FAILURES.build(sorted(map(self._row, self.counts), key=lambda row: -row.failed))
 
     def _baseline_failures(self, counts: NDArray, sent: NDArray, *, is_load_related: bool) -> NDArray:
         """Return the part of the failures *counts* that continues failures from the first half of the initial period.
@@ -140,7 +139,7 @@ class RequestFailures:
             return float(ends_s[0]), float(ends_s[-1])
         return float(edges_s[failing[0]]), float(edges_s[failing[-1] + 1])
 
-    def _row(self, key: FailureKey) -> dict[str, Any]:
+    def _row(self, key: FailureKey) -> RequestFailureRow:
         (route_index, step, cause, from_start), plan = key, self.traffic.plan
         route = plan.routes[route_index]
         name = "" if step == UNKNOWN_STEP else route.steps[step]
@@ -153,16 +152,16 @@ class RequestFailures:
             is_certain = any(
                 is_denial_certain(plan.model, route.path, name, denial) for denial in route.denials[step].listed
             )
-        return {
-            "path": route.path.name,
-            "step": name,
-            "cause": tally.CAUSES[cause],
-            "failed": int(self.counts[key].sum()),
-            "certain": is_certain,
-            "from_start": from_start,
-            "from_s": 0.0 if from_start else from_s,
-            "to_s": to_s,
-        }
+        return RequestFailureRow(
+            path=route.path.name,
+            step=name,
+            cause=tally.CAUSES[cause],
+            failed=int(self.counts[key].sum()),
+            certain=is_certain,
+            from_start=from_start,
+            from_s=0.0 if from_start else from_s,
+            to_s=to_s,
+        )
 
     def _shift_lost_requests(self, route: RequestRoute, counts: NDArray) -> NDArray:
         """Move lost requests from a healthy period to the start of the next period, in which their pods ended.

@@ -1,8 +1,10 @@
 """Find paths whose requests succeed, after a retry or a wait, although the dependency graph shows an outage."""
 
+from typing import Annotated
+
 import numpy as np
 
-from gxsim.model.base.table import Column, Table, TableSchema
+from gxsim.model.base.table import Row, Table, TableSchema
 from gxsim.simulation.dependencies.graph import PATH
 from gxsim.simulation.dependencies.health import Health
 from gxsim.simulation.dependencies.propagation import FAILS
@@ -13,18 +15,20 @@ from gxsim.traffic.vectorized.tally import ANSWERED
 from gxsim.util.kernels.uptime import UpTime
 
 NEARLY_ALL = 0.9  # assumed: a few requests always succeed at the edges of an outage
-BRIDGED = TableSchema(
-    "bridged",
-    "Paths that are down in the dependency graph, although over 10% of their requests succeed or none "
-    "is sent; absent if there are none",
-    (
-        Column("path", str, "Name of the request path", "Path"),
-        Column("sent", int, "Requests sent while the path is down", "Sent"),
-        Column("failed", int, "Requests that fail in that time", "Failed"),
-        Column("by", str, f"What lets the other requests succeed: {RETRY}, {WAIT}, both or neither"),
-    ),
-    given_by=("gxsim run", "gxsim paths"),
-)
+
+
+class BridgedPathRow(Row, frozen=True):
+    """Paths that are down in the dependency graph, although over 10% of their requests succeed or none is sent;
+    absent if there are none.
+    """
+
+    path: Annotated[str, "Name of the request path", "Path"]
+    sent: Annotated[int, "Requests sent while the path is down", "Sent"]
+    failed: Annotated[int, "Requests that fail in that time", "Failed"]
+    by: Annotated[str, f"What lets the other requests succeed: {RETRY}, {WAIT}, both or neither"]
+
+
+BRIDGED = TableSchema.of(BridgedPathRow, "bridged", given_by=("gxsim run", "gxsim paths"))
 
 
 def bridged_tables(traffic: Traffic, health: Health) -> list[Table]:
@@ -43,8 +47,8 @@ def bridged_tables(traffic: Traffic, health: Health) -> list[Table]:
         failed = round(np.minimum((sent - answered).reshape(during.shape), during).sum())
         if not failed or failed < NEARLY_ALL * round(during.sum()):
             by = " ".join(_bridging_mechanisms(plan, route))
-            rows.append({"path": route.path.name, "sent": round(during.sum()), "failed": failed, "by": by})
-    return [BRIDGED.table(rows)] if rows else []
+            rows.append(BridgedPathRow(path=route.path.name, sent=round(during.sum()), failed=failed, by=by))
+    return [BRIDGED.build(rows)] if rows else []
 
 
 def _bridging_mechanisms(plan: TrafficPlan, route: RequestRoute) -> list[str]:

@@ -1,72 +1,75 @@
 """Report the request rate at which each step saturates, its limiting pod and resource, and its N-1 rate."""
 
 import math
-from typing import Any
+from typing import Annotated
 
 import numpy as np
 
-from gxsim.model.base.table import Column, Table, TableSchema
+from gxsim.model.base.table import Row, Table, TableSchema
 from gxsim.traffic.capacity import LIMITS, MeasuredLoad, TrafficCapacity, compute_capacity, is_sticky, limiting_resource
+from gxsim.traffic.results.overloads import StepOverloadRow
 from gxsim.traffic.results.replica_sums import replica_sums
 from gxsim.traffic.simulated import Traffic
 from gxsim.traffic.vectorized.tally import RATE_LIMITED, VISITS
 
-SATURATION = TableSchema(
-    "saturation",
-    "Total request rate that saturates the busiest pod of each step; the lowest is the bottleneck. N-1 rates assume "
-    "that the pods of the failed node are not replaced, that no standby is promoted, and that its users move to the "
-    "nearest other node",
-    (
-        Column("step", str, "Step of a request path; `A > B`: the connections of A to B", "Step"),
-        Column("visits_per_request", float, "Mean calls to this step per request", "Calls per request"),
-        Column("servers", float, "Concurrent requests that its pods can serve", "Servers"),
-        Column("saturation_rate", float, "Total requests per second that saturate the step", "Saturates at"),
-        Column("now_percent", float, "Mean load as a share of that rate", "Now"),
-        Column("worst_node", str, "Node whose failure lowers the rate most", "Worst node"),
-        Column(
-            "rate_without_it",
-            float,
-            "Saturation rate without that node; for a bypassed step, that of the next",
-            "N-1",
-        ),
-        Column("bottleneck", bool, "Whether this step saturates first"),
-        Column("offered_rate", float, "Peak requests per second during the run"),
-        Column("peak_percent", float, "Peak load as a share of the saturation rate", "At peak"),
-        Column("peak_from_s", float, "Start of the peak; empty: the load is constant"),
-        Column("peak_to_s", float, "End of the peak"),
-        Column("pod", str, "Pod or edge host that saturates first", "Busiest pod"),
-        Column("node", str, "Node of that pod"),
-        Column("limit", str, f"Limiting resource: {', '.join(LIMITS)}", "Limit"),
-        Column("pod_servers", float, "Servers, cores or connections of that pod"),
-        Column("taken_s", float, "Mean time that a call holds one of them"),
-        Column("rate_without_cache", float, "Saturation rate if every cache misses; empty: unchanged", "Without cache"),
-        Column("short_pod", str, "Pod that gets the fewest connections when pools exceed the database's limit"),
-        Column("short_from_s", float, "Start of that shortage"),
-        Column("short_connections", int, "Connections that it gets then"),
-        Column("short_rate", float, "Total requests per second that saturate those connections"),
-        Column("short_by_default", bool, "Whether that limit is the database's default, which bounds no other column"),
-        Column("later_pods", int, "Peak number of pods, if the step is scaled up during the run"),
-        Column(
-            "later_rate", float, "Saturation rate with those pods; other columns describe the initial pods", "Scaled up"
-        ),
-    ),
-    given_by=("gxsim run", "gxsim paths"),
-)
+
+class SaturationRow(Row, frozen=True):
+    """Total request rate that saturates the busiest pod of each step; the lowest is the bottleneck. N-1 rates assume
+    that the pods of the failed node are not replaced, that no standby is promoted, and that its users move to the
+    nearest other node.
+    """
+
+    step: Annotated[str, "Step of a request path; `A > B`: the connections of A to B", "Step"]
+    visits_per_request: Annotated[float, "Mean calls to this step per request", "Calls per request"]
+    servers: Annotated[float | None, "Concurrent requests that its pods can serve", "Servers"]
+    saturation_rate: Annotated[float | None, "Total requests per second that saturate the step", "Saturates at"]
+    now_percent: Annotated[float | None, "Mean load as a share of that rate", "Now"]
+    worst_node: Annotated[str, "Node whose failure lowers the rate most", "Worst node"]
+    rate_without_it: Annotated[
+        float | None, "Saturation rate without that node; for a bypassed step, that of the next", "N-1"
+    ]
+    bottleneck: Annotated[bool, "Whether this step saturates first"]
+    offered_rate: Annotated[float, "Peak requests per second during the run"]
+    peak_percent: Annotated[float | None, "Peak load as a share of the saturation rate", "At peak"]
+    peak_from_s: Annotated[float | None, "Start of the peak; empty: the load is constant"]
+    peak_to_s: Annotated[float | None, "End of the peak"]
+    pod: Annotated[str, "Pod or edge host that saturates first", "Busiest pod"]
+    node: Annotated[str, "Node of that pod"]
+    limit: Annotated[str, f"Limiting resource: {', '.join(LIMITS)}", "Limit"]
+    pod_servers: Annotated[float | None, "Servers, cores or connections of that pod"]
+    taken_s: Annotated[float | None, "Mean time that a call holds one of them"]
+    rate_without_cache: Annotated[
+        float | None, "Saturation rate if every cache misses; empty: unchanged", "Without cache"
+    ]
+    short_pod: Annotated[str | None, "Pod that gets the fewest connections when pools exceed the database's limit"]
+    short_from_s: Annotated[float | None, "Start of that shortage"]
+    short_connections: Annotated[int | None, "Connections that it gets then"]
+    short_rate: Annotated[float | None, "Total requests per second that saturate those connections"]
+    short_by_default: Annotated[
+        bool | None, "Whether that limit is the database's default, which bounds no other column"
+    ]
+    later_pods: Annotated[int | None, "Peak number of pods, if the step is scaled up during the run"]
+    later_rate: Annotated[
+        float | None, "Saturation rate with those pods; other columns describe the initial pods", "Scaled up"
+    ]
 
 
-def saturation_table(traffic: Traffic, overloads: Table) -> Table:
+SATURATION = TableSchema.of(SaturationRow, "saturation", given_by=("gxsim run", "gxsim paths"))
+
+
+def saturation_table(traffic: Traffic, overloads: Table[StepOverloadRow]) -> Table[SaturationRow]:
     """Build the ``saturation`` table, with one row per step that has work, the bottleneck first.
 
     A step that has work only when a cache misses has an infinite rate.
     """
-    baseline_s = min(overloads.columns["from_s"], default=0.0) or math.inf
+    baseline_s = min((overload.from_s for overload in overloads.records()), default=0.0) or math.inf
     capacities = measure_capacity(traffic, at_peak=True, baseline_s=baseline_s)
     used = np.flatnonzero(np.isfinite(np.minimum(capacities.saturation_rate, capacities.without_caches)))
     in_order = used[np.argsort(capacities.saturation_rate[used], kind="stable")]
-    return SATURATION.table(_row(traffic, capacities, stop_index) for stop_index in in_order.tolist())
+    return SATURATION.build(_row(traffic, capacities, stop_index) for stop_index in in_order.tolist())
 
 
-def _row(traffic: Traffic, capacities: TrafficCapacity, stop_index: int) -> dict[str, Any]:
+def _row(traffic: Traffic, capacities: TrafficCapacity, stop_index: int) -> SaturationRow:
     """Build the ``saturation`` row of the Service, edge proxy or connection pool ``plan.stops[stop_index]``."""
     stop, node_names = traffic.plan.stops[stop_index], traffic.plan.node_names
     replicas, replica = stop.endpoints.replicas, int(capacities.replica[stop_index])
@@ -76,33 +79,33 @@ def _row(traffic: Traffic, capacities: TrafficCapacity, stop_index: int) -> dict
     peak, *peak_s = traffic.load.peak()
     peak_from_s, peak_to_s = peak_s if len(traffic.load.times_s) > 1 else (None, None)
     average = capacities.rate - peak.sum() + sum(users.rate for users in traffic.plan.model.populations)
-    return {
-        "step": stop.name,
-        "visits_per_request": float(capacities.visits[stop_index]),
-        "servers": float(capacities.servers[stop_index]),
-        "saturation_rate": rate,
-        "now_percent": float(100 * average / rate) if rate else math.inf,
-        "worst_node": node_names[worst],
-        "rate_without_it": float(capacities.n_minus_1_rate[stop_index]),
-        "bottleneck": stop_index == capacities.bottleneck,
-        "offered_rate": capacities.rate,
-        "peak_percent": 100 * capacities.rate / rate if rate else math.inf,
-        "peak_from_s": peak_from_s,
-        "peak_to_s": peak_to_s,
-        "pod": stop.replica_name(replica),
-        "node": node_names[replicas.node[replica]],
-        "limit": limiting_resource(stop, replica, is_cpu_bound=capacities.is_cpu_bound[stop_index]),
-        "pod_servers": float(capacities.replica_servers[stop_index]),
-        "taken_s": float(capacities.taken_s[stop_index]),
-        "rate_without_cache": without_cache if without_cache < rate * (1 - 1e-9) else None,
-        "later_pods": later_pods,
-        "later_rate": later_rate,
-        "short_pod": shortage and stop.replica_name(shortage.replica),
-        "short_from_s": shortage and shortage.time_s,
-        "short_connections": shortage and shortage.connections,
-        "short_rate": shortage and shortage.rate,
-        "short_by_default": shortage and stop.pool_sizes and not stop.pool_sizes.accepted.is_configured,
-    }
+    return SaturationRow(
+        step=stop.name,
+        visits_per_request=float(capacities.visits[stop_index]),
+        servers=float(capacities.servers[stop_index]),
+        saturation_rate=rate,
+        now_percent=float(100 * average / rate) if rate else math.inf,
+        worst_node=node_names[worst],
+        rate_without_it=float(capacities.n_minus_1_rate[stop_index]),
+        bottleneck=stop_index == capacities.bottleneck,
+        offered_rate=capacities.rate,
+        peak_percent=100 * capacities.rate / rate if rate else math.inf,
+        peak_from_s=peak_from_s,
+        peak_to_s=peak_to_s,
+        pod=stop.replica_name(replica),
+        node=node_names[replicas.node[replica]],
+        limit=limiting_resource(stop, replica, is_cpu_bound=capacities.is_cpu_bound[stop_index]),
+        pod_servers=float(capacities.replica_servers[stop_index]),
+        taken_s=float(capacities.taken_s[stop_index]),
+        rate_without_cache=without_cache if without_cache < rate * (1 - 1e-9) else None,
+        later_pods=later_pods,
+        later_rate=later_rate,
+        short_pod=stop.replica_name(shortage.replica) if shortage else None,
+        short_from_s=shortage.time_s if shortage else None,
+        short_connections=shortage.connections if shortage else None,
+        short_rate=shortage.rate if shortage else None,
+        short_by_default=not stop.pool_sizes.accepted.is_configured if shortage and stop.pool_sizes else None,
+    )
 
 
 def measure_capacity(traffic: Traffic, *, at_peak: bool = False, baseline_s: float = math.inf) -> TrafficCapacity:

@@ -3,13 +3,14 @@
 import math
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace
-from typing import Any
+from typing import Annotated
 
 import numpy as np
+from msgspec import structs
 from numpy.typing import NDArray
 
 from gxsim.kube.state import CPU, ClusterState
-from gxsim.model.base.table import Column, Table, TableSchema
+from gxsim.model.base.table import Column, Row, Table, TableSchema
 from gxsim.model.spec.request_paths import Station
 from gxsim.traffic.results.caches import cache_table
 from gxsim.traffic.results.callers import caller_tables
@@ -53,157 +54,193 @@ FAILURES = {  # description of each cause, keyed by its column
     "no_lookup": "DNS lookup failed",
     "denied": "denied by a NetworkPolicy",
 }
-PATH = Column("path", str, "Name of the request path; all: every path together", "Path")
-POPULATION = Column("population", str, "Name of the population in the Model; all: all users together", "Users")
-PHASE = Column("phase", str, f"Phase of the run: {', '.join(PHASES)}", "Phase")
-USER_PHASE = Column(
-    "phase",
-    str,
-    f"Phase of the run: {', '.join(PHASES)}; or stopped: the part of a phase without responses",
-    "Phase",
-)
-STEP = Column("step", str, "Step of a request path: the name of what is called", "Step")
+PathName = Annotated[str, "Name of the request path; all: every path together", "Path"]
+PopulationName = Annotated[str, "Name of the population in the Model; all: all users together", "Users"]
+PhaseName = Annotated[str, f"Phase of the run: {', '.join(PHASES)}", "Phase"]
+UserPhaseName = Annotated[
+    str, f"Phase of the run: {', '.join(PHASES)}; or stopped: the part of a phase without responses", "Phase"
+]
+_LOWER_BOUND, _UPPER_BOUND = (f"{side} bound of its 95% confidence interval" for side in ("Lower", "Upper"))
+_FAILED = {cause: f"Requests that failed: {words}" for cause, words in FAILURES.items()}
 
-PATHS = TableSchema(
-    "paths",
-    "Count, outcome and latency of requests by path, population and phase. The 95% confidence intervals come from "
-    "eight batches per phase, and are empty if there are too few requests. They cover "
-    "variation between requests in this run, not between runs. Latencies are empty where a Service has an assumed "
-    "service time",
-    (
-        PATH,
-        POPULATION,
-        USER_PHASE,
-        Column("lasts_s", float, "How long the phase lasts"),
-        Column("sent", int, "Requests sent, excluding retries"),
-        Column("rate", float, "Requests sent per second", "Rate"),
-        Column("attempts", int, "Requests sent, including retries; only for all paths together"),
-        Column("answered", int, "Requests that succeeded"),
-        *(Column(cause, int, f"Requests that failed: {words}") for cause, words in FAILURES.items()),
-        Column("answered_percent", float, "Share of requests that succeeded, without any `excess`", "Success"),
-        Column("answered_low_percent", float, "Lower bound of its 95% confidence interval"),
-        Column("answered_high_percent", float, "Upper bound of its 95% confidence interval"),
-        Column("mean_s", float, "Mean latency of successful requests"),
-        *(
-            Column(f"{name}{side}_s", float, meaning.format(f"{100 * probability:g}"), name.replace("_", "."))
-            for name, probability in QUANTILES.items()
-            for side, meaning in (
-                ("", "p{} latency of successful requests"),
-                ("_low", "Lower bound of its 95% confidence interval"),
-                ("_high", "Upper bound of its 95% confidence interval"),
-            )
-        ),
-        Column(
-            "endless_queue_percent",
-            float,
-            "Share of requests that wait in a queue that grows without bound",
-        ),
-        Column("observed_p99_s", float, "p99 observed in this run, even if there are too few requests for an estimate"),
-        Column("excess", int, "Requests beyond what a queue that grows without bound can serve, timed out or not"),
-    ),
-    given_by=("gxsim run", "gxsim paths"),
-)
-WATERFALL = TableSchema(
-    "waterfall",
-    "Mean network, queueing and service time of each step, in call order",
-    (
-        PATH,
-        POPULATION,
-        PHASE,
-        Column("step", str, "What is called; answer: the response to the user", "Step"),
-        Column("visits", int, "Calls to the step"),
-        Column("travel_s", float, "Mean network time from the caller", "Network"),
-        Column("wait_s", float, "Mean time in its queue", "Queueing"),
-        Column("service_s", float, "Mean service time", "Service"),
-    ),
-    given_by=("gxsim run", "gxsim paths"),
-)
-STATIONS = TableSchema(
-    "stations",
-    "Utilisation of the pods behind each step. The theoretical wait is that of M/M/c (M/G/1, or Allen and Cunneen's "
-    "approximation for other service times) at each pod's own rate; busiest over mean is the imbalance of visits; "
-    "pods whose visits share a processor have its cores as servers",
-    (
-        STEP,
-        PHASE,
-        Column("pods", int, "Pods behind the step at a time, on average"),
-        Column("servers_per_pod", float, "Concurrent requests that a pod can serve"),
-        Column("visits_per_second", float, "Calls per second", "Calls"),
-        Column("utilisation_percent", float, "Share of the phase for which its servers are busy", "Utilisation"),
-        Column("busiest_percent", float, "Utilisation of the busiest pod", "Busiest pod"),
-        Column("busiest_over_mean", float, "Requests of the busiest pod over the mean of all pods"),
-        Column("wait_s", float, "Mean time in the queue", "Mean wait"),
-        Column("theory_wait_s", float, "Mean wait by queueing theory; empty where no formula applies", "Theory"),
-        Column("unserved_per_second", float, "Additional calls to pods that hang, refuse or are down", "Unserved"),
-        Column("no_endpoint_per_second", float, "Additional calls that find no endpoint"),
-    ),
-    given_by=("gxsim run", "gxsim paths"),
-)
-NO_VISITS = dict.fromkeys(column.name for column in STATIONS.columns) | {"visits_per_second": 0.0}
-TRAFFIC_NODES = TableSchema(
-    "traffic_nodes",
-    "Cores that requests use on each node if all service time is CPU time, compared with its documented load",
-    (
-        Column("node", str, "Name of the node", "Node"),
-        PHASE,
-        Column("visits_per_second", float, "Calls per second to its pods", "Calls"),
-        Column("busy_cores", float, "Cores that they keep busy, as a mean over the phase", "Busy cores"),
-        Column("cores", float, "Allocatable cores"),
-        Column("busy_percent", float, "Share of the cores that are busy"),
-        Column(
-            "documented_percent",
-            float,
-            "CPU utilisation from `nodeUsage` in the Model; empty: not documented",
-            "Documented",
-        ),
-    ),
-    given_by=("gxsim run", "gxsim paths"),
-)
-TRAFFIC_OVER_TIME = TableSchema(
-    "traffic_over_time",
-    "Rate, success and latency of all paths together over time; each value covers a whole interval and is not a peak",
-    (
-        POPULATION,
-        USER_PHASE,
-        Column("from_s", float, "When the interval begins"),
-        Column("to_s", float, "When it ends"),
-        Column("rate", float, "Requests sent per second, excluding retries"),
-        Column(
-            "attempts_rate", float, "Requests sent per second, including retries; empty: only some paths are counted"
-        ),
-        Column("answered_percent", float, "Share of requests that succeeded"),
-        *(
-            Column(f"{name}_s", float, f"p{100 * probability:g} latency of successful requests")
-            for name, probability in QUANTILES.items()
-        ),
-    ),
-    given_by=("gxsim run", "gxsim paths"),
-)
+
+class PathRow(Row, frozen=True):
+    """Count, outcome and latency of requests by path, population and phase. The 95% confidence intervals come from
+    eight batches per phase, and are empty if there are too few requests. They cover variation between requests in
+    this run, not between runs. Latencies are empty where a Service has an assumed service time.
+    """
+
+    path: PathName
+    population: PopulationName
+    phase: UserPhaseName
+    lasts_s: Annotated[float, "How long the phase lasts"]
+    sent: Annotated[int, "Requests sent, excluding retries"]
+    rate: Annotated[float, "Requests sent per second", "Rate"]
+    attempts: Annotated[int | None, "Requests sent, including retries; only for all paths together"]
+    answered: Annotated[int, "Requests that succeeded"]
+    edge_down: Annotated[int, _FAILED["edge_down"]]
+    rate_limited: Annotated[int, _FAILED["rate_limited"]]
+    no_endpoint: Annotated[int, _FAILED["no_endpoint"]]
+    refused: Annotated[int, _FAILED["refused"]]
+    no_connection: Annotated[int, _FAILED["no_connection"]]
+    no_answer: Annotated[int, _FAILED["no_answer"]]
+    full: Annotated[int, _FAILED["full"]]
+    read_only: Annotated[int, _FAILED["read_only"]]
+    lost: Annotated[int, _FAILED["lost"]]
+    timed_out: Annotated[int, _FAILED["timed_out"]]
+    too_late: Annotated[int, _FAILED["too_late"]]
+    needs_unmet: Annotated[int, _FAILED["needs_unmet"]]
+    no_lookup: Annotated[int, _FAILED["no_lookup"]]
+    denied: Annotated[int, _FAILED["denied"]]
+    answered_percent: Annotated[float | None, "Share of requests that succeeded, without any `excess`", "Success"]
+    answered_low_percent: Annotated[float | None, _LOWER_BOUND]
+    answered_high_percent: Annotated[float | None, _UPPER_BOUND]
+    mean_s: Annotated[float | None, "Mean latency of successful requests"]
+    p50_s: Annotated[float | None, "p50 latency of successful requests", "p50"]
+    p50_low_s: Annotated[float | None, _LOWER_BOUND, "p50"]
+    p50_high_s: Annotated[float | None, _UPPER_BOUND, "p50"]
+    p90_s: Annotated[float | None, "p90 latency of successful requests", "p90"]
+    p90_low_s: Annotated[float | None, _LOWER_BOUND, "p90"]
+    p90_high_s: Annotated[float | None, _UPPER_BOUND, "p90"]
+    p95_s: Annotated[float | None, "p95 latency of successful requests", "p95"]
+    p95_low_s: Annotated[float | None, _LOWER_BOUND, "p95"]
+    p95_high_s: Annotated[float | None, _UPPER_BOUND, "p95"]
+    p99_s: Annotated[float | None, "p99 latency of successful requests", "p99"]
+    p99_low_s: Annotated[float | None, _LOWER_BOUND, "p99"]
+    p99_high_s: Annotated[float | None, _UPPER_BOUND, "p99"]
+    p99_9_s: Annotated[float | None, "p99.9 latency of successful requests", "p99.9"]
+    p99_9_low_s: Annotated[float | None, _LOWER_BOUND, "p99.9"]
+    p99_9_high_s: Annotated[float | None, _UPPER_BOUND, "p99.9"]
+    endless_queue_percent: Annotated[float, "Share of requests that wait in a queue that grows without bound"]
+    observed_p99_s: Annotated[
+        float | None, "p99 observed in this run, even if there are too few requests for an estimate"
+    ]
+    excess: Annotated[int, "Requests beyond what a queue that grows without bound can serve, timed out or not"]
+
+    @property
+    def failures(self) -> dict[str, int]:
+        """The failed requests for each cause in ``FAILURES``."""
+        return {cause: getattr(self, cause) for cause in FAILURES}
+
+    def get_quantile_s(self, name: str) -> tuple[float | None, float | None, float | None]:
+        """Return the latency quantile *name*, one of ``QUANTILES``, with its lower and upper bound."""
+        return getattr(self, f"{name}_s"), getattr(self, f"{name}_low_s"), getattr(self, f"{name}_high_s")
+
+    def is_endless(self, name: str) -> bool:
+        """Return True if an endlessly growing queue distorts the quantile *name*.
+
+        Quantiles below p99 count as distorted whenever p99 is.
+        """
+        return self.endless_queue_percent > 100 * (1 - max(QUANTILES[name], QUANTILES["p99"]))
+
+
+PATHS = TableSchema.of(PathRow, "paths", given_by=("gxsim run", "gxsim paths"))
+
+
+class WaterfallRow(Row, frozen=True):
+    """Mean network, queueing and service time of each step, in call order."""
+
+    path: PathName
+    population: PopulationName
+    phase: PhaseName
+    step: Annotated[str, "What is called; answer: the response to the user", "Step"]
+    visits: Annotated[int, "Calls to the step"]
+    travel_s: Annotated[float, "Mean network time from the caller", "Network"]
+    wait_s: Annotated[float | None, "Mean time in its queue", "Queueing"]
+    service_s: Annotated[float | None, "Mean service time", "Service"]
+
+
+WATERFALL = TableSchema.of(WaterfallRow, "waterfall", given_by=("gxsim run", "gxsim paths"))
+
+
+class StationRow(Row, frozen=True):
+    """Utilisation of the pods behind each step. The theoretical wait is that of M/M/c (M/G/1, or Allen and Cunneen's
+    approximation for other service times) at each pod's own rate; busiest over mean is the imbalance of visits; pods
+    whose visits share a processor have its cores as servers.
+    """
+
+    step: Annotated[str, "Step of a request path: the name of what is called", "Step"]
+    phase: PhaseName
+    pods: Annotated[int, "Pods behind the step at a time, on average"]
+    servers_per_pod: Annotated[float | None, "Concurrent requests that a pod can serve"]
+    visits_per_second: Annotated[float, "Calls per second", "Calls"]
+    utilisation_percent: Annotated[float | None, "Share of the phase for which its servers are busy", "Utilisation"]
+    busiest_percent: Annotated[float | None, "Utilisation of the busiest pod", "Busiest pod"]
+    busiest_over_mean: Annotated[float | None, "Requests of the busiest pod over the mean of all pods"]
+    wait_s: Annotated[float | None, "Mean time in the queue", "Mean wait"]
+    theory_wait_s: Annotated[float | None, "Mean wait by queueing theory; empty where no formula applies", "Theory"]
+    unserved_per_second: Annotated[float, "Additional calls to pods that hang, refuse or are down", "Unserved"]
+    no_endpoint_per_second: Annotated[float, "Additional calls that find no endpoint"]
+
+
+STATIONS = TableSchema.of(StationRow, "stations", given_by=("gxsim run", "gxsim paths"))
+
+
+class NodeTrafficRow(Row, frozen=True):
+    """Cores that requests use on each node if all service time is CPU time, compared with its documented load."""
+
+    node: Annotated[str, "Name of the node", "Node"]
+    phase: PhaseName
+    visits_per_second: Annotated[float, "Calls per second to its pods", "Calls"]
+    busy_cores: Annotated[float | None, "Cores that they keep busy, as a mean over the phase", "Busy cores"]
+    cores: Annotated[float, "Allocatable cores"]
+    busy_percent: Annotated[float | None, "Share of the cores that are busy"]
+    documented_percent: Annotated[
+        float | None, "CPU utilisation from `nodeUsage` in the Model; empty: not documented", "Documented"
+    ]
+
+
+TRAFFIC_NODES = TableSchema.of(NodeTrafficRow, "traffic_nodes", given_by=("gxsim run", "gxsim paths"))
+
+
+class TrafficIntervalRow(Row, frozen=True):
+    """Rate, success and latency of all paths together over time; each value covers a whole interval and is not a
+    peak.
+    """
+
+    population: PopulationName
+    phase: UserPhaseName
+    from_s: Annotated[float, "When the interval begins"]
+    to_s: Annotated[float, "When it ends"]
+    rate: Annotated[float, "Requests sent per second, excluding retries"]
+    attempts_rate: Annotated[
+        float | None, "Requests sent per second, including retries; empty: only some paths are counted"
+    ]
+    answered_percent: Annotated[float | None, "Share of requests that succeeded"]
+    p50_s: Annotated[float | None, "p50 latency of successful requests"]
+    p90_s: Annotated[float | None, "p90 latency of successful requests"]
+    p95_s: Annotated[float | None, "p95 latency of successful requests"]
+    p99_s: Annotated[float | None, "p99 latency of successful requests"]
+    p99_9_s: Annotated[float | None, "p99.9 latency of successful requests"]
+
+
+TRAFFIC_OVER_TIME = TableSchema.of(TrafficIntervalRow, "traffic_over_time", given_by=("gxsim run", "gxsim paths"))
 DELAYS = TableSchema(
     "delays",
     "Latency under each model of network delay",
     (
-        PATH,
-        POPULATION,
+        PATHS["path"],
+        PATHS["population"],
         Column("HYPOTHESIS_p50_s", float, "Median latency under each delay model: distance, links"),
         Column("HYPOTHESIS_p99_s", float, "p99 latency of successful requests"),
     ),
     given_by=("gxsim paths",),
 )
-LOAD_LATENCY = TableSchema(
-    "load_latency",
-    "Latency of all paths together as the load grows. The table path_load_latency adds the rows of each path",
-    (
-        Column("rate", float, "Requests of all users per second", "Rate"),
-        Column("saturation_percent", float, "Share of the rate at which the bottleneck saturates", "Of saturation"),
-        Column("answered", int, "Requests that succeeded"),
-        Column("mean_s", float, "Mean latency", "Mean"),
-        Column("p50_s", float, "Median latency", "p50"),
-        Column("p99_s", float, "p99 latency of successful requests", "p99"),
-        Column("path", str, f"Name of the request path, or {ALL} for all of them together"),
-    ),
-    given_by=("gxsim paths",),
-)
+
+
+class LoadLatencyRow(Row, frozen=True):
+    """Latency of all paths together as the load grows. The table path_load_latency adds the rows of each path."""
+
+    rate: Annotated[float, "Requests of all users per second", "Rate"]
+    saturation_percent: Annotated[float, "Share of the rate at which the bottleneck saturates", "Of saturation"]
+    answered: Annotated[int, "Requests that succeeded"]
+    mean_s: Annotated[float | None, "Mean latency", "Mean"]
+    p50_s: Annotated[float | None, "Median latency", "p50"]
+    p99_s: Annotated[float | None, "p99 latency of successful requests", "p99"]
+    path: Annotated[str, f"Name of the request path, or {ALL} for all of them together"]
+
+
+LOAD_LATENCY = TableSchema.of(LoadLatencyRow, "load_latency", given_by=("gxsim paths",))
 PATH_LOAD_LATENCY = replace(
     LOAD_LATENCY, name="path_load_latency", about="Latency of each path, and of all together, as the load grows"
 )
@@ -214,7 +251,7 @@ def traffic_tables(traffic: Traffic, state: ClusterState, *, shown: Traffic | No
     overloads = Overloads(traffic)
     queues, overloaded = find_growing_queues(overloads), overloads.table()
     shown = shown or traffic
-    tables = [
+    tables: list[Table] = [
         hide_assumed_latency(path_table(shown, queues), shown.plan),
         waterfall_table(traffic),
         station_table(traffic),
@@ -233,7 +270,7 @@ def traffic_tables(traffic: Traffic, state: ClusterState, *, shown: Traffic | No
 # ---- paths ----------------------------------------------------------------------------------------------------------
 
 
-def path_table(traffic: Traffic, queues: Sequence[GrowingQueue] = ()) -> Table:
+def path_table(traffic: Traffic, queues: Sequence[GrowingQueue] = ()) -> Table[PathRow]:
     """Build the ``paths`` table: rate, failures by cause and latency quantiles by path, population and phase."""
     rows, queued = [], count_in_endless_queues(traffic, queues)
     unserved = count_excess_requests(traffic, queues)
@@ -247,36 +284,30 @@ def path_table(traffic: Traffic, queues: Sequence[GrowingQueue] = ()) -> Table:
             excess = min(sent, math.ceil(_sum_group(traffic, unserved, path, population)[slots].sum()))
             if sent - excess < counts[ANSWERED]:
                 share, low, high = 100 * (sent - excess) / sent, None, None
-            row = {
-                "path": path,
-                "population": population,
-                "phase": USER_PHASES[phase],
-                "lasts_s": lasts_s,
-                "sent": sent,
-                "rate": sent / lasts_s,
-                "attempts": int(attempts[slots].sum()) if path == ALL and traffic.has_all_routes else None,
-                **{cause: int(count) for cause, count in zip(CAUSES, counts, strict=True)},
-                "answered_percent": share,
-                "answered_low_percent": low,
-                "answered_high_percent": high,
-                "mean_s": float(latency_s[slots].sum() / counts[ANSWERED]) if counts[ANSWERED] else None,
-                "endless_queue_percent": min(100.0, float(100 * waiting[slots].sum() / sent)) if sent else 0.0,
-                "observed_p99_s": float(quantile(pooled, QUANTILES["p99"])) if pooled.any() else None,
-                "excess": excess,
-            }
+            latencies_s = {}
             for name, probability in QUANTILES.items():
                 interval = _quantile_interval(histogram[slots], traffic.simulated_share[slots], probability, splits)
-                row[f"{name}_s"], row[f"{name}_low_s"], row[f"{name}_high_s"] = interval
+                latencies_s[f"{name}_s"], latencies_s[f"{name}_low_s"], latencies_s[f"{name}_high_s"] = interval
+            row = PathRow(
+                path=path,
+                population=population,
+                phase=USER_PHASES[phase],
+                lasts_s=lasts_s,
+                sent=sent,
+                rate=sent / lasts_s,
+                attempts=int(attempts[slots].sum()) if path == ALL and traffic.has_all_routes else None,
+                **{cause: int(count) for cause, count in zip(CAUSES, counts, strict=True)},
+                answered_percent=share,
+                answered_low_percent=low,
+                answered_high_percent=high,
+                mean_s=float(latency_s[slots].sum() / counts[ANSWERED]) if counts[ANSWERED] else None,
+                endless_queue_percent=min(100.0, float(100 * waiting[slots].sum() / sent)) if sent else 0.0,
+                observed_p99_s=float(quantile(pooled, QUANTILES["p99"])) if pooled.any() else None,
+                excess=excess,
+                **latencies_s,
+            )
             rows.append(row)
-    return PATHS.table(rows)
-
-
-def is_endless(row: Mapping[str, Any], name: str) -> bool:
-    """Return True if an endlessly growing queue distorts the quantile *name* in a row of the ``paths`` table.
-
-    Quantiles below p99 count as distorted whenever p99 is.
-    """
-    return bool(row["endless_queue_percent"] > 100 * (1 - max(QUANTILES[name], QUANTILES["p99"])))
+    return PATHS.build(rows)
 
 
 def _sum_group(traffic: Traffic, counts: NDArray, path: str, population: str) -> NDArray:
@@ -403,7 +434,7 @@ def _quantile_interval(
     return [value, max(0.0, value - half_width), value + half_width]
 
 
-def waterfall_table(traffic: Traffic) -> Table:
+def waterfall_table(traffic: Traffic) -> Table[WaterfallRow]:
     """Build the ``waterfall`` table: mean network, queueing and service time by path, population, phase and step."""
     rows = []
     populations = [population.name for population in traffic.plan.model.populations]
@@ -442,7 +473,7 @@ def waterfall_table(traffic: Traffic) -> Table:
                             "service_s": 0.0,
                         }
                     )
-    return WATERFALL.table(rows)
+    return WATERFALL.build(rows)
 
 
 def _population_slices(populations: list[str]) -> list[tuple[str, slice]]:
@@ -454,7 +485,7 @@ def _population_slices(populations: list[str]) -> list[tuple[str, slice]]:
 # ---- stations and nodes ---------------------------------------------------------------------------------------------
 
 
-def station_table(traffic: Traffic) -> Table:
+def station_table(traffic: Traffic) -> Table[StationRow]:
     """Build the ``stations`` table: visits, utilisation, imbalance and waits, by step and phase."""
     rows, is_closed_loop = [], any(population.users for population in traffic.plan.model.populations)
     with_own_times = {call.step for route in traffic.plan.routes for call in route.calls if call.service_time_s}
@@ -469,11 +500,23 @@ def station_table(traffic: Traffic) -> Table:
                 float(counts[stop_index].reshape(len(traffic.plan.entry), -1)[:, slots].sum() / lasts_s)
                 for counts in (traffic.tally.unserved, traffic.tally.unlisted)
             )
-            calls: dict[str, Any] = {"step": stop.name, "phase": PHASES[phase]}
-            calls |= {"unserved_per_second": unserved, "no_endpoint_per_second": unlisted}
+            idle = StationRow(
+                step=stop.name,
+                phase=PHASES[phase],
+                pods=int(live.sum()),
+                servers_per_pod=None,
+                visits_per_second=0.0,
+                utilisation_percent=None,
+                busiest_percent=None,
+                busiest_over_mean=None,
+                wait_s=None,
+                theory_wait_s=None,
+                unserved_per_second=unserved,
+                no_endpoint_per_second=unlisted,
+            )
             if not visits[live].any():
                 if unserved:
-                    rows.append(NO_VISITS | calls | {"pods": int(live.sum())})
+                    rows.append(idle)
                 continue
             utilisation = busy_s[live] / np.maximum(capacity_s[live], np.finfo(float).tiny)
             rates = visits[live] / alive_s[live]
@@ -492,19 +535,19 @@ def station_table(traffic: Traffic) -> Table:
             )
             servers = round(float(capacity_s.sum() / alive_s.sum()), 9)
             rows.append(
-                {
-                    **calls,
-                    "pods": max(1, round(float(alive_s.sum()) / lasts_s)),
-                    "servers_per_pod": servers,
-                    "visits_per_second": float(visits.sum() / lasts_s),
-                    "utilisation_percent": 100 * float(busy_s.sum() / capacity_s.sum()),
-                    "busiest_percent": 100 * float(utilisation.max()),
-                    "busiest_over_mean": float(rates.max() / rates.mean()),
-                    "wait_s": float(sums[WAIT].sum() / visits.sum()),
-                    "theory_wait_s": expected_s,
-                }
+                structs.replace(
+                    idle,
+                    pods=max(1, round(float(alive_s.sum()) / lasts_s)),
+                    servers_per_pod=servers,
+                    visits_per_second=float(visits.sum() / lasts_s),
+                    utilisation_percent=100 * float(busy_s.sum() / capacity_s.sum()),
+                    busiest_percent=100 * float(utilisation.max()),
+                    busiest_over_mean=float(rates.max() / rates.mean()),
+                    wait_s=float(sums[WAIT].sum() / visits.sum()),
+                    theory_wait_s=expected_s,
+                )
             )
-    return STATIONS.table(rows)
+    return STATIONS.build(rows)
 
 
 def _is_textbook_queue(station: Station) -> bool:
@@ -512,7 +555,7 @@ def _is_textbook_queue(station: Station) -> bool:
     return not (station.holds or station.changes or station.upstream or station.places)
 
 
-def node_traffic_table(traffic: Traffic, state: ClusterState) -> Table:
+def node_traffic_table(traffic: Traffic, state: ClusterState) -> Table[NodeTrafficRow]:
     """Build the ``traffic_nodes`` table: cores busy with requests by node and phase, beside the documented usage."""
     documented = {entry.node: entry.cpu_milli / 1000 for entry in traffic.plan.model.node_usage}
     rows = []
@@ -540,13 +583,13 @@ def node_traffic_table(traffic: Traffic, state: ClusterState) -> Table:
                     else None,
                 }
             )
-    return TRAFFIC_NODES.table(rows)
+    return TRAFFIC_NODES.build(rows)
 
 
 # ---- over time ------------------------------------------------------------------------------------------------------
 
 
-def time_series_table(traffic: Traffic, queues: Sequence[GrowingQueue] = ()) -> Table:
+def time_series_table(traffic: Traffic, queues: Sequence[GrowingQueue] = ()) -> Table[TrafficIntervalRow]:
     """Build the ``traffic_over_time`` table: rate, success and latency by population and reporting interval."""
     edges_s, lengths_s = traffic.slots.edges_s, traffic.slots.lengths_s
     rows = []
@@ -559,20 +602,22 @@ def time_series_table(traffic: Traffic, queues: Sequence[GrowingQueue] = ()) -> 
         for slot, phase in enumerate(_user_phases(traffic, outcomes)):
             sent = int(outcomes[:, slot].sum())
             answered = float(min(outcomes[ANSWERED, slot], sent - excess[slot]))
-            row = {
-                "population": population,
-                "phase": USER_PHASES[phase],
-                "from_s": float(edges_s[slot]),
-                "to_s": float(edges_s[slot + 1]),
-                "rate": sent / lengths_s[slot],
-                "attempts_rate": float(attempts[slot] / lengths_s[slot]) if traffic.has_all_routes else None,
-                "answered_percent": 100 * answered / sent if sent else None,
-            }
+            latencies_s = {}
             for name, probability in QUANTILES.items():
                 enough = counts[slot] * (1 - probability) >= 10  # a lower bar than for reported quantiles
-                row[f"{name}_s"] = float(values[name][slot]) if enough else None
+                latencies_s[f"{name}_s"] = float(values[name][slot]) if enough else None
+            row = TrafficIntervalRow(
+                population=population,
+                phase=USER_PHASES[phase],
+                from_s=float(edges_s[slot]),
+                to_s=float(edges_s[slot + 1]),
+                rate=sent / lengths_s[slot],
+                attempts_rate=float(attempts[slot] / lengths_s[slot]) if traffic.has_all_routes else None,
+                answered_percent=100 * answered / sent if sent else None,
+                **latencies_s,
+            )
             rows.append(row)
-    return TRAFFIC_OVER_TIME.table(rows)
+    return TRAFFIC_OVER_TIME.build(rows)
 
 
 # ---- comparisons ----------------------------------------------------------------------------------------------------
@@ -595,7 +640,7 @@ def delay_comparison_table(runs: Mapping[str, Traffic]) -> Table:
     )
 
 
-def path_load_latency_table(curve: Sequence[tuple[float, Traffic]], saturation_rate: float) -> Table:
+def path_load_latency_table(curve: Sequence[tuple[float, Traffic]], saturation_rate: float) -> Table[LoadLatencyRow]:
     """Build the ``path_load_latency`` table from the (rate, traffic) pairs of a load *curve*."""
     rows = []
     for rate, traffic in curve:
@@ -604,19 +649,19 @@ def path_load_latency_table(curve: Sequence[tuple[float, Traffic]], saturation_r
         for path, (outcomes, histogram, latency_s) in totals.items():
             answered = int(outcomes[ANSWERED].sum())
             rows.append(
-                {
-                    "rate": rate,
-                    "saturation_percent": 100 * rate / saturation_rate,
-                    "answered": answered,
-                    "mean_s": float(latency_s.sum() / answered) if answered else None,
-                    "p50_s": _quantile_interval(histogram, traffic.simulated_share, QUANTILES["p50"])[0],
-                    "p99_s": _quantile_interval(histogram, traffic.simulated_share, QUANTILES["p99"])[0],
-                    "path": path,
-                }
+                LoadLatencyRow(
+                    rate=rate,
+                    saturation_percent=100 * rate / saturation_rate,
+                    answered=answered,
+                    mean_s=float(latency_s.sum() / answered) if answered else None,
+                    p50_s=_quantile_interval(histogram, traffic.simulated_share, QUANTILES["p50"])[0],
+                    p99_s=_quantile_interval(histogram, traffic.simulated_share, QUANTILES["p99"])[0],
+                    path=path,
+                )
             )
-    return PATH_LOAD_LATENCY.table(rows)
+    return PATH_LOAD_LATENCY.build(rows)
 
 
-def load_latency_table(by_path: Table) -> Table:
+def load_latency_table(by_path: Table[LoadLatencyRow]) -> Table[LoadLatencyRow]:
     """Build the ``load_latency`` table from the totals in the table ``path_load_latency``. It has one row per rate."""
-    return LOAD_LATENCY.table(row for row in by_path.rows() if row["path"] == ALL)
+    return LOAD_LATENCY.build(row for row in by_path.records() if row.path == ALL)

@@ -5,7 +5,9 @@ from collections import ChainMap
 from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass, replace
 from fnmatch import fnmatchcase
-from typing import Any, NamedTuple
+from typing import NamedTuple
+
+from msgspec import structs
 
 from gxsim.analysis.inputs.input_summary import InputSummary, summarise_input
 from gxsim.analysis.runs.runner import SimulationStart
@@ -23,6 +25,7 @@ from gxsim.model.spec.scenario import Scenario
 from gxsim.simulation.dependencies.build import get_graph
 from gxsim.simulation.dependencies.graph import SERVICE
 from gxsim.util.units import listed
+lazy from gxsim.traffic.results.tables import PATHS, PathRow
 
 DOWNTIME, YEARLY = "downtime", "yearly_downtime"
 DURATION, PERCENT, HOLDS = "duration", "percent", "holds"  # units; a comparison is 1 if it holds, else 0
@@ -125,12 +128,12 @@ def _read_metric(tables: Mapping[str, Table], name: str, argument: str) -> Metri
     """
     value, remark = observe(tables, name, argument)
     if name == "answered":
-        paths = tables["paths"].schema.table(map(_without_queued, tables["paths"].rows()))
+        paths = PATHS.build(map(_without_queued, PATHS.read(tables)))
         in_time, _ = observe(ChainMap({"paths": paths}, tables), name, argument)  # type: ignore[arg-type]  # only read
         if in_time != value:
             return MetricValue(in_time, ENDLESS_QUEUE)
     if name in ("p50", "p99"):
-        path = argument if argument in tables["paths"].columns["path"] else argument.rpartition("/")[0]
+        path = argument if any(phase.path == argument for phase in PATHS.read(tables)) else argument.rpartition("/")[0]
         if (percent := observe(tables, "answered", path)[0]) is not None and percent < 99:
             remark = remark or f"only {percent:.3g}% of requests are answered"
     if name == "degraded" and observe(tables, "fewest", argument)[0] == 0:
@@ -138,9 +141,10 @@ def _read_metric(tables: Mapping[str, Table], name: str, argument: str) -> Metri
     return MetricValue(value, remark)
 
 
-def _without_queued(phase: dict[str, Any]) -> dict[str, Any]:
+def _without_queued(phase: PathRow) -> PathRow:
     """Return a row of the ``paths`` table in which requests in an unbounded queue count as not answered."""
-    return phase | {"answered": max(0, phase["answered"] - round(phase["sent"] * phase["endless_queue_percent"] / 100))}
+    queued = round(phase.sent * phase.endless_queue_percent / 100)
+    return structs.replace(phase, answered=max(0, phase.answered - queued))
 
 
 def _downtime_s(tables: Mapping[str, Table], pattern: str, excluded: Collection[str]) -> tuple[float, str]:

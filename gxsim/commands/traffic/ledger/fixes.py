@@ -1,7 +1,8 @@
 """The advice of ``gxsim ledger``. It follows from rules, and is not simulated."""
 
 from collections import defaultdict
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator, Mapping, Sequence
+from typing import Any
 
 from gxsim.analysis.advice.adviser import propose_for_impact
 from gxsim.analysis.base.fix_table import Fix, Label
@@ -9,8 +10,8 @@ from gxsim.analysis.outage.effects import Effect, WriteLoad
 from gxsim.analysis.outage.impact import Impact
 from gxsim.analysis.scenario.channel_impacts import channel_row
 from gxsim.analysis.scenario.result import Result
-from gxsim.analysis.scenario.traffic_problems import Row
 from gxsim.fabric.caliper_fit import CaliperFit
+from gxsim.fabric.capacity_tables import LEDGER_LIMIT
 from gxsim.model.spec.ledger import Ledger
 from gxsim.simulation.dependencies.graph import CHANNEL, DISK, NODE
 from gxsim.util.sentences import NamedNode, Sentence, gxsim_command, set_in_model
@@ -30,11 +31,9 @@ def find_fixes(run: Result, impacts: Sequence[Impact], fit: CaliperFit | None) -
     for action, keys in subjects.items():
         yield Fix(Label.TO_DO, action, tuple(keys))
     if not (impacts or run.case.scenario.faults):  # then the question is about latency
-        for limit in run.tables["ledger_limit"].rows():
-            if limit["local_low_latency_s"] is not None:
-                yield Fix(
-                    Label.TO_DO, f"Run the chaincode of {limit['channel']} beside each peer.", (limit["channel"],)
-                )
+        for limit in LEDGER_LIMIT.read(run.tables):
+            if limit.local_low_latency_s is not None:
+                yield Fix(Label.TO_DO, f"Run the chaincode of {limit.channel} beside each peer.", (limit.channel,))
 
 
 def identify_impact(impact: Impact) -> str:
@@ -42,7 +41,7 @@ def identify_impact(impact: Impact) -> str:
     return f"{impact.name} {impact.effect.name}"
 
 
-def find_channel_failure(run: Result, channel: str) -> Row | None:
+def find_channel_failure(run: Result, channel: str) -> Mapping[str, Any] | None:
     """Return the row of the table ``failing`` for *channel*, unless it stays up or is down from the start."""
     failures = (row for row in run.tables["failing"].rows() if (row["kind"], row["object"]) == (CHANNEL, channel))
     return next(failures, None)

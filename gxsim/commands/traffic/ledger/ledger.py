@@ -16,7 +16,7 @@ from gxsim.analysis.outage.impact import Impact, sort_impacts, worst_verdict
 from gxsim.analysis.runs.runner import RunSpec, simulate_failures
 from gxsim.analysis.runs.seeds import simulate_with_ranges
 from gxsim.analysis.runs.tables import RunTables
-from gxsim.analysis.scenario.channel_impacts import channel_row, find_capacity_impacts, find_load_test_impacts
+from gxsim.analysis.scenario.channel_impacts import find_capacity_impacts, find_load_test_impacts
 from gxsim.analysis.scenario.channels import build_channels
 from gxsim.analysis.scenario.data_plane import simulate_consensus
 from gxsim.analysis.scenario.result import Result
@@ -25,9 +25,12 @@ from gxsim.commands.traffic.ledger.fixes import find_fixes
 from gxsim.errors import Argument, ScenarioError
 from gxsim.fabric.caliper import CaliperReport, read_report
 from gxsim.fabric.caliper_fit import CaliperFit, fit_report
+from gxsim.fabric.capacity_tables import LEDGER_LIMIT
 from gxsim.fabric.elections import election_table
+from gxsim.fabric.inputs import LEDGER_INPUTS
 from gxsim.fabric.interruptions import interruption_table
-from gxsim.fabric.saturation import DURATION_S, saturation_sweep
+from gxsim.fabric.saturation import DURATION_S, LoadTestRow, saturation_sweep
+from gxsim.fabric.tables import get_channel_row
 from gxsim.loader.case import Case
 from gxsim.loader.files.fields import as_list
 from gxsim.loader.files.in_memory import expand_home
@@ -53,7 +56,7 @@ class LedgerAnswer(CommandResult):
     """
 
     result: Result
-    saturation: Table
+    saturation: Table[LoadTestRow]
     ranges: Table | None = None
     runs: int = 1
     fit: CaliperFit | None = None
@@ -92,14 +95,17 @@ class LedgerAnswer(CommandResult):
         """The harm to each channel, by its name: that of the run, and that of the write rates."""
         problems = {}
         for series in self.result.ledgers:
-            channel, limit = ObjectRef(CHANNEL, "", series.name), channel_row(self.result, "ledger_limit", series.name)
+            channel, limit = (
+                ObjectRef(CHANNEL, "", series.name),
+                get_channel_row(LEDGER_LIMIT, self.result.tables, series.name),
+            )
             impacts = list(_find_harm(self.result, channel))
             if not (impacts or series.committed.any()):
                 impacts.append(Impact(channel, Effect.NO_COMMITS))
-            rate = channel_row(self.result, "ledger_inputs", series.name)["writes_per_s"]
+            rate = get_channel_row(LEDGER_INPUTS, self.result.tables, series.name).writes_per_s
             impacts += find_capacity_impacts(limit, rate)
-            for load_test in self.saturation.rows() if self.rates else ():
-                if load_test["channel"] == series.name:
+            for load_test in self.saturation.records() if self.rates else ():
+                if load_test.channel == series.name:
                     impacts += find_load_test_impacts(limit, load_test)
             problems[series.name] = impacts
         return problems

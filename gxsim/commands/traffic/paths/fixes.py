@@ -5,13 +5,14 @@ from collections.abc import Iterator, Sequence
 
 from gxsim.analysis.base.fix_table import Fix, Label
 from gxsim.analysis.remediation.request_remedies import REMEDIES, SEE_ADVICE
-from gxsim.analysis.scenario.traffic_problems import Problem, Row, table_rows
+from gxsim.analysis.scenario.traffic_problems import Problem
 from gxsim.commands.traffic.paths.failure_groups import FailureGroup, group_failures
-from gxsim.commands.traffic.paths.local_routing import LOCAL_SERVICES
+from gxsim.commands.traffic.paths.local_routing import LOCAL_SERVICES, LocalServiceRow
 from gxsim.commands.traffic.paths.simulate import PathsAnswer
 from gxsim.model.k8s.cluster import Service
 from gxsim.model.k8s.names import split_key
 from gxsim.model.k8s.pod import PodTemplate
+from gxsim.traffic.results.denied_calls import DENIED_CALLS
 from gxsim.traffic.topology.routes import TrafficPlan
 from gxsim.util.sentences import Command, Option, Sentence, set_in_model
 from gxsim.util.units import listed
@@ -41,7 +42,7 @@ def find_fixes(result: PathsAnswer) -> list[Fix]:
     fixes += (Fix(Label.TO_DO, problem.fix, (identify_problem(problem),)) for problem in result.problems if problem.fix)
     fixes += _remedy_steps(result, failures)
     fixes += _find_needs(result)
-    if services := table_rows(result.tables, LOCAL_SERVICES.name):
+    if services := LOCAL_SERVICES.read(result.tables):
         fixes.append(_route_locally(services))
     return fixes
 
@@ -60,11 +61,11 @@ def find_stopping_pods(plan: TrafficPlan) -> Iterator[tuple[Service, PodTemplate
 
 def _allow_denied_calls(result: PathsAnswer, failures: Sequence[FailureGroup]) -> Iterator[Fix]:
     steps = {group.step for group in failures if group.cause in ("denied", "needs_unmet")}
-    for call in table_rows(result.tables, "denied_calls"):
-        if call["played"] and call["step"] in steps:
-            target = "DNS" if call["lookup"] else call["called"]
-            action = f"Allow {call['caller']} to reach {target} on {call['port']} in the NetworkPolicies."
-            yield Fix(Label.TO_DO, action, (call["step"],))
+    for call in DENIED_CALLS.read(result.tables):
+        if call.played and call.step in steps:
+            target = "DNS" if call.lookup else call.called
+            action = f"Allow {call.caller} to reach {target} on {call.port} in the NetworkPolicies."
+            yield Fix(Label.TO_DO, action, (call.step,))
 
 
 def _check_entry_nodes(result: PathsAnswer) -> Fix:
@@ -111,10 +112,10 @@ def _find_needs(result: PathsAnswer) -> Iterator[Fix]:
         yield Fix(Label.NEEDS, Sentence(usage, Option("-f", "usage.csv")), (UNMEASURED_CPU,))
 
 
-def _route_locally(services: Sequence[Row]) -> Fix:
+def _route_locally(services: Sequence[LocalServiceRow]) -> Fix:
     """Advise ``externalTrafficPolicy: Local`` on *services*, with its risk."""
-    keys = [service["service"] for service in services]
-    action = "Set" if all(service["health_checked"] for service in services) else "Add node health checks, then set"
+    keys = [service.service for service in services]
+    action = "Set" if all(service.health_checked for service in services) else "Add node health checks, then set"
     commands = tuple(
         Command("kubectl", ("-n", namespace, "patch", "service", name, "-p", LOCAL_PATCH))
         for namespace, name in map(split_key, keys)
@@ -123,10 +124,10 @@ def _route_locally(services: Sequence[Row]) -> Fix:
     return Fix(Label.TO_DO, text, (LOCAL_POLICY,), commands=commands)
 
 
-def _describe_risk(services: Sequence[Row]) -> str:
+def _describe_risk(services: Sequence[LocalServiceRow]) -> str:
     """Say what happens to the users of a node that has no ready pod of one of the *services*."""
-    unchecked = [service for service in services if not service["health_checked"]]
-    is_single = any(service["min_pods"] == 1 for service in unchecked or services)
+    unchecked = [service for service in services if not service.health_checked]
+    is_single = any(service.min_pods == 1 for service in unchecked or services)
     pods = "only pod" if is_single else "pods"
     risk = f"Risk: if a drain moves a node's {pods}, its users fail until a health check notices."
     return f"{risk} trafficDistribution: PreferClose (by zone) avoids that." if unchecked else risk

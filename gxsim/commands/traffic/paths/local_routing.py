@@ -6,17 +6,18 @@ Both runs are short and get the same requests, so they differ only by the policy
 import math
 from collections.abc import Collection, Iterator, Mapping
 from dataclasses import replace
-from typing import NamedTuple
+from typing import Annotated, NamedTuple
 
 import numpy as np
 
-from gxsim.analysis.scenario.traffic_problems import Row, all_users
+from gxsim.analysis.scenario.traffic_problems import all_users
 from gxsim.commands.traffic.paths.simulate import LocalOverload, PathsAnswer, simulate_paths
 from gxsim.loader.case import Case
-from gxsim.model.base.table import Column, Table, TableSchema
+from gxsim.model.base.table import Row, Table, TableSchema
 from gxsim.simulation.dependencies.proxies import EXPOSED
 from gxsim.traffic.results.request_failures import LOAD_CAUSES
-from gxsim.traffic.results.tables import ALL, PATH, POPULATION, is_endless
+from gxsim.traffic.results.saturation import SATURATION
+from gxsim.traffic.results.tables import ALL, PATHS, PathName, PathRow, PopulationName
 from gxsim.traffic.topology.kube_proxy import ANYWHERE, LOCAL, routing_policy
 from gxsim.traffic.topology.load_balancers import find_load_balancer
 from gxsim.traffic.topology.routes import RouteStop, TrafficPlan, is_external
@@ -27,33 +28,35 @@ TRIAL_REQUESTS = 100_000  # gives a median for every path and population with 0.
 MIN_GAIN_SHARE, MIN_GAIN_S = 0.1, 0.005  # of the mean latency of all users, for the change to be worth its risk
 MAX_EXTRA_FAILURE_SHARE = 0.001  # timing alone moves this many requests across a rate limit or a timeout
 
-LOCAL_ROUTING = TableSchema(
-    "local_routing",
-    "Latency before and after externalTrafficPolicy: Local is set on the `local_services`, from two short runs with "
-    "the same requests. Present only if that is faster on average and no more requests fail",
-    (
-        PATH,
-        POPULATION,
-        Column("sent", int, "Requests sent in each run"),
-        Column("p50_s", float, "Median latency as configured", "p50"),
-        Column("local_p50_s", float, "Median latency with the policy", "p50 if Local"),
-        Column("p99_s", float, "p99 latency as configured", "p99"),
-        Column("local_p99_s", float, "p99 latency with the policy", "p99 if Local"),
-    ),
-    given_by=("gxsim paths",),
-)
-LOCAL_SERVICES = TableSchema(
-    "local_services",
-    "Services for which externalTrafficPolicy: Local is proposed, with its cost in availability and capacity",
-    (
-        Column("service", str, "The Service", "Service"),
-        Column("min_pods", int, "Fewest pods on a node that has any", "Pods per node"),
-        Column("health_checked", bool, "Whether a load balancer avoids nodes without a pod", "Health check"),
-        Column("saturation_rate", float, "Requests per second that saturate the bottleneck of all paths"),
-        Column("local_saturation_rate", float, "The same with the policy on all these Services"),
-    ),
-    given_by=("gxsim paths",),
-)
+
+class LocalRoutingRow(Row, frozen=True):
+    """Latency before and after externalTrafficPolicy: Local is set on the `local_services`, from two short runs with
+    the same requests. Present only if that is faster on average and no more requests fail.
+    """
+
+    path: PathName
+    population: PopulationName
+    sent: Annotated[int, "Requests sent in each run"]
+    p50_s: Annotated[float | None, "Median latency as configured", "p50"]
+    local_p50_s: Annotated[float | None, "Median latency with the policy", "p50 if Local"]
+    p99_s: Annotated[float | None, "p99 latency as configured", "p99"]
+    local_p99_s: Annotated[float | None, "p99 latency with the policy", "p99 if Local"]
+
+
+LOCAL_ROUTING = TableSchema.of(LocalRoutingRow, "local_routing", given_by=("gxsim paths",))
+
+
+class LocalServiceRow(Row, frozen=True):
+    """Services for which externalTrafficPolicy: Local is proposed, with its cost in availability and capacity."""
+
+    service: Annotated[str, "The Service", "Service"]
+    min_pods: Annotated[int, "Fewest pods on a node that has any", "Pods per node"]
+    health_checked: Annotated[bool, "Whether a load balancer avoids nodes without a pod", "Health check"]
+    saturation_rate: Annotated[float | None, "Requests per second that saturate the bottleneck of all paths"]
+    local_saturation_rate: Annotated[float | None, "The same with the policy on all these Services"]
+
+
+LOCAL_SERVICES = TableSchema.of(LocalServiceRow, "local_services", given_by=("gxsim paths",))
 
 
 class LocalRoutingTrial(NamedTuple):
@@ -95,10 +98,10 @@ def try_local_routing(result: PathsAnswer) -> LocalRoutingTrial:
 
 
 def _find_overload(result: PathsAnswer) -> LocalOverload | None:
-    step = next(result.tables["saturation"].rows(), None)
-    if step and step["saturation_rate"] and step["saturation_rate"] < step["offered_rate"]:
-        max_load = result.case.cluster.load.cluster * step["saturation_rate"] / step["offered_rate"]
-        return LocalOverload(step["step"], step["saturation_rate"], _round_down(SAFE_UTILISATION * max_load))
+    step = next(iter(SATURATION.read(result.tables)), None)
+    if step and step.saturation_rate and step.saturation_rate < step.offered_rate:
+        max_load = result.case.cluster.load.cluster * step.saturation_rate / step.offered_rate
+        return LocalOverload(step.step, step.saturation_rate, _round_down(SAFE_UTILISATION * max_load))
     return None
 
 
@@ -134,11 +137,11 @@ def _with_local_policy(case: Case, keys: Collection[str]) -> Case:
     return replace(case, cluster=replace(case.cluster, services=services))
 
 
-def _first_phase_rows(result: PathsAnswer) -> Mapping[tuple[str, str], Row]:
+def _first_phase_rows(result: PathsAnswer) -> Mapping[tuple[str, str], PathRow]:
     """Map (path, population) to its first row in the table ``paths``."""
-    rows = dict[tuple[str, str], Row]()
-    for row in result.tables["paths"].rows():
-        rows.setdefault((row["path"], row["population"]), row)
+    rows = dict[tuple[str, str], PathRow]()
+    for row in PATHS.read(result.tables):
+        rows.setdefault((row.path, row.population), row)
     return rows
 
 
@@ -156,34 +159,38 @@ def _is_faster(before: PathsAnswer, after: PathsAnswer) -> bool:
     """Return True if the mean latency of all users falls enough to matter."""
     (users,) = all_users(before.tables["paths"])
     old, new = (_first_phase_rows(result)[ALL, users] for result in (before, after))
-    if old["mean_s"] is None or new["mean_s"] is None or is_endless(new, "p50"):
+    if old.mean_s is None or new.mean_s is None or new.is_endless("p50"):
         return False
-    return bool(old["mean_s"] - new["mean_s"] >= max(MIN_GAIN_S, MIN_GAIN_SHARE * old["mean_s"]))
+    return old.mean_s - new.mean_s >= max(MIN_GAIN_S, MIN_GAIN_SHARE * old.mean_s)
 
 
-def _latency_table(before: PathsAnswer, after: PathsAnswer) -> Table:
+def _latency_table(before: PathsAnswer, after: PathsAnswer) -> Table[LocalRoutingRow]:
     local = _first_phase_rows(after)
-    return LOCAL_ROUTING.table(
-        {
-            **{name: row[name] for name in ("path", "population", "sent", "p50_s", "p99_s")},
-            "local_p50_s": local[key]["p50_s"],
-            "local_p99_s": local[key]["p99_s"],
-        }
+    return LOCAL_ROUTING.build(
+        LocalRoutingRow(
+            path=row.path,
+            population=row.population,
+            sent=row.sent,
+            p50_s=row.p50_s,
+            local_p50_s=local[key].p50_s,
+            p99_s=row.p99_s,
+            local_p99_s=local[key].p99_s,
+        )
         for key, row in _first_phase_rows(before).items()
     )
 
 
-def _service_table(before: PathsAnswer, after: PathsAnswer, services: Collection[str]) -> Table:
+def _service_table(before: PathsAnswer, after: PathsAnswer, services: Collection[str]) -> Table[LocalServiceRow]:
     plan = after.traffic.plan
-    old_rate, new_rate = (result.tables["saturation"].columns["saturation_rate"][0] for result in (before, after))
-    return LOCAL_SERVICES.table(
-        {
-            "service": stop.name,
-            "min_pods": min(_count_pods_by_node(stop)),
-            "health_checked": _is_health_checked(plan, stop),
-            "saturation_rate": old_rate,
-            "local_saturation_rate": new_rate,
-        }
+    old_rate, new_rate = (SATURATION.read(result.tables)[0].saturation_rate for result in (before, after))
+    return LOCAL_SERVICES.build(
+        LocalServiceRow(
+            service=stop.name,
+            min_pods=min(_count_pods_by_node(stop)),
+            health_checked=_is_health_checked(plan, stop),
+            saturation_rate=old_rate,
+            local_saturation_rate=new_rate,
+        )
         for stop in plan.visited_stops
         if stop.name in services
     )

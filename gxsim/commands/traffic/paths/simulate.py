@@ -9,7 +9,7 @@ from collections.abc import Callable, Collection, Mapping, Sequence
 from dataclasses import dataclass, field
 from enum import Enum, auto
 from functools import partial
-from typing import TYPE_CHECKING, NamedTuple
+from typing import TYPE_CHECKING, Annotated, Any, NamedTuple
 
 import numpy as np
 
@@ -26,14 +26,14 @@ from gxsim.analysis.latency.trace_comparison import (
 from gxsim.analysis.remediation.request_remedies import remedy_table
 from gxsim.analysis.runs.seeds import simulate_with_ranges
 from gxsim.analysis.scenario.simulate import simulate
-from gxsim.analysis.scenario.traffic_problems import Problem, ProblemKind, Row, all_users, find_problems, table_rows
+from gxsim.analysis.scenario.traffic_problems import Problem, ProblemKind, all_users, find_problems, table_rows
 from gxsim.analysis.state.service_status import ServiceStatus, find_planned_paths
 from gxsim.analysis.utilisation.extrapolation import CapacityRange
 from gxsim.commands.traffic.paths.bottleneck import find_rate_range, may_have_more_processes
 from gxsim.errors import Argument, ScenarioError
 from gxsim.kube.state import pod_workload_key
 from gxsim.model.base.notes import Note, NoteCode
-from gxsim.model.base.table import Column, Table, TableSchema
+from gxsim.model.base.table import Row, Table, TableSchema
 from gxsim.model.spec.request_paths import DAY_S
 from gxsim.model.spec.suite import is_objective
 from gxsim.simulation.dependencies.graph import PATH
@@ -43,12 +43,15 @@ from gxsim.simulation.results.ranges import FAILED_REQUESTS, RunMetrics
 from gxsim.simulation.results.scope import NamespaceScope, resolve_scope
 from gxsim.traffic.capacity import CPU
 from gxsim.traffic.results.placeholders import find_untimed_paths, hide_assumed_latency
-from gxsim.traffic.results.request_failures import RequestFailures
+from gxsim.traffic.results.request_failures import REQUEST_FAILURES, RequestFailures
 from gxsim.traffic.results.request_ranges import path_metrics
 from gxsim.traffic.results.retried import bridged_tables
-from gxsim.traffic.results.saturation import measure_capacity
+from gxsim.traffic.results.saturation import SATURATION, SaturationRow, measure_capacity
 from gxsim.traffic.results.tables import (
     ALL,
+    PATHS,
+    LoadLatencyRow,
+    PathRow,
     delay_comparison_table,
     load_latency_table,
     path_load_latency_table,
@@ -79,17 +82,18 @@ MIN_OUTAGE_FAILURES = 10  # per path and time slot; fewer do not show that a pat
 # A run without a Scenario that has no p99 is repeated with ``P99_REQUESTS`` successful requests, within this budget.
 MAX_P99_HORIZON_S, MAX_P99_REQUESTS = DAY_S, MAX_REQUESTS
 
-PLANNED_PATHS = TableSchema(
-    "planned_paths",
-    "Request paths that enter at one of the Model's `plannedServices`. Their requests fail, and the tables by path "
-    "leave them out",
-    (
-        Column("path", str, "Name of the request path", "Path"),
-        Column("service", str, "The planned Service", "Service"),
-        Column("sent", int, "Requests sent", "Requests"),
-    ),
-    given_by=("gxsim paths",),
-)
+
+class PlannedPathRow(Row, frozen=True):
+    """Request paths that enter at one of the Model's `plannedServices`. Their requests fail, and the tables by path
+    leave them out.
+    """
+
+    path: Annotated[str, "Name of the request path", "Path"]
+    service: Annotated[str, "The planned Service", "Service"]
+    sent: Annotated[int, "Requests sent", "Requests"]
+
+
+PLANNED_PATHS = TableSchema.of(PlannedPathRow, "planned_paths", given_by=("gxsim paths",))
 
 
 class LocalOverload(NamedTuple):
@@ -169,10 +173,10 @@ class PathsAnswer(CommandResult):
 
     @property
     def _fails_only_by_load(self) -> bool:
-        failures = self.tables["request_failures"].rows()
-        return not self.empty_services and all(row["cause"] in LOAD_CAUSES for row in failures if row["certain"])
+        failures = REQUEST_FAILURES.read(self.tables)
+        return not self.empty_services and all(row.cause in LOAD_CAUSES for row in failures if row.certain)
 
-    def sweep_load(self) -> Table:
+    def sweep_load(self) -> Table[LoadLatencyRow]:
         """Return the table ``load_latency``. If the result lacks it, the load is swept now, which takes seconds."""
         if "load_latency" in self.tables:
             return self.tables["load_latency"]
@@ -180,14 +184,14 @@ class PathsAnswer(CommandResult):
         return sweep_load(self.health.timeline, self.case.scenario.seed, traffic, until_p99=self.case.document is None)
 
     @property
-    def bottleneck(self) -> Row | None:
+    def bottleneck(self) -> SaturationRow | None:
         """The row of ``saturation`` for the step that saturates first, if any has a known capacity."""
-        return next((step for step in self.tables["saturation"].rows() if step["bottleneck"]), None)
+        return next((step for step in SATURATION.read(self.tables) if step.bottleneck), None)
 
     @property
     def bottleneck_stop(self) -> RouteStop | None:
         step = self.bottleneck
-        return next((stop for stop in self.traffic.plan.visited_stops if step and stop.name == step["step"]), None)
+        return next((stop for stop in self.traffic.plan.visited_stops if step and stop.name == step.step), None)
 
     @property
     def capacity_range(self) -> CapacityRange | None:
@@ -195,7 +199,7 @@ class PathsAnswer(CommandResult):
         step, stop = self.bottleneck, self.bottleneck_stop
         if step is None or stop is None or self.assumed_bottleneck_usage:
             return None
-        if step["limit"] == CPU:  # unless the Model states the CPU time
+        if step.limit == CPU:  # unless the Model states the CPU time
             is_measured = stop.cpu is not None and bool(stop.cpu.derived_s.any())
         else:
             is_measured = self.case.as_traced is not None
@@ -205,7 +209,7 @@ class PathsAnswer(CommandResult):
     def is_within_range(self) -> bool:
         """True if the peak load lies in ``capacity_range``, so that it may or may not be carried."""
         rates, step = self.capacity_range, self.bottleneck
-        return bool(rates and step and rates.includes(step["offered_rate"]))
+        return bool(rates and step and rates.includes(step.offered_rate))
 
     @property
     def rests_on_processes(self) -> bool:
@@ -261,20 +265,19 @@ class PathsAnswer(CommandResult):
         return find_problems(self.tables, self.case.scenario.clock_s, self.health.timeline.state)
 
     @property
-    def totals(self) -> list[Row]:
+    def totals(self) -> list[PathRow]:
         """The rows of the table ``paths`` for all paths and users together, one for each phase."""
-        table = self.tables["paths"]
-        users = all_users(table)
-        return [phase for phase in table.rows() if phase["path"] == ALL and phase["population"] in users]
+        users = all_users(self.tables["paths"])
+        return [phase for phase in PATHS.read(self.tables) if phase.path == ALL and phase.population in users]
 
     @property
     def lacks_requests_for_p99(self) -> bool:
         """True if the total has no p99 in any phase, but would have one in a longer run."""
         totals = self.totals
-        if find_untimed_paths(self.traffic.plan) or any(phase["excess"] for phase in totals):
+        if find_untimed_paths(self.traffic.plan) or any(phase.excess for phase in totals):
             return False
-        all_fail = any(phase["sent"] for phase in totals) and not any(phase["answered"] for phase in totals)
-        return not all_fail and all(phase["p99_s"] is None for phase in totals)
+        all_fail = any(phase.sent for phase in totals) and not any(phase.answered for phase in totals)
+        return not all_fail and all(phase.p99_s is None for phase in totals)
 
     @property
     def assumed_steps_with_more_load(self) -> list[str]:
@@ -336,7 +339,7 @@ class PathsAnswer(CommandResult):
     @property
     def at_risk_s(self) -> dict[str, float]:
         """The time for which each path depends on something that fails, through a call that is not simulated."""
-        failing = set(self.tables["request_failures"].columns["path"])
+        failing = {failure.path for failure in REQUEST_FAILURES.read(self.tables)}
         paths = {
             path.name for path in self.case.model.paths if path.share and not (path.inferred and path.name in failing)
         }
@@ -347,7 +350,7 @@ class PathsAnswer(CommandResult):
         return at_risk_s
 
     @property
-    def failures_in_other_runs(self) -> Row | None:
+    def failures_in_other_runs(self) -> Mapping[str, Any] | None:
         """The row of ``ranges`` on failed requests, if they fail only in runs with other seeds."""
         if len(self.tables["request_failures"]):
             return None
@@ -361,7 +364,7 @@ class PathsAnswer(CommandResult):
         failed = np.zeros((routes, len(failures.slots.phase)))
         for key, counts in failures.counts.items():
             failed[key.route] += counts
-        certain = {failure["path"] for failure in self.tables["request_failures"].rows() if failure["certain"]}
+        certain = {failure.path for failure in REQUEST_FAILURES.read(self.tables) if failure.certain}
         failed[[route.path.name not in certain for route in self.traffic.plan.routes]] = 0
         sent = self.traffic.tally.sent.reshape(routes, -1, failed.shape[1]).sum(axis=1)
         is_down = (failed > 0) & (failed >= OUTAGE_SHARE * sent)
@@ -372,7 +375,7 @@ class PathsAnswer(CommandResult):
     def assumed_bottleneck_usage(self) -> Assumption | None:
         """The assumed CPU usage from which the capacity of the bottleneck follows, if any."""
         step, stop = self.bottleneck, self.bottleneck_stop
-        if not (step and step["limit"] == CPU and self.beginning and stop and stop.cpu and stop.cpu.derived_s.any()):
+        if not (step and step.limit == CPU and self.beginning and stop and stop.cpu and stop.cpu.derived_s.any()):
             return None
         workload = pod_workload_key(self.health.timeline.state, int(stop.endpoints.replicas.pod[0]))
         return self.beginning.assumed.find_for_workload(workload)
@@ -386,13 +389,13 @@ class PathsAnswer(CommandResult):
     @property
     def locked_out(self) -> list[str]:
         """The populations that lose their entry node for most requests of a phase, unless all of them do."""
-        phases = [row for row in self.tables["paths"].rows() if row["path"] == ALL and row["population"] != ALL]
-        names = {row["population"]: None for row in phases if row["edge_down"] > OUTAGE_SHARE * row["sent"]}
+        phases = [row for row in PATHS.read(self.tables) if row.path == ALL and row.population != ALL]
+        names = {row.population: None for row in phases if row.edge_down > OUTAGE_SHARE * row.sent}
         return list(names) if len(names) < len(self.case.model.populations) else []
 
     def _judge_failures(self) -> Verdict:
-        failures = self.tables["request_failures"]
-        if not any(failure["certain"] and failure["failed"] for failure in failures.rows()):
+        failures = REQUEST_FAILURES.read(self.tables)
+        if not any(failure.certain and failure.failed for failure in failures):
             return derive_verdict(is_at_risk=len(failures) > 0)
         return Verdict.OUTAGE if self.down_paths else Verdict.DEGRADED
 
@@ -439,7 +442,7 @@ def _find_horizon_for_p99_s(result: PathsAnswer) -> float:
     traffic = result.traffic
     if not result.lacks_requests_for_p99:
         return traffic.horizon_s
-    answered, attempts = sum(phase["answered"] for phase in result.totals), int(traffic.tally.attempts.sum())
+    answered, attempts = sum(phase.answered for phase in result.totals), int(traffic.tally.attempts.sum())
     factor = min(P99_REQUESTS / max(answered, 1), MAX_P99_REQUESTS / max(attempts, 1))
     horizon_s = min(60.0 * math.ceil(factor * traffic.horizon_s / 60), MAX_P99_HORIZON_S)
     # A profile or a trace may send far more later than at the start.
@@ -497,7 +500,8 @@ def _simulate_seed(
     unscoped = runs[names[0]]
     planned_services = find_planned_paths(case.model, result.beginning.services if result.beginning else {})
     planned = _planned_path_table(_select_paths(unscoped, scope), planned_services)
-    runs = {name: _select_paths(run, scope, left_out=planned.columns["path"]) for name, run in runs.items()}
+    left_out = [path.path for path in planned.records()]
+    runs = {name: _select_paths(run, scope, left_out=left_out) for name, run in runs.items()}
     traffic = runs[names[0]]
     scope = dataclasses.replace(scope, visited={stop.name for stop in traffic.plan.visited_stops})
     tables = traffic_tables(unscoped, result.state, shown=traffic)
@@ -527,15 +531,15 @@ def _simulate_seed(
     )
 
 
-def _planned_path_table(traffic: Traffic, planned_services: Mapping[str, str]) -> Table:
+def _planned_path_table(traffic: Traffic, planned_services: Mapping[str, str]) -> Table[PlannedPathRow]:
     """Tabulate the paths whose requests enter at *planned_services* (by path name), unless those get a pod."""
     plan, rows = traffic.plan, []
     without_pods = {stop.name for stop in plan.stops if not len(stop.endpoints.replicas.node)}
     for route, sent in zip(plan.routes, traffic.tally.sent, strict=True):
         service = planned_services.get(route.path.name)
         if route.path.share and service in without_pods:
-            rows.append({"path": route.path.name, "service": service, "sent": int(sent.sum())})
-    return PLANNED_PATHS.table(rows if len(rows) < len(plan.routes) else [])  # -n may select only such paths
+            rows.append(PlannedPathRow(path=route.path.name, service=service, sent=int(sent.sum())))
+    return PLANNED_PATHS.build(rows if len(rows) < len(plan.routes) else [])  # -n may select only such paths
 
 
 def _select_paths(traffic: Traffic, scope: NamespaceScope, *, left_out: Collection[str] = ()) -> Traffic:
@@ -545,12 +549,12 @@ def _select_paths(traffic: Traffic, scope: NamespaceScope, *, left_out: Collecti
     return traffic if len(numbers) == len(traffic.plan.routes) else traffic.select_routes(numbers)
 
 
-def sweep_load(timeline: Timeline, seed: int, traffic: Traffic, *, until_p99: bool = False) -> Table:
+def sweep_load(timeline: Timeline, seed: int, traffic: Traffic, *, until_p99: bool = False) -> Table[LoadLatencyRow]:
     """Tabulate the latency of all paths together as the load grows. See ``sweep_paths``."""
     return load_latency_table(sweep_paths(timeline, seed, traffic, until_p99=until_p99))
 
 
-def sweep_paths(timeline: Timeline, seed: int, traffic: Traffic, *, until_p99: bool = False) -> Table:
+def sweep_paths(timeline: Timeline, seed: int, traffic: Traffic, *, until_p99: bool = False) -> Table[LoadLatencyRow]:
     """Tabulate each path's latency as the load grows to saturation, on the cluster as it is before the first fault.
 
     With *until_p99*, a cluster that stays healthy gets requests beyond the horizon, until each load has a p99. The

@@ -238,8 +238,8 @@ def _mean_latencies(subject: AuditSubject, is_fastest: bool) -> dict[tuple[str, 
     with case.located():
         streams = Streams(case.scenario.seed)
         traffic = run_traffic(model, timeline, streams, clock_s=case.scenario.clock_s, until_s=until_s)
-    rows = [*path_table(traffic).rows()]
-    return {(row["path"], row["population"]): row["mean_s"] for row in reversed(rows) if row["mean_s"] is not None}
+    rows = path_table(traffic).records()
+    return {(row.path, row.population): row.mean_s for row in reversed(rows) if row.mean_s is not None}
 
 
 def _measure_request_latency(subject: AuditSubject, users: str = ALL, path: str = ALL) -> Measurement:

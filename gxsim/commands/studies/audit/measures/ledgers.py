@@ -115,16 +115,16 @@ def _measure_block_interval(subject: AuditSubject, ledger: Ledger) -> Measuremen
     series = subject.cached(_simulate_channels, False).get(ledger.name)
     if series is None or (value_s := _quantile(series.block_intervals, 0.5)) is None:
         return _without_writes(ledger)
-    inputs = next(input_table(subject.case.model, [ledger]).rows())
+    (inputs,) = input_table(subject.case.model, [ledger]).records()
     assumed = "the write rate, which is assumed"
-    if inputs["contradicted_by"]:
-        assumed += f"; the growth allows {inputs['growth_low_per_s']:.2g}–{inputs['growth_high_per_s']:.2g}/s"
+    if inputs.contradicted_by:
+        assumed += f"; the growth allows {inputs.growth_low_per_s:.2g}–{inputs.growth_high_per_s:.2g}/s"
     return Measurement(
         value=value_s,
         evidence=f"A block is cut {human_duration(ledger.batch_timeout_s)} after its first write, or when full. "
-        f"Idle channels cut none. The Model sets {inputs['writes_per_s']:.3g} writes/s.",
+        f"Idle channels cut none. The Model sets {inputs.writes_per_s:.3g} writes/s.",
         command=subject.command("ledger", "-v"),
-        depends_on=assumed if is_assumed(inputs["source"]) else "",
+        depends_on=assumed if is_assumed(inputs.source) else "",
     )
 
 

@@ -10,8 +10,10 @@ from gxsim.analysis.scenario.result import Result
 from gxsim.analysis.scenario.traffic_problems import format_rate
 from gxsim.commands.traffic.ledger.fixes import find_channel_failure
 from gxsim.fabric.backlog import Pause
+from gxsim.fabric.capacity_tables import LEDGER_LIMIT
 from gxsim.fabric.interruptions import Stage, find_interruptions
 from gxsim.fabric.series import LedgerSeries
+from gxsim.fabric.tables import get_channel_row
 from gxsim.report.failures.effects import NAMES, describe_effect
 from gxsim.report.sections.channel_grids import rate_range
 from gxsim.util.sentences import as_sentence
@@ -100,6 +102,7 @@ def _describe_saturation(impact: Impact, run: Result) -> ChannelText:
         outcome = f"{format_rate(load.failed_per_s)} fail" if load.failed_per_s else "its backlog keeps growing"
         return ChannelText("is overloaded", f"Channel {impact.name} does not sustain {rate}: {outcome}.", cause)
     verb = "may be" if impact.verdict is Verdict.AT_RISK else "is"
-    capacity = rate_range(channel_row(run, "ledger_limit", impact.name))
+    limit = get_channel_row(LEDGER_LIMIT, run.tables, impact.name)
+    capacity = rate_range(limit.low_per_s, limit.high_per_s)
     statement = f"Channel {impact.name} {verb} overloaded: load {rate}, capacity {capacity}."
     return ChannelText(f"{verb} overloaded", statement, cause)

@@ -2,12 +2,15 @@
 
 from collections.abc import Iterator
 
-from gxsim.analysis.scenario.traffic_problems import Row, format_rate
-from gxsim.fabric.caliper_fit import CAPACITY, LEDGER_FIT_ROUNDS, MANY_FAILED, CaliperFit
+from gxsim.analysis.scenario.traffic_problems import format_rate
+from gxsim.fabric.caliper_fit import CAPACITY, MANY_FAILED, CaliperFit
 from gxsim.fabric.capacity import PROJECTOR, SUBMITTER
+from gxsim.fabric.capacity_tables import LedgerLimitRow
 from gxsim.model.spec.model import Model
+from gxsim.report.sections.channel_grids import format_known_rate
 from gxsim.report.text.formatting import duration
-from gxsim.report.text.grid import Cell, Grid, Heading, headings, row
+from gxsim.report.text.grid import Cell, Grid, Heading, row
+from gxsim.report.text.table_drawing import draw_table
 from gxsim.util.sentences import Option, Sentence
 
 MAX_PLAUSIBLE_SCALE = 5.0  # beyond this factor, the Model probably describes other peers or transactions
@@ -20,13 +23,13 @@ def describe_fit(fit: CaliperFit) -> str:
     return f"Round {measured.name!r} shows that the peers of {fit.channel} commit {bound}{format_rate(measured.rate)}."
 
 
-def fit_conflicts(fit: CaliperFit, limit: Row) -> Iterator[str]:
+def fit_conflicts(fit: CaliperFit, limit: LedgerLimitRow) -> Iterator[str]:
     """Yield what keeps the simulated channel, with its capacity *limit*, below the measured rate."""
     measured = format_rate(fit.used.round.rate)
     for conflict in fit.costs.contradictions:
         yield f"The measured {measured} contradicts {conflict.field}, which allows {format_rate(conflict.limit.rate)}."
-    if limit["low_per_s"] < 0.95 * fit.used.round.rate and limit["low_limit"] in (SUBMITTER, PROJECTOR):
-        yield f"The Model's {limit['low_limit']} allows only {format_rate(limit['low_per_s'])}; Caliper bypasses it."
+    if limit.low_per_s < 0.95 * fit.used.round.rate and limit.low_limit in (SUBMITTER, PROJECTOR):
+        yield f"The Model's {limit.low_limit} allows only {format_rate(limit.low_per_s)}; Caliper bypasses it."
 
 
 def list_fit_doubts(fit: CaliperFit, model: Model) -> Iterator[str]:
@@ -68,26 +71,21 @@ def fit_grids(fit: CaliperFit) -> list[Grid]:
         "costs.scale": str(list(fit.costs.scale)) if fit.costs.scale else "unchanged",
     }
     facts = tuple(row(name, value) for name, value in values.items() if value)
-    rates = ("sent_per_s", "succeeded_per_s")
     _, rounds = fit.tables
-    rows = tuple(
-        row(
-            str(reading["number"]),
-            reading["round"],
-            *("–" if reading[name] is None else format_rate(reading[name]) for name in rates),
-            reading["shows"],
-            Cell(f"used: {reading['reason']}", "good") if reading["used"] else f"skipped: {reading['reason']}",
-        )
-        for reading in rounds.rows()
-    )
-    columns = headings(LEDGER_FIT_ROUNDS, "number", "round", *rates, "shows", "reason")
     return [
         Grid(name="ledger_fit", title="Calibration", columns=(Heading("Item"), Heading("Value")), rows=facts),
-        Grid(
-            name=rounds.name,
-            title="Caliper rounds",
+        draw_table(
+            rounds,
+            "Caliper rounds",
+            "number",
+            "round",
+            ("sent_per_s", lambda round_: format_known_rate(round_.sent_per_s)),
+            ("succeeded_per_s", lambda round_: format_known_rate(round_.succeeded_per_s)),
+            "shows",
+            (
+                "reason",
+                lambda round_: Cell(f"used: {round_.reason}", "good") if round_.used else f"skipped: {round_.reason}",
+            ),
             legend=Sentence("Select another with ", Option("--round"), "."),
-            columns=columns,
-            rows=rows,
         ),
     ]

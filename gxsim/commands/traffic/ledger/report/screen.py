@@ -10,7 +10,6 @@ from gxsim.analysis.base.fix_table import list_fixes, select_fixes
 from gxsim.analysis.base.verdict import Verdict
 from gxsim.analysis.outage.effects import Effect
 from gxsim.analysis.outage.impact import Impact, worst_verdict
-from gxsim.analysis.scenario.channel_impacts import channel_row
 from gxsim.analysis.scenario.traffic_problems import format_rate
 from gxsim.commands.traffic.ledger.fixes import CALIBRATION, identify_impact
 from gxsim.commands.traffic.ledger.ledger import LedgerAnswer
@@ -18,9 +17,12 @@ from gxsim.commands.traffic.ledger.report import ledger_fit
 from gxsim.commands.traffic.ledger.report.channel_failures import ChannelText, describe_channel_impact, stall_range
 from gxsim.fabric.backlog import STALLED
 from gxsim.fabric.caliper_fit import CaliperFit
+from gxsim.fabric.capacity_tables import LEDGER_LIMIT
 from gxsim.fabric.elections import find_elections, list_leaders
+from gxsim.fabric.inputs import LEDGER_INPUTS
 from gxsim.fabric.interruptions import LedgerInterruption, Stage, find_interruptions
 from gxsim.fabric.series import LedgerSeries
+from gxsim.fabric.tables import LEDGER_LATENCY, get_channel_row
 from gxsim.model.base.notes import ABOUT_DELAYS, ABOUT_SERVICES
 from gxsim.model.spec.ledger import GATEWAY
 from gxsim.report.common.answer import Answer, Detail, Essential, verdict_tone
@@ -111,7 +113,7 @@ def _impact_blocks(result: LedgerAnswer) -> Iterator[Block]:
 
 
 def _fit_block(result: LedgerAnswer, fit: CaliperFit) -> Block:
-    conflicts = list(ledger_fit.fit_conflicts(fit, channel_row(result.result, "ledger_limit", fit.channel)))
+    conflicts = list(ledger_fit.fit_conflicts(fit, get_channel_row(LEDGER_LIMIT, result.result.tables, fit.channel)))
     outcome = "the Model contradicts the benchmark" if conflicts else "calibrated for this run only"
     measured = [ledger_fit.describe_fit(fit)] if result.impacts else []  # otherwise it is the headline
     why = join_sentences([*measured, *conflicts]) or "gxsim fitted the peers' costs, but does not edit the Model."
@@ -121,14 +123,14 @@ def _fit_block(result: LedgerAnswer, fit: CaliperFit) -> Block:
 
 def _chaincode_blocks(result: LedgerAnswer) -> Iterator[Block]:
     """Yield a block for each healthy channel whose peers call their chaincode over the network."""
-    for limit in result.result.tables["ledger_limit"].rows():
-        if fixes := select_fixes(list_fixes(result.fixes), [limit["channel"]]):
-            local = format_latency_range({end: limit[f"local_{end}"] for end in ("low_latency_s", "high_latency_s")})
-            today = format_latency_range(limit)
+    for limit in LEDGER_LIMIT.read(result.result.tables):
+        if fixes := select_fixes(list_fixes(result.fixes), [limit.channel]):
+            local = format_latency_range(limit.local_low_latency_s, limit.local_high_latency_s)
+            today = format_latency_range(limit.low_latency_s, limit.high_latency_s)
             why = (
                 f"Peers call the chaincode over the network. Without that, mean latency would be {local}, not {today}."
             )
-            yield Block(title=f"Channel {limit['channel']}: distant chaincode adds latency", why=why, fixes=fixes)
+            yield Block(title=f"Channel {limit.channel}: distant chaincode adds latency", why=why, fixes=fixes)
 
 
 def _find_next_step(result: LedgerAnswer) -> NextStep | None:
@@ -176,16 +178,16 @@ def _describe_healthy(result: LedgerAnswer) -> str:
     if result.rates:
         subject = f"Channel {ledgers[0].name}" if len(ledgers) == 1 else "Each channel"
         return f"{subject} sustains {format_rate(max(result.rates)).replace('/s', ' writes/s')}."
-    rate = format_rate(sum(result.tables["ledger_inputs"].columns["writes_per_s"]))
+    rate = format_rate(sum(inputs.writes_per_s for inputs in LEDGER_INPUTS.read(result.tables)))
     subject = f"Channel {ledgers[0].name} sustains" if len(ledgers) == 1 else f"All {len(ledgers)} channels sustain"
     return f"{subject} {rate.replace('/s', ' writes/s')} for {duration(float(ledgers[0].time_s[-1]))} without a stall."
 
 
 def _describe_capacity(result: LedgerAnswer, channel: str, *, has_rates: bool) -> list[str]:
     """Give the bottleneck and the latency of *channel*. They are details if the answer is about a failure."""
-    limit = channel_row(result.result, "ledger_limit", channel)
-    sentences = [f"Bottleneck: {limit['cause']}."]
-    if not has_rates and (latency := format_latency_range(limit)):
+    limit = get_channel_row(LEDGER_LIMIT, result.result.tables, channel)
+    sentences = [f"Bottleneck: {limit.cause}."]
+    if not has_rates and (latency := format_latency_range(limit.low_latency_s, limit.high_latency_s)):
         sentences.append(Detail(f"Mean commit latency of {channel} without faults: {latency}."))
     is_saturated = any(impact.effect is Effect.SATURATED for impact in result.impacts)
     is_about_capacity = is_saturated or has_rates or not (result.impacts or result.result.case.scenario.faults)
@@ -193,24 +195,25 @@ def _describe_capacity(result: LedgerAnswer, channel: str, *, has_rates: bool) -
 
 
 def _summary_grid(result: LedgerAnswer, ledgers: Sequence[LedgerSeries]) -> Grid:
-    stages = result.tables["ledger_latency"].rows()
-    latencies = {stage["channel"]: stage for stage in stages if stage["latency"] == "created_to_committed"}
+    stages = LEDGER_LATENCY.read(result.tables)
+    latencies = {stage.channel: stage for stage in stages if stage.latency == "created_to_committed"}
     interruptions = {series.name: find_interruptions(series) for series in ledgers}
     has_backlog = any(interruptions.values())
     rows = []
     for series in ledgers:
-        limit, stall = channel_row(result.result, "ledger_limit", series.name), series.longest_pause(STALLED)
-        rate = channel_row(result.result, "ledger_inputs", series.name)["writes_per_s"]
-        quantiles_s = (latencies.get(series.name, {}).get(name) for name in ("median_s", "p99_s"))
+        limit, stall = get_channel_row(LEDGER_LIMIT, result.result.tables, series.name), series.longest_pause(STALLED)
+        rate = get_channel_row(LEDGER_INPUTS, result.result.tables, series.name).writes_per_s
+        commit = latencies.get(series.name)
+        quantiles_s = (commit.median_s, commit.p99_s) if commit else (None, None)
         rows.append(
             row(
                 series.name,
-                Cell(format_rate(rate), "bad" if rate >= limit["low_per_s"] else ""),
-                rate_range(limit),
+                Cell(format_rate(rate), "bad" if rate >= limit.low_per_s else ""),
+                rate_range(limit.low_per_s, limit.high_per_s),
                 *(Cell("too few writes", "quiet") if value_s is None else duration(value_s) for value_s in quantiles_s),
                 Cell(stall_range(stall), "bad") if stall else "none",
                 *(_backlog_cells(interruptions[series.name]) if has_backlog else ()),
-                limit["limit"],
+                limit.limit,
             )
         )
     titles = ["Write rate", "Capacity", "p50 commit", "p99 commit", "Longest stall"]
@@ -235,10 +238,10 @@ def _list_assumptions(result: LedgerAnswer, channel: str) -> Iterator[str]:
     yield from assumed_caveats(_find_assumption(result, channel))
     if any(pause.shortest_s is not None for series in result.result.ledgers for pause in series.pauses):
         yield "The stall depends on which servers Fabric picked at random. The tables show the worst pick."
-    limits = list(result.tables["ledger_limit"].rows())
-    if not all(limit["own_range"] for limit in limits) and not result.fit:
+    limits = LEDGER_LIMIT.read(result.tables)
+    if not all(limit.own_range for limit in limits) and not result.fit:
         yield Sentence("Capacity is estimated from published benchmarks; calibrate it with ", Option("--fit"), ".")
-    if any(limit["waiting_per_s"] is not None for limit in limits):
+    if any(limit.waiting_per_s is not None for limit in limits):
         yield Sentence("Submitters do not wait for commits. If they do, add ", Option("--waits-for-commit"), ".")
 
 
@@ -251,8 +254,8 @@ def _list_doubts(result: LedgerAnswer) -> Iterator[str]:
         yield "Ordering stops too if the event peer is down and the clients have no other gateway."
     is_about_latency = not (result.impacts or result.fit or run.case.scenario.faults)
     yield from map(Essential if is_about_latency else str, latency_caveats(run.ledgers))
-    inputs = result.tables["ledger_inputs"].rows()
-    if contradicted := [channel["channel"] for channel in inputs if channel["contradicted_by"]]:
+    inputs = LEDGER_INPUTS.read(result.tables)
+    if contradicted := [channel.channel for channel in inputs if channel.contradicted_by]:
         names = listed(contradicted, 2)
         yield f"The write rate of {names} contradicts the storage growth in the Model, so one of them is wrong."
 

@@ -3,7 +3,6 @@
 import math
 from collections.abc import Iterator, Sequence
 
-from gxsim.analysis.scenario.traffic_problems import table_rows
 from gxsim.commands.traffic.paths.failure_groups import FailureGroup
 from gxsim.commands.traffic.paths.fixes import find_stopping_pods
 from gxsim.commands.traffic.paths.report.request_failures import format_share
@@ -20,6 +19,7 @@ from gxsim.report.sections import request_grids
 from gxsim.report.sections.beyond_horizon import requests_outside
 from gxsim.report.text.formatting import duration, listed
 from gxsim.simulation.results.overloads import Basis
+from gxsim.traffic.results.denied_calls import DENIED_CALLS
 from gxsim.traffic.topology.routes import TrafficPlan
 from gxsim.util.sentences import Option, Sentence
 
@@ -43,8 +43,8 @@ def describe_limits(result: PathsAnswer, failures: Sequence[FailureGroup]) -> Fo
 
 def _list_assumptions(result: PathsAnswer, failures: Sequence[FailureGroup]) -> Iterator[str]:
     case, assumption = result.case, result.assumption
-    undecided = [call for call in table_rows(result.tables, "denied_calls") if not call["played"]]
-    if calls := list(dict.fromkeys(f"{call['caller']} to {call['called']}" for call in undecided)):
+    undecided = [call for call in DENIED_CALLS.read(result.tables) if not call.played]
+    if calls := list(dict.fromkeys(f"{call.caller} to {call.called}" for call in undecided)):
         yield f"NetworkPolicies may deny {listed(calls, 2)}; simulated as allowed."
     yield from serving_caveats(result.traffic.plan)
     lost = sum(group.failed for group in failures if group.cause == "lost")
@@ -82,13 +82,13 @@ def _describe_sample(result: PathsAnswer) -> Iterator[str]:
     simulated, sent = result.traffic.simulated_requests, int(result.traffic.tally.sent.sum())
     if simulated == sent:
         return
-    total, margins = max(result.totals, key=lambda phase: phase["sent"]), []
-    if total["answered"] < total["sent"] and total["answered_low_percent"] is not None:
-        margin = total["answered_percent"] - total["answered_low_percent"]
-        margins.append(f"failures {_format_margin(margin, 100 - total['answered_percent'])}")
+    total, margins = max(result.totals, key=lambda phase: phase.sent), []
+    if total.answered < total.sent and total.answered_percent is not None and total.answered_low_percent is not None:
+        margin = total.answered_percent - total.answered_low_percent
+        margins.append(f"failures {_format_margin(margin, 100 - total.answered_percent)}")
     for name in request_grids.MAIN_QUANTILES:
-        value_s, high_s = total[f"{name}_s"], total[f"{name}_high_s"]
-        if high_s:
+        value_s, _, high_s = total.get_quantile_s(name)
+        if value_s and high_s:
             margins.append(f"{name} {_format_margin(high_s - value_s, value_s)}")
     precision = f"; overall {', '.join(margins)} (95% confidence)" if margins else ""
     yield f"Sampled {format_share(simulated, sent)} of the requests{precision}."

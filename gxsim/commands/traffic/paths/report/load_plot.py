@@ -13,6 +13,8 @@ from gxsim.report.charts.canvas import Canvas, get_colour
 from gxsim.report.common.assumed import mark_assumed
 from gxsim.report.text.formatting import listed
 from gxsim.report.text.printable import printable_line
+from gxsim.traffic.results.saturation import SaturationRow
+from gxsim.traffic.results.tables import LoadLatencyRow
 
 if TYPE_CHECKING:
     from matplotlib.axes import Axes
@@ -27,17 +29,22 @@ class LoadCurve(NamedTuple):
     """The table ``load_latency`` of the cluster that ``label`` describes. Rates are requests per second."""
 
     label: str
-    table: Table
+    table: Table[LoadLatencyRow]
     offered_rate: float
     saturation_rate: float
 
+    def list_points(self, percentile: str) -> list[tuple[float, float | None]]:
+        """Return each rate with the latency in seconds at the *percentile*, p50 or p99."""
+        return [(load.rate, load.p50_s if percentile == "p50" else load.p99_s) for load in self.table.records()]
 
-def read_curve(table: Table, saturation: Table, label: str) -> LoadCurve | None:
+
+def read_curve(table: Table[LoadLatencyRow], saturation: Table[SaturationRow], label: str) -> LoadCurve | None:
     """Return the curve in the *table* of a load sweep, or None if it has no latency."""
-    if not (any(table.columns["answered"]) and len(saturation)):
+    loads = table.records()
+    if not (any(load.answered for load in loads) and len(saturation)):
         return None
-    saturation_rate = 100 * table.columns["rate"][-1] / table.columns["saturation_percent"][-1]
-    return LoadCurve(printable_line(label), table, saturation.columns["offered_rate"][0], saturation_rate)
+    saturation_rate = 100 * loads[-1].rate / loads[-1].saturation_percent
+    return LoadCurve(printable_line(label), table, saturation.records()[0].offered_rate, saturation_rate)
 
 
 def describe_curves(curves: Sequence[LoadCurve], rate: float, factor: float, assumption: Assumption | None) -> str:
@@ -91,21 +98,20 @@ def _find_top_ms(ax: Axes, curves: Sequence[LoadCurve], rate: float, objectives:
     """Return the end of the latency axis: low enough to read the latency at *rate* against the *objectives*."""
     tops_s = [MAX_OBJECTIVE_RATIO * float(objective.value) for objective in filter(is_on_curve, objectives)]
     for curve, name in itertools.product(curves, PERCENTILE_COLOURS):
-        points = [row for row in curve.table.rows() if row[f"{name}_s"] is not None]
-        if points:
-            point = next((row for row in points if row["rate"] >= rate), points[-1])
-            tops_s.append(MAX_LATENCY_RATIO * point[f"{name}_s"])
+        if points := [(load, latency_s) for load, latency_s in curve.list_points(name) if latency_s is not None]:
+            latency_s = next((latency_s for load, latency_s in points if load >= rate), points[-1][1])
+            tops_s.append(MAX_LATENCY_RATIO * latency_s)
     return min(ax.get_ylim()[1], 1000 * max(tops_s, default=math.inf))
 
 
 def _plot_curve(ax: Axes, curve: LoadCurve, dashes: str) -> None:
     """Plot the percentiles that *curve* has, and the rate at which it saturates."""
     for name, colour in PERCENTILE_COLOURS.items():
-        latencies_s = curve.table.columns[f"{name}_s"]
+        rates, latencies_s = zip(*curve.list_points(name), strict=True)
         if all(latency_s is None for latency_s in latencies_s):
             continue
         latencies_ms = [math.nan if latency_s is None else 1000 * latency_s for latency_s in latencies_s]
         label = f"{name} {curve.label}".strip()
-        ax.plot(curve.table.columns["rate"], latencies_ms, dashes, marker=".", color=get_colour(colour), label=label)
+        ax.plot(rates, latencies_ms, dashes, marker=".", color=get_colour(colour), label=label)
     label = f"saturated at {format_rate(curve.saturation_rate)} {curve.label}".strip()
     ax.axvline(curve.saturation_rate, color=get_colour("bad"), linestyle=dashes, label=label)

@@ -7,7 +7,7 @@ from functools import partial
 from typing import TYPE_CHECKING, NamedTuple
 
 from gxsim.analysis.base.verdict import Verdict
-from gxsim.analysis.scenario.traffic_problems import Row, all_users, format_rate, step_name
+from gxsim.analysis.scenario.traffic_problems import all_users, format_rate, step_name
 from gxsim.commands.traffic.paths.report.load_plot import PANEL_LINES, LoadCurve, plot_curves, read_curve
 from gxsim.commands.traffic.paths.simulate import PathsAnswer
 from gxsim.model.base.table import Table
@@ -17,7 +17,7 @@ from gxsim.report.common.assumed import mark_assumed
 from gxsim.report.text.formatting import latency, listed, percent
 from gxsim.report.text.printable import printable_line
 from gxsim.traffic.results.placeholders import find_untimed_paths
-from gxsim.traffic.results.tables import ALL
+from gxsim.traffic.results.tables import ALL, TrafficIntervalRow, WaterfallRow
 
 if TYPE_CHECKING:
     from matplotlib.axes import Axes
@@ -94,12 +94,11 @@ def _get_current_p99_s(result: PathsAnswer, curve: LoadCurve) -> float | None:
     """Return the p99 of the run if it is a point of *curve*: that of all paths, at a constant load below saturation."""
     if _has_peak(result) or result.scope.namespace or curve.offered_rate >= curve.saturation_rate or not result.totals:
         return None
-    p99_s: float | None = result.totals[0]["p99_s"]
-    return p99_s
+    return result.totals[0].p99_s
 
 
 def _has_peak(result: PathsAnswer) -> bool:
-    return result.bottleneck is not None and result.bottleneck["peak_from_s"] is not None
+    return result.bottleneck is not None and result.bottleneck.peak_from_s is not None
 
 
 def _name_load(result: PathsAnswer) -> str:
@@ -115,7 +114,7 @@ def _describe_load(result: PathsAnswer, curve: LoadCurve) -> str:
         now = f"p99 is {latency(p99_s)} at the {load} of {format_rate(curve.offered_rate)}."
     else:
         now = f"The {load} is {format_rate(curve.offered_rate)}."
-    bottleneck = step_name(step["step"]) if step else "The cluster"
+    bottleneck = step_name(step.step) if step else "The cluster"
     about = "about " if result.capacity_range else ""
     limit = f"{bottleneck} saturates at {about}{format_rate(curve.saturation_rate)}."
     assumed_rate = result.beginning.assumed.requests if result.beginning else None
@@ -145,22 +144,22 @@ def _list_step_panels(result: PathsAnswer, canvas: Canvas) -> list[_PathsPanel]:
     return [_PathsPanel(message, count_lines(len(rows)), draw)]
 
 
-def _measure_steps(waterfall: Table) -> dict[str, dict[str, float]]:
+def _measure_steps(waterfall: Table[WaterfallRow]) -> dict[str, dict[str, float]]:
     """Return the mean time per request in each of the ``PARTS`` of each step, in the first phase of the run."""
-    users, first_phase = all_users(waterfall), next(iter(waterfall.columns["phase"]), None)
-    by_path = defaultdict[str, list[Row]](list)
-    for visit in waterfall.rows():
-        if visit["population"] in users and visit["phase"] == first_phase:
-            by_path[visit["path"]].append(visit)
-    rows: list[Row] = []
+    users, first_phase = all_users(waterfall), next((visit.phase for visit in waterfall.records()), None)
+    by_path = defaultdict[str, list[WaterfallRow]](list)
+    for visit in waterfall.records():
+        if visit.population in users and visit.phase == first_phase:
+            by_path[visit.path].append(visit)
+    rows: list[WaterfallRow] = []
     for steps in by_path.values():
-        if steps[-1]["step"] == RESPONSE and all(step["service_s"] is not None for step in steps):
+        if steps[-1].step == RESPONSE and all(step.service_s is not None for step in steps):
             rows += steps
-    requests = sum(row["visits"] for row in rows if row["step"] == RESPONSE)
+    requests = sum(row.visits for row in rows if row.step == RESPONSE)
     times_s = defaultdict[str, dict[str, float]](lambda: dict.fromkeys(PARTS, 0.0))
     for row in rows:
         for part in PARTS:
-            times_s[row["step"]][part] += row[part] * row["visits"] / requests
+            times_s[row.step][part] += getattr(row, part) * row.visits / requests
     return times_s
 
 
@@ -175,11 +174,21 @@ def _build_step_row(step: str, times_s: dict[str, float]) -> BarRow:
 # ---- the course of the run
 
 
+class _MergedInterval(NamedTuple):
+    """Consecutive reporting intervals that together have enough requests for a share."""
+
+    from_s: float
+    to_s: float
+    rate: float
+    attempts_rate: float
+    failed_percent: float
+
+
 class _Steps(NamedTuple):
     """A line with one value for each interval of the table ``traffic_over_time``. None leaves a gap."""
 
     label: str
-    intervals: Sequence[Row]
+    intervals: Sequence[TrafficIntervalRow | _MergedInterval]
     values: Sequence[float | None]
     colour: str
     dashes: str = "-"
@@ -191,10 +200,10 @@ class _Steps(NamedTuple):
 
 def _list_course_panels(result: PathsAnswer) -> list[_PathsPanel]:
     """Return a panel each for failures, slowdowns and retries, if the run has them."""
-    table = result.tables["traffic_over_time"]
-    by_population = defaultdict[str, list[Row]](list)
-    for interval in table.rows():
-        by_population[interval["population"]].append(interval)
+    table: Table[TrafficIntervalRow] = result.tables["traffic_over_time"]
+    by_population = defaultdict[str, list[TrafficIntervalRow]](list)
+    for interval in table.records():
+        by_population[interval.population].append(interval)
     overall = [interval for name in all_users(table) for interval in by_population[name]]
     by_population.pop(ALL, None)
     panels = (
@@ -205,26 +214,25 @@ def _list_course_panels(result: PathsAnswer) -> list[_PathsPanel]:
     return [panel for panel in panels if panel]
 
 
-def _merge_small(intervals: Sequence[Row]) -> list[Row]:
+def _merge_small(intervals: Sequence[TrafficIntervalRow]) -> list[_MergedInterval]:
     """Join consecutive *intervals* until each has ``MIN_INTERVAL_REQUESTS``. The result has no percentiles."""
-    merged: list[Row] = []
+    merged = []
     from_s = sent = failed = attempts = 0.0
     for interval in intervals:
-        length_s = interval["to_s"] - interval["from_s"]
-        sent += interval["rate"] * length_s
-        attempts += (interval["attempts_rate"] or interval["rate"]) * length_s
-        if interval["answered_percent"] is not None:
-            failed += interval["rate"] * length_s * (1 - interval["answered_percent"] / 100)
+        length_s = interval.to_s - interval.from_s
+        sent += interval.rate * length_s
+        attempts += (interval.attempts_rate or interval.rate) * length_s
+        if interval.answered_percent is not None:
+            failed += interval.rate * length_s * (1 - interval.answered_percent / 100)
         if sent >= MIN_INTERVAL_REQUESTS or (sent and interval is intervals[-1]):
-            span_s = interval["to_s"] - from_s
-            rates = {"rate": sent / span_s, "attempts_rate": attempts / span_s, "failed_percent": 100 * failed / sent}
-            merged.append({"from_s": from_s, "to_s": interval["to_s"], **rates})
-            from_s, sent, failed, attempts = interval["to_s"], 0.0, 0.0, 0.0
+            span_s = interval.to_s - from_s
+            merged.append(_MergedInterval(from_s, interval.to_s, sent / span_s, attempts / span_s, 100 * failed / sent))
+            from_s, sent, failed, attempts = interval.to_s, 0.0, 0.0, 0.0
     return merged
 
 
-def _build_failure_panel(by_population: dict[str, list[Row]]) -> _PathsPanel | None:
-    failed = {name: [row["failed_percent"] for row in intervals] for name, intervals in by_population.items()}
+def _build_failure_panel(by_population: dict[str, list[_MergedInterval]]) -> _PathsPanel | None:
+    failed = {name: [row.failed_percent for row in intervals] for name, intervals in by_population.items()}
     peaks = {name: max(shares, default=0.0) for name, shares in failed.items()}
     names = sorted((name for name in peaks if peaks[name] >= MIN_FAILED_PERCENT), key=lambda name: -peaks[name])
     if not names:
@@ -238,10 +246,11 @@ def _build_failure_panel(by_population: dict[str, list[Row]]) -> _PathsPanel | N
     return _PathsPanel(message, COURSE_LINES, partial(_draw_over_time, lines, "failed requests (%)"))
 
 
-def _build_latency_panel(intervals: Sequence[Row]) -> _PathsPanel | None:
+def _build_latency_panel(intervals: Sequence[TrafficIntervalRow]) -> _PathsPanel | None:
     lines = []
-    for name, colour in (("p99", "warn"), ("p50", "answering")):
-        values_ms = [None if row[f"{name}_s"] is None else 1000 * row[f"{name}_s"] for row in intervals]
+    p99_s, p50_s = [row.p99_s for row in intervals], [row.p50_s for row in intervals]
+    for name, values_s, colour in (("p99", p99_s, "warn"), ("p50", p50_s, "answering")):
+        values_ms = [None if value_s is None else 1000 * value_s for value_s in values_s]
         line = _Steps(name, intervals, values_ms, colour)
         if line.known:
             lines.append(line)
@@ -253,20 +262,20 @@ def _build_latency_panel(intervals: Sequence[Row]) -> _PathsPanel | None:
     return _PathsPanel(message, COURSE_LINES, partial(_draw_over_time, lines, "latency (ms)"))
 
 
-def _build_retry_panel(intervals: Sequence[Row]) -> _PathsPanel | None:
-    if not any(row["attempts_rate"] > MIN_RETRY_RATIO * row["rate"] for row in intervals):
+def _build_retry_panel(intervals: Sequence[_MergedInterval]) -> _PathsPanel | None:
+    if not any(row.attempts_rate > MIN_RETRY_RATIO * row.rate for row in intervals):
         return None
-    attempts = _Steps("with retries", intervals, [row["attempts_rate"] for row in intervals], "waiting")
-    first_tries = _Steps("without retries", intervals, [row["rate"] for row in intervals], "faint")
+    attempts = _Steps("with retries", intervals, [row.attempts_rate for row in intervals], "waiting")
+    first_tries = _Steps("without retries", intervals, [row.rate for row in intervals], "faint")
     message = f"Retries raise the load to {format_rate(max(attempts.known))}."
     return _PathsPanel(message, COURSE_LINES, partial(_draw_over_time, [attempts, first_tries], "requests per second"))
 
 
 def _draw_over_time(lines: Sequence[_Steps], ylabel: str, ax: Axes) -> None:
-    end_s = max(line.intervals[-1]["to_s"] for line in lines)
+    end_s = max(line.intervals[-1].to_s for line in lines)
     unit, unit_s = choose_time_unit(end_s)
     for line in lines:
-        times = [row[edge] / unit_s for row in line.intervals for edge in ("from_s", "to_s")]
+        times = [edge_s / unit_s for row in line.intervals for edge_s in (row.from_s, row.to_s)]
         values = [math.nan if value is None else value for value in line.values for _ in range(2)]
         ax.plot(times, values, line.dashes, color=get_colour(line.colour), label=line.label)
     ax.set(xlabel=f"{unit} since the start", ylabel=ylabel, xlim=(0, end_s / unit_s), ylim=(0, None))

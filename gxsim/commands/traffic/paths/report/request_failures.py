@@ -4,13 +4,14 @@ from collections.abc import Iterator, Sequence
 
 import numpy as np
 
-from gxsim.analysis.scenario.traffic_problems import LOAD_RISES, POOL_SEPARATOR, step_name, table_rows
+from gxsim.analysis.scenario.traffic_problems import LOAD_RISES, POOL_SEPARATOR, step_name
 from gxsim.commands.traffic.paths.failure_groups import FailureGroup
 from gxsim.commands.traffic.paths.simulate import PathsAnswer
 from gxsim.report.text.formatting import approximate_duration, counted, listed, percent, plural, time_of_day
 from gxsim.report.text.grid import Cell, Grid, Heading, row
-from gxsim.traffic.results.callers import NO_POD_AT_CALLER
+from gxsim.traffic.results.callers import CALLERS, NO_POD_AT_CALLER
 from gxsim.traffic.results.failure_causes import LoadIncrease, find_failure_causes
+from gxsim.traffic.results.growing_queues import GROWING_QUEUES
 from gxsim.traffic.results.tables import FAILURES
 
 
@@ -42,7 +43,7 @@ def describe_incident(result: PathsAnswer) -> Iterator[str]:
     lasts_s = float(failures.slots.lengths_s[failures.failing_slots(counts)].sum())
     begin = time_of_day(failures.span_s(counts)[0], result.case.scenario.clock_s)
     when = f"for {approximate_duration(lasts_s)} from {begin}" if lasts_s else f"at {begin}"
-    if counts[-1] and any(queue["endless"] for queue in table_rows(result.tables, "growing_queues")):
+    if counts[-1] and any(queue.endless for queue in GROWING_QUEUES.read(result.tables)):
         when = f"from {begin} and do not recover"
     triggers = list(dict.fromkeys(find_triggers(result)))
     yield f"Requests fail {when}, after {listed(triggers, 2)}." if triggers else f"Requests fail {when}."
@@ -100,10 +101,8 @@ def describe_cause(result: PathsAnswer, group: FailureGroup) -> str:
     ):
         text = "some replicas lack the data"
     elif group.cause == "no_connection":
-        for caller in table_rows(result.tables, "callers"):
-            if (caller["step"], caller["cause"]) == (group.step, NO_POD_AT_CALLER) and 2 * caller[
-                "requests"
-            ] > group.failed:
+        for caller in CALLERS.read(result.tables):
+            if (caller.step, caller.cause) == (group.step, NO_POD_AT_CALLER) and 2 * caller.requests > group.failed:
                 text = "no endpoint on the caller's node"
     if group.is_certain:
         return text

@@ -42,9 +42,11 @@ from gxsim.commands.traffic.paths.simulate import (
     PLANNED_PATHS,
     PathConcern,
     PathsAnswer,
+    PlannedPathRow,
 )
 from gxsim.kube.demand.processes import find_pod_process_limit
 from gxsim.model.base.notes import ABOUT_DELAYS, ABOUT_PATHS, ABOUT_SERVICES
+from gxsim.model.base.table import Table
 from gxsim.report.capacity.extrapolation import INSIDE_RANGE
 from gxsim.report.common.advice import recovery_grids
 from gxsim.report.common.answer import Answer, Detail, Essential
@@ -61,7 +63,9 @@ from gxsim.report.sections.request_grids import problems_grid
 from gxsim.report.sections.scalings import scalings_grid
 from gxsim.report.text.formatting import approximate_duration, duration, latency, listed
 from gxsim.report.text.grid import Grid, Heading, headings, row
-from gxsim.traffic.results.tables import QUANTILES, is_endless
+from gxsim.report.text.table_drawing import draw_table
+from gxsim.traffic.results.saturation import SATURATION
+from gxsim.traffic.results.tables import PATHS, QUANTILES
 from gxsim.traffic.run import ASSUMPTIONS
 from gxsim.util.sentences import Option, Sentence, as_sentence, with_remark
 
@@ -111,7 +115,7 @@ def paths_answer(result: PathsAnswer, *, with_fixes: bool = True) -> Answer:
         has_own_rows=True,
     )
     if result.rests_on_processes and (step := result.bottleneck):
-        headline = f"{step['step']} is short of CPU, unless it has more processes."
+        headline = f"{step.step} is short of CPU, unless it has more processes."
         answer = _with_input_blocks_only(answer, result, headline, list(_describe_bottleneck(result)))
     if result.traced:
         return _relate_to_traces(answer, result, result.traced)
@@ -161,7 +165,7 @@ def _describe_failure_details(result: PathsAnswer, failures: Sequence[FailureGro
         yield Detail(f"Main cause: {describe_cause(result, failures[0])}{place}.")
     if any(group.cause == "needs_unmet" for group in failures):
         yield from _describe_missing_pods(result)
-    if not failures and any(phase["excess"] for phase in result.totals):
+    if not failures and any(phase.excess for phase in result.totals):
         yield "The queue grows without bound, so requests beyond capacity do not count as successful."
 
 
@@ -191,7 +195,7 @@ def _list_findings(result: PathsAnswer, failures: Sequence[FailureGroup], proble
         problems = [problem for problem in problems if problem.kind is not ProblemKind.NEAR_SATURATION]
     findings += [(problem.verdict, problem.text) for problem in problems]
     if result.is_within_range and not findings and (step := result.bottleneck):
-        text = f"{step_name(step['step'])} may saturate at this load of {format_rate(step['offered_rate'])}."
+        text = f"{step_name(step.step)} may saturate at this load of {format_rate(step.offered_rate)}."
         findings.append((concerns[PathConcern.CAPACITY_RANGE], text))
     if at_risk_s := result.at_risk_s:
         longest = approximate_duration(max(at_risk_s.values()))
@@ -232,20 +236,20 @@ def _are_incidental(result: PathsAnswer, failures: Sequence[FailureGroup]) -> bo
 
 def _describe_bottleneck(result: PathsAnswer) -> Iterator[str]:
     """Yield a sentence on the step that saturates first, with its capacity and peak load, unless none saturates."""
-    step = next(iter(result.tables["saturation"].rows()), None)
+    step = next(iter(SATURATION.read(result.tables)), None)
     unknown = [stop.name for stop in result.traffic.plan.visited_stops if stop.station.has_unknown_servers]
     if step and (rates := result.capacity_range):
         low, estimate, high = map(format_rate, (rates.low, rates.estimate, rates.high))
-        scaling = " before scaling" if step["later_rate"] is not None else ""
-        capacity = f"{step_name(step['step'])} saturates at about {estimate}{scaling} ({low} to {high})"
+        scaling = " before scaling" if step.later_rate is not None else ""
+        capacity = f"{step_name(step.step)} saturates at about {estimate}{scaling} ({low} to {high})"
         yield Essential(f"{capacity}, extrapolated from {format_rate(rates.measured)}.")
         if result.is_within_range:
             yield Essential(INSIDE_RANGE)
-    elif step and step["saturation_rate"] is not None and math.isfinite(step["saturation_rate"]):
-        scaling = " before scaling" if step["later_rate"] is not None else ""
-        capacity, load = format_rate(step["saturation_rate"]), format_rate(step["offered_rate"])
+    elif step and step.saturation_rate is not None and math.isfinite(step.saturation_rate):
+        scaling = " before scaling" if step.later_rate is not None else ""
+        capacity, load = format_rate(step.saturation_rate), format_rate(step.offered_rate)
         basis = f"; {usage.basis}" if (usage := result.assumed_bottleneck_usage) else ""
-        yield f"Bottleneck: {step_name(step['step'])} saturates at {capacity}{scaling} (peak load {load}{basis})."
+        yield f"Bottleneck: {step_name(step.step)} saturates at {capacity}{scaling} (peak load {load}{basis})."
     if step and unknown:
         yield Essential(f"The workers of {listed(unknown, 2)} are unknown, and may run out first.")
 
@@ -268,13 +272,13 @@ def _describe_latency(result: PathsAnswer) -> Iterator[str]:
     Yield nothing if the first phase has no finite p99.
     """
     phases = result.totals
-    bounded = [phase for phase in phases if phase["p99_s"] is not None and not is_endless(phase, "p99")]
+    bounded = [phase for phase in phases if phase.p99_s is not None and not phase.is_endless("p99")]
     if not bounded or bounded[0] is not phases[0]:
         return
-    first, worst = bounded[0], max(bounded, key=lambda phase: phase["p99_s"])
-    text = f"Latency: p50 {latency(first['p50_s'])}, p99 {latency(first['p99_s'])}"
-    if worst["p99_s"] > MIN_SLOWDOWN * first["p99_s"]:
-        text += f"; p99 rises to {latency(worst['p99_s'])} in phase {worst['phase']!r}"
+    first, worst = bounded[0], max(bounded, key=lambda phase: phase.p99_s or 0.0)
+    text = f"Latency: p50 {latency(first.p50_s)}, p99 {latency(first.p99_s)}"
+    if (worst.p99_s or 0.0) > MIN_SLOWDOWN * (first.p99_s or 0.0):
+        text += f"; p99 rises to {latency(worst.p99_s)} in phase {worst.phase!r}"
     yield f"{text}."
 
 
@@ -304,7 +308,7 @@ def _main_grids(result: PathsAnswer, failures: Sequence[FailureGroup]) -> list[G
         grids.insert(len(grids) if follows_failures else -1, traced)
     paths = request_grids.paths_grid(tables["paths"])
     hidden = [] if failures else ["Failures"]
-    if len(set(tables["paths"].columns["phase"])) == 1:
+    if len({phase.phase for phase in PATHS.read(tables)}) == 1:
         hidden.append("Phase")
     if not result.has_any_service_time:
         hidden += QUANTILES
@@ -324,11 +328,10 @@ def _details(result: PathsAnswer) -> Iterator[Grid]:
     yield from recovery_grids(tables)
     yield from local_routing_grids(tables)
     if result.has_planned_requests:
-        planned = (
-            row(path["path"], path["service"], f"{path['sent']:,}") for path in tables[PLANNED_PATHS.name].rows()
+        planned: Table[PlannedPathRow] = tables[PLANNED_PATHS.name]
+        yield draw_table(
+            planned, "Paths to planned Services", "path", "service", ("sent", lambda path: f"{path.sent:,}")
         )
-        columns = headings(PLANNED_PATHS, "path", "service", "sent")
-        yield Grid(name=PLANNED_PATHS.name, title="Paths to planned Services", columns=columns, rows=tuple(planned))
     if "denied_calls" in tables:
         yield denied_calls_grid(tables["denied_calls"])
     if "connections" in tables:

@@ -3,33 +3,37 @@
 import math
 from collections.abc import Iterator
 
-from gxsim.analysis.latency.trace_comparison import TraceComparison
-from gxsim.analysis.scenario.traffic_problems import Row, step_name
+from gxsim.analysis.latency.trace_comparison import TraceComparison, TracedLatencyRow
+from gxsim.analysis.scenario.traffic_problems import step_name
 from gxsim.commands.traffic.paths.simulate import PathConcern, PathsAnswer
 from gxsim.model.base.notes import GapReason, NoteCode
 from gxsim.report.common.caveats import note_caveats
 from gxsim.report.text.formatting import latency, listed, percent
-from gxsim.report.text.grid import Grid, Heading, row
+from gxsim.report.text.grid import Grid, Heading
+from gxsim.report.text.table_drawing import DrawnColumn, draw_table
 from gxsim.traffic.capacity import CPU, SERVERS
+from gxsim.traffic.results.saturation import SATURATION
 from gxsim.util.sentences import Option, Sentence
 from gxsim.util.units import counted
 
 
 def traced_latency_grid(comparison: TraceComparison, *, is_lower_bound: bool) -> Grid:
     """Tabulate p50 and p99 by path, the busiest first, below the total of several."""
-    titles = {"traced": "Traced (p50 / p99)", "today": "Simulated today"}
+    columns: list[DrawnColumn[TracedLatencyRow]] = [
+        (Heading("Path"), lambda path: path.path),
+        (Heading("Traced (p50 / p99)"), lambda path: _format_percentiles(path.traced_p50_s, path.traced_p99_s)),
+        (Heading("Simulated today"), lambda path: _format_percentiles(path.today_p50_s, path.today_p99_s)),
+    ]
     if comparison.is_changed:
-        titles["changed"] = "After the change, at best" if is_lower_bound else "After the change"
-    *paths, total = comparison.table.rows()
+        changed = Heading("After the change, at best" if is_lower_bound else "After the change")
+        columns.append((changed, lambda path: _format_percentiles(path.changed_p50_s, path.changed_p99_s)))
+    *paths, total = comparison.table.records()
     shown = [total, *paths] if len(paths) > 1 else paths
-    rows = tuple(row(path["path"], *(_format_percentiles(path, basis) for basis in titles)) for path in shown)
-    columns = (Heading("Path"), *map(Heading, titles.values()))
-    return Grid(name=comparison.table.name, title="Traced and simulated latency", columns=columns, rows=rows)
+    return draw_table(comparison.table, "Traced and simulated latency", *columns, rows=shown)
 
 
-def _format_percentiles(path: Row, basis: str) -> str:
-    p50_s, p99_s = path[f"{basis}_p50_s"], path[f"{basis}_p99_s"]
-    if p50_s is None:
+def _format_percentiles(p50_s: float | None, p99_s: float | None) -> str:
+    if p50_s is None or p99_s is None:
         return "too few"
     return "overloaded" if p99_s == math.inf else f"{_format_latency(p50_s)} / {_format_latency(p99_s)}"
 
@@ -47,7 +51,7 @@ def describe_trace_concerns(result: PathsAnswer) -> Iterator[tuple[PathConcern, 
         yield PathConcern.UNMATCHED_NAMES, "Latency is uncertain: some traced programs match no workload."
     comparison = result.traced
     if comparison and comparison.has_few_traces:
-        yield PathConcern.FEW_TRACES, f"The answer rests on only {counted(comparison.total['traces'], 'trace')}."
+        yield PathConcern.FEW_TRACES, f"The answer rests on only {counted(comparison.total.traces, 'trace')}."
     if comparison and comparison.has_many_errors:
         yield PathConcern.TRACED_ERRORS, f"Latency is uncertain: {comparison.error_share:.0%} of the traces are errors."
     if comparison and comparison.slowdown:
@@ -73,19 +77,19 @@ def describe_mismatch(comparison: TraceComparison) -> str:
 
 def describe_success(result: PathsAnswer, comparison: TraceComparison) -> str:
     """Give the latency and the busiest step of a run in which all requests succeed."""
-    p99_s = comparison.total["changed_p99_s" if comparison.is_changed else "today_p99_s"]
+    p99_s = comparison.total.changed_p99_s if comparison.is_changed else comparison.total.today_p99_s
     outcome = f"p99 is {_format_latency(p99_s)}" if p99_s else "all requests succeed"
     return f"{outcome}{_describe_busiest(result)}."
 
 
 def _describe_busiest(result: PathsAnswer) -> str:
     """Return a clause on the utilisation of the bottleneck, unless it is unknown or changes through faults."""
-    step = next(iter(result.tables["saturation"].rows()), None)
-    if not (step and step["bottleneck"]) or result.case.scenario.faults:
+    step = next(iter(SATURATION.read(result.tables)), None)
+    if not (step and step.bottleneck) or result.case.scenario.faults:
         return ""
-    name = step_name(step["step"]).split("/", 1)[-1]
+    name = step_name(step.step).split("/", 1)[-1]
     subjects = {SERVERS: f"{name}'s workers are", CPU: f"{name}'s CPU is"}
-    return f"; {subjects.get(step['limit'], f'{name} is')} {percent(step['peak_percent'])} busy"
+    return f"; {subjects.get(step.limit, f'{name} is')} {percent(step.peak_percent)} busy"
 
 
 def with_traced_load(headline: str, comparison: TraceComparison) -> str:
