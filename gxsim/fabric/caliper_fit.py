@@ -27,6 +27,7 @@ from gxsim.fabric.channel import Channel
 from gxsim.fabric.peer_speed import speed_at
 from gxsim.fabric.ranges import cost_range
 from gxsim.fabric.sharing import share_peer_resources
+from gxsim.fabric.tables import LedgerChannelRow
 from gxsim.loader.files.fields import suggest_name
 from gxsim.model.base.table import Row, Table, TableSchema
 from gxsim.model.spec.ledger import GATEWAY

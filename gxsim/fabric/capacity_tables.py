@@ -10,7 +10,7 @@ from gxsim.fabric.channel import Channel
 from gxsim.fabric.peer_speed import speed_at
 from gxsim.fabric.ranges import MAX_LOCAL_ROUND_TRIP_S, cost_range
 from gxsim.fabric.saturation import HighLatency, LowLatency, simulate_latency_range_s
-from gxsim.fabric.tables import GIVEN_BY
+from gxsim.fabric.tables import GIVEN_BY, LedgerChannelRow
 from gxsim.model.base.table import Joined, Table, TableSchema
 
 KINDS = "submitter, gateway, endorsement, order, validation, database or projector"

@@ -5,6 +5,7 @@ from collections.abc import Sequence
 from typing import Annotated, NamedTuple
 
 from gxsim.fabric.channel import Channel
+from gxsim.fabric.tables import LedgerChannelRow
 from gxsim.model.base.table import Table, TableSchema
 
 

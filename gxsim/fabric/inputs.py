@@ -4,7 +4,7 @@ from collections.abc import Sequence
 from dataclasses import fields
 from typing import Annotated
 
-from gxsim.fabric.tables import GIVEN_BY
+from gxsim.fabric.tables import GIVEN_BY, LedgerChannelRow
 from gxsim.model.base.fields import yaml_name
 from gxsim.model.base.table import Table, TableSchema
 from gxsim.model.spec.ledger import Ledger, LedgerCosts

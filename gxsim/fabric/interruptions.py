@@ -10,6 +10,7 @@ from numpy.typing import NDArray
 from gxsim.fabric.backlog import STALLED, Pause
 from gxsim.fabric.series import LedgerSeries
 from gxsim.fabric.stalls import overlap_s
+from gxsim.fabric.tables import LedgerChannelRow
 from gxsim.model.base.table import Table, TableSchema
 
 MIN_UNORDERED_SHARE = 0.5  # of a stall; if blocks are cut for more of it, the event peer holds them up

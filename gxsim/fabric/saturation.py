@@ -15,6 +15,7 @@ from gxsim.fabric.capacity import ENDORSEMENT, SUBMITTER, stage_limits, without_
 from gxsim.fabric.channel import STAGES, Channel
 from gxsim.fabric.pipeline import simulate_transactions
 from gxsim.fabric.ranges import cost_range
+from gxsim.fabric.tables import LedgerChannelRow
 from gxsim.model.base.table import Table, TableSchema
 from gxsim.util.kernels.uptime import within
 

@@ -4,7 +4,7 @@ import re
 from collections.abc import Iterator, Sequence
 from itertools import chain, product
 from pathlib import Path
-from typing import Any, NamedTuple
+from typing import Annotated, NamedTuple
 
 import numpy as np
 
@@ -25,45 +25,60 @@ from gxsim.kube.netpol.connections import PortSet
 from gxsim.loader.files.files import read_text_file
 from gxsim.loader.source_locations import SourceLocations
 from gxsim.model.base.notes import UNKNOWN
-from gxsim.model.base.table import Column, Joined, Table, TableSchema
+from gxsim.model.base.table import Joined, Row, Table, TableSchema
 from gxsim.util.units import listed
 
 HOLDS, FAILS = "holds", "fails"
-EXPECTED_CONNECTIONS = TableSchema(
-    "expected_connections",
-    "Result of each line in the --expect file",
-    (
-        Column("line", int, "Line number", "Line"),
-        Column("expectation", str, "The line without its comment", "Expectation"),
-        Column("comment", str, "Text after # on the line", "Comment"),
-        Column("verdict", str, "holds, fails or unknown", "Verdict"),
-        Column("pairs", int, "Number of source and target pairs that it covers", "Pairs"),
-        Column("failing", int, "Number of pairs that fail or are unknown"),
-        Column("why", str, "First such pair, and the reason", "Why"),
-        Column("lacking", str, "Namespaces on the line that have no workload in the input"),
-    ),
-    given_by=("gxsim reach --expect",),
-)
+
+
+class ExpectedConnectionRow(Row, frozen=True):
+    """Result of each line in the --expect file."""
+
+    line: Annotated[int, "Line number", "Line"]
+    expectation: Annotated[str, "The line without its comment", "Expectation"]
+    comment: Annotated[str, "Text after # on the line", "Comment"]
+    verdict: Annotated[str, "holds, fails or unknown", "Verdict"]
+    pairs: Annotated[int, "Number of source and target pairs that it covers", "Pairs"]
+    failing: Annotated[int, "Number of pairs that fail or are unknown"]
+    why: Annotated[str, "First such pair, and the reason", "Why"]
+    lacking: Annotated[Joined, "Namespaces on the line that have no workload in the input"]
+
+
+EXPECTED_CONNECTIONS = TableSchema.of(ExpectedConnectionRow, "expected_connections", given_by=("gxsim reach --expect",))
 _NAMES = r"[^\s,]+(?:,\s*[^\s,]+)*"
 _LINE = re.compile(rf"({_NAMES})\s+(<?->)\s+({_NAMES})(?:\s+on\s+(.+?))?\s+({ALLOWED}|{DENIED})")
 _EXAMPLES = "'shop/web -> shop/cart on 8080 allowed' or 'shop/* <-> test/* denied'"
 
 
-def check_expected_connections(connections: ConnectionEvaluator, locations: SourceLocations, file: Path) -> Table:
+class _LineOutcome(NamedTuple):
+    verdict: str
+    pairs: int
+    failing: int
+    why: str
+    lacking: Joined = Joined()
+
+
+def check_expected_connections(
+    connections: ConnectionEvaluator, locations: SourceLocations, file: Path
+) -> Table[ExpectedConnectionRow]:
     """Evaluate each line of *file*. Raises ScenarioError, with the line number, for invalid lines."""
     lines = ((number, *line.partition("#")[::2]) for number, line in enumerate(read_text_file(file).splitlines(), 1))
     rows = [
-        {"line": number, "expectation": " ".join(text.split()), "comment": comment.strip()}
-        | _check_line(connections, locations, text.strip(), f"{file}:{number}")
+        ExpectedConnectionRow(
+            line=number,
+            expectation=" ".join(text.split()),
+            comment=comment.strip(),
+            **_check_line(connections, locations, text.strip(), f"{file}:{number}")._asdict(),
+        )
         for number, text, comment in lines
         if text.strip()
     ]
     if not rows:
         raise ScenarioError(str(file), f"expected lines such as {_EXAMPLES}, found none")
-    return EXPECTED_CONNECTIONS.table(rows)
+    return EXPECTED_CONNECTIONS.build(rows)
 
 
-def _check_line(connections: ConnectionEvaluator, locations: SourceLocations, text: str, where: str) -> dict[str, Any]:
+def _check_line(connections: ConnectionEvaluator, locations: SourceLocations, text: str, where: str) -> _LineOutcome:
     """Parse and evaluate one line, and return its result cells. *where* is its location, for errors."""
     if not (match := _LINE.fullmatch(text)):
         raise ScenarioError(where, f"expected a line such as {_EXAMPLES}, got {text!r:.80}")
@@ -75,10 +90,10 @@ def _check_line(connections: ConnectionEvaluator, locations: SourceLocations, te
     lacking = [*dict.fromkeys(filter(None, map(parties.lacking_namespace, chain(*patterns))))]
     left, right = (match_peers(parties, side_patterns, where) for side_patterns in patterns)
     directions = [(left, right), (right, left)] if match[2] == "<->" and left != right else [(left, right)]
-    row = _check_pairs(connections, locations, directions, expected=match[5], asked=asked, where=where)
-    if lacking and row["verdict"] == HOLDS:
-        row |= {"verdict": UNKNOWN, "why": f"the input has no workload in {listed(lacking, len(lacking))}"}
-    return row | {"lacking": Joined(tuple(lacking))}
+    outcome = _check_pairs(connections, locations, directions, expected=match[5], asked=asked, where=where)
+    if lacking and outcome.verdict == HOLDS:
+        outcome = outcome._replace(verdict=UNKNOWN, why=f"the input has no workload in {listed(lacking, len(lacking))}")
+    return outcome._replace(lacking=Joined(tuple(lacking)))
 
 
 def _check_pairs(
@@ -89,7 +104,7 @@ def _check_pairs(
     expected: str,
     asked: PortSet | None,
     where: str,
-) -> dict[str, Any]:
+) -> _LineOutcome:
     """Check that every pair of source and target has the *expected* verdict, and return the result cells.
 
     *directions* is a list of (sources, targets). *asked* holds the ports to test, or None for any port. *where* locates
@@ -97,7 +112,7 @@ def _check_pairs(
     """
     pairs = sum(len(sources) * len(targets) for sources, targets in directions)
     if pairs and lacks_policies(connections.parties.state.cluster, [*chain(*directions[0])]):
-        return {"verdict": UNKNOWN, "pairs": pairs, "failing": pairs, "why": NOT_IN_SNAPSHOT}
+        return _LineOutcome(UNKNOWN, pairs, failing=pairs, why=NOT_IN_SNAPSHOT)
     groups = (
         group
         for sides in directions
@@ -105,15 +120,15 @@ def _check_pairs(
     )
     wrong = sorted((group for group in groups if group.verdict != expected), key=lambda group: group.verdict == UNKNOWN)
     if not wrong:
-        return {"verdict": HOLDS, "pairs": pairs, "failing": 0, "why": ""}
+        return _LineOutcome(HOLDS, pairs, failing=0, why="")
     _, source, target, ports, _ = wrong[0]
     first = evaluate_connection(connections, locations, source=source, target=target, asked=ports)
-    return {
-        "verdict": UNKNOWN if first.verdict == UNKNOWN else FAILS,
-        "pairs": pairs,
-        "failing": sum(group.pairs for group in wrong),
-        "why": f"{source.key} → {target.key} is {first.verdict}: {first.why}",
-    }
+    return _LineOutcome(
+        verdict=UNKNOWN if first.verdict == UNKNOWN else FAILS,
+        pairs=pairs,
+        failing=sum(group.pairs for group in wrong),
+        why=f"{source.key} → {target.key} is {first.verdict}: {first.why}",
+    )
 
 
 def match_peers(parties: ConnectionPeers, patterns: Sequence[str], where: str) -> list[ConnectionPeer]:

@@ -67,14 +67,14 @@ def remedy_table(failures: Table[RequestFailureRow], plan: TrafficPlan, health: 
     lost_in_flight = Counter[str]()
     with_own_timeout = {stop.name for stop in plan.stops if stop.station.upstream or stop.station.retries}
     for row in failures.records():
-        step = dns if row["cause"] == "no_lookup" else row["step"]
-        if row["cause"] == "timed_out" and step not in with_own_timeout:
+        step = dns if row.cause == "no_lookup" else row.step
+        if row.cause == "timed_out" and step not in with_own_timeout:
             continue  # The step was slow, which says nothing about its endpoints.
-        if row["cause"] in ENDPOINT_CAUSES and step:
-            failed[step] += row["failed"]
-            causes[step].add(row["cause"])
-        elif row["cause"] == "lost":
-            lost_in_flight[step] += row["failed"]
+        if row.cause in ENDPOINT_CAUSES and step:
+            failed[step] += row.failed
+            causes[step].add(row.cause)
+        elif row.cause == "lost":
+            lost_in_flight[step] += row.failed
     for service in health.timeline.state.cluster.services:
         if service.key in failed and service.key not in endpoints:
             endpoints[service.key] = service_endpoints(health.timeline, service)
@@ -104,15 +104,15 @@ def remedy_table(failures: Table[RequestFailureRow], plan: TrafficPlan, health: 
 def _rate_limit_rows(failures: Table[RequestFailureRow], plan: TrafficPlan) -> Iterator[dict[str, Any]]:
     """Yield a row for each rate limit on a request path that had rate-limited requests."""
     routes, failed = {route.path.name: route for route in plan.routes}, Counter[tuple[str, float, bool]]()
-    for row in (row for row in failures.records() if row["cause"] == "rate_limited"):
-        route = routes[row["path"]]
+    for row in (row for row in failures.records() if row.cause == "rate_limited"):
+        route = routes[row.path]
         for step, stop in enumerate(plan.stops[number] for number in route.stops):
             limits = [*(route.path.rate_limits if step == 0 else ()), stop.station.rate_limit]
             rates = [limit.rate for limit in limits if limit]
             if rates:
-                failed[stop.name, min(rates), step in route.client_ip_steps] += row["failed"]
+                failed[stop.name, min(rates), step in route.client_ip_steps] += row.failed
             if stop.edge is not None and stop.edge.rate_limit:
-                failed[stop.name, stop.edge.rate_limit, True] += row["failed"]
+                failed[stop.name, stop.edge.rate_limit, True] += row.failed
     for (name, rate, sees_users), count in failed.items():
         finding = f"a rate limit of {rate:.3g}/s for each address{'' if sees_users else ', which users share'}"
         remedy = "raise the limit or its burst" if sees_users else SHARED_ADDRESS

@@ -5,37 +5,48 @@ Failures are identified by their start time. All bounds are (lower, upper) pairs
 
 import math
 from collections import defaultdict
-from collections.abc import Collection, Iterable, Mapping, Sequence
-from typing import Any
+from collections.abc import Callable, Collection, Iterable, Sequence
 
-Row = Mapping[str, Any]  # a row of the table ``alerts``
+lazy from gxsim.monitoring.diagnosis.alert_tables import AlertRow
+
+type DelayGetter = Callable[[AlertRow], float | None]
 
 
-def cause_times_s(alert: Row) -> tuple[float, ...]:
+def get_firing_delay_s(alert: AlertRow) -> float:
+    """Return the time from the failure until *alert* fires."""
+    return alert.fires_after_s
+
+
+def get_notification_delay_s(alert: AlertRow) -> float | None:
+    """Return the time from the failure until *alert* is first sent, or None if it never is."""
+    return alert.notified_after_s
+
+
+def cause_times_s(alert: AlertRow) -> tuple[float, ...]:
     """Return the start times of all failures that may have caused *alert*."""
-    return alert["from_s"], *alert["other_causes_from_s"]
+    return alert.from_s, *alert.other_causes_from_s
 
 
-def soonest_bounds_s(alerts: Iterable[Row], column: str) -> tuple[float, float]:
-    """Return a lower and an upper bound on the shortest delay in *column* among *alerts*; inf if there is none.
+def soonest_bounds_s(alerts: Iterable[AlertRow], get_delay_s: DelayGetter) -> tuple[float, float]:
+    """Return a lower and an upper bound on the shortest delay among *alerts*; inf if there is none.
 
     The bounds differ if it is uncertain which failure caused an alert.
     """
-    delays_s = [_delays_s(alert, column).values() for alert in alerts]
+    delays_s = [_delays_s(alert, get_delay_s).values() for alert in alerts]
     return min(map(min, delays_s), default=math.inf), min(map(max, delays_s), default=math.inf)
 
 
-def longest_bounds_s(alerts: Sequence[Row], column: str) -> tuple[float, float]:
+def longest_bounds_s(alerts: Sequence[AlertRow], get_delay_s: DelayGetter) -> tuple[float, float]:
     """Return a lower and an upper bound on the longest delay from any failure to the first of its *alerts*.
 
-    *column* holds the delays. The bounds differ if it is uncertain which failure caused an alert.
+    The bounds differ if it is uncertain which failure caused an alert.
     """
     min_s, certain_s = defaultdict[float, float](lambda: math.inf), defaultdict[float, float](lambda: math.inf)
     max_s = defaultdict[float, float](float)
     for alert in alerts:
-        for from_s, delay_s in _delays_s(alert, column).items():
+        for from_s, delay_s in _delays_s(alert, get_delay_s).items():
             min_s[from_s], max_s[from_s] = min(min_s[from_s], delay_s), max(max_s[from_s], delay_s)
-            if not alert["other_causes"]:
+            if not alert.other_causes:
                 certain_s[from_s] = min(certain_s[from_s], delay_s)
     return (
         max((min(min_s[from_s] for from_s in cause_times_s(alert)) for alert in alerts), default=math.inf),
@@ -45,7 +56,7 @@ def longest_bounds_s(alerts: Sequence[Row], column: str) -> tuple[float, float]:
 
 def include_missed_failures(
     bounds_s: tuple[float, float],
-    alerts: Sequence[Row],
+    alerts: Sequence[AlertRow],
     *,
     needed_s: Collection[float],
     may_need_s: Iterable[float] = (),
@@ -55,17 +66,17 @@ def include_missed_failures(
     *needed_s* holds the start times of the failures that certainly need one, and *may_need_s* of those that might.
     """
     possible_s = {from_s for alert in alerts for from_s in cause_times_s(alert)}
-    certain_s = {alert["from_s"] for alert in alerts if not alert["other_causes"]}
+    certain_s = {alert.from_s for alert in alerts if not alert.other_causes}
     return (
         bounds_s[0] if possible_s.issuperset(needed_s) else math.inf,
         bounds_s[1] if certain_s.issuperset((*needed_s, *may_need_s)) else math.inf,
     )
 
 
-def _delays_s(alert: Row, column: str) -> dict[float, float]:
+def _delays_s(alert: AlertRow, get_delay_s: DelayGetter) -> dict[float, float]:
     """Map the start time of each failure that may have caused *alert* to the alert's delay after that failure.
 
-    *column* names the delay to convert. The delays are inf if the alert has no value there.
+    The delays are inf if *get_delay_s* gives none.
     """
-    after_s = math.inf if alert[column] is None else alert[column]
-    return {from_s: after_s + (alert["from_s"] - from_s) for from_s in cause_times_s(alert)}
+    after_s = math.inf if (delay_s := get_delay_s(alert)) is None else delay_s
+    return {from_s: after_s + (alert.from_s - from_s) for from_s in cause_times_s(alert)}

@@ -12,11 +12,14 @@ from contextlib import suppress
 from dataclasses import dataclass, field, replace
 from fnmatch import fnmatchcase
 from functools import partial
-from operator import itemgetter
+from operator import attrgetter, itemgetter
 from typing import Any
 
 from gxsim.analysis.scenario.alert_delays import (
+    DelayGetter,
     cause_times_s,
+    get_firing_delay_s,
+    get_notification_delay_s,
     include_missed_failures,
     longest_bounds_s,
     soonest_bounds_s,
@@ -26,7 +29,7 @@ from gxsim.analysis.targets.applications import matches_pattern
 from gxsim.errors import ExpectationError, raise_all
 from gxsim.loader.files.fields import suggest_name
 from gxsim.model.base.notes import UNKNOWN
-from gxsim.model.base.table import Table
+from gxsim.model.base.table import Row, Table, TableSchema
 from gxsim.model.k8s.names import namespace_in
 from gxsim.model.prometheus.alert_verdicts import ALWAYS, MISSES, PENDING, WITHOUT_NEED
 from gxsim.model.spec.expectation import MEASURES, NEVER, Expectation
@@ -40,6 +43,18 @@ from gxsim.simulation.results.ranges import NOT_RECOVERED
 from gxsim.simulation.results.scope import NamespaceScope
 from gxsim.util.kernels.intervals import total_duration_s
 from gxsim.util.units import human_duration, listed
+lazy from gxsim.fabric.tables import LEDGER, LEDGER_CLIENTS, LEDGER_LATENCY, LEDGER_PAUSES, LedgerChannelRow
+lazy from gxsim.monitoring.diagnosis.alert_tables import (
+    ALERTS,
+    FAILURES,
+    RECEIVERS,
+    RULES,
+    SILENT,
+    AlertRow,
+    SilentRuleRow,
+)
+lazy from gxsim.monitoring.diagnosis.target_table import SCRAPE_TARGETS
+lazy from gxsim.traffic.results.tables import PATHS, PathRow
 
 Tables = Mapping[str, Table]
 Span = tuple[float, float]
@@ -117,7 +132,7 @@ def _scoped_tables(tables: Tables, scope: NamespaceScope, expectation: Expectati
     else:  # a pattern for Services does not turn to other objects in a namespace without them
         scoped.pop(DOWNTIMES.name, None)
     if expectation.measure == "answered" and expectation.argument != "all":
-        scoped["paths"] = scoped["paths"].where(lambda row: row["path"] != "all")
+        scoped["paths"] = scoped["paths"].keep(lambda row: row.path != "all")
     return scoped
 
 
@@ -354,6 +369,15 @@ def _matching_rows(table: Table, column: str, expectation: Expectation, *, noun:
     return rows
 
 
+def _match_records[R](records: Sequence[R], column: str, expectation: Expectation) -> list[R]:
+    """Return the *records* whose *column* matches the argument of *expectation*. Raise LookupError if none does."""
+    names = [str(getattr(record, column)) for record in records]
+    matching = [record for record, name in zip(records, names, strict=True) if fnmatchcase(name, expectation.argument)]
+    if not matching:
+        raise LookupError(f"no {column} matches; {suggest_name(expectation.argument, sorted(set(names)))}")
+    return matching
+
+
 def _worst_value_measure(
     table: str, by: str, column: str, worst: Callable = max
 ) -> Callable[[Tables, Expectation], float]:
@@ -471,7 +495,7 @@ def _count_targets_down(tables: Tables, expectation: Expectation) -> float:
     """Count the scrape targets of the matching Prometheus jobs that are down at the end."""
     if not tables.get("scrape_targets"):
         raise NotMeasurable("no Prometheus has a target; add its configuration or ServiceMonitors with -f")
-    return float(sum(not row["is_up"] for row in _matching_rows(tables["scrape_targets"], "job", expectation)))
+    return float(sum(not row.is_up for row in _match_records(SCRAPE_TARGETS.read(tables), "job", expectation)))
 
 
 def _count_stuck_pods(tables: Tables, _: Expectation) -> float:
@@ -550,23 +574,23 @@ def _longest_detection_s(tables: Tables, expectation: Expectation) -> float:
     return max(float("inf") if row["noticed_s"] is None else row["noticed_s"] - row["lost_s"] for row in rows)
 
 
-def _latency_s(column: str, tables: Tables, expectation: Expectation) -> float:
+def _latency_s(get_latency_s: Callable[[PathRow], float | None], tables: Tables, expectation: Expectation) -> float:
     """Return the worst latency in *column* of ``PATH`` or ``PATH/POPULATION``; inf if a queue grows without bound."""
 
-    paths = list(_data_plane_table(tables, "paths", "traffic").rows())
+    paths = _read_data_plane(tables, PATHS, "traffic")
     path, _, population = expectation.argument.rpartition("/")
-    if not path or any(row["path"] == expectation.argument for row in paths):  # a name may have a slash
+    if not path or any(row.path == expectation.argument for row in paths):  # a name may have a slash
         path, population = expectation.argument, ""
-    rows = [row for row in paths if row["path"] == path and fnmatchcase(row["population"], population or "*")]
+    rows = [row for row in paths if row.path == path and fnmatchcase(row.population, population or "*")]
     if not rows:
-        names = sorted({f"{row['path']}/{row['population']}" for row in paths})
+        names = sorted({f"{row.path}/{row.population}" for row in paths})
         raise LookupError(f"no path/users matches; {suggest_name(expectation.argument, names)}")
-    if any(row["answered"] and row.is_endless("p99") for row in rows):
+    if any(row.answered and row.is_endless("p99") for row in rows):
         return float("inf")
-    if any(row[column] is None and row["observed_p99_s"] is not None for row in rows):
+    if any(get_latency_s(row) is None and row.observed_p99_s is not None for row in rows):
         raise NotMeasurable("a phase has too few requests for a median; raise the rate or the duration, or use p99")
-    latency_s = max((row[column] for row in rows if row[column] is not None), default=None)
-    if latency_s is None and any(row["answered"] for row in rows):
+    latency_s = max((value_s for value_s in map(get_latency_s, rows) if value_s is not None), default=None)
+    if latency_s is None and any(row.answered for row in rows):
         raise NotMeasurable("a service time on this path is assumed; set it in the Model")
     return _require_known(latency_s, "no request succeeded, so there is no latency to measure")
 
@@ -604,49 +628,54 @@ def _longest_full_disk_s(tables: Tables, expectation: Expectation) -> float:
 def _success_percent(tables: Tables, expectation: Expectation) -> float:
     """Return the lowest percentage of successful requests among the matching paths."""
     sums: dict[str, tuple[float, float]] = {}
-    rows = _matching_rows(_data_plane_table(tables, "paths", "traffic"), "path", expectation)
-    several = len({row["population"] for row in rows}) > 1
+    rows = _match_records(_read_data_plane(tables, PATHS, "traffic"), "path", expectation)
+    several = len({row.population for row in rows}) > 1
     for row in rows:
-        if several and row["population"] != "all":
+        if several and row.population != "all":
             continue  # already included in the row "all"
-        answered, sent = sums.get(row["path"], (0.0, 0.0))
-        sums[row["path"]] = answered + min(row["answered"], row["sent"] - row["excess"]), sent + row["sent"]
+        answered, sent = sums.get(row.path, (0.0, 0.0))
+        sums[row.path] = answered + min(row.answered, row.sent - row.excess), sent + row.sent
     shares = (100.0 * answered / sent for answered, sent in sums.values() if sent)
     return _require_known(min(shares, default=None), NOTHING_SENT)
 
 
 def _attempts_per_request(tables: Tables, expectation: Expectation) -> float:
     """Return the highest mean number of attempts per request among the matching populations."""
-    rows = _matching_rows(_data_plane_table(tables, "paths", "traffic"), "population", expectation)
-    attempts = (row["attempts"] / row["sent"] for row in rows if row["attempts"] is not None and row["sent"])
+    rows = _match_records(_read_data_plane(tables, PATHS, "traffic"), "population", expectation)
+    attempts = (row.attempts / row.sent for row in rows if row.attempts is not None and row.sent)
     return _require_known(max(attempts, default=None), NOTHING_SENT)
 
 
 def _channel_stall_s(tables: Tables, expectation: Expectation) -> float:
     """Return the longest total time without commits among the matching channels."""
-    channels = _matching_rows(_data_plane_table(tables, "ledger_clients", "ledger"), "channel", expectation)
-    pauses = list(tables["ledger_pauses"].rows())
+    channels = _match_channels(tables, LEDGER_CLIENTS, expectation)
+    pauses = LEDGER_PAUSES.read(tables)
     return max(
-        float(sum(pause["to_s"] - pause["from_s"] for pause in pauses if pause["channel"] == row["channel"]))
-        for row in channels
+        float(sum(pause.to_s - pause.from_s for pause in pauses if pause.channel == row.channel)) for row in channels
     )
 
 
 def _commit_p99_s(tables: Tables, expectation: Expectation) -> float:
     """Return the worst p99 from submission to commit among the matching channels; inf if one has no commit."""
-    rows = _matching_rows(_data_plane_table(tables, "ledger_latency", "ledger"), "channel", expectation)
-    latencies_s = [row["observed_p99_s"] for row in rows if row["latency"] == "submitted_to_committed"]
+    rows = _match_channels(tables, LEDGER_LATENCY, expectation)
+    latencies_s = [row.observed_p99_s for row in rows if row.latency == "submitted_to_committed"]
     return max(float("inf") if value is None else value for value in latencies_s)
 
 
-def _channel_measure(table: str, column: str) -> Callable[[Tables, Expectation], float]:
-    """Build a measure that returns the largest value of *column* in a ledger *table* among the matching channels."""
+def _match_channels[R: LedgerChannelRow](tables: Tables, schema: TableSchema[R], expectation: Expectation) -> list[R]:
+    return _match_records(_read_data_plane(tables, schema, "ledger"), "channel", expectation)
 
-    def measure(tables: Tables, expectation: Expectation) -> float:
-        _data_plane_table(tables, table, "ledger")
-        return _worst_value_measure(table, "channel", column)(tables, expectation)
 
-    return measure
+def _longest_projector_lag_s(tables: Tables, expectation: Expectation) -> float:
+    return max(row.projector_lag_s for row in _match_channels(tables, LEDGER, expectation))
+
+
+def _count_applied_twice(tables: Tables, expectation: Expectation) -> float:
+    return float(max(row.applied_twice for row in _match_channels(tables, LEDGER_CLIENTS, expectation)))
+
+
+def _largest_outbox(tables: Tables, expectation: Expectation) -> float:
+    return float(max(row.most_outbox for row in _match_channels(tables, LEDGER, expectation)))
 
 
 def _jobs_by_owner(tables: Tables, expectation: Expectation) -> dict[str, list[dict[str, Any]]]:
@@ -708,11 +737,11 @@ def _assumed_run_s(tables: Tables, expectation: Expectation) -> dict[str, float]
     return {name: time_s for name, time_s in run_s.items() if time_s is not None}
 
 
-def _data_plane_table(tables: Tables, name: str, plane: str) -> Table:
-    """Return a table of the data plane. Raise LookupError if the Scenario did not ask for that *plane*."""
-    if name not in tables:
+def _read_data_plane[R: Row](tables: Tables, schema: TableSchema[R], plane: str) -> Sequence[R]:
+    """Return the rows of a table that only the data plane *plane* gives. Raise LookupError if it is missing."""
+    if schema.name not in tables:
         raise LookupError(f"needs dataPlane: [{plane}] in the spec of the Scenario")
-    return tables[name]
+    return schema.read(tables)
 
 
 def _ageing_at_end(tables: Tables) -> Iterator[str]:
@@ -750,59 +779,54 @@ def _alert_delay_s(tables: Tables, expectation: Expectation) -> float:
     For an upper bound this is the worst of all failures, otherwise the soonest. An alert that also fires without a
     failure never signals one, yet it violates "never fires", so it counts as 0 there.
     """
-    rules, is_upper_bound = _matching_rows(tables["alert_rules"], "alert", expectation), _is_upper_bound(expectation)
-    if not is_upper_bound and any(row["verdict"] in (WITHOUT_NEED, ALWAYS) for row in rules):
+    rules, is_upper_bound = _match_records(RULES.read(tables), "alert", expectation), _is_upper_bound(expectation)
+    if not is_upper_bound and any(row.verdict in (WITHOUT_NEED, ALWAYS) for row in rules):
         return 0.0
-    alerts, silent = (
-        [row for row in tables[name].rows() if fnmatchcase(row["alert"], expectation.argument) and row["failure"]]
-        for name in ("alerts", "silent_rules")
-    )
-    if not alerts and (unknown := [row for row in rules if row["verdict"] == UNKNOWN]):
-        raise NotMeasurable(f"{unknown[0]['alert']} reads metrics that are {unknown[0]['why']}")
+    alerts = [row for row in ALERTS.read(tables) if fnmatchcase(row.alert, expectation.argument) and row.failure]
+    silent = [row for row in SILENT.read(tables) if fnmatchcase(row.alert, expectation.argument) and row.failure]
+    if not alerts and (unknown := [row for row in rules if row.verdict == UNKNOWN]):
+        raise NotMeasurable(f"{unknown[0].alert} reads metrics that are {unknown[0].why}")
     if not is_upper_bound:
-        _require_certain_cause(expectation, soonest_bounds_s(alerts, "fires_after_s"), alerts)
-        return _soonest_s(alerts, "fires_after_s", silent)
-    bounds_s = include_missed_failures(longest_bounds_s(alerts, "fires_after_s"), alerts, needed_s=_missed_s(silent))
+        _require_certain_cause(expectation, soonest_bounds_s(alerts, get_firing_delay_s), alerts)
+        return _soonest_s(alerts, get_firing_delay_s, silent)
+    bounds_s = include_missed_failures(longest_bounds_s(alerts, get_firing_delay_s), alerts, needed_s=_missed_s(silent))
     _require_certain_cause(expectation, bounds_s, alerts)
-    is_missed = _missed_s(silent) - {row["from_s"] for row in alerts}
-    return (
-        math.inf
-        if is_missed
-        else _require_no_doubt(_longest_delay_s(alerts, "fires_after_s"), tables, "prometheus_doubt")
-    )
+    is_missed = _missed_s(silent) - {row.from_s for row in alerts}
+    doubts = (row.prometheus_doubt for row in FAILURES.read(tables))
+    return math.inf if is_missed else _require_no_doubt(_longest_delay_s(alerts, get_firing_delay_s), doubts)
 
 
-def _require_certain_cause(expectation: Expectation, bounds_s: Span, alerts: Iterable[Mapping[str, Any]]) -> None:
+def _require_certain_cause(expectation: Expectation, bounds_s: Span, alerts: Iterable[AlertRow]) -> None:
     """Raise NotMeasurable if the result of *expectation* depends on which failure caused one of the *alerts*.
 
     *bounds_s* holds the shortest and the longest delay over the possible causes.
     """
-    if not (ambiguous := next((row for row in alerts if row["other_causes"]), None)):
+    if not (ambiguous := next((row for row in alerts if row.other_causes), None)):
         return
     min_s, max_s = bounds_s
     is_between = isinstance(expectation.value, int | float) and min_s < expectation.value < max_s
     if is_between or expectation.holds(min_s) != expectation.holds(max_s):
-        causes = f"the {ambiguous['failure']} or to the {ambiguous['other_causes'][-1]}"
-        raise NotMeasurable(f"{ambiguous['alert']} may be due to {causes}; simulate them in separate Scenarios")
+        causes = f"the {ambiguous.failure} or to the {ambiguous.other_causes[-1]}"
+        raise NotMeasurable(f"{ambiguous.alert} may be due to {causes}; simulate them in separate Scenarios")
 
 
-def _require_no_doubt(delay_s: float, tables: Tables, *doubts: str) -> float:
+def _require_no_doubt(delay_s: float, doubts: Iterable[str]) -> float:
     """Return *delay_s*, or raise NotMeasurable if it is finite and a caveat makes it unreliable.
 
     *doubts* names the columns of ``alert_failures`` that hold such caveats.
     """
-    doubt = next((text for name in doubts for text in tables["alert_failures"].columns[name] if text), "")
+    doubt = next(filter(None, doubts), "")
     if doubt and math.isfinite(delay_s):
         raise NotMeasurable(doubt)
     return delay_s
 
 
-def _missed_s(silent: Iterable[Mapping[str, Any]]) -> set[float]:
+def _missed_s(silent: Iterable[SilentRuleRow]) -> set[float]:
     """Return the start times of the failures that an alert rule misses, or would catch once corrected.
 
     *silent* holds the table rows of the rules that did not fire.
     """
-    return {row["from_s"] for row in silent if row["cause"] in MISSES or row["corrected_after_s"] is not None}
+    return {row.from_s for row in silent if row.cause in MISSES or row.corrected_after_s is not None}
 
 
 def _notification_delay_s(tables: Tables, expectation: Expectation) -> float:
@@ -810,50 +834,50 @@ def _notification_delay_s(tables: Tables, expectation: Expectation) -> float:
 
     A harmful failure of which nobody is notified counts as inf for every receiver.
     """
-    alerts, silent = list(tables["alerts"].rows()), list(tables["silent_rules"].rows())
-    if unknown := next((row for row in alerts if row["notifications"] is None), None):
-        raise NotMeasurable(unknown["why_not"])
-    _matching_rows(tables["receivers"], "receiver", expectation)
-    rows = [row for row in alerts if fnmatchcase(row["receiver"], expectation.argument)]
+    alerts, silent = ALERTS.read(tables), SILENT.read(tables)
+    if unknown := next((row for row in alerts if row.notifications is None), None):
+        raise NotMeasurable(unknown.why_not)
+    _match_records(RECEIVERS.read(tables), "receiver", expectation)
+    rows = [row for row in alerts if fnmatchcase(row.receiver, expectation.argument)]
     if not _is_upper_bound(expectation):
-        _require_certain_cause(expectation, soonest_bounds_s(rows, "notified_after_s"), rows)
-        return _soonest_s(rows, "notified_after_s", silent)
+        _require_certain_cause(expectation, soonest_bounds_s(rows, get_notification_delay_s), rows)
+        return _soonest_s(rows, get_notification_delay_s, silent)
     missed_s = _missed_s(silent)
     _require_certain_cause(expectation, _notified_bounds_s(tables, rows, missed_s), alerts)
-    unsent = (row for row in tables["alert_failures"].rows() if row["notified_after_s"] is None)
-    if any(row["alerts"] or row["services"] or row["from_s"] in missed_s for row in unsent):
+    failures = FAILURES.read(tables)
+    unsent = (row for row in failures if row.notified_after_s is None)
+    if any(row.alerts or row.services or row.from_s in missed_s for row in unsent):
         return math.inf
-    return _require_no_doubt(
-        _longest_delay_s(rows, "notified_after_s"), tables, "prometheus_doubt", "alertmanager_doubt"
-    )
+    doubts = [row.prometheus_doubt for row in failures] + [row.alertmanager_doubt for row in failures]
+    return _require_no_doubt(_longest_delay_s(rows, get_notification_delay_s), doubts)
 
 
-def _notified_bounds_s(tables: Tables, routed: Sequence[Mapping[str, Any]], missed_s: set[float]) -> Span:
+def _notified_bounds_s(tables: Tables, routed: Sequence[AlertRow], missed_s: set[float]) -> Span:
     """Return a lower and an upper bound on the longest time from a failure until a receiver is notified.
 
     *routed* holds the alerts routed to that receiver, and *missed_s* the start times of failures that a rule misses. A
     failure that needs a notification and gets none counts as inf.
     """
-    alerts = [row for row in tables["alerts"].rows() if row["failure"]]
-    sent = [row for row in alerts if row["notified_after_s"] is not None]
-    key = itemgetter("from_s", "labels", "fires_after_s")
+    alerts = [row for row in ALERTS.read(tables) if row.failure]
+    sent = [row for row in alerts if row.notified_after_s is not None]
+    key = attrgetter("from_s", "labels", "fires_after_s")
     sent_keys = set(map(key, sent))
-    outages_s = {row["from_s"] for row in tables["alert_failures"].rows() if row["services"]}
+    outages_s = {row.from_s for row in FAILURES.read(tables) if row.services}
     return include_missed_failures(
-        longest_bounds_s([row for row in routed if row["failure"]], "notified_after_s"),
+        longest_bounds_s([row for row in routed if row.failure], get_notification_delay_s),
         sent,
-        needed_s=missed_s | outages_s | {row["from_s"] for row in alerts if not row["other_causes"]},
+        needed_s=missed_s | outages_s | {row.from_s for row in alerts if not row.other_causes},
         may_need_s=(from_s for row in alerts if key(row) not in sent_keys for from_s in cause_times_s(row)),
     )
 
 
-def _soonest_s(alerts: Iterable[Mapping[str, Any]], column: str, silent: Iterable[Mapping[str, Any]]) -> float:
+def _soonest_s(alerts: Iterable[AlertRow], get_delay_s: DelayGetter, silent: Iterable[SilentRuleRow]) -> float:
     """Return the shortest delay in *column* among *alerts*, or inf if there is none.
 
     Instead of inf, raise NotMeasurable if one of the rules that did not fire (*silent*) is still pending.
     """
-    soonest_s = min((row[column] for row in alerts if row[column] is not None), default=math.inf)
-    if math.isinf(soonest_s) and (pending := [row["alert"] for row in silent if row["cause"] == PENDING]):
+    soonest_s = min((delay_s for delay_s in map(get_delay_s, alerts) if delay_s is not None), default=math.inf)
+    if math.isinf(soonest_s) and (pending := [row.alert for row in silent if row.cause == PENDING]):
         raise NotMeasurable(f"{pending[0]} is still pending at the end of the run; increase the horizon")
     return float(soonest_s)
 
@@ -863,14 +887,16 @@ def _is_upper_bound(expectation: Expectation) -> bool:
     return not expectation.holds(math.inf) and expectation.comparison in ("<", "<=", "!=")
 
 
-def _longest_delay_s(alerts: Iterable[Mapping[str, Any]], column: str) -> float:
+def _longest_delay_s(alerts: Iterable[AlertRow], get_delay_s: DelayGetter) -> float:
     """Return the longest delay from a failure to the first of its *alerts*; inf if one is never reported.
 
     *alerts* are rows of the alerts table, and *column* names the delay to read from them.
     """
     delays_s = defaultdict[float, float](lambda: math.inf)
-    for row in (row for row in alerts if row["failure"]):
-        delays_s[row["from_s"]] = min(delays_s[row["from_s"]], math.inf if row[column] is None else row[column])
+    for row in (row for row in alerts if row.failure):
+        if (delay_s := get_delay_s(row)) is None:
+            delay_s = math.inf
+        delays_s[row.from_s] = min(delays_s[row.from_s], delay_s)
     return max(delays_s.values(), default=math.inf)
 
 
@@ -900,8 +926,8 @@ MEASURERS: dict[str, Callable[[Tables, Expectation], Any]] = {
     "degraded": _worst_value_measure("services", "service", "degraded_s"),
     "undetected": _worst_value_measure("services", "service", "undetected_s"),
     "fewest": _worst_value_measure("services", "service", "fewest_answering", min),
-    "p50": partial(_latency_s, "p50_s"),
-    "p99": partial(_latency_s, "observed_p99_s"),
+    "p50": partial(_latency_s, lambda row: row.p50_s),
+    "p99": partial(_latency_s, lambda row: row.observed_p99_s),
     "detected": _longest_detection_s,
     "without": _longest_missing_pod_s,
     "ready": _count_ready,
@@ -927,11 +953,11 @@ MEASURERS: dict[str, Callable[[Tables, Expectation], Any]] = {
     "answered": _success_percent,
     "attempts": _attempts_per_request,
     "stood_still": _channel_stall_s,
-    "outbox": _channel_measure("ledger", "most_outbox"),
-    "projector_lag": _channel_measure("ledger", "projector_lag_s"),
+    "outbox": _largest_outbox,
+    "projector_lag": _longest_projector_lag_s,
     "projection_age": _worst_value_measure("projections", "channel", "oldest_s"),
     "commit_p99": _commit_p99_s,
-    "applied_twice": _channel_measure("ledger_clients", "applied_twice"),
+    "applied_twice": _count_applied_twice,
     "volumes_lost": lambda tables, _: float(sum(tables["volumes"].columns["lost"])),
     "data_lost": _count_lost_volumes,
     "writes_lost": _writes_lost_s,

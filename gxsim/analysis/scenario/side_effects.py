@@ -45,6 +45,7 @@ from gxsim.simulation.results.degradations import OVER_QUOTA
 from gxsim.simulation.results.lags import WRITES
 from gxsim.simulation.results.rollouts import last_rollouts, stalled_rollouts
 from gxsim.traffic.results.connections import CONNECTIONS
+lazy from gxsim.monitoring.diagnosis.target_table import SCRAPE_TARGETS
 lazy from gxsim.traffic.results.tables import ALL, FAILURES, PATHS, PathRow
 
 Row = dict[str, Any]
@@ -348,9 +349,9 @@ def _connections(result: Result) -> Iterator[Impact]:
 
 
 def _scrape_targets(result: Result) -> Iterator[Impact]:
-    for target in optional_rows(result, "scrape_targets"):
-        if not target["is_up"]:
-            yield Impact(object_ref(target["job"], "ScrapeJob"), Effect.NOT_SCRAPED, target["why"])
+    for target in SCRAPE_TARGETS.read(result.tables) if "scrape_targets" in result.tables else ():
+        if not target.is_up:
+            yield Impact(object_ref(target.job, "ScrapeJob"), Effect.NOT_SCRAPED, target.why)
 
 
 def _fewer_endpoints(result: Result) -> Iterator[Impact]:

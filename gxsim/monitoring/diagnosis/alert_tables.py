@@ -3,10 +3,10 @@
 import math
 from collections import Counter, defaultdict
 from collections.abc import Iterator, Mapping, Sequence
-from typing import Any
+from typing import Annotated
 
 from gxsim.model.base.notes import ASSUMED, Note
-from gxsim.model.base.table import Column, Table, TableSchema
+from gxsim.model.base.table import Row, Table, TableSchema
 from gxsim.model.prometheus.alert_verdicts import (
     ALWAYS,
     API_SERVER_DOWN,
@@ -66,106 +66,108 @@ def _subject_from_labels(labels: Mapping[str, str], first: Sequence[str] = ()) -
     return f"{namespace}/{labels[name]}" if is_namespaced else labels.get(name, namespace or "")
 
 
-Row = dict[str, Any]
 GIVEN_BY = ("gxsim alerts",)
-FAILURE = Column("failure", str, "What fails", "Failure")
-ALERT = Column("alert", str, "Name of the alert", "Alert")
-BEGIN = Column("from_s", float, "When the failure begins")
+FailureName = Annotated[str, "What fails", "Failure"]
+AlertName = Annotated[str, "Name of the alert", "Alert"]
+FailureStart = Annotated[float, "When the failure begins"]
 
-ALERTS = TableSchema(
-    "alerts",
-    "One row per firing alert and receiver. Times are relative to the start of the failure, or else of the run",
-    (
-        Column("failure", str, "What fails; empty: the alert fires in the baseline", "Failure"),
-        BEGIN,
-        ALERT,
-        Column("subject", str, "Object named by its labels", "Subject"),
-        Column("labels", str, "All its labels"),
-        Column("value", float, "Value of the expression when the alert starts firing"),
-        Column("fires_after_s", float, "When it begins to fire; 0: it fires at the start of the run already", "Fires"),
-        Column("why_late", str, "Why its rule fires later than its `for` duration implies"),
-        Column("ends_after_s", float, "When it ends; empty: not within the run", "Ends"),
-        Column("outlasts", bool, "Whether it still fires at the end of the run although its failure has ended"),
-        Column("receiver", str, "Receiver of its route; empty: it reaches no Alertmanager", "Receiver"),
-        Column("notified_after_s", float, "When the receiver is first notified; empty: not at all", "Notified"),
-        Column("resolved_after_s", float, "When it is notified that the alert is resolved", "Resolved"),
-        Column("notifications", int, "Notifications that include the alert; empty: unknown"),
-        Column("why_not", str, "Why there is no notification, or why it is late", "Why"),
-        Column("why_ends", str, "Why it ends although its expression holds"),
-        Column("is_cause_shown", bool, "Whether a replay confirms the cause, or no other failure has started"),
-        Column("other_causes", tuple, "Other failures that may be the cause", "Other causes"),
-        Column("other_causes_from_s", tuple, "When each of these begins"),
-    ),
-    given_by=GIVEN_BY,
-)
-FAILURES = TableSchema(
-    "alert_failures",
-    "Each failure with the first alert that fires for it, and the first notification",
-    (
-        FAILURE,
-        BEGIN,
-        Column("to_s", float, "When it ends; empty: not within the run"),
-        Column("services", tuple, "Services that fail with it", "Services down"),
-        Column("alerts", tuple, "Alerts that fire for it, the soonest first", "Alerts"),
-        Column("fires_after_s", float, "When the first of them fires", "Fires"),
-        Column("receiver", str, "Receiver of the first notification", "Receiver"),
-        Column("notified_after_s", float, "When that is sent", "Notified"),
-        Column("is_unknown", bool, "Whether an alert fires whose receiver the input does not determine"),
-        Column("why_not", str, "Why no alert fires, or no notification is sent", "Why not"),
-        Column("prometheus_doubt", str, "Warning that Prometheus, whose pods are not in the input, may fail too"),
-        Column("alertmanager_doubt", str, "The same warning for Alertmanager"),
-        Column("possible_alerts", tuple, "Alerts attributed to another failure that this one may have caused"),
-    ),
-    given_by=GIVEN_BY,
-)
-SILENT = TableSchema(
-    "silent_rules",
-    "Rules that do not fire for a failure although it changes their series; the nearest to firing first",
-    (
-        FAILURE,
-        BEGIN,
-        ALERT,
-        Column("cause", str, ", ".join(CAUSES), "Cause"),
-        Column("why", str, "Explanation of the cause", "Reason"),
-        Column("corrected_after_s", float, "When the corrected rule fires for it", "Corrected fires"),
-    ),
-    given_by=GIVEN_BY,
-)
-RULES = TableSchema(
-    "alert_rules",
-    "A verdict on each alerting rule, and its correction where it is broken",
-    (
-        ALERT,
-        Column("expr", str, "Its expression"),
-        Column("source", str, "File and line"),
-        Column(
-            "verdict",
-            str,
-            "fires: for a failure; without need: in the baseline; never; unknown: it reads what is not simulated; "
-            "always: it reads no series",
-            "Verdict",
-        ),
-        Column("failures", int, "Failures for which it fires", "Failures"),
-        Column("least_after_s", float, "Shortest time from a failure until the rule fires"),
-        Column("most_after_s", float, "Longest time from a failure until the rule fires"),
-        Column("why", str, "Why it never fires or fires in the baseline, or what is not simulated", "Reason"),
-        Column("problem", str, "What is wrong with the rule; empty: no known problem", "Problem"),
-        Column("corrected", str, "What to write instead", "Corrected"),
-        Column("corrected_failures", int, "Failures for which the corrected rule fires"),
-        Column("corrected_without_need", bool, "Whether the corrected rule fires in the baseline"),
-    ),
-    given_by=GIVEN_BY,
-)
-RECEIVERS = TableSchema(
-    "receivers",
-    "The receivers of each Alertmanager",
-    (
-        Column("receiver", str, "Its name", "Receiver"),
-        Column("integrations", tuple, "How it notifies, such as slack; none: it notifies no one"),
-        Column("failures", int, "Failures of which it is notified"),
-    ),
-    given_by=GIVEN_BY,
-)
+
+class AlertRow(Row, frozen=True):
+    """One row per firing alert and receiver. Times are relative to the start of the failure, or else of the run."""
+
+    failure: Annotated[str, "What fails; empty: the alert fires in the baseline", "Failure"]
+    from_s: FailureStart
+    alert: AlertName
+    subject: Annotated[str, "Object named by its labels", "Subject"]
+    labels: Annotated[str, "All its labels"]
+    value: Annotated[float, "Value of the expression when the alert starts firing"]
+    fires_after_s: Annotated[float, "When it begins to fire; 0: it fires at the start of the run already", "Fires"]
+    why_late: Annotated[str, "Why its rule fires later than its `for` duration implies"]
+    ends_after_s: Annotated[float | None, "When it ends; empty: not within the run", "Ends"]
+    outlasts: Annotated[bool, "Whether it still fires at the end of the run although its failure has ended"]
+    receiver: Annotated[str, "Receiver of its route; empty: it reaches no Alertmanager", "Receiver"]
+    notified_after_s: Annotated[float | None, "When the receiver is first notified; empty: not at all", "Notified"]
+    resolved_after_s: Annotated[float | None, "When it is notified that the alert is resolved", "Resolved"]
+    notifications: Annotated[int | None, "Notifications that include the alert; empty: unknown"]
+    why_not: Annotated[str, "Why there is no notification, or why it is late", "Why"]
+    why_ends: Annotated[str, "Why it ends although its expression holds"]
+    is_cause_shown: Annotated[bool, "Whether a replay confirms the cause, or no other failure has started"]
+    other_causes: Annotated[tuple[str, ...], "Other failures that may be the cause", "Other causes"]
+    other_causes_from_s: Annotated[tuple[float, ...], "When each of these begins"]
+
+
+ALERTS = TableSchema.of(AlertRow, "alerts", given_by=GIVEN_BY)
+
+
+class AlertFailureRow(Row, frozen=True):
+    """Each failure with the first alert that fires for it, and the first notification."""
+
+    failure: FailureName
+    from_s: FailureStart
+    to_s: Annotated[float | None, "When it ends; empty: not within the run"]
+    services: Annotated[tuple[str, ...], "Services that fail with it", "Services down"]
+    alerts: Annotated[tuple[str, ...], "Alerts that fire for it, the soonest first", "Alerts"]
+    fires_after_s: Annotated[float | None, "When the first of them fires", "Fires"]
+    receiver: Annotated[str, "Receiver of the first notification", "Receiver"]
+    notified_after_s: Annotated[float | None, "When that is sent", "Notified"]
+    is_unknown: Annotated[bool, "Whether an alert fires whose receiver the input does not determine"]
+    why_not: Annotated[str, "Why no alert fires, or no notification is sent", "Why not"]
+    prometheus_doubt: Annotated[str, "Warning that Prometheus, whose pods are not in the input, may fail too"]
+    alertmanager_doubt: Annotated[str, "The same warning for Alertmanager"]
+    possible_alerts: Annotated[tuple[str, ...], "Alerts attributed to another failure that this one may have caused"]
+
+
+FAILURES = TableSchema.of(AlertFailureRow, "alert_failures", given_by=GIVEN_BY)
+
+
+class SilentRuleRow(Row, frozen=True):
+    """Rules that do not fire for a failure although it changes their series; the nearest to firing first."""
+
+    failure: FailureName
+    from_s: FailureStart
+    alert: AlertName
+    cause: Annotated[str, ", ".join(CAUSES), "Cause"]
+    why: Annotated[str, "Explanation of the cause", "Reason"]
+    corrected_after_s: Annotated[float | None, "When the corrected rule fires for it", "Corrected fires"]
+
+
+SILENT = TableSchema.of(SilentRuleRow, "silent_rules", given_by=GIVEN_BY)
+
+
+class AlertRuleRow(Row, frozen=True):
+    """A verdict on each alerting rule, and its correction where it is broken."""
+
+    alert: AlertName
+    expr: Annotated[str, "Its expression"]
+    source: Annotated[str, "File and line"]
+    verdict: Annotated[
+        str,
+        "fires: for a failure; without need: in the baseline; never; unknown: it reads what is not simulated; "
+        "always: it reads no series",
+        "Verdict",
+    ]
+    failures: Annotated[int, "Failures for which it fires", "Failures"]
+    least_after_s: Annotated[float | None, "Shortest time from a failure until the rule fires"]
+    most_after_s: Annotated[float | None, "Longest time from a failure until the rule fires"]
+    why: Annotated[str, "Why it never fires or fires in the baseline, or what is not simulated", "Reason"]
+    problem: Annotated[str, "What is wrong with the rule; empty: no known problem", "Problem"]
+    corrected: Annotated[str, "What to write instead", "Corrected"]
+    corrected_failures: Annotated[int | None, "Failures for which the corrected rule fires"]
+    corrected_without_need: Annotated[bool | None, "Whether the corrected rule fires in the baseline"]
+
+
+RULES = TableSchema.of(AlertRuleRow, "alert_rules", given_by=GIVEN_BY)
+
+
+class ReceiverRow(Row, frozen=True):
+    """The receivers of each Alertmanager."""
+
+    receiver: Annotated[str, "Its name", "Receiver"]
+    integrations: Annotated[tuple[str, ...], "How it notifies, such as slack; none: it notifies no one"]
+    failures: Annotated[int, "Failures of which it is notified"]
+
+
+RECEIVERS = TableSchema.of(ReceiverRow, "receivers", given_by=GIVEN_BY)
 
 
 def alert_tables(
@@ -179,25 +181,25 @@ def alert_tables(
     fired = ((outcome, firing) for outcome in outcomes for firing in outcome.firings)
     possible = _possible_alerts(baseline, outcomes)
     return [
-        ALERTS.table(
+        ALERTS.build(
             row
             for outcome, firing in (*fired, *((None, firing) for firing in baseline.firings))
             for row in _alert_rows(baseline, outcome, firing)
         ),
-        FAILURES.table(_failure_row(baseline, outcome, possible[outcome.failure.from_s]) for outcome in outcomes),
-        SILENT.table(row for outcome in outcomes for row in _silent_rows(baseline, outcome)),
-        RULES.table(
+        FAILURES.build(_failure_row(baseline, outcome, possible[outcome.failure.from_s]) for outcome in outcomes),
+        SILENT.build(row for outcome in outcomes for row in _silent_rows(baseline, outcome)),
+        RULES.build(
             _rule_row(baseline, rule_index, outcomes, is_matrix=is_matrix)
             for rule_index in range(len(baseline.watch.rules))
         ),
-        RECEIVERS.table(_receiver_rows(baseline, outcomes)),
+        RECEIVERS.build(_receiver_rows(baseline, outcomes)),
     ]
 
 
-def attribution_notes(alerts: Table) -> Iterator[Note]:
+def attribution_notes(alerts: Table[AlertRow]) -> Iterator[Note]:
     """Yield a note if the table *alerts* attributes an alert to a failure without a replay to confirm it."""
-    guessed = [row for row in alerts.rows() if row["failure"] and not row["is_cause_shown"]]
-    if names := list(dict.fromkeys(row["alert"] for row in guessed)):
+    guessed = [row for row in alerts.records() if row.failure and not row.is_cause_shown]
+    if names := list(dict.fromkeys(row.alert for row in guessed)):
         reason = (
             "workflow steps, random faults and long fault lists are not replayed singly; an alert is attributed to the "
             "last failure that its labels name, or else the last one, unless that ended "
@@ -217,33 +219,33 @@ def _after_s(baseline: AlertBaseline, unix_ms: int | None, from_s: float) -> flo
     return None if unix_ms is None else max(0.0, baseline.watch.run.time_s(unix_ms) - from_s)
 
 
-def _alert_rows(baseline: AlertBaseline, outcome: FailureOutcome | None, firing: Firing) -> Iterator[Row]:
+def _alert_rows(baseline: AlertBaseline, outcome: FailureOutcome | None, firing: Firing) -> Iterator[AlertRow]:
     """Yield a row of the ``alerts`` table per receiver of *firing*. *outcome* is None for the baseline."""
     from_s, is_ongoing = outcome.failure.from_s if outcome else 0.0, math.isinf(firing.ended_s)
     guess, subject = outcome.guesses.get(firing) if outcome else None, _subject(baseline, firing)
     others = guess.others if guess else ()
     for delivery in firing.deliveries or (Delivery(receiver="", notified_ms=None),):
-        yield {
-            "failure": outcome.failure.name if outcome else "",
-            "from_s": from_s,
-            "alert": baseline.watch.rules[firing.rule].name,
-            "subject": subject,
-            "labels": format_series(firing.labels),
-            "value": firing.value,
-            "fires_after_s": max(0.0, firing.firing_s - from_s),
-            "why_late": outcome.late.get(firing.rule, "") if outcome else "",
-            "ends_after_s": None if is_ongoing else firing.ended_s - from_s,
-            "outlasts": is_ongoing and outcome is not None and math.isfinite(outcome.failure.to_s),
-            "receiver": delivery.receiver,
-            "notified_after_s": _after_s(baseline, delivery.notified_ms, from_s),
-            "resolved_after_s": _after_s(baseline, delivery.resolved_ms, from_s),
-            "notifications": None if delivery.is_unknown else delivery.notifications,
-            "why_not": delivery.why_not,
-            "why_ends": outcome.dropped.get(firing, "") if outcome else "",
-            "is_cause_shown": guess is None,
-            "other_causes": tuple(other.name for other in others),
-            "other_causes_from_s": tuple(other.from_s for other in others),
-        }
+        yield AlertRow(
+            failure=outcome.failure.name if outcome else "",
+            from_s=from_s,
+            alert=baseline.watch.rules[firing.rule].name,
+            subject=subject,
+            labels=format_series(firing.labels),
+            value=firing.value,
+            fires_after_s=max(0.0, firing.firing_s - from_s),
+            why_late=outcome.late.get(firing.rule, "") if outcome else "",
+            ends_after_s=None if is_ongoing else firing.ended_s - from_s,
+            outlasts=is_ongoing and outcome is not None and math.isfinite(outcome.failure.to_s),
+            receiver=delivery.receiver,
+            notified_after_s=_after_s(baseline, delivery.notified_ms, from_s),
+            resolved_after_s=_after_s(baseline, delivery.resolved_ms, from_s),
+            notifications=None if delivery.is_unknown else delivery.notifications,
+            why_not=delivery.why_not,
+            why_ends=outcome.dropped.get(firing, "") if outcome else "",
+            is_cause_shown=guess is None,
+            other_causes=tuple(other.name for other in others),
+            other_causes_from_s=tuple(other.from_s for other in others),
+        )
 
 
 def _possible_alerts(baseline: AlertBaseline, outcomes: Sequence[FailureOutcome]) -> defaultdict[float, list[str]]:
@@ -258,7 +260,7 @@ def _possible_alerts(baseline: AlertBaseline, outcomes: Sequence[FailureOutcome]
     return names
 
 
-def _failure_row(baseline: AlertBaseline, outcome: FailureOutcome, possible: Sequence[str]) -> Row:
+def _failure_row(baseline: AlertBaseline, outcome: FailureOutcome, possible: Sequence[str]) -> AlertFailureRow:
     """Build the ``alert_failures`` row of *outcome*. *possible* names further alerts that it may have caused."""
     failure, rules = outcome.failure, baseline.watch.rules
     sent = [delivery for firing in outcome.firings for delivery in firing.deliveries]
@@ -272,21 +274,21 @@ def _failure_row(baseline: AlertBaseline, outcome: FailureOutcome, possible: Seq
         if outcome.firings
         else _explain_no_alert(baseline, outcome)
     )
-    return {
-        "failure": failure.name,
-        "from_s": failure.from_s,
-        "to_s": failure.to_s if math.isfinite(failure.to_s) else None,
-        "services": failure.services,
-        "alerts": tuple(dict.fromkeys(rules[firing.rule].name for firing in outcome.firings)),
-        "fires_after_s": outcome.firings[0].firing_s - failure.from_s if outcome.firings else None,
-        "receiver": first.receiver if first else "",
-        "notified_after_s": first and _after_s(baseline, first.notified_ms, failure.from_s),
-        "is_unknown": first is None and any(delivery.is_unknown for delivery in sent),
-        "why_not": "" if first else why_not,
-        "prometheus_doubt": outcome.placement_warnings.get(PROMETHEUS, ""),
-        "alertmanager_doubt": outcome.placement_warnings.get(ALERTMANAGER, ""),
-        "possible_alerts": tuple(dict.fromkeys(possible)),
-    }
+    return AlertFailureRow(
+        failure=failure.name,
+        from_s=failure.from_s,
+        to_s=failure.to_s if math.isfinite(failure.to_s) else None,
+        services=failure.services,
+        alerts=tuple(dict.fromkeys(rules[firing.rule].name for firing in outcome.firings)),
+        fires_after_s=outcome.firings[0].firing_s - failure.from_s if outcome.firings else None,
+        receiver=first.receiver if first else "",
+        notified_after_s=_after_s(baseline, first.notified_ms, failure.from_s) if first else None,
+        is_unknown=first is None and any(delivery.is_unknown for delivery in sent),
+        why_not="" if first else why_not,
+        prometheus_doubt=outcome.placement_warnings.get(PROMETHEUS, ""),
+        alertmanager_doubt=outcome.placement_warnings.get(ALERTMANAGER, ""),
+        possible_alerts=tuple(dict.fromkeys(possible)),
+    )
 
 
 def _explain_no_alert(baseline: AlertBaseline, outcome: FailureOutcome) -> str:
@@ -300,7 +302,7 @@ def _explain_no_alert(baseline: AlertBaseline, outcome: FailureOutcome) -> str:
             return f"{outcome.prometheus_down}; {silent} falls silent, which only a dead man's switch notices"
         return outcome.prometheus_down
     if nearest := next(_silent_rows(baseline, outcome), None):
-        return f"{nearest['alert']}: {nearest['why']}"
+        return f"{nearest.alert}: {nearest.why}"
     if not outcome.is_explained:
         return f"reasons are given only for the first {MAX_EXPLAINED_FAILURES} failures"
     return "no rule reads a series that this failure changes"
@@ -312,23 +314,23 @@ def _is_watchdog(baseline: AlertBaseline, rule_index: int) -> bool:
     return not scraped_selectors(baseline.watch.replicas_evaluating(rule)[0], rule)
 
 
-def _silent_rows(baseline: AlertBaseline, outcome: FailureOutcome) -> Iterator[Row]:
+def _silent_rows(baseline: AlertBaseline, outcome: FailureOutcome) -> Iterator[SilentRuleRow]:
     """Yield the ``silent_rules`` rows of *outcome*: first the rules that a correction fixes, then by cause."""
     failure, corrected_s = outcome.failure, outcome.corrected_s
     for rule_index, silence in sorted(
         outcome.silences.items(), key=lambda entry: (entry[0] not in corrected_s, entry[1].rank[0])
     ):
-        yield {
-            "failure": failure.name,
-            "from_s": failure.from_s,
-            "alert": baseline.watch.rules[rule_index].name,
-            "cause": silence.cause,
-            "why": silence.why,
-            "corrected_after_s": corrected_s[rule_index] - failure.from_s if rule_index in corrected_s else None,
-        }
+        yield SilentRuleRow(
+            failure=failure.name,
+            from_s=failure.from_s,
+            alert=baseline.watch.rules[rule_index].name,
+            cause=silence.cause,
+            why=silence.why,
+            corrected_after_s=corrected_s[rule_index] - failure.from_s if rule_index in corrected_s else None,
+        )
 
 
-def _receiver_rows(baseline: AlertBaseline, outcomes: Sequence[FailureOutcome]) -> Iterator[Row]:
+def _receiver_rows(baseline: AlertBaseline, outcomes: Sequence[FailureOutcome]) -> Iterator[ReceiverRow]:
     """Yield a row per receiver with the number of failures of which it is notified."""
     routings = (
         alertmanager.routing
@@ -343,10 +345,12 @@ def _receiver_rows(baseline: AlertBaseline, outcomes: Sequence[FailureOutcome]) 
     receivers = {name: integrations for routing in routings for name, integrations in routing.receivers.items()}
     for name, integrations in receivers.items():
         kinds = tuple(integration.kind for integration in integrations)
-        yield {"receiver": name, "integrations": kinds, "failures": notified[name]}
+        yield ReceiverRow(receiver=name, integrations=kinds, failures=notified[name])
 
 
-def _rule_row(baseline: AlertBaseline, rule_index: int, outcomes: Sequence[FailureOutcome], *, is_matrix: bool) -> Row:
+def _rule_row(
+    baseline: AlertBaseline, rule_index: int, outcomes: Sequence[FailureOutcome], *, is_matrix: bool
+) -> AlertRuleRow:
     """Build the ``alert_rules`` row, with verdict and correction, for the rule at *rule_index*."""
     rule = baseline.watch.rules[rule_index]
     correction = (
@@ -372,21 +376,21 @@ def _rule_row(baseline: AlertBaseline, rule_index: int, outcomes: Sequence[Failu
         verdict, why = UNKNOWN, baseline.unknown[rule_index]
     else:
         verdict, why = NEVER, _explain_never_firing(baseline, rule_index, outcomes, is_matrix=is_matrix)
-    return {
-        "alert": rule.name,
-        "expr": rule.expr.strip(),
-        "source": rule.source,
-        "verdict": verdict,
-        "failures": len(after_s),
-        "least_after_s": min(after_s, default=None),
-        "most_after_s": max(after_s, default=None),
-        "why": why,
-        "problem": correction.problem if correction else "",
-        "corrected": correction.change if correction else "",
-        "corrected_failures": correction and sum(rule_index in outcome.corrected_s for outcome in outcomes),
-        "corrected_without_need": correction
-        and any(firing.rule == rule_index for firing in baseline.corrected_firings),
-    }
+    fires_in_baseline = any(firing.rule == rule_index for firing in baseline.corrected_firings)
+    return AlertRuleRow(
+        alert=rule.name,
+        expr=rule.expr.strip(),
+        source=rule.source,
+        verdict=verdict,
+        failures=len(after_s),
+        least_after_s=min(after_s, default=None),
+        most_after_s=max(after_s, default=None),
+        why=why,
+        problem=correction.problem if correction else "",
+        corrected=correction.change if correction else "",
+        corrected_failures=sum(rule_index in outcome.corrected_s for outcome in outcomes) if correction else None,
+        corrected_without_need=fires_in_baseline if correction else None,
+    )
 
 
 def _explain_dropped(rule_index: int, outcomes: Sequence[FailureOutcome]) -> str:

@@ -2,9 +2,10 @@
 
 from collections import defaultdict
 from collections.abc import Sequence
+from typing import Annotated
 
 from gxsim.model.base.notes import Note
-from gxsim.model.base.table import Column, Table, TableSchema
+from gxsim.model.base.table import Row, Table, TableSchema
 from gxsim.model.prometheus.labels import Labels
 from gxsim.model.prometheus.prometheus import MonitoringSetup
 from gxsim.monitoring.base.run import MonitoredRun
@@ -12,19 +13,20 @@ from gxsim.monitoring.scrape.policy_blocks import explain_block
 from gxsim.monitoring.scrape.scraped import ScrapedReplica, ScrapeTarget
 from gxsim.monitoring.scraper import scrape_run
 
-SCRAPE_TARGETS = TableSchema(
-    "scrape_targets",
-    "State of each Prometheus target at the end of the run; present only if the run expects `targets_down`",
-    (
-        Column("job", str, "Name of its job", "Job"),
-        Column("instance", str, "Its label `instance`", "Instance"),
-        Column("is_up", bool, "Whether any Prometheus replica scrapes it successfully", "Up"),
-        Column("why", str, "Why it is down", "Reason"),
-    ),
-)
+
+class ScrapeTargetRow(Row, frozen=True):
+    """State of each Prometheus target at the end of the run; present only if the run expects `targets_down`."""
+
+    job: Annotated[str, "Name of its job", "Job"]
+    instance: Annotated[str, "Its label `instance`", "Instance"]
+    is_up: Annotated[bool, "Whether any Prometheus replica scrapes it successfully", "Up"]
+    why: Annotated[str, "Why it is down", "Reason"]
 
 
-def scrape_targets(run: MonitoredRun, setup: MonitoringSetup) -> tuple[Table, list[Note]]:
+SCRAPE_TARGETS = TableSchema.of(ScrapeTargetRow, "scrape_targets")
+
+
+def scrape_targets(run: MonitoredRun, setup: MonitoringSetup) -> tuple[Table[ScrapeTargetRow], list[Note]]:
     """Return the table of the targets that discovery lists at the end of *run*, and notes on its assumptions."""
     end_s = run.timeline.horizon_s
     replicas = [replica for prometheus in setup.prometheuses for replica in scrape_run(run, prometheus)]
@@ -33,11 +35,11 @@ def scrape_targets(run: MonitoredRun, setup: MonitoringSetup) -> tuple[Table, li
         for target in replica.targets:
             if target.listed.at(end_s):
                 seen[target.job.job_name, target.labels].append((replica, target))
-    rows = (
-        {"job": job, "instance": dict(labels)["instance"], "is_up": not (why := _explain_down(run, views)), "why": why}
-        for (job, labels), views in seen.items()
-    )
-    return SCRAPE_TARGETS.table(rows), [*setup.notes, *(note for replica in replicas for note in replica.notes)]
+    rows = []
+    for (job, labels), views in seen.items():
+        why = _explain_down(run, views)
+        rows.append(ScrapeTargetRow(job=job, instance=dict(labels)["instance"], is_up=not why, why=why))
+    return SCRAPE_TARGETS.build(rows), [*setup.notes, *(note for replica in replicas for note in replica.notes)]
 
 
 def _explain_down(run: MonitoredRun, views: Sequence[tuple[ScrapedReplica, ScrapeTarget]]) -> str:

@@ -2,7 +2,7 @@
 
 from collections.abc import Mapping
 
-from gxsim.fabric.tables import LEDGER, LEDGER_CLIENTS, LEDGER_LATENCY, LEDGER_PAUSES
+from gxsim.fabric.tables import LEDGER, LEDGER_CLIENTS, LEDGER_LATENCY, LEDGER_PAUSES, LedgerChannelRow
 from gxsim.model.base.table import Table
 from gxsim.simulation.dependencies.graph import CHANNEL, PATH
 from gxsim.simulation.results.ranges import (

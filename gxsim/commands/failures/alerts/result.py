@@ -3,7 +3,6 @@
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 from enum import Enum, auto
-from typing import Any
 
 from gxsim.analysis.base.fix_table import tabulate_fixes
 from gxsim.analysis.base.result import CommandResult
@@ -14,6 +13,7 @@ from gxsim.analysis.scenario.expectations import ExpectationResult
 from gxsim.loader.case import Case
 from gxsim.model.base.table import Table
 from gxsim.model.prometheus.alert_verdicts import WITHOUT_NEED
+from gxsim.monitoring.diagnosis.alert_tables import AlertFailureRow, AlertRow, AlertRuleRow, ReceiverRow, SilentRuleRow
 
 
 class AlertConcern(Enum):
@@ -28,14 +28,14 @@ class AlertConcern(Enum):
     BROKEN_RULES = auto()
 
 
-def judge_failure(failure: Mapping[str, Any]) -> Verdict:
+def judge_failure(failure: AlertFailureRow) -> Verdict:
     """Rate how well a failure is reported. A missed outage is worse than a missed failure that users do not see."""
-    if failure["notified_after_s"] is not None:
-        is_too_late = failure["to_s"] is not None and failure["from_s"] + failure["notified_after_s"] >= failure["to_s"]
+    if failure.notified_after_s is not None:
+        is_too_late = failure.to_s is not None and failure.from_s + failure.notified_after_s >= failure.to_s
         return Verdict.WARNING if is_too_late else Verdict.OK
-    if failure["is_unknown"] or failure["possible_alerts"]:
+    if failure.is_unknown or failure.possible_alerts:
         return Verdict.UNKNOWN
-    return Verdict.AT_RISK if failure["services"] else Verdict.WARNING
+    return Verdict.AT_RISK if failure.services else Verdict.WARNING
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -48,11 +48,11 @@ class Alerting(CommandResult):
     lists the Prometheus servers that are down even without a fault.
     """
 
-    alerts: Table
-    alert_failures: Table
-    silent_rules: Table
-    alert_rules: Table
-    receivers: Table
+    alerts: Table[AlertRow]
+    alert_failures: Table[AlertFailureRow]
+    silent_rules: Table[SilentRuleRow]
+    alert_rules: Table[AlertRuleRow]
+    receivers: Table[ReceiverRow]
     beginning: InputSummary
     case: Case = field(repr=False)
     horizon_s: float
@@ -76,31 +76,31 @@ class Alerting(CommandResult):
     @property
     def concerns(self) -> dict[AlertConcern, Verdict]:
         """The verdict on each subject."""
-        denials, rules = self.refused_connections, self.alert_rules.columns
+        denials, rules = self.refused_connections, self.alert_rules.records()
         is_denied = denials is not None and any(denials.columns["is_certain"])
         return {
             AlertConcern.EXPECTATIONS: derive_verdict(is_blocked=not self.passed),
             AlertConcern.ABSENT_PROMETHEUS: Verdict.OUTAGE if self.absent else Verdict.OK,
-            AlertConcern.COVERAGE: max(map(judge_failure, self.alert_failures.rows()), default=Verdict.OK),
+            AlertConcern.COVERAGE: max(map(judge_failure, self.alert_failures.records()), default=Verdict.OK),
             AlertConcern.STALE_DATA: self._judge_stale_data(),
             AlertConcern.DENIED_CONNECTIONS: derive_verdict(has_warnings=is_denied),
-            AlertConcern.FALSE_ALARMS: derive_verdict(has_warnings=WITHOUT_NEED in rules["verdict"]),
-            AlertConcern.BROKEN_RULES: derive_verdict(has_warnings=any(rules["problem"])),
+            AlertConcern.FALSE_ALARMS: derive_verdict(has_warnings=any(rule.verdict == WITHOUT_NEED for rule in rules)),
+            AlertConcern.BROKEN_RULES: derive_verdict(has_warnings=any(rule.problem for rule in rules)),
         }
 
     @property
-    def relevant_alerts(self) -> list[dict[str, Any]]:
+    def relevant_alerts(self) -> list[AlertRow]:
         """The rows of ``alerts`` that belong to a failure, or all of them if nothing fails."""
-        return [alert for alert in self.alerts.rows() if alert["failure"] or not len(self.alert_failures)]
+        return [alert for alert in self.alerts.records() if alert.failure or not len(self.alert_failures)]
 
     @property
-    def broken_rules(self) -> list[dict[str, Any]]:
+    def broken_rules(self) -> list[AlertRuleRow]:
         """The rules that have a mistake, starting with those that catch the most extra failures once corrected."""
-        broken = (rule for rule in self.alert_rules.rows() if rule["problem"])
-        return sorted(broken, key=lambda rule: rule["failures"] - rule["corrected_failures"])
+        broken = (rule for rule in self.alert_rules.records() if rule.problem)
+        return sorted(broken, key=lambda rule: rule.failures - (rule.corrected_failures or 0))
 
     def _judge_stale_data(self) -> Verdict:
         alerts = self.relevant_alerts
-        if self.lags is None or any(alert["notified_after_s"] is not None for alert in alerts):
+        if self.lags is None or any(alert.notified_after_s is not None for alert in alerts):
             return Verdict.OK
-        return Verdict.UNKNOWN if any(alert["notifications"] is None for alert in alerts) else Verdict.AT_RISK
+        return Verdict.UNKNOWN if any(alert.notifications is None for alert in alerts) else Verdict.AT_RISK

@@ -1,29 +1,29 @@
 """``gxsim scenarios``: list the scenarios that ship with gxsim."""
 
 from dataclasses import dataclass
-from operator import itemgetter
+from typing import Annotated
 
 from gxsim.analysis.base.result import CommandResult
 from gxsim.loader.scenario.kinds import incident_names, scenario_questions
-from gxsim.model.base.table import Column, Table, TableSchema
+from gxsim.model.base.table import Row, Table, TableSchema
 
-SCENARIOS = TableSchema(
-    "scenarios",
-    "Bundled scenarios, and the question that each one answers",
-    (
-        Column("scenario", str, "Name of the scenario"),
-        Column("question", str, "The question that it answers"),
-        Column("is_incident", bool, "Whether it replays a recorded incident; if so, its name begins with the date"),
-    ),
-    given_by=("gxsim scenarios",),
-)
+
+class BundledScenarioRow(Row, frozen=True):
+    """Bundled scenarios, and the question that each one answers."""
+
+    scenario: Annotated[str, "Name of the scenario"]
+    question: Annotated[str, "The question that it answers"]
+    is_incident: Annotated[bool, "Whether it replays a recorded incident; if so, its name begins with the date"]
+
+
+SCENARIOS = TableSchema.of(BundledScenarioRow, "scenarios", given_by=("gxsim scenarios",))
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class BundledScenarios(CommandResult):
     """The result of ``scenarios``: one row per bundled scenario."""
 
-    scenarios: Table
+    scenarios: Table[BundledScenarioRow]
 
 
 def scenarios() -> BundledScenarios:
@@ -41,7 +41,7 @@ def scenarios() -> BundledScenarios:
     """
     incidents = incident_names()
     rows = [
-        {"scenario": name, "question": question, "is_incident": name in incidents}
+        BundledScenarioRow(scenario=name, question=question, is_incident=name in incidents)
         for name, question in scenario_questions().items()
     ]
-    return BundledScenarios(scenarios=SCENARIOS.table(sorted(rows, key=itemgetter("is_incident"))))
+    return BundledScenarios(scenarios=SCENARIOS.build(sorted(rows, key=lambda row: row.is_incident)))

@@ -10,9 +10,9 @@ from gxsim.util.sentences import Option, Sentence, gxsim_command
 
 def scenarios_answer(result: BundledScenarios) -> Answer:
     """Name all scenarios, with the replays of recorded incidents last. Their questions would fill several screens."""
-    scenarios = list(result.scenarios.rows())
-    questions = [scenario["scenario"] for scenario in scenarios if not scenario["is_incident"]]
-    incidents = [scenario["scenario"] for scenario in scenarios if scenario["is_incident"]]
+    scenarios = result.scenarios.records()
+    questions = [scenario.scenario for scenario in scenarios if not scenario.is_incident]
+    incidents = [scenario.scenario for scenario in scenarios if scenario.is_incident]
     names = Grid(
         name="",
         title="Bundled scenarios",
@@ -23,7 +23,7 @@ def scenarios_answer(result: BundledScenarios) -> Answer:
         name=SCENARIOS.name,
         title="The question of each scenario",
         columns=(Heading("Scenario"), Heading("Question")),
-        rows=tuple(row(scenario["scenario"], scenario["question"]) for scenario in scenarios),
+        rows=tuple(row(scenario.scenario, scenario.question) for scenario in scenarios),
     )
     clusters = Sentence(
         Option("-f", "gx"), " is the GX cluster as documented, gx/operated as it ran, and gx/improved a redesign."

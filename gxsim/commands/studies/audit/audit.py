@@ -24,14 +24,14 @@ from gxsim.commands.studies.audit.claims_file import (
     inherit_measures,
     read_claims,
 )
-from gxsim.commands.studies.audit.contradictions import find_contradictions
+from gxsim.commands.studies.audit.contradictions import ContradictionRow, find_contradictions
 from gxsim.commands.studies.audit.fixes import find_fixes
 from gxsim.commands.studies.audit.judging import JudgedClaim, judge_claim
 from gxsim.commands.studies.audit.measures.long_run import has_used_failure_rates
 from gxsim.commands.studies.audit.measures.runs import simulate_once
 from gxsim.commands.studies.audit.record import RecordVerdict, judge_on_record, load_record
 from gxsim.commands.studies.audit.subject import AuditSubject
-from gxsim.commands.studies.audit.tables import assertions_table, claims_table, contradictions_table
+from gxsim.commands.studies.audit.tables import CONTRADICTIONS, AssertionRow, ClaimRow, assertions_table, claims_table
 from gxsim.commands.studies.audit.verdicts import CONTRADICTED, DEPENDS
 from gxsim.errors import Argument, ScenarioError
 from gxsim.loader.case import Case
@@ -90,9 +90,9 @@ class Audit(CommandResult):
     file's note on it.
     """
 
-    claims: Table
-    assertions: Table
-    contradictions: Table
+    claims: Table[ClaimRow]
+    assertions: Table[AssertionRow]
+    contradictions: Table[ContradictionRow]
     fixes: Table
     name: str
     fail_on: str
@@ -105,17 +105,18 @@ class Audit(CommandResult):
     @property
     def fails(self) -> bool:
         """Whether the model or the record contradicts a claim, or a claim has another verdict in ``fail_on``."""
-        if self.fail_on != "never" and CONTRADICTED in self.claims.columns["record_verdict"]:
+        claims = self.claims.records()
+        if self.fail_on != "never" and any(claim.record_verdict == CONTRADICTED for claim in claims):
             return True
-        return any(verdict in FAIL_ON[self.fail_on] for verdict in self.claims.columns["verdict"])
+        return any(claim.verdict in FAIL_ON[self.fail_on] for claim in claims)
 
     @property
     def harm(self) -> Verdict:
         """AT_RISK if the model or the record contradicts a claim, and UNKNOWN if one cannot be verified."""
-        verdicts = self.claims.columns["verdict"]
+        claims = self.claims.records()
         return derive_verdict(
-            is_at_risk=CONTRADICTED in (*verdicts, *self.claims.columns["record_verdict"]),
-            is_uncertain=DEPENDS in verdicts,
+            is_at_risk=any(CONTRADICTED in (claim.verdict, claim.record_verdict) for claim in claims),
+            is_uncertain=any(claim.verdict == DEPENDS for claim in claims),
             has_warnings=len(self.contradictions) > 0,
         )
 
@@ -213,7 +214,7 @@ def audit(
         claims=judged_claims,
         fixes=tabulate_fixes([*find_fixes(judged_claims), *list_gap_needs(beginning)]),
         assertions=assertions_table(judged, records, audit_command),
-        contradictions=contradictions_table(find_contradictions(judged)),
+        contradictions=CONTRADICTIONS.build(find_contradictions(judged)),
         name=claims_file.name,
         fail_on=fail_on,
         case=cluster.case,

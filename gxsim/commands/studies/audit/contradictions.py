@@ -3,32 +3,33 @@
 from collections import defaultdict
 from collections.abc import Iterator, Sequence
 from itertools import combinations
-from typing import NamedTuple
+from typing import Annotated
 
 from gxsim.commands.studies.audit.assertions import Assertion
 from gxsim.commands.studies.audit.claims_file import KEY_SEPARATOR
 from gxsim.commands.studies.audit.judging import JudgedClaim
 from gxsim.commands.studies.audit.verdicts import CONTRADICTED, accepted_range, is_same_text
+from gxsim.model.base.table import Row
 
 
-class Contradiction(NamedTuple):
-    """The IDs of two claims, and *why* they conflict."""
+class ContradictionRow(Row, frozen=True):
+    """Pairs of statements that cannot both be true."""
 
-    first: str
-    second: str
-    why: str
+    first: Annotated[str, "Name of one statement", "First"]
+    second: Annotated[str, "Name of the other", "Second"]
+    why: Annotated[str, "What each of them says", "Why"]
 
 
-def find_contradictions(claims: Sequence[JudgedClaim]) -> list[Contradiction]:
+def find_contradictions(claims: Sequence[JudgedClaim]) -> list[ContradictionRow]:
     """Return one contradiction per conflicting pair of *claims*, in file order."""
     positions = {judged.claim.id: position for position, judged in enumerate(claims)}
-    by_pair: dict[frozenset[str], Contradiction] = {}
+    by_pair: dict[frozenset[str], ContradictionRow] = {}
     for pair in (*_conflicting_values(claims), *_broken_consequences(claims)):
         by_pair.setdefault(frozenset(pair[:2]), pair)
     return sorted(by_pair.values(), key=lambda pair: (positions[pair.first], positions[pair.second]))
 
 
-def _conflicting_values(claims: Sequence[JudgedClaim]) -> Iterator[Contradiction]:
+def _conflicting_values(claims: Sequence[JudgedClaim]) -> Iterator[ContradictionRow]:
     """Yield the pairs of claims that state incompatible values for the same measure of the same input."""
     by_measure = defaultdict[object, list[tuple[str, Assertion]]](list)
     for judged in claims:
@@ -38,7 +39,7 @@ def _conflicting_values(claims: Sequence[JudgedClaim]) -> Iterator[Contradiction
         for (first_id, first), (second_id, second) in combinations(assertions, 2):
             if first_id != second_id and _are_incompatible(first, second):
                 why = f"{first.call} is {first.text} in the first statement, but {second.text} in the second."
-                yield Contradiction(first_id, second_id, why)
+                yield ContradictionRow(first_id, second_id, why)
 
 
 def _are_incompatible(first: Assertion, second: Assertion) -> bool:
@@ -51,7 +52,7 @@ def _are_incompatible(first: Assertion, second: Assertion) -> bool:
     return high < other_low or other_high < low
 
 
-def _broken_consequences(claims: Sequence[JudgedClaim]) -> Iterator[Contradiction]:
+def _broken_consequences(claims: Sequence[JudgedClaim]) -> Iterator[ContradictionRow]:
     """Yield the contradicted claims whose premise (``followsFrom``) matches the input, each with that premise."""
     by_id = {judged.claim.id: judged for judged in claims}
     for judged in (judged for judged in claims if judged.verdict == CONTRADICTED):
@@ -60,4 +61,4 @@ def _broken_consequences(claims: Sequence[JudgedClaim]) -> Iterator[Contradictio
             parts = by_id[premise].parts if premise in by_id else ()
             if {part.agrees for part in parts if key in ("", part.assertion.label)} == {True}:
                 why = f"The input matches the second statement, and {assertion.call} is {value}"
-                yield Contradiction(judged.claim.id, premise, f"{why}; the first states {assertion.text}.")
+                yield ContradictionRow(judged.claim.id, premise, f"{why}; the first states {assertion.text}.")

@@ -6,9 +6,11 @@ because no two CI runners are equally fast.
 
 import math
 from collections.abc import Iterator, Mapping, Sequence
-from dataclasses import asdict, dataclass, field, replace
+from dataclasses import dataclass, field, replace
 from pathlib import Path
-from typing import Literal, Unpack, cast
+from typing import Annotated, Literal, Unpack, cast
+
+from msgspec import structs
 
 from gxsim.analysis.base.fix_table import Fix, Label, tabulate_fixes
 from gxsim.analysis.base.result import CommandResult, tables_by_name
@@ -39,7 +41,7 @@ from gxsim.loader.files.in_memory import Document, File, accepts_in_memory
 from gxsim.loader.files.reader import read_one
 from gxsim.loader.scenario.suites import SuiteFile, parse_suite
 from gxsim.model.base.notes import Gap, Note
-from gxsim.model.base.table import Column, Table, TableSchema
+from gxsim.model.base.table import Column, Row, Table, TableSchema
 from gxsim.model.spec.placement_metrics import HIGHER, LOWER, NEITHER, SIMULATED_METRICS
 from gxsim.model.spec.suite import ALL_FIGURES, SCORE, Accepted, BenchSuite, Disruption, with_current_names
 from gxsim.util.sentences import Option, Sentence
@@ -76,25 +78,7 @@ BENCH_FIGURES = TableSchema(
     ),
     given_by=("gxsim bench",),
 )
-GATE = TableSchema(
-    "gate",
-    "Each metric compared with the baseline, and each expectation",
-    (
-        Column("case", str, "Name of the case"),
-        Column("figure", str, "Metric name, as in the table figures, or an expectation"),
-        Column("before", float, "Baseline value; empty if there is none"),
-        Column("now", float, "Current value; empty if there is none"),
-        Column("allowed", float, "Allowed regression"),
-        Column(
-            "verdict",
-            str,
-            "worse, gone, changed, better, same or new; of an expectation: broken, undecided, close (within "
-            "sampling error of an objective), accepted or holds",
-        ),
-        Column("detail", str, "Further details"),
-    ),
-    given_by=("gxsim bench",),
-)
+
 
 MetricVerdict = Literal[
     "worse", "better", "changed", "same", "new", "gone", "broken", "undecided", "close", "accepted", "holds"
@@ -129,17 +113,20 @@ def direction_and_title(metric: str) -> tuple[str, str]:
     return {**ALL_FIGURES, **others}.get(name, (NEITHER, metric))
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
-class MetricComparison:
-    """The comparison of one metric or expectation of one case. ``allowed`` is the tolerated regression."""
+class MetricComparison(Row, frozen=True):
+    """Each metric compared with the baseline, and each expectation."""
 
-    case: str
-    figure: str
-    before: float | None = None
-    now: float | None = None
-    allowed: float = 0.0
-    verdict: MetricVerdict
-    detail: str = ""
+    case: Annotated[str, "Name of the case"]
+    figure: Annotated[str, "Metric name, as in the table figures, or an expectation"]
+    before: Annotated[float | None, "Baseline value; empty if there is none"] = None
+    now: Annotated[float | None, "Current value; empty if there is none"] = None
+    allowed: Annotated[float, "Allowed regression"] = 0.0
+    verdict: Annotated[
+        MetricVerdict,
+        "worse, gone, changed, better, same or new; of an expectation: broken, undecided, close (within "
+        "sampling error of an objective), accepted or holds",
+    ] = "undecided"
+    detail: Annotated[str, "Further details"] = ""
 
     @property
     def is_against_baseline(self) -> bool:
@@ -151,6 +138,9 @@ class MetricComparison:
         """The consensus group that has regressed to tolerating no node failure, or an empty string."""
         metric, _, group = self.figure.partition(" ")
         return group if (metric, self.verdict, self.now) == (QUORUM, "worse", 0) else ""
+
+
+GATE = TableSchema.of(MetricComparison, "gate", given_by=("gxsim bench",))
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -216,7 +206,7 @@ class BenchResult(CommandResult):
             {"case": case.name, **{name: case.figures.get(name) for name in ALL_FIGURES}, "speed": case.speed}
             for case in self.measured
         )
-        gate = [] if self.findings is None else [GATE.table(map(asdict, self.findings))]
+        gate = [] if self.findings is None else [GATE.build(self.findings)]
         exceptions = [self.exceptions] if len(self.exceptions) else []
         return tables_by_name(*gate, metrics, *exceptions, self.fixes)
 
@@ -429,7 +419,7 @@ def compare(
         comparisons = _compare_case(known, measured, tolerances.get(measured.name, {}), suite.speed_percent)
         exempt = _exempt_metrics(suite, known, measured)
         findings += [
-            replace(comparison, verdict="changed", detail=comparison.detail or exempt[comparison.figure])
+            structs.replace(comparison, verdict="changed", detail=comparison.detail or exempt[comparison.figure])
             if comparison.verdict == "worse" and comparison.figure in exempt
             else comparison
             for comparison in comparisons
@@ -586,9 +576,9 @@ def _account_for_lost_pods(
     accounted = []
     for finding in findings:
         if finding.figure == "pending" and newly_pending and (before.places or not finding.before):
-            finding = replace(finding, detail=_name_pods(newly_pending))
+            finding = structs.replace(finding, detail=_name_pods(newly_pending))
         if finding.verdict == "better" and reason:
-            finding = replace(finding, verdict="changed", detail=finding.detail or reason)
+            finding = structs.replace(finding, verdict="changed", detail=finding.detail or reason)
         accounted.append(finding)
     return accounted
 

@@ -3,7 +3,7 @@
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, replace
 from datetime import UTC, datetime
-from typing import Any, NamedTuple
+from typing import Annotated, Any, NamedTuple
 
 from gxsim.analysis.base.result import CommandResult
 from gxsim.analysis.base.verdict import Verdict
@@ -19,57 +19,61 @@ from gxsim.commands.studies.validate.backtest.snapshot_pair import taken_unix_s
 from gxsim.errors import Argument, ScenarioError
 from gxsim.kube.state.selection import workloads_without_service
 from gxsim.loader.case import Case
-from gxsim.model.base.table import Column, Table, TableSchema
+from gxsim.model.base.table import Row, Table, TableSchema
 from gxsim.model.k8s.names import is_in_namespace
 from gxsim.simulation.reasons.causes import format_cause
 from gxsim.util.progress import SIMULATE, step
 
-CLUSTERS = TableSchema(
-    "clusters",
-    "One row per cluster, worst first, with results of survive, headroom and drain",
-    (
-        Column("cluster", str, "File name of the cluster, as given", "Cluster"),
-        Column("safe", bool, "Whether nothing is down already and no single node failure causes an outage"),
-        Column("nodes", int, "Number of nodes"),
-        Column(
-            "unsafe_nodes", tuple, "Nodes whose failure takes down a Service, a workload, a quorum or the control plane"
-        ),
-        Column("unsafe_zones", tuple, "Zones whose failure causes an outage, worst first"),
-        Column("unsafe_regions", tuple, "Regions whose failure causes an outage, worst first"),
-        Column(
-            "failing_services", tuple, "Services that a single node failure takes down, those of the worst node first"
-        ),
-        Column("failing_workloads", tuple, "Workloads without a Service that a single node failure takes down"),
-        Column("failing_before", tuple, "Services that are down before any failure"),
-        Column(
-            "down_before",
-            tuple,
-            "Consensus groups without quorum before any failure, and the control plane if it is down",
-        ),
-        Column("owners", tuple, "Values of --owner-label on the objects that are down or go down", "Owners"),
-        Column("room", int, "N-1 headroom: median-sized pods that fit by requests after the worst node failure"),
-        Column("room_limited", bool, "Whether the search stopped at its limit, so that more may fit"),
-        Column("room_limited_by", str, "The constraint that limits the headroom"),
-        Column("room_lost", str, "The node whose failure leaves the least headroom; any if all are equal"),
-        Column(
-            "room_otherwise", int, "Headroom after the next worst failure, if the worst takes down the control plane"
-        ),
-        Column("pending", int, "Pods that stay Pending after that failure"),
-        Column("blocked_nodes", tuple, "Nodes whose drain is blocked when each is drained alone"),
-        Column("drain_blockers", tuple, "Pods that block these drains, each with the cause"),
-        Column("drain_causes", tuple, "The distinct causes of blocked drains"),
-        Column(
-            "drains_not_played", int, "Nodes of a very large cluster whose drain was not simulated and may be blocked"
-        ),
-        Column("budgets_unknown", bool, "Whether the snapshot lacks PDBs, which may block further drains"),
-        Column("taken", str, "Time of the snapshot in UTC; empty if the input is not a snapshot"),
-        Column("age_s", float, "Age of the snapshot; empty if the input is not a snapshot", "Age"),
-        Column("error", str, "Why the cluster could not be analysed; if set, the other columns are empty"),
-        Column("score_percent", float, "The score, which grows with cluster size; empty if there is none", "Score"),
-        Column("resilient_percent", float, "Share of its Services that survive every single node failure"),
-    ),
-    given_by=("gxsim survive",),
-)
+
+class FleetClusterRow(Row, frozen=True):
+    """One row per cluster, worst first, with results of survive, headroom and drain."""
+
+    cluster: Annotated[str, "File name of the cluster, as given", "Cluster"]
+    safe: Annotated[bool | None, "Whether nothing is down already and no single node failure causes an outage"] = None
+    nodes: Annotated[int | None, "Number of nodes"] = None
+    unsafe_nodes: Annotated[
+        tuple[str, ...], "Nodes whose failure takes down a Service, a workload, a quorum or the control plane"
+    ] = ()
+    unsafe_zones: Annotated[tuple[str, ...], "Zones whose failure causes an outage, worst first"] = ()
+    unsafe_regions: Annotated[tuple[str, ...], "Regions whose failure causes an outage, worst first"] = ()
+    failing_services: Annotated[
+        tuple[str, ...], "Services that a single node failure takes down, those of the worst node first"
+    ] = ()
+    failing_workloads: Annotated[
+        tuple[str, ...], "Workloads without a Service that a single node failure takes down"
+    ] = ()
+    failing_before: Annotated[tuple[str, ...], "Services that are down before any failure"] = ()
+    down_before: Annotated[
+        tuple[str, ...], "Consensus groups without quorum before any failure, and the control plane if it is down"
+    ] = ()
+    owners: Annotated[tuple[str, ...], "Values of --owner-label on the objects that are down or go down", "Owners"] = ()
+    room: Annotated[int | None, "N-1 headroom: median-sized pods that fit by requests after the worst node failure"] = (
+        None
+    )
+    room_limited: Annotated[bool | None, "Whether the search stopped at its limit, so that more may fit"] = None
+    room_limited_by: Annotated[str, "The constraint that limits the headroom"] = ""
+    room_lost: Annotated[str, "The node whose failure leaves the least headroom; any if all are equal"] = ""
+    room_otherwise: Annotated[
+        int | None, "Headroom after the next worst failure, if the worst takes down the control plane"
+    ] = None
+    pending: Annotated[int | None, "Pods that stay Pending after that failure"] = None
+    blocked_nodes: Annotated[tuple[str, ...], "Nodes whose drain is blocked when each is drained alone"] = ()
+    drain_blockers: Annotated[tuple[str, ...], "Pods that block these drains, each with the cause"] = ()
+    drain_causes: Annotated[tuple[str, ...], "The distinct causes of blocked drains"] = ()
+    drains_not_played: Annotated[
+        int | None, "Nodes of a very large cluster whose drain was not simulated and may be blocked"
+    ] = None
+    budgets_unknown: Annotated[bool | None, "Whether the snapshot lacks PDBs, which may block further drains"] = None
+    taken: Annotated[str, "Time of the snapshot in UTC; empty if the input is not a snapshot"] = ""
+    age_s: Annotated[float | None, "Age of the snapshot; empty if the input is not a snapshot", "Age"] = None
+    error: Annotated[str, "Why the cluster could not be analysed; if set, the other columns are empty"] = ""
+    score_percent: Annotated[
+        float | None, "The score, which grows with cluster size; empty if there is none", "Score"
+    ] = None
+    resilient_percent: Annotated[float | None, "Share of its Services that survive every single node failure"] = None
+
+
+CLUSTERS = TableSchema.of(FleetClusterRow, "clusters", given_by=("gxsim survive",))
 
 PER_CLUSTER_ARGUMENTS = ("label", "namespace")  # these may be invalid for one cluster and valid for others
 HEADROOM_COLUMNS = {  # column: (source column in the table of ``headroom``, value for a single-node cluster)
@@ -88,7 +92,7 @@ class FleetMember(NamedTuple):
     *down_count* counts the objects that are down after the worst node failure, including those that were down before.
     """
 
-    row: dict[str, Any]
+    row: FleetClusterRow
     survival: Survival
     down_count: int
     owner_label_error: str = ""  # why ``--owner-label`` found nothing in this cluster
@@ -102,7 +106,7 @@ class Fleet(CommandResult):
     ``errors`` maps each cluster that could not be analysed to the reason. Its row in ``clusters`` follows the others.
     """
 
-    clusters: Table
+    clusters: Table[FleetClusterRow]
     members: tuple[FleetMember, ...]
     errors: Mapping[str, str]
 
@@ -140,12 +144,9 @@ def analyse_fleet(
                 raise
             errors[name] = f"{error.filename}: {error.strerror}".removeprefix(f"{name}: ")
     members.sort(key=_severity, reverse=True)
-    empty: dict[str, Any] = {
-        column.name: column.type() if column.type in (str, tuple) else None for column in CLUSTERS.columns
-    }
     rows = [member.row for member in members]
-    rows += [empty | {"cluster": name, "error": error} for name, error in errors.items()]
-    return Fleet(clusters=CLUSTERS.table(rows), members=tuple(members), errors=errors)
+    rows += [FleetClusterRow(cluster=name, error=error) for name, error in errors.items()]
+    return Fleet(clusters=CLUSTERS.build(rows), members=tuple(members), errors=errors)
 
 
 def _severity(member: FleetMember) -> tuple[Any, ...]:
@@ -157,18 +158,18 @@ def _severity(member: FleetMember) -> tuple[Any, ...]:
     row, unsafe = member.row, member.survival.unsafe(ONE_NODE)
     return (
         member.survival.verdict.is_error,
-        not row["safe"],
-        len(row["down_before"]),
+        not row.safe,
+        len(row.down_before),
         _count_permanently_down(member),
         member.down_count,
-        row["nodes"] == 1,
+        row.nodes == 1,
         bool(unsafe),
-        len(row["failing_before"]),
+        len(row.failing_before),
         weigh_failure(member.survival.judge.importance, unsafe[0].impacts) if unsafe else (),
-        len(unsafe) / row["nodes"],
-        row["pending"] or 0,
-        len(row["blocked_nodes"]),
-        -(row["room"] or 0),
+        len(unsafe) / len(member.survival.nodes),
+        row.pending or 0,
+        len(row.blocked_nodes),
+        -(row.room or 0),
     )
 
 
@@ -194,25 +195,24 @@ def _analyse_cluster(
         survival, owner_label_error = _survive_with_owners(case, survive)
         unsafe = survival.unsafe(ONE_NODE)
         owners = {owner for damage in unsafe for owner in survival.owners_of(damage.outages)}
-        row = {
-            "cluster": name,
-            "safe": survival.is_safe,
-            "nodes": len(survival.nodes),
-            "unsafe_nodes": survival.nodes if len(survival.nodes) == 1 else tuple(damage.label for damage in unsafe),
-            "unsafe_zones": tuple(damage.label for damage in survival.unsafe(ZONES)),
-            "unsafe_regions": tuple(damage.label for damage in survival.unsafe(REGIONS)),
-            "failing_services": tuple({outage.name: None for damage in unsafe for outage in damage.services}),
-            "failing_workloads": tuple({outage.name: None for damage in unsafe for outage in damage.workloads}),
-            "failing_before": tuple(survival.failing_before.columns["service"]),
-            "down_before": tuple(survival.down_before),
-            "owners": tuple(sorted({*owners, *survival.failing_before.columns["owner"]} - {""})),
+        row = FleetClusterRow(
+            cluster=name,
+            safe=survival.is_safe,
+            nodes=len(survival.nodes),
+            unsafe_nodes=survival.nodes if len(survival.nodes) == 1 else tuple(damage.label for damage in unsafe),
+            unsafe_zones=tuple(damage.label for damage in survival.unsafe(ZONES)),
+            unsafe_regions=tuple(damage.label for damage in survival.unsafe(REGIONS)),
+            failing_services=tuple({outage.name: None for damage in unsafe for outage in damage.services}),
+            failing_workloads=tuple({outage.name: None for damage in unsafe for outage in damage.workloads}),
+            failing_before=tuple(survival.failing_before.columns["service"]),
+            down_before=tuple(survival.down_before),
+            owners=tuple(sorted({*owners, *survival.failing_before.columns["owner"]} - {""})),
             **_headroom_cells(case),
             **_drain_cells(case, most),
             **_age_cells(case, now_unix_s),
-            "error": "",
-            "score_percent": survival.score.percent,
-            "resilient_percent": survival.resilient_percent,
-        }
+            score_percent=survival.score.percent,
+            resilient_percent=survival.resilient_percent,
+        )
     down_count = len({*survival.failing_before.columns["service"], *_worst_failure_outages(case, survival)})
     return FleetMember(row, replace(survival, scoring=None), down_count, owner_label_error, survival.score)
 

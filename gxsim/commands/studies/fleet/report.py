@@ -2,7 +2,6 @@
 
 from collections.abc import Mapping
 from pathlib import Path
-from typing import Any
 
 from gxsim.analysis.base.verdict import Verdict
 from gxsim.analysis.outage.damage import ONE_NODE, REGIONS, ZONES, EvaluationMethod
@@ -10,7 +9,7 @@ from gxsim.commands.failures.survive.report.score import score_notes
 from gxsim.commands.failures.survive.report.screen import ABOUT_SURVIVAL, survive_headline
 from gxsim.commands.failures.survive.report.table import area_noun, describe_impact, short_names
 from gxsim.commands.failures.survive.score import format_score
-from gxsim.commands.studies.fleet.fleet import CLUSTERS, Fleet, FleetMember
+from gxsim.commands.studies.fleet.fleet import CLUSTERS, Fleet, FleetClusterRow, FleetMember
 from gxsim.report.common.answer import Answer, with_prefix
 from gxsim.report.common.block import Block, Foot, NextStep
 from gxsim.report.common.caveats import describe_notes, input_gaps
@@ -41,9 +40,9 @@ def fleet_answer(fleet: Fleet) -> Answer:
     worst = next((member for member in fleet.members if member.survival.verdict.is_error), None)
     blocks, next_step = [], None
     if worst:
-        title = f"{names[worst.row['cluster']]}: the cluster that is most at risk"
+        title = f"{names[worst.row.cluster]}: the cluster that is most at risk"
         blocks.append(Block(title=title, why=survive_headline(worst.survival), tone="bad"))
-        next_step = NextStep("See its risks and their fixes", gxsim_command("survive", worst.row["cluster"]))
+        next_step = NextStep("See its risks and their fixes", gxsim_command("survive", worst.row.cluster))
     if fleet.errors:
         title = f"Could not analyse {listed([names[name] for name in fleet.errors], 3)}"
         blocks.append(Block(title=title, why=next(iter(fleet.errors.values())), tone="bad"))
@@ -84,7 +83,7 @@ def _describe_input(member: FleetMember) -> Foot:
         problems = [describe_gap(gap, beginning).problem for gap in beginning.gaps]
         foot += Foot(not_checked=[*problems, *input_gaps(beginning, ABOUT_SURVIVAL)]) + describe_notes(beginning.notes)
     foot += Foot(not_checked=list(score_notes(member.score)))
-    name = member.row["cluster"]
+    name = member.row.cluster
     return Foot(
         assumed=[with_prefix(f"{name}: ", sentence) for sentence in foot.assumed],
         not_checked=[with_prefix(f"{name}: ", sentence) for sentence in (*foot.findings, *foot.not_checked)],
@@ -96,7 +95,8 @@ def _short_names(fleet: Fleet) -> dict[str, str]:
 
     If two display names would be equal, all clusters keep their whole paths.
     """
-    names = {name: name if Path(name).is_dir() else Path(name).name for name in fleet.clusters.columns["cluster"]}
+    files = [cluster.cluster for cluster in fleet.clusters.records()]
+    names = {name: name if Path(name).is_dir() else Path(name).name for name in files}
     return names if len(set(names.values())) == len(names) else {name: name for name in names}
 
 
@@ -104,12 +104,12 @@ def _main_grid(fleet: Fleet, names: Mapping[str, str]) -> Grid:
     width = max(NAME_AND_IMPACT_WIDTH - max(map(len, names.values())), MIN_IMPACT_WIDTH)
     rows = [
         row(
-            names[member.row["cluster"]],
-            f"{len(member.row['unsafe_nodes'])} of {member.row['nodes']}",
+            names[member.row.cluster],
+            f"{len(member.row.unsafe_nodes)} of {member.row.nodes}",
             _worst_impact(member, width),
             _headroom_cell(member.row),
             _drain_cell(member.row),
-            _age_cell(member.row["age_s"]),
+            _age_cell(member.row.age_s),
         )
         for member in fleet.members
     ]
@@ -130,7 +130,7 @@ def _worst_impact(member: FleetMember, width: int) -> Cell:
         return Cell("everything (single node)", "bad")
     if survival.single_points() and not survival.down_before:
         return Cell(describe_impact(survival.single_points()[0], short_names(survival), width), "bad")
-    if down := [*survival.down_before, *member.row["failing_before"]]:
+    if down := [*survival.down_before, *member.row.failing_before]:
         return Cell(label + list_whole_names(down, width - len(label)), "bad")
     if inconclusive := survival.count(ONE_NODE, EvaluationMethod.INCONCLUSIVE):
         return Cell(f"unknown for {counted(inconclusive, 'node')}", "warn")
@@ -144,20 +144,20 @@ def _worst_impact(member: FleetMember, width: int) -> Cell:
     return Cell("background workloads pause", "warn") if survival.unsafe() else Cell("none", "good")
 
 
-def _headroom_cell(cluster: Mapping[str, Any]) -> Cell:
+def _headroom_cell(cluster: FleetClusterRow) -> Cell:
     """Return a cell with how many more pods fit in *cluster* at N-1, or the number of Pending pods if there are any."""
-    if cluster["pending"]:
-        return Cell(f"none; {cluster['pending']} Pending", "warn")
-    if cluster["room"] is None:
+    if cluster.pending:
+        return Cell(f"none; {cluster.pending} Pending", "warn")
+    if cluster.room is None:
         return UNKNOWN_CELL
-    return Cell(f"{AT_LEAST if cluster['room_limited'] else ''}{cluster['room']}", "" if cluster["room"] else "warn")
+    return Cell(f"{AT_LEAST if cluster.room_limited else ''}{cluster.room}", "" if cluster.room else "warn")
 
 
-def _drain_cell(cluster: Mapping[str, Any]) -> Cell:
+def _drain_cell(cluster: FleetClusterRow) -> Cell:
     """Return a cell with how many nodes of *cluster* cannot be drained, or else "ok" or unknown."""
-    if cluster["blocked_nodes"]:
-        return Cell(f"{len(cluster['blocked_nodes'])} blocked", "warn")
-    return UNKNOWN_CELL if cluster["budgets_unknown"] or cluster["drains_not_played"] else Cell("ok", "good")
+    if cluster.blocked_nodes:
+        return Cell(f"{len(cluster.blocked_nodes)} blocked", "warn")
+    return UNKNOWN_CELL if cluster.budgets_unknown or cluster.drains_not_played else Cell("ok", "good")
 
 
 def _age_cell(age_s: float | None) -> Cell:
@@ -170,7 +170,7 @@ def _age_cell(age_s: float | None) -> Cell:
 
 def _details_grid(fleet: Fleet, names: Mapping[str, str]) -> Grid:
     rows = [
-        row(names[member.row["cluster"]], topic, text)
+        row(names[member.row.cluster], topic, text)
         for member in fleet.members
         for topic, text in _details(member).items()
         if text
@@ -183,18 +183,18 @@ def _details_grid(fleet: Fleet, names: Mapping[str, str]) -> Grid:
 def _details(member: FleetMember) -> dict[str, str]:
     """Map each topic of the ``-v`` table to its text for one cluster. The text is "" if there is nothing to say."""
     cluster = member.row
-    headroom = f"limited by {cluster['room_limited_by']}" if cluster["room_limited_by"] else ""
-    if cluster["room_otherwise"] is not None:
-        headroom = f"none without {cluster['room_lost']}, otherwise {counted(cluster['room_otherwise'], 'pod')}"
+    headroom = f"limited by {cluster.room_limited_by}" if cluster.room_limited_by else ""
+    if cluster.room_otherwise is not None:
+        headroom = f"none without {cluster.room_lost}, otherwise {counted(cluster.room_otherwise, 'pod')}"
     return {
-        "Already down": ", ".join([*cluster["down_before"], *cluster["failing_before"]]),
-        "Nodes unsafe to lose": ", ".join(cluster["unsafe_nodes"]),
-        "Zones unsafe to lose": ", ".join([*cluster["unsafe_zones"], *cluster["unsafe_regions"]]),
-        "Would go down": ", ".join([*cluster["failing_services"], *cluster["failing_workloads"]]),
-        "Owners": ", ".join(cluster["owners"]),
+        "Already down": ", ".join([*cluster.down_before, *cluster.failing_before]),
+        "Nodes unsafe to lose": ", ".join(cluster.unsafe_nodes),
+        "Zones unsafe to lose": ", ".join([*cluster.unsafe_zones, *cluster.unsafe_regions]),
+        "Would go down": ", ".join([*cluster.failing_services, *cluster.failing_workloads]),
+        "Owners": ", ".join(cluster.owners),
         "Score": "" if member.score.percent is None else format_score(member.score.percent),
         "Headroom with 1 node down": headroom,
-        "Blocked drains": ", ".join(cluster["blocked_nodes"]),
-        "Blocked by": ", ".join(cluster["drain_blockers"] or cluster["drain_causes"]),
-        "Drains not simulated": str(cluster["drains_not_played"] or ""),
+        "Blocked drains": ", ".join(cluster.blocked_nodes),
+        "Blocked by": ", ".join(cluster.drain_blockers or cluster.drain_causes),
+        "Drains not simulated": str(cluster.drains_not_played or ""),
     }

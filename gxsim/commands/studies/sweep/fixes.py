@@ -13,7 +13,7 @@ def find_fixes(result: Sweep) -> Iterator[Fix]:
         return
     if not result.has_study:
         if influences := result.significant_influences:
-            yield Fix(Label.NEEDS, f"Measure {influences[0]['axis']}, on which the result depends most.")
+            yield Fix(Label.NEEDS, f"Measure {influences[0].axis}, on which the result depends most.")
     elif result.list_unmet([ranking[0]["point"]]):
         expectations = result.expectations.values()
         point = next((point for point in ranking if all(is_met[point["point"]] for is_met in expectations)), None)

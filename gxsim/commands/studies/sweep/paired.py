@@ -5,7 +5,7 @@ from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from functools import partial
 from statistics import variance
-from typing import Any, NamedTuple, Unpack
+from typing import NamedTuple, Unpack
 
 from gxsim.analysis.base.result import CommandResult
 from gxsim.analysis.base.verdict import Verdict, derive_verdict
@@ -36,7 +36,7 @@ from gxsim.commands.studies.sweep.metrics import (
     run_and_measure,
     summarize_start,
 )
-from gxsim.commands.studies.sweep.tables import DIFFERENCES
+from gxsim.commands.studies.sweep.tables import DIFFERENCES, PairedDifferenceRow
 from gxsim.errors import Argument, ScenarioError
 from gxsim.kube.state.rng_keys import get_draw_keys
 from gxsim.loader.case import Case
@@ -79,7 +79,7 @@ class Paired(CommandResult):
     the new side hit other workloads. ``rare_faults`` names the faults that fired in too few runs.
     """
 
-    differences: Table
+    differences: Table[PairedDifferenceRow]
     beginning: InputSummary
     seed: int
     runs: int
@@ -93,16 +93,16 @@ class Paired(CommandResult):
     @property
     def is_worse(self) -> bool:
         """Whether a total or an expectation of the new Scenario is significantly worse."""
-        return any(row["kind"] in (TOTAL, EXPECTATION) and row["verdict"] == WORSE for row in self.differences.rows())
+        return any(row.kind in (TOTAL, EXPECTATION) and row.verdict == WORSE for row in self.differences.records())
 
     @property
     def harm(self) -> Verdict:
         """DEGRADED if ``is_worse``, WARNING if only single objects are, and UNKNOWN if a total cannot be compared."""
         if self.is_worse:
             return Verdict.DEGRADED
-        if WORSE in self.differences.columns["verdict"]:
+        if any(row.verdict == WORSE for row in self.differences.records()):
             return Verdict.WARNING
-        totals = (row["verdict"] for row in self.differences.rows() if row["kind"] in (TOTAL, EXPECTATION))
+        totals = (row.verdict for row in self.differences.records() if row.kind in (TOTAL, EXPECTATION))
         return derive_verdict(is_uncertain=UNKNOWN in totals)
 
 
@@ -205,10 +205,10 @@ def paired(
         for _, pair in others:
             pairs.append(pair)
             progress.advance(len(pairs), runs)
-    differences = DIFFERENCES.table(_difference_rows(pairs, measures))
+    differences = DIFFERENCES.build(_difference_rows(pairs, measures))
     # inferred dependencies of these Services are not counted
     if down_at_start(before) != down_at_start(after) or old_services - new_services:
-        differences = differences.where(lambda row: row["measure"] != MAY_FAIL_FOR)
+        differences = differences.keep(lambda row: row.measure != MAY_FAIL_FOR)
     exposures = {side: [pair[index].exposure for pair in pairs] for index, side in enumerate(("old", "new"))}
     gaps = (gap for pair in pairs for side in pair for gap in side.gaps)
     return Paired(
@@ -328,7 +328,7 @@ def _metric_key(measure: StudyMetric) -> MetricKey:
 
 def _difference_rows(
     pairs: Sequence[Sequence[_SideResult]], measures: Sequence[StudyMetric]
-) -> Iterator[dict[str, Any]]:
+) -> Iterator[PairedDifferenceRow]:
     """Yield the rows of ``differences``: totals and expectations first, then per-object metrics that are not all 0."""
     runs, headline = [run for pair in pairs for run in pair], [*map(_metric_key, measures)]
     objects = set().union(*(run.objects for run in runs))
@@ -344,7 +344,7 @@ def _difference_rows(
         certain = metric._replace(measure=UNAVAILABLE)
         repeats = metric.measure == MAY_FAIL_FOR and all(value(run, metric) == value(run, certain) for run in runs)
         if metric in headline or (any(map(any, values)) and not repeats):
-            yield metric._asdict() | _compare_metric(metric, values) | {"remark": _remark(pairs, metric)}
+            yield _compare_metric(metric, values, _remark(pairs, metric))
 
 
 def _remark(pairs: Sequence[Sequence[_SideResult]], metric: MetricKey) -> str:
@@ -360,7 +360,9 @@ def is_proportion(measure: str, unit: str) -> bool:
     return unit == HOLDS or measure in FLAGS
 
 
-def _compare_metric(metric: MetricKey, values: Sequence[tuple[float | None, float | None]]) -> dict[str, Any]:
+def _compare_metric(
+    metric: MetricKey, values: Sequence[tuple[float | None, float | None]], remark: str
+) -> PairedDifferenceRow:
     """Return the means, the difference with its interval, and the verdict for the (old, new) *values* of *metric*."""
     both = [pair for pair in values if None not in pair]
     old, new = ([value for value in side if value is not None] for side in zip(*both or values, strict=True))
@@ -377,5 +379,15 @@ def _compare_metric(metric: MetricKey, values: Sequence[tuple[float | None, floa
         verdict = UNDECIDED
     else:
         verdict = BETTER if (gap > 0) == (metric.unit == HOLDS or metric.measure in HIGHER_IS_BETTER) else WORSE
-    means = {"old": t_interval(old).mean, "new": t_interval(new).mean, "difference": gap, "low": low, "high": high}
-    return means | {"pairs": len(both), "variance_ratio": ratio, "verdict": verdict}
+    return PairedDifferenceRow(
+        **metric._asdict(),
+        old=t_interval(old).mean,
+        new=t_interval(new).mean,
+        difference=gap,
+        low=low,
+        high=high,
+        pairs=len(both),
+        variance_ratio=ratio,
+        verdict=verdict,
+        remark=remark,
+    )

@@ -20,7 +20,17 @@ from gxsim.commands.studies.sweep.intervals import estimate_mean, paired_differe
 from gxsim.commands.studies.sweep.metrics import HOLDS, MetricValue
 from gxsim.commands.studies.sweep.plan import StudyPlan
 from gxsim.commands.studies.sweep.rounds import fault_exposures, metric_values, needs_more_runs
-from gxsim.commands.studies.sweep.tables import FAILED_RUNS, NUMBER, POINT_NOTES, POINTS, RUNS, SENSITIVITY, with_axes
+from gxsim.commands.studies.sweep.tables import (
+    FAILED_RUNS,
+    NUMBER,
+    POINT_NOTES,
+    POINTS,
+    RUNS,
+    SENSITIVITY,
+    PointNoteRow,
+    SensitivityRow,
+    with_axes,
+)
 from gxsim.commands.studies.sweep.worker import RunOutcome
 from gxsim.commands.studies.sweep.yearly_downtime import DowntimeBasis
 from gxsim.model.base.table import Table, TableSchema
@@ -41,10 +51,10 @@ class Sweep(CommandResult):
 
     plan: StudyPlan
     points: Table
-    sensitivity: Table
+    sensitivity: Table[SensitivityRow]
     runs: Table
     failed_runs: Table
-    point_notes: Table
+    point_notes: Table[PointNoteRow]
     fixes: Table = field(default_factory=lambda: tabulate_fixes(()))
     beginning: InputSummary
     bases: Mapping[int, DowntimeBasis]
@@ -61,14 +71,14 @@ class Sweep(CommandResult):
         """The ranked rows of the first metric, best first."""
         return sorted((row for row in self.of_measure() if row["rank"]), key=lambda row: row["rank"])
 
-    def influences(self, index: int = 0) -> list[Row]:
+    def influences(self, index: int = 0) -> list[SensitivityRow]:
         """Return the rows of ``sensitivity`` for the metric *index*."""
-        return [row for row in self.sensitivity.rows() if row["measure"] == self.plan.measures[index].text]
+        return [row for row in self.sensitivity.records() if row.measure == self.plan.measures[index].text]
 
     @property
-    def significant_influences(self) -> list[Row]:
+    def significant_influences(self) -> list[SensitivityRow]:
         """The axes whose effect on the first metric exceeds the random variation between runs, largest first."""
-        return [influence for influence in self.influences() if influence["effect"] and not is_noise(influence)]
+        return [influence for influence in self.influences() if influence.effect and not is_noise(influence)]
 
     @property
     def expectations(self) -> dict[int, list[bool]]:
@@ -118,9 +128,9 @@ class Sweep(CommandResult):
         return derive_verdict(is_at_risk=any(point["least"] != 1 for point in points))
 
 
-def is_noise(influence: Row) -> bool:
+def is_noise(influence: SensitivityRow) -> bool:
     """Return True if an axis has an effect that is no larger than the random variation between runs."""
-    return 0 < (influence["effect"] or 0) <= (influence["by_chance"] or 0)
+    return 0 < (influence.effect or 0) <= (influence.by_chance or 0)
 
 
 def build_result(plan: StudyPlan, outcomes: Outcomes, resumed: int) -> Sweep:
@@ -148,11 +158,11 @@ def build_result(plan: StudyPlan, outcomes: Outcomes, resumed: int) -> Sweep:
     return Sweep(
         plan=plan,
         points=table(POINTS, _point_rows(plan, outcomes)),
-        sensitivity=SENSITIVITY.table(_sensitivity_rows(plan, outcomes)),
+        sensitivity=SENSITIVITY.build(_sensitivity_rows(plan, outcomes)),
         runs=table(RUNS, _run_rows(plan, outcomes)),
         failed_runs=table(FAILED_RUNS, failed),
-        point_notes=POINT_NOTES.table(
-            {"point": point, "note": note, "assumed": note in assumptions}
+        point_notes=POINT_NOTES.build(
+            PointNoteRow(point=point, note=note, assumed=note in assumptions)
             for point, note in notes
             if not point or (0, note) not in notes
         ),
@@ -275,7 +285,7 @@ def _ranks(plan: StudyPlan, outcomes: Outcomes) -> dict[int, int]:
     return {point: rank for rank, point in enumerate(ranked, 1)}
 
 
-def _sensitivity_rows(plan: StudyPlan, outcomes: Outcomes) -> Iterator[Row]:
+def _sensitivity_rows(plan: StudyPlan, outcomes: Outcomes) -> Iterator[SensitivityRow]:
     """Yield the rows of the ``sensitivity`` table: for each metric, the axes by decreasing effect."""
     for index, measure in enumerate(plan.measures):
         means = np.array([_mean(runs, index) for runs in outcomes[1:]])
@@ -285,11 +295,11 @@ def _sensitivity_rows(plan: StudyPlan, outcomes: Outcomes) -> Iterator[Row]:
             axis, pairs = plan.dimensions[number], compared_points(plan.design, means, number).T
             gaps = (paired_difference(values[first], values[second]) for first, second in pairs)
             halves = [(high - low) / 2 for _, low, high in gaps if low is not None and high is not None]
-            yield {
-                "measure": measure.text,
-                "unit": measure.unit,
-                "axis": axis.name,
-                "field": ", ".join(field.text for field in axis.fields),
+            yield SensitivityRow(
+                measure=measure.text,
+                unit=measure.unit,
+                axis=axis.name,
+                field=", ".join(field.text for field in axis.fields),
                 **influence._asdict(),
-                "by_chance": fmean(halves) if halves else None,
-            }
+                by_chance=fmean(halves) if halves else None,
+            )

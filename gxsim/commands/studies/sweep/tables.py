@@ -1,8 +1,9 @@
 """The tables of ``gxsim sweep`` and ``gxsim diff --runs``."""
 
 from dataclasses import replace
+from typing import Annotated
 
-from gxsim.model.base.table import Column, TableSchema
+from gxsim.model.base.table import Column, Row, TableSchema
 
 SWEEP, NUMBER = ("gxsim sweep",), "_number"
 _POINT = Column("point", int, "Number of the point; 0 is the baseline, the unchanged input", "Point")
@@ -47,65 +48,65 @@ FAILED_RUNS = TableSchema(
     ),
     SWEEP,
 )
-POINT_NOTES = TableSchema(
-    "point_notes",
-    "Assumptions and problems of each point that the baseline does not have",
-    (
-        _POINT,
-        Column("note", str, "The assumption or problem", "Note"),
-        Column("assumed", bool, "Whether it only says which value gxsim assumes", "Assumed"),
-    ),
-    SWEEP,
-)
-SENSITIVITY = TableSchema(
-    "sensitivity",
-    "Effect of each axis on each measure, largest first",
-    (
-        *(_MEASURE, _UNIT),
-        Column("axis", str, "Name of the axis", "Axis"),
-        Column("field", str, "Fields that the axis sets"),
-        Column(
-            "effect",
-            float,
-            "Mean change of the measure while only this axis changes: from its best to its worst value (grid), by "
-            "one step (morris), between two values drawn at random (sobol); infinite if the measure becomes infinite",
-            "Effect",
-        ),
-        Column("effect_error", float, "Half-width of the 95% interval over the Morris trajectories"),
-        Column(
-            "alone_percent", float, "Share of variance that the axis explains alone (first-order index)", "First order"
-        ),
-        Column("total_percent", float, "Share including interactions (total Sobol' index)", "Total"),
-        Column("total_error_percent", float, "Half-width of the 95% interval over the Sobol' samples"),
-        Column(
-            "by_chance",
-            float,
-            "Mean half-width of the 95% intervals over the seeds; a smaller effect may be noise",
-        ),
-    ),
-    SWEEP,
-)
-DIFFERENCES = TableSchema(
-    "differences",
-    "Metrics of two scenarios that were simulated with the same seeds",
-    (
-        Column("kind", str, "Kind of the object, as in the table ranges; Total, or Expectation"),
-        Column("object", str, "Name of the object; the text of a total or an expectation", "Object"),
-        *(_MEASURE, _UNIT),
-        Column("old", float, "Mean of the first scenario", "Old"),
-        Column("new", float, "Mean of the second scenario", "New"),
-        Column("difference", float, "Mean of new minus old, paired by seed", "Difference"),
-        Column("low", float, "Lower end of the 95% confidence interval"),
-        Column("high", float, "Upper end of that interval"),
-        Column("pairs", int, "Seeds for which both have a value; without any, old and new are of all runs", "Pairs"),
-        Column("variance_ratio", float, "Variance of the difference, relative to that of independent seeds"),
-        Column(
-            "verdict", str, "worse, better, same (in every pair), undecided (0 is in the interval), unknown", "New is"
-        ),
-        _REMARK,
-    ),
-    ("gxsim diff --runs",),
-)
+
+
+class PointNoteRow(Row, frozen=True):
+    """Assumptions and problems of each point that the baseline does not have."""
+
+    point: Annotated[int, _POINT.meaning, _POINT.title]
+    note: Annotated[str, "The assumption or problem", "Note"]
+    assumed: Annotated[bool, "Whether it only says which value gxsim assumes", "Assumed"]
+
+
+POINT_NOTES = TableSchema.of(PointNoteRow, "point_notes", given_by=SWEEP)
+
+
+class SensitivityRow(Row, frozen=True):
+    """Effect of each axis on each measure, largest first."""
+
+    measure: Annotated[str, _MEASURE.meaning, _MEASURE.title]
+    unit: Annotated[str, _UNIT.meaning]
+    axis: Annotated[str, "Name of the axis", "Axis"]
+    field: Annotated[str, "Fields that the axis sets"]
+    effect: Annotated[
+        float | None,
+        "Mean change of the measure while only this axis changes: from its best to its worst value (grid), by "
+        "one step (morris), between two values drawn at random (sobol); infinite if the measure becomes infinite",
+        "Effect",
+    ]
+    effect_error: Annotated[float | None, "Half-width of the 95% interval over the Morris trajectories"]
+    alone_percent: Annotated[
+        float | None, "Share of variance that the axis explains alone (first-order index)", "First order"
+    ]
+    total_percent: Annotated[float | None, "Share including interactions (total Sobol' index)", "Total"]
+    total_error_percent: Annotated[float | None, "Half-width of the 95% interval over the Sobol' samples"]
+    by_chance: Annotated[
+        float | None, "Mean half-width of the 95% intervals over the seeds; a smaller effect may be noise"
+    ]
+
+
+SENSITIVITY = TableSchema.of(SensitivityRow, "sensitivity", given_by=SWEEP)
+
+
+class PairedDifferenceRow(Row, frozen=True):
+    """Metrics of two scenarios that were simulated with the same seeds."""
+
+    kind: Annotated[str, "Kind of the object, as in the table ranges; Total, or Expectation"]
+    object: Annotated[str, "Name of the object; the text of a total or an expectation", "Object"]
+    measure: Annotated[str, _MEASURE.meaning, _MEASURE.title]
+    unit: Annotated[str, _UNIT.meaning]
+    old: Annotated[float | None, "Mean of the first scenario", "Old"]
+    new: Annotated[float | None, "Mean of the second scenario", "New"]
+    difference: Annotated[float | None, "Mean of new minus old, paired by seed", "Difference"]
+    low: Annotated[float | None, "Lower end of the 95% confidence interval"]
+    high: Annotated[float | None, "Upper end of that interval"]
+    pairs: Annotated[int, "Seeds for which both have a value; without any, old and new are of all runs", "Pairs"]
+    variance_ratio: Annotated[float | None, "Variance of the difference, relative to that of independent seeds"]
+    verdict: Annotated[str, "worse, better, same (in every pair), undecided (0 is in the interval), unknown", "New is"]
+    remark: Annotated[str, _REMARK.meaning]
+
+
+DIFFERENCES = TableSchema.of(PairedDifferenceRow, "differences", given_by=("gxsim diff --runs",))
 RESERVED_COLUMNS = {column.name for schema in (POINTS, RUNS, FAILED_RUNS) for column in schema.columns}
 
 

@@ -1,7 +1,7 @@
 """Report of ``gxsim validate``: predictions against a later snapshot, or against recordings of real components."""
 
 from collections import Counter, defaultdict
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterator, Sequence
 from pathlib import PurePath
 from typing import Any
 
@@ -10,9 +10,9 @@ from gxsim.commands.studies.validate.backtest.compare import (
     AS_PREDICTED,
     COMPARED_PODS,
     DIFFERS,
-    NODE_CHANGES,
     NOT_DECIDED,
     OTHER_CAUSE,
+    ComparedPodRow,
     Comparison,
 )
 from gxsim.commands.studies.validate.backtest.predicted_pods import GONE, TERMINATING
@@ -23,11 +23,11 @@ from gxsim.report.common.answer import Answer
 from gxsim.report.common.block import Foot
 from gxsim.report.common.document import tables_document
 from gxsim.report.text.formatting import counted, duration, listed, plural
-from gxsim.report.text.grid import Cell, Grid, Heading, Tone, drop_constant_columns, headings, row
+from gxsim.report.text.grid import Cell, Grid, Heading, Tone, drop_constant_columns, row
 from gxsim.report.text.short_names import list_whole_names
+from gxsim.report.text.table_drawing import draw_table
 from gxsim.util.sentences import Option, Sentence
 
-Row = Mapping[str, Any]
 MISMATCH = "MISMATCH"
 CHANGES = {
     node_changes.LOST: "failed",
@@ -52,9 +52,9 @@ WIDE = 140  # a terminal with space for the reasons
 
 def comparison_answer(result: Comparison) -> Answer:
     """Report the pods that differ from what gxsim predicts from the first snapshot."""
-    pods = [pod for pod in result.pods.rows() if pod["verdict"] != OTHER_CAUSE]
-    counts = Counter(pod["verdict"] for pod in pods)
-    differing = [pod for pod in pods if pod["verdict"] != AS_PREDICTED]
+    pods = [pod for pod in result.pods.records() if pod.verdict != OTHER_CAUSE]
+    counts = Counter(pod.verdict for pod in pods)
+    differing = [pod for pod in pods if pod.verdict != AS_PREDICTED]
     if counts[DIFFERS]:
         outcome = plural(counts[DIFFERS], "differs", "differ")
         headline = f"{counts[DIFFERS]} of {counted(len(pods), 'pod')} {outcome} from gxsim's prediction."
@@ -77,9 +77,9 @@ def comparison_answer(result: Comparison) -> Answer:
             _pods_grid("Differences by pod", differing),
             _nodes_grid(result),
             _pods_grid(
-                "Changed by something else", [pod for pod in result.pods.rows() if pod["verdict"] == OTHER_CAUSE]
+                "Changed by something else", [pod for pod in result.pods.records() if pod.verdict == OTHER_CAUSE]
             ),
-            _pods_grid("Pods as predicted", [pod for pod in pods if pod["verdict"] == AS_PREDICTED]),
+            _pods_grid("Pods as predicted", [pod for pod in pods if pod.verdict == AS_PREDICTED]),
         ],
         document=lambda: _comparison_document(result, headline),
         beginning=result.beginning,
@@ -91,17 +91,17 @@ def comparison_answer(result: Comparison) -> Answer:
 def _describe_changes(result: Comparison) -> str:
     """Return a sentence on what happened to the nodes between the two snapshots."""
     changes = defaultdict[str, list[str]](list)
-    for node in result.nodes.rows():
-        changes[node["node"]].append(CHANGES[node["change"]])
+    for node in result.nodes.records():
+        changes[node.node].append(CHANGES[node.change])
     return f"Between the snapshots, {listed([f'{node} {listed(events)}' for node, events in changes.items()], 2)}."
 
 
-def _describe_moves(pods: Sequence[Row]) -> str:
+def _describe_moves(pods: Sequence[ComparedPodRow]) -> str:
     """Return a sentence on how many of the evictions and new pods among *pods* were predicted correctly."""
-    evicted = [pod for pod in pods if pod["node"] and {pod["predicted"], pod["found"]} & {TERMINATING, GONE}]
+    evicted = [pod for pod in pods if pod.node and {pod.predicted, pod.found} & {TERMINATING, GONE}]
     parts = [
-        f"{sum(pod['verdict'] == AS_PREDICTED for pod in group)} of {counted(len(group), noun)}"
-        for group, noun in ((evicted, "eviction"), ([pod for pod in pods if pod["new"]], "new pod"))
+        f"{sum(pod.verdict == AS_PREDICTED for pod in group)} of {counted(len(group), noun)}"
+        for group, noun in ((evicted, "eviction"), ([pod for pod in pods if pod.new], "new pod"))
         if group
     ]
     return f"As predicted: {listed(parts)}." if parts else "No pod was evicted, as predicted."
@@ -110,7 +110,7 @@ def _describe_moves(pods: Sequence[Row]) -> str:
 def _list_omissions(result: Comparison) -> Iterator[str]:
     for file, namespaces in result.left_out.items():
         yield f"{PurePath(file).name} lacks {list_whole_names(sorted(namespaces), 45)}, so those pods are not compared."
-    if count := result.pods.columns["verdict"].count(OTHER_CAUSE):
+    if count := sum(pod.verdict == OTHER_CAUSE for pod in result.pods.records()):
         yield f"Something else changed {counted(count, 'pod')}, which {plural(count, 'is', 'are')} not counted."
 
 
@@ -118,9 +118,9 @@ def _list_assumptions(result: Comparison) -> Iterator[str]:
     if result.swapped:
         yield f"{PurePath(result.before).name} is older, so it was used as the first snapshot."
     uncordoned = (node_changes.UNCORDONED, node_changes.SCHEDULABLE)
-    if nodes := [node["node"] for node in result.nodes.rows() if node["change"] in uncordoned]:
+    if nodes := [node.node for node in result.nodes.records() if node.change in uncordoned]:
         yield f"New pods are accepted on {list_whole_names(nodes, 35)}, as the uncordon time is unknown."
-    reasons = (pod["why"] for pod in result.pods.rows() if pod["verdict"] == AS_PREDICTED and pod["why"])
+    reasons = (pod.why for pod in result.pods.records() if pod.verdict == AS_PREDICTED and pod.why)
     yield from (f"Random: {reason}." for reason in dict.fromkeys(reasons))
 
 
@@ -137,25 +137,25 @@ def _comparison_document(result: Comparison, headline: str) -> dict[str, Any]:
     )
 
 
-def _states(pod: Row) -> tuple[str, Cell]:
+def _states(pod: ComparedPodRow) -> tuple[str, Cell]:
     """Return the predicted and the actual state of *pod*, such as ``Ready on worker-2``."""
-    predicted, nodes = pod["predicted"] or "no such pod", " or ".join(pod["predicted_nodes"])
-    actual = pod["found"] or "missing"
+    predicted, nodes = pod.predicted or "no such pod", " or ".join(pod.predicted_nodes)
+    actual = pod.found or "missing"
     return (
         f"{predicted} on {nodes}" if nodes else predicted,
-        Cell(f"{actual} on {pod['found_node']}" if pod["found_node"] else actual, TONES.get(pod["verdict"], "")),
+        Cell(f"{actual} on {pod.found_node}" if pod.found_node else actual, TONES.get(pod.verdict, "")),
     )
 
 
-def _pod_name(pod: Row) -> str:
-    return pod["pod"] or f"new pod of {pod['workload']}"
+def _pod_name(pod: ComparedPodRow) -> str:
+    return pod.pod or f"new pod of {pod.workload}"
 
 
-def _differences_table(pods: Sequence[Row]) -> Grid:
+def _differences_table(pods: Sequence[ComparedPodRow]) -> Grid:
     """Tabulate the predicted and actual state of *pods*. Pods of a workload that differ in the same way share a row."""
-    groups = defaultdict[tuple[str, str, Cell, str], list[Row]](list)
+    groups = defaultdict[tuple[str, str, Cell, str], list[ComparedPodRow]](list)
     for pod in pods:
-        groups[pod["workload"], *_states(pod), pod["why"]].append(pod)
+        groups[pod.workload, *_states(pod), pod.why].append(pod)
     rows = []
     for (workload, predicted, actual, why), group in groups.items():
         name = _pod_name(group[0]) if len(group) == 1 else f"{workload} ({len(group)} pods)"
@@ -165,19 +165,20 @@ def _differences_table(pods: Sequence[Row]) -> Grid:
     return drop_constant_columns(Grid(name=COMPARED_PODS.name, title="Differences", columns=columns, rows=tuple(rows)))
 
 
-def _pods_grid(title: str, pods: Sequence[Row]) -> Grid:
+def _pods_grid(title: str, pods: Sequence[ComparedPodRow]) -> Grid:
     columns = (*POD_COLUMNS, Heading("Why"))
-    rows = tuple(row(_pod_name(pod), *_states(pod), pod["why"]) for pod in pods)
+    rows = tuple(row(_pod_name(pod), *_states(pod), pod.why) for pod in pods)
     return Grid(name=COMPARED_PODS.name, title=title, columns=columns, rows=rows)
 
 
 def _nodes_grid(result: Comparison) -> Grid:
-    rows = tuple(
-        row(node["node"], CHANGES[node["change"]], duration(None if node["ago_s"] is None else round(node["ago_s"])))
-        for node in result.nodes.rows()
+    return draw_table(
+        result.nodes,
+        "Node changes",
+        "node",
+        ("change", lambda node: CHANGES[node.change]),
+        ("ago_s", lambda node: duration(None if node.ago_s is None else round(node.ago_s))),
     )
-    columns = headings(NODE_CHANGES, "node", "change", "ago_s")
-    return Grid(name=NODE_CHANGES.name, title="Node changes", columns=columns, rows=rows)
 
 
 def agreement_answer(result: Agreement) -> Answer:

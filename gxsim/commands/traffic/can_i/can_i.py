@@ -6,6 +6,9 @@ Only the RBAC authorizer is modelled. Other authorizers, the groups that a login
 from collections import defaultdict
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
+from typing import Annotated
+
+from msgspec import structs
 
 from gxsim.analysis.base.fix_table import Fix, Label, tabulate_fixes
 from gxsim.analysis.base.result import CommandResult
@@ -21,7 +24,7 @@ from gxsim.loader.files.fields import as_list, nearest_name
 from gxsim.loader.files.file_names import portable_source
 from gxsim.loader.scenario.targets import ObjectTarget
 from gxsim.model.base.notes import ASSUMED, LEFT_OUT, NO_EFFECT, NOT_MODELLED, UNKNOWN, NoGap, Note
-from gxsim.model.base.table import Column, Joined, Table, TableSchema
+from gxsim.model.base.table import Joined, Row, Table, TableSchema
 from gxsim.model.k8s.rbac import (
     ACCOUNT,
     AUTHENTICATED,
@@ -38,32 +41,57 @@ from gxsim.model.k8s.rbac import (
 )
 from gxsim.util.sentences import Sentence, gxsim_command
 
-_COLUMNS = (
-    Column("subject_kind", str, "ServiceAccount, User or Group"),
-    Column("subject", str, "Subject of the binding; namespace/name for a ServiceAccount", "Subject"),
-    Column("namespace", str, "Namespace in which the rule applies; empty if cluster-wide", "Namespace"),
-    Column("verbs", str, "Verbs of the rule", "Verbs"),
-    Column("resources", str, "Resources with their API groups, or non-resource URLs", "Resources"),
-    Column("names", str, "resourceNames of the rule; empty for all", "Names"),
-    Column("binding", str, "Kind and name of the binding", "Binding"),
-    Column("role", str, "Kind and name of its role", "Role"),
-    Column("binding_source", str, "File and line of the binding, or: built in", "Source"),
-    Column("rule_source", str, "File and line of the rule, or: built in", "Rule"),
-    Column("built_in", bool, "Whether every cluster has this binding for this subject"),
-    Column("workloads", str, "Workloads that use the ServiceAccount, or one in the group", "Workloads"),
-)
-GRANTS = TableSchema(
-    "grants", "Rules that allow the request, or all rules of the subject", _COLUMNS, given_by=("gxsim can-i",)
-)
-NEAREST = TableSchema(
-    "nearest",
-    "Rules that miss the request in one respect",
-    (
-        Column("differs", str, "What differs: verb, namespace, name, API group, subresource or account's namespace"),
-        *_COLUMNS,
-    ),
-    given_by=("gxsim can-i",),
-)
+_SubjectKind = Annotated[str, "ServiceAccount, User or Group"]
+_Subject = Annotated[str, "Subject of the binding; namespace/name for a ServiceAccount", "Subject"]
+_Namespace = Annotated[str, "Namespace in which the rule applies; empty if cluster-wide", "Namespace"]
+_Verbs = Annotated[str, "Verbs of the rule", "Verbs"]
+_Resources = Annotated[Joined, "Resources with their API groups, or non-resource URLs", "Resources"]
+_Names = Annotated[str, "resourceNames of the rule; empty for all", "Names"]
+_Binding = Annotated[str, "Kind and name of the binding", "Binding"]
+_Role = Annotated[str, "Kind and name of its role", "Role"]
+_BindingSource = Annotated[str, "File and line of the binding, or: built in", "Source"]
+_RuleSource = Annotated[str, "File and line of the rule, or: built in", "Rule"]
+_BuiltIn = Annotated[bool, "Whether every cluster has this binding for this subject"]
+_Workloads = Annotated[Joined, "Workloads that use the ServiceAccount, or one in the group", "Workloads"]
+
+
+class GrantRow(Row, frozen=True):
+    """Rules that allow the request, or all rules of the subject."""
+
+    subject_kind: _SubjectKind
+    subject: _Subject
+    namespace: _Namespace
+    verbs: _Verbs
+    resources: _Resources
+    names: _Names
+    binding: _Binding
+    role: _Role
+    binding_source: _BindingSource
+    rule_source: _RuleSource
+    built_in: _BuiltIn
+    workloads: _Workloads
+
+
+class NearMissRow(Row, frozen=True):
+    """Rules that miss the request in one respect."""
+
+    differs: Annotated[str, "What differs: verb, namespace, name, API group, subresource or account's namespace"]
+    subject_kind: _SubjectKind
+    subject: _Subject
+    namespace: _Namespace
+    verbs: _Verbs
+    resources: _Resources
+    names: _Names
+    binding: _Binding
+    role: _Role
+    binding_source: _BindingSource
+    rule_source: _RuleSource
+    built_in: _BuiltIn
+    workloads: _Workloads
+
+
+GRANTS = TableSchema.of(GrantRow, "grants", given_by=("gxsim can-i",))
+NEAREST = TableSchema.of(NearMissRow, "nearest", given_by=("gxsim can-i",))
 TAKE_SNAPSHOT = Fix(
     Label.NEEDS, Sentence("Run ", gxsim_command("snapshot"), " with permission to list all RBAC objects.")
 )
@@ -80,8 +108,8 @@ class CanIResult(CommandResult):
     bindings in the input.
     """
 
-    grants: Table
-    nearest: Table
+    grants: Table[GrantRow]
+    nearest: Table[NearMissRow]
     fixes: Table = field(default_factory=lambda: tabulate_fixes(()))
     allowed: bool | None = None
     missing: tuple[str, ...] = ()
@@ -178,7 +206,7 @@ def can_i(
     arguments = ArgumentResolver(case.cluster, permissions, workloads)
     members = [arguments.subject(as_user, namespace)] if as_user else []
     members += map(arguments.group, groups)
-    answer = CanIResult(grants=GRANTS.table(()), nearest=NEAREST.table(()), namespace=namespace, case=case)
+    answer = CanIResult(grants=GRANTS.build(()), nearest=NEAREST.build(()), namespace=namespace, case=case)
     if members:
         answer = replace(answer, subject=members[0], groups=_groups(members))
     if verb:
@@ -194,8 +222,10 @@ def can_i(
     ]
     return replace(
         answer,
-        grants=GRANTS.table(map(rows.row, grants)),
-        nearest=NEAREST.table({"differs": difference, **rows.row(grant)} for difference, grant in near),
+        grants=GRANTS.build(map(rows.row, grants)),
+        nearest=NEAREST.build(
+            NearMissRow(differs=difference, **structs.asdict(rows.row(grant))) for difference, grant in near
+        ),
         fixes=tabulate_fixes([TAKE_SNAPSHOT] if answer.missing else []),
         counts=(len(user_defined[0]), len(user_defined[1])),
         input_notes=(*notes, *permissions.notes_on([*grants, *(grant for _, grant in near)])),
@@ -273,22 +303,22 @@ class _GrantRows:
         self._file_names = file_names
         self._sources: dict[int, str] = {}
 
-    def row(self, grant: Grant) -> dict[str, object]:
+    def row(self, grant: Grant) -> GrantRow:
         subject, binding, rule = grant.subject, grant.binding, grant.rule
-        return {
-            "subject_kind": subject.kind,
-            "subject": subject.key,
-            "namespace": grant.namespace,
-            "verbs": ", ".join(rule.verbs),
-            "resources": Joined(tuple(rule.targets)),
-            "names": ", ".join(rule.resource_names),
-            "binding": str(binding),
-            "role": binding.role,
-            "binding_source": portable_source(binding.source, self._file_names),
-            "rule_source": self._source(rule),
-            "built_in": grant.is_built_in,
-            "workloads": self._workloads.get(parse_user_name(subject.user) if subject.user else subject, Joined()),
-        }
+        return GrantRow(
+            subject_kind=subject.kind,
+            subject=subject.key,
+            namespace=grant.namespace,
+            verbs=", ".join(rule.verbs),
+            resources=Joined(tuple(rule.targets)),
+            names=", ".join(rule.resource_names),
+            binding=str(binding),
+            role=binding.role,
+            binding_source=portable_source(binding.source, self._file_names),
+            rule_source=self._source(rule),
+            built_in=grant.is_built_in,
+            workloads=self._workloads.get(parse_user_name(subject.user) if subject.user else subject, Joined()),
+        )
 
     def _source(self, rule: RbacRule) -> str:
         if id(rule) not in self._sources:

@@ -2,10 +2,9 @@
 
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
-from typing import Any
 
 from gxsim.analysis.base.fix_table import list_fixes
-from gxsim.commands.traffic.can_i.can_i import CanIResult
+from gxsim.commands.traffic.can_i.can_i import CanIResult, GrantRow, NearMissRow
 from gxsim.loader.files.file_names import portable_note, portable_source
 from gxsim.model.base.notes import Note
 from gxsim.model.k8s.rbac import ANY, BUILT_IN, MASTERS
@@ -19,7 +18,7 @@ from gxsim.report.text.grid import Grid, Heading, row
 from gxsim.util.sentences import Option, Sentence
 from gxsim.util.units import counted
 
-Grant = dict[str, Any]  # a row of the tables grants and nearest
+type RuleRow = GrantRow | NearMissRow
 DECISIONS = {True: "yes", False: "no", None: "unknown"}
 MAX_RESOURCES = 4  # per cell of the main table
 
@@ -35,8 +34,8 @@ def can_i_answer(access: CanIResult, *, is_terse: bool = False) -> Answer:
         blocks=list(_missing_kind_blocks(access)),
         foot=describe_notes(notes) + Foot(not_checked=list(_dangling_bindings(access))),
         details=lambda: [
-            _all_rules_grid("Granting rules", "grants", list(access.grants.typed_rows())),
-            _all_rules_grid("Near misses", "nearest", list(access.nearest.typed_rows())),
+            _all_rules_grid("Granting rules", "grants", access.grants.records()),
+            _all_rules_grid("Near misses", "nearest", access.nearest.records()),
             notes_grid(notes),
         ],
         list_tables=lambda: access.tables,
@@ -100,11 +99,11 @@ def _decide(access: CanIResult, answer: Answer) -> Answer:
     request = _format_request(access, "in all namespaces")
     answer = replace(answer, status=DECISIONS[access.allowed].upper())
     if access.allowed:
-        grants = list(access.grants.typed_rows())
+        grants = access.grants.records()
         if not grants:
             answer = _with_checked(answer, f"The API server allows {MASTERS} everything without a binding.")
         return replace(answer, headline=f"{access.subject} can {request}.", table=_rules_grid(grants))
-    misses = list(access.nearest.typed_rows())
+    misses = access.nearest.records()
     answer = replace(answer, table=_rules_grid(misses))
     if access.allowed is None:
         return replace(answer, headline=f"Nothing in the input allows {access.subject} to {request}.")
@@ -119,17 +118,15 @@ def _decide(access: CanIResult, answer: Answer) -> Answer:
 
 def _list_subjects(access: CanIResult, answer: Answer) -> Answer:
     """Return *answer* with the RBAC subjects that can make the request."""
-    grants = sorted(access.grants.typed_rows(), key=lambda grant: grant["built_in"])
-    subjects = {(grant["subject_kind"], grant["subject"]) for grant in grants}
-    custom = [grant for grant in grants if not grant["built_in"]]
-    built_in = subjects - {(grant["subject_kind"], grant["subject"]) for grant in custom}
-    limited = [grant for grant in access.nearest.typed_rows() if not grant["built_in"]]
+    grants = sorted(access.grants.records(), key=lambda grant: grant.built_in)
+    subjects = {(grant.subject_kind, grant.subject) for grant in grants}
+    custom = [grant for grant in grants if not grant.built_in]
+    built_in = subjects - {(grant.subject_kind, grant.subject) for grant in custom}
+    limited = [grant for grant in access.nearest.records() if not grant.built_in]
     count = counted(len(subjects), "subject")
     request = _format_request(access, "in at least one namespace")
-    rows = tuple(
-        row(_subject(grant), _scope(grant), _workloads(grant), _binding(grant))
-        for grant in (*(custom or grants), *limited)
-    )
+    shown: list[RuleRow] = [*(custom or grants), *limited]
+    rows = (row(_subject(grant), _scope(grant), _workloads(grant), _binding(grant)) for grant in shown)
     columns = (Heading("Subject"), Heading("Scope"), Heading("Used by"), Heading("Binding"))
     if custom and built_in:
         answer = _with_more(answer, Option("-v"), f"{counted(len(built_in), 'subject')} with built-in bindings")
@@ -144,7 +141,7 @@ def _list_permissions(access: CanIResult, answer: Answer) -> Answer:
     """Return *answer* with the RBAC rules of the subject, except built-in ones."""
     if MASTERS in access.groups:
         return replace(answer, headline=f"{access.subject} can do everything, as a member of {MASTERS}.")
-    custom = [grant for grant in access.grants.typed_rows() if not grant["built_in"]]
+    custom = [grant for grant in access.grants.records() if not grant.built_in]
     scope = f" in {access.namespace}" if access.namespace else ""
     at_least = "at least " if access.missing else ""
     if built_in := len(access.grants) - len(custom):
@@ -171,57 +168,50 @@ def _format_request(access: CanIResult, without_namespace: str) -> str:
     return " ".join(words)
 
 
-def _rules_grid(grants: Sequence[Grant]) -> Grid:
+def _rules_grid(grants: Sequence[RuleRow]) -> Grid:
     """Tabulate the RBAC rules *grants* with their bindings.
 
     For rules that almost allow the request, the first column says in what they differ from it.
     """
     titles = ["Scope", "Verbs", "Resources", "Binding", "Rule defined at"]
-    rows = [
-        [
-            _scope(grant),
-            str(grant["verbs"]),
-            listed(grant["resources"].items, MAX_RESOURCES),
-            _binding(grant),
-            grant["rule_source"],
-        ]
-        for grant in grants
-    ]
-    if grants and "differs" in grants[0]:
+    if grants and isinstance(grants[0], NearMissRow):
         titles.insert(0, "Differs in")
-        rows = [[grant["differs"], *texts] for grant, texts in zip(grants, rows, strict=True)]
-    columns = tuple(map(Heading, titles))
-    return Grid(name="grants", title="Rules", columns=columns, rows=tuple(row(*texts) for texts in rows))
+    rows = []
+    for grant in grants:
+        differs = [grant.differs] if isinstance(grant, NearMissRow) else []
+        resources = listed(grant.resources.items, MAX_RESOURCES)
+        rows.append(row(*differs, _scope(grant), grant.verbs, resources, _binding(grant), grant.rule_source))
+    return Grid(name="grants", title="Rules", columns=tuple(map(Heading, titles)), rows=tuple(rows))
 
 
-def _all_rules_grid(title: str, name: str, grants: Sequence[Grant]) -> Grid:
+def _all_rules_grid(title: str, name: str, grants: Sequence[RuleRow]) -> Grid:
     """Tabulate the RBAC rules *grants* in full, with subject and role. *name* is the result table they come from."""
     rows = tuple(
-        row(_subject(grant), _scope(grant), f"{grant['verbs']} on {grant['resources']}", grant["role"], _binding(grant))
+        row(_subject(grant), _scope(grant), f"{grant.verbs} on {grant.resources}", grant.role, _binding(grant))
         for grant in grants
     )
     columns = tuple(map(Heading, ("Subject", "Scope", "Rule", "Role", "Binding")))
     return Grid(name=name, title=title, columns=columns, rows=rows)
 
 
-def _subject(grant: Grant) -> str:
-    return f"{grant['subject_kind']} {grant['subject']}"
+def _subject(grant: RuleRow) -> str:
+    return f"{grant.subject_kind} {grant.subject}"
 
 
-def _scope(grant: Grant) -> str:
+def _scope(grant: RuleRow) -> str:
     """Format where an RBAC rule applies: its namespace or "cluster", and its resourceNames if it has any."""
-    scope = grant["namespace"] or "cluster"
-    return f"{scope} (only {grant['names']})" if grant["names"] else scope
+    scope = grant.namespace or "cluster"
+    return f"{scope} (only {grant.names})" if grant.names else scope
 
 
-def _workloads(grant: Grant) -> str:
+def _workloads(grant: RuleRow) -> str:
     """Name the workloads that run as the subject of *grant*, without its namespace, or return a dash if none does."""
-    namespace = grant["subject"].partition("/")[0]
-    names = [name.removeprefix(f"{namespace}/") for name in grant["workloads"].items]
+    namespace = grant.subject.partition("/")[0]
+    names = [name.removeprefix(f"{namespace}/") for name in grant.workloads.items]
     return listed(names, 2) if names else "–"
 
 
-def _binding(grant: Grant) -> str:
+def _binding(grant: RuleRow) -> str:
     """Return the bare name of the binding behind *grant*, with where it is defined unless it is built in."""
-    name = grant["binding"].partition(" ")[2].rpartition("/")[2]
-    return name if grant["binding_source"] == BUILT_IN else f"{name} ({grant['binding_source']})"
+    name = grant.binding.partition(" ")[2].rpartition("/")[2]
+    return name if grant.binding_source == BUILT_IN else f"{name} ({grant.binding_source})"

@@ -2,6 +2,7 @@
 
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
+from typing import Annotated
 
 from gxsim.analysis.base.fix_table import Fix, Label, tabulate_fixes
 from gxsim.analysis.base.result import CommandResult
@@ -14,7 +15,7 @@ from gxsim.analysis.placement.place import place_case
 from gxsim.errors import Argument, ScenarioError
 from gxsim.loader.files.fields import suggest_name
 from gxsim.model.base.notes import Action
-from gxsim.model.base.table import Column, Table, TableSchema
+from gxsim.model.base.table import Row, Table, TableSchema
 from gxsim.model.k8s.names import namespace_in
 from gxsim.model.spec.dependencies import OBSERVED, Need
 from gxsim.simulation.dependencies.build import get_graph
@@ -22,45 +23,45 @@ from gxsim.simulation.dependencies.graph import FROM_OBJECTS, INFERRED, UNKNOWN,
 from gxsim.simulation.dependencies.propagation import DEGRADED, FAILS, MAY_FAIL
 from gxsim.util.sentences import Option, Sentence, gxsim_command
 
-DEPENDENCIES = TableSchema(
-    "dependencies",
-    "The dependencies of each workload, Service, group, channel and path",
-    (
-        Column("namespace", str, "Namespace of the dependant; empty: it is in none", "Namespace"),
-        Column("from", str, "Kind and name of the dependant", "From"),
-        Column("to", str, "Kind and name of the dependency", "To"),
-        Column("to_namespace", str, "Namespace of the dependency; empty: it is in none"),
-        Column("kind", str, "Kind of dependency, as under needs in a Model", "Kind"),
-        Column("start", bool, "Whether pods wait for it before they start"),
-        Column("group", str, "Dependencies of one object in the same group are alternatives; empty: none"),
-        Column("enough", int, "How many of the group are enough"),
-        Column("older_than_s", float, "For how long the target may fail before the probe does; empty: not at all"),
-        Column("source", str, "Where it comes from: model, paths, channels, observed, inferred or objects", "Source"),
-        Column("why", str, "Where it is written", "Why"),
-        Column(
-            "refused",
-            str,
-            "Whether NetworkPolicies deny it: yes, in part, perhaps, or removed for an inferred one; empty: no",
-            "Refused",
-        ),
-        Column("refused_by", str, "Which policy does so, in a sentence", "By"),
-    ),
-    given_by=("gxsim graph",),
-)
+
+class DependencyRow(Row, frozen=True):
+    """The dependencies of each workload, Service, group, channel and path."""
+
+    namespace: Annotated[str, "Namespace of the dependant; empty: it is in none", "Namespace"]
+    from_: Annotated[str, "Kind and name of the dependant", "From"]
+    to: Annotated[str, "Kind and name of the dependency", "To"]
+    to_namespace: Annotated[str, "Namespace of the dependency; empty: it is in none"]
+    kind: Annotated[str, "Kind of dependency, as under needs in a Model", "Kind"]
+    start: Annotated[bool, "Whether pods wait for it before they start"]
+    group: Annotated[str, "Dependencies of one object in the same group are alternatives; empty: none"]
+    enough: Annotated[int, "How many of the group are enough"]
+    older_than_s: Annotated[float, "For how long the target may fail before the probe does; empty: not at all"]
+    source: Annotated[str, "Where it comes from: model, paths, channels, observed, inferred or objects", "Source"]
+    why: Annotated[str, "Where it is written", "Why"]
+    refused: Annotated[
+        str,
+        "Whether NetworkPolicies deny it: yes, in part, perhaps, or removed for an inferred one; empty: no",
+        "Refused",
+    ]
+    refused_by: Annotated[str, "Which policy does so, in a sentence", "By"]
+
+
+DEPENDENCIES = TableSchema.of(DependencyRow, "dependencies", given_by=("gxsim graph",))
 DENIAL_LABELS = {FAILS: "yes", DEGRADED: "in part", MAY_FAIL: "perhaps"}
 REMOVED = "removed"
 DENIED, UNCONFIRMED = "denied", "unconfirmed"  # the subjects of the fixes
-DEPENDENCY_COVERAGE = TableSchema(
-    "workloads",
-    "How much is known about the dependencies of each workload",
-    (
-        Column("namespace", str, "Its namespace", "Namespace"),
-        Column("workload", str, "Its kind and name", "Workload"),
-        Column("needs", str, "all stated, model, inferred, none found or unknown", "Needs"),
-        Column("dependencies", int, "Number of configured or inferred dependencies", "Edges"),
-    ),
-    given_by=("gxsim graph",),
-)
+
+
+class DependencyCoverageRow(Row, frozen=True):
+    """How much is known about the dependencies of each workload."""
+
+    namespace: Annotated[str, "Its namespace", "Namespace"]
+    workload: Annotated[str, "Its kind and name", "Workload"]
+    needs: Annotated[str, "all stated, model, inferred, none found or unknown", "Needs"]
+    dependencies: Annotated[int, "Number of configured or inferred dependencies", "Edges"]
+
+
+DEPENDENCY_COVERAGE = TableSchema.of(DependencyCoverageRow, "workloads", given_by=("gxsim graph",))
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -71,8 +72,8 @@ class GraphAnswer(CommandResult):
     dependencies that the Model configures.
     """
 
-    dependencies: Table
-    workloads: Table
+    dependencies: Table[DependencyRow]
+    workloads: Table[DependencyCoverageRow]
     fixes: Table = field(default_factory=lambda: tabulate_fixes(()))
     beginning: InputSummary
     graph: Graph = field(repr=False)
@@ -164,19 +165,19 @@ def graph(
         if namespace in ("", workload.namespace)
     }
     workloads = (
-        {
-            "namespace": workload.namespace,
-            "workload": format_vertex(workload),
-            "needs": needs,
-            "dependencies": sum(
-                dependency.origin != FROM_OBJECTS for dependency in full_graph.direct_dependencies(workload)
+        DependencyCoverageRow(
+            namespace=workload.namespace,
+            workload=format_vertex(workload),
+            needs=needs,
+            dependencies=(
+                sum(dependency.origin != FROM_OBJECTS for dependency in full_graph.direct_dependencies(workload))
             ),
-        }
+        )
         for workload, needs in known.items()
     )
     result = GraphAnswer(
-        dependencies=DEPENDENCIES.table(_dependency_row(edge, full_graph) for edge in edges),
-        workloads=DEPENDENCY_COVERAGE.table(workloads),
+        dependencies=DEPENDENCIES.build(_dependency_row(edge, full_graph) for edge in edges),
+        workloads=DEPENDENCY_COVERAGE.build(workloads),
         beginning=placed.beginning.with_graph(full_graph).touching(Action.READ_RULES),
         graph=full_graph,
         edges=tuple(edges),
@@ -220,21 +221,21 @@ def describe_policy_denial(dependency: Dependency, graph: Graph) -> tuple[str, s
     return REMOVED if dependency in graph.restrictions.removed else DENIAL_LABELS[denial.state], denial.why
 
 
-def _dependency_row(dependency: Dependency, graph: Graph) -> dict[str, object]:
+def _dependency_row(dependency: Dependency, graph: Graph) -> DependencyRow:
     """Build the table row for *dependency*, including whether NetworkPolicies deny it and why."""
     refused, refused_by = describe_policy_denial(dependency, graph)
-    return {
-        "namespace": dependency.source.namespace,
-        "from": format_vertex(dependency.source),
-        "to": format_vertex(dependency.target),
-        "to_namespace": dependency.target.namespace,
-        "kind": dependency.kind,
-        "start": dependency.is_startup_dependency,
-        "group": dependency.group,
-        "enough": dependency.enough,
-        "older_than_s": dependency.older_than_s,
-        "source": describe_origin(dependency),
-        "why": dependency.why,
-        "refused": refused,
-        "refused_by": refused_by,
-    }
+    return DependencyRow(
+        namespace=dependency.source.namespace,
+        from_=format_vertex(dependency.source),
+        to=format_vertex(dependency.target),
+        to_namespace=dependency.target.namespace,
+        kind=dependency.kind,
+        start=dependency.is_startup_dependency,
+        group=dependency.group,
+        enough=dependency.enough,
+        older_than_s=dependency.older_than_s,
+        source=describe_origin(dependency),
+        why=dependency.why,
+        refused=refused,
+        refused_by=refused_by,
+    )

@@ -6,7 +6,7 @@ from typing import Any
 
 from gxsim.analysis.base.fix_table import Fix, Label
 from gxsim.analysis.connectivity.connection import ConnectionResult
-from gxsim.analysis.connectivity.expected_connections import FAILS
+from gxsim.analysis.connectivity.expected_connections import FAILS, ExpectedConnectionRow
 from gxsim.model.base.table import Table
 from gxsim.util.sentences import Command, Option, Sentence, gxsim_command
 from gxsim.util.units import listed, plural
@@ -17,7 +17,11 @@ EXPECTATIONS = "expectations"
 
 
 def find_fixes(
-    connection: ConnectionResult | None, expected: Table | None, without_dns: Sequence[str], *, is_known: bool
+    connection: ConnectionResult | None,
+    expected: Table[ExpectedConnectionRow] | None,
+    without_dns: Sequence[str],
+    *,
+    is_known: bool,
 ) -> Iterator[Fix]:
     """Yield the input that is missing, and what would allow a denied connection or DNS lookup.
 
@@ -26,7 +30,7 @@ def find_fixes(
     if expected is not None and (names := list_missing_objects(expected)):
         text = Sentence(f"Add the manifests of {listed(names)} with ", Option("-f"), ".")
         yield Fix(Label.NEEDS, text, (MISSING_OBJECTS,))
-    if expected is not None and FAILS in expected.columns["verdict"]:
+    if expected is not None and any(line.verdict == FAILS for line in expected.records()):
         action = "Change the NetworkPolicies so that the expectation holds, or correct it if it is out of date."
         yield Fix(Label.TO_DO, action, (EXPECTATIONS,))
     if not is_known:
@@ -39,10 +43,9 @@ def find_fixes(
         yield Fix(Label.TO_DO, action, (DNS_LOOKUPS,))
 
 
-def list_missing_objects(expected: Table) -> list[str]:
+def list_missing_objects(expected: Table[ExpectedConnectionRow]) -> list[str]:
     """Return the names in the table ``expected_connections`` that the input lacks."""
-    lacking = (result["lacking"] for result in expected.typed_rows() if result["lacking"])
-    return list(dict.fromkeys(name for names in lacking for name in names.items))
+    return list(dict.fromkeys(name for line in expected.records() for name in line.lacking.items))
 
 
 def _allow_connection(policies: Sequence[Mapping[str, Any]]) -> Fix:

@@ -6,7 +6,7 @@ Firewalls, loadBalancerSourceRanges and whether a process listens on the port ar
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from pathlib import Path
-from typing import Any
+from typing import Annotated
 
 import numpy as np
 from numpy.typing import NDArray
@@ -28,7 +28,12 @@ from gxsim.analysis.connectivity.connection import (
     to_service_ports,
     unknown_connection,
 )
-from gxsim.analysis.connectivity.expected_connections import FAILS, HOLDS, check_expected_connections
+from gxsim.analysis.connectivity.expected_connections import (
+    FAILS,
+    HOLDS,
+    ExpectedConnectionRow,
+    check_expected_connections,
+)
 from gxsim.analysis.connectivity.open_ports import (
     CLOSED,
     DNS_PORT,
@@ -49,53 +54,60 @@ from gxsim.kube.netpol.ranges import ALL_PORTS
 from gxsim.loader.files.fields import suggest_name
 from gxsim.loader.source_locations import SourceLocations
 from gxsim.model.base.notes import ASSUMED, UNKNOWN, Action, NoGap, Note, missing_kind_note
-from gxsim.model.base.table import Column, Table, TableSchema
+from gxsim.model.base.table import Row, Table, TableSchema
 from gxsim.model.k8s.network_policy import EGRESS, INGRESS
 from gxsim.simulation.dependencies.graph import service_vertex
 
 MAX_CONNECTIONS = 500_000  # rows; this many take about 200 MB of memory as JSON
-CONNECTIONS = TableSchema(
-    "connections",
-    "Pairs that can connect; with both --from and --to, that pair even if denied",
-    (
-        Column("from", str, "Source workload as namespace/name, or a pod, node, address or outside"),
-        Column("from_kind", str, "Kind of the source"),
-        Column("to", str, "Target in the same form, or a Service"),
-        Column("to_kind", str, "Kind of the target"),
-        Column("verdict", str, "allowed, denied, partly allowed or unknown"),
-        Column("ports", str, "Ports that are certainly open to all pods, such as TCP 80,443"),
-        Column("maybe_ports", str, "Other ports that may be open, or are open to only some pods or addresses"),
-    ),
-    given_by=("gxsim reach",),
-)
-ISOLATION = TableSchema(
-    "isolation",
-    "Network isolation of each workload",
-    (
-        Column("workload", str, "Namespace and name of the workload"),
-        Column("kind", str, "Kind of the workload"),
-        Column("ingress_isolated", bool, "Whether a policy restricts the connections to its pods"),
-        Column("egress_isolated", bool, "Whether a policy restricts the connections from its pods"),
-        Column("sources", int, "Number of workloads that can connect to it"),
-        Column("targets", int, "Number of workloads that it can connect to"),
-        Column("without_dns", bool, "Whether policies deny its lookups to cluster DNS"),
-    ),
-    given_by=("gxsim reach",),
-)
-RULINGS = TableSchema(
-    "rulings",
-    "Policies and rules that decide one connection",
-    (
-        Column("side", str, "egress of the source, or ingress of the target"),
-        Column("action", str, "Accept, Deny or Pass"),
-        Column("ports", str, "Ports of the target pods"),
-        Column("policy", str, "Kind and name of the policy; empty if none restricts this side"),
-        Column("rule", str, "Rule, such as ingress[0]; empty if the policy isolates the side and no rule matches"),
-        Column("file", str, "The file of the policy"),
-        Column("line", int, "The line of the rule, or else of the policy"),
-    ),
-    given_by=("gxsim reach --from A --to B",),
-)
+
+
+class ReachableRow(Row, frozen=True):
+    """Pairs that can connect; with both --from and --to, that pair even if denied."""
+
+    from_: Annotated[str, "Source workload as namespace/name, or a pod, node, address or outside"]
+    from_kind: Annotated[str, "Kind of the source"]
+    to: Annotated[str, "Target in the same form, or a Service"]
+    to_kind: Annotated[str, "Kind of the target"]
+    verdict: Annotated[str, "allowed, denied, partly allowed or unknown"]
+    ports: Annotated[str, "Ports that are certainly open to all pods, such as TCP 80,443"]
+    maybe_ports: Annotated[str, "Other ports that may be open, or are open to only some pods or addresses"]
+
+
+CONNECTIONS = TableSchema.of(ReachableRow, "connections", given_by=("gxsim reach",))
+
+
+class IsolationRow(Row, frozen=True):
+    """Network isolation of each workload."""
+
+    workload: Annotated[str, "Namespace and name of the workload"]
+    kind: Annotated[str, "Kind of the workload"]
+    ingress_isolated: Annotated[bool, "Whether a policy restricts the connections to its pods"]
+    egress_isolated: Annotated[bool, "Whether a policy restricts the connections from its pods"]
+    sources: Annotated[int, "Number of workloads that can connect to it"]
+    targets: Annotated[int, "Number of workloads that it can connect to"]
+    without_dns: Annotated[bool, "Whether policies deny its lookups to cluster DNS"]
+
+    def is_isolated(self, side: str) -> bool:
+        """Return True if a policy restricts the *side*, ingress or egress."""
+        return self.ingress_isolated if side == INGRESS else self.egress_isolated
+
+
+ISOLATION = TableSchema.of(IsolationRow, "isolation", given_by=("gxsim reach",))
+
+
+class RulingRow(Row, frozen=True):
+    """Policies and rules that decide one connection."""
+
+    side: Annotated[str, "egress of the source, or ingress of the target"]
+    action: Annotated[str, "Accept, Deny or Pass"]
+    ports: Annotated[str, "Ports of the target pods"]
+    policy: Annotated[str, "Kind and name of the policy; empty if none restricts this side"]
+    rule: Annotated[str, "Rule, such as ingress[0]; empty if the policy isolates the side and no rule matches"]
+    file: Annotated[str, "The file of the policy"]
+    line: Annotated[int | None, "The line of the rule, or else of the policy"]
+
+
+RULINGS = TableSchema.of(RulingRow, "rulings", given_by=("gxsim reach --from A --to B",))
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -128,9 +140,9 @@ class ReachResult(CommandResult):
     target: ConnectionPeer | None = None
     asked: PortSet | None = None
     connection: ConnectionResult | None = None
-    expected: Table | None = None
+    expected: Table[ExpectedConnectionRow] | None = None
     pairs: ReachMatrix | None = field(default=None, repr=False)
-    isolation: Table | None = None
+    isolation: Table[IsolationRow] | None = None
     fixes: Table = field(default_factory=lambda: tabulate_fixes(()))
 
     @property
@@ -144,7 +156,7 @@ class ReachResult(CommandResult):
     def fails(self) -> bool:
         """Whether the single connection is not allowed, an expectation does not hold, or the answer is unknown."""
         if self.expected is not None:
-            return any(verdict != HOLDS for verdict in self.expected.columns["verdict"])
+            return any(line.verdict != HOLDS for line in self.expected.records())
         return not self.allowed if self.connection else not self.is_known
 
     def __bool__(self) -> bool:
@@ -159,8 +171,8 @@ class ReachResult(CommandResult):
         """The source of the single connection, or else all workloads, whose DNS lookups a policy denies."""
         if self.connection:
             return [self.connection.source.key] if self.connection.without_dns else []
-        workloads = () if self.isolation is None else self.isolation.rows()
-        return [workload["workload"] for workload in workloads if workload["without_dns"]]
+        workloads = () if self.isolation is None else self.isolation.records()
+        return [workload.workload for workload in workloads if workload.without_dns]
 
     @property
     def has_too_many(self) -> bool:
@@ -168,7 +180,7 @@ class ReachResult(CommandResult):
         return self.pairs is not None and int(np.count_nonzero(self.pairs.are_open)) > MAX_CONNECTIONS
 
     @property
-    def connections(self) -> Table:
+    def connections(self) -> Table[ReachableRow]:
         """The pairs that may connect. Raises ScenarioError if there are more than MAX_CONNECTIONS."""
         if self.has_too_many:
             problem = f"more than {MAX_CONNECTIONS:,} pairs can connect; narrow the query with "
@@ -176,16 +188,16 @@ class ReachResult(CommandResult):
                 "connections", problem, Argument("namespace", "NAME"), ", or ask for the table isolation"
             )
         if connection := self.connection:
-            ports = _port_cells(connection.ports, connection.asked) | {"verdict": connection.verdict}
-            return CONNECTIONS.table([_name_cells(connection.source, connection.target) | ports])
-        return CONNECTIONS.table(_rows(self.pairs, self.asked) if self.pairs else ())
+            ports = _format_open_ports(connection.ports, connection.asked)
+            return CONNECTIONS.build([_connection_row(connection.source, connection.target, connection.verdict, ports)])
+        return CONNECTIONS.build(_rows(self.pairs, self.asked) if self.pairs else ())
 
     @property
     def tables(self) -> Mapping[str, Table]:
         """The tables by name. ``connections`` is omitted if it would be too large."""
         if self.expected is not None:
             return tables_by_name(self.expected, self.fixes)
-        rulings = RULINGS.table(map(_ruling_row, self.connection.rulings)) if self.connection else None
+        rulings = RULINGS.build(map(_ruling_row, self.connection.rulings)) if self.connection else None
         tables = (None if self.has_too_many else self.connections, rulings, self.isolation, self.fixes)
         return tables_by_name(*(table for table in tables if table is not None))
 
@@ -193,7 +205,7 @@ class ReachResult(CommandResult):
     def harm(self) -> Verdict | None:
         """BLOCKED if the connection is denied or an expectation fails. A listing has none, unless it is UNKNOWN."""
         if self.expected is not None:
-            outcomes = self.expected.columns["verdict"]
+            outcomes = {line.verdict for line in self.expected.records()}
             return derive_verdict(is_blocked=FAILS in outcomes, is_uncertain=UNKNOWN in outcomes)
         if self.connection is None:
             return Verdict.UNKNOWN if self.pairs is None else None
@@ -334,25 +346,25 @@ def _with_pairs(answer: ReachResult, connections: ConnectionEvaluator) -> ReachR
         is_other = [party.vertex.namespace != answer.namespace for party in everything]
         codes[np.ix_(is_other, is_other)] = len(ports) - 1
     pairs = ReachMatrix(sources=sources, targets=targets, matrix=PortMatrix(codes, ports))
-    isolation = None if source or target else ISOLATION.table(_isolation_rows(connections, pairs, answer.namespace))
+    isolation = None if source or target else ISOLATION.build(_isolation_rows(connections, pairs, answer.namespace))
     return replace(answer, pairs=pairs, isolation=isolation)
 
 
-def _isolation_rows(connections: ConnectionEvaluator, pairs: ReachMatrix, namespace: str) -> Iterator[dict[str, Any]]:
+def _isolation_rows(connections: ConnectionEvaluator, pairs: ReachMatrix, namespace: str) -> Iterator[IsolationRow]:
     """Yield the rows of the table ``isolation``. The last source and target in *pairs* is ``outside``."""
     workloads, are_open = pairs.sources[:-1], pairs.are_open[:-1, :-1]
     sources, targets, dns_denied = are_open.sum(axis=0), are_open.sum(axis=1), connections.dns_denied(workloads)
     for row, party in enumerate(workloads):
         if namespace in ("", party.vertex.namespace):
-            yield {
-                "workload": party.key,
-                "kind": party.vertex.kind,
-                "ingress_isolated": connections.is_isolated(party, INGRESS),
-                "egress_isolated": connections.is_isolated(party, EGRESS),
-                "sources": int(sources[row]),
-                "targets": int(targets[row]),
-                "without_dns": bool(dns_denied[row]),
-            }
+            yield IsolationRow(
+                workload=party.key,
+                kind=party.vertex.kind,
+                ingress_isolated=connections.is_isolated(party, INGRESS),
+                egress_isolated=connections.is_isolated(party, EGRESS),
+                sources=int(sources[row]),
+                targets=int(targets[row]),
+                without_dns=bool(dns_denied[row]),
+            )
 
 
 def _with_notes(answer: ReachResult, connections: ConnectionEvaluator) -> ReachResult:
@@ -374,35 +386,37 @@ def _with_notes(answer: ReachResult, connections: ConnectionEvaluator) -> ReachR
     return replace(answer, beginning=beginning.with_notes(notes))
 
 
-def _name_cells(source: ConnectionPeer, target: ConnectionPeer) -> dict[str, str]:
-    return {"from": source.key, "from_kind": source.vertex.kind, "to": target.key, "to_kind": target.vertex.kind}
+def _connection_row(
+    source: ConnectionPeer, target: ConnectionPeer, verdict: str, ports: tuple[str, str]
+) -> ReachableRow:
+    return ReachableRow(source.key, source.vertex.kind, target.key, target.vertex.kind, verdict, *ports)
 
 
-def _port_cells(ports: OpenPorts, asked: PortSet | None) -> dict[str, str]:
-    """Return the table cells for the verdict, and for the ports among *asked* that are surely or only possibly open."""
+def _format_open_ports(ports: OpenPorts, asked: PortSet | None) -> tuple[str, str]:
+    """Format the ports among *asked* that are surely open, and those that are only possibly open."""
     certain, maybe = (port_set & (asked or ALL_PORTS) for port_set in (ports.certain, ports.possible - ports.certain))
-    texts = {"ports": str(certain) if certain else "", "maybe_ports": str(maybe) if maybe else ""}
-    return {"verdict": port_verdict(ports, asked), **texts}
+    return str(certain) if certain else "", str(maybe) if maybe else ""
 
 
-def _rows(pairs: ReachMatrix, asked: PortSet | None) -> Iterator[dict[str, str]]:
+def _rows(pairs: ReachMatrix, asked: PortSet | None) -> Iterator[ReachableRow]:
     """Yield a row of the table ``connections`` for each pair that may have an open port."""
-    cells = [_port_cells(ports, asked) for ports in pairs.matrix.ports]
-    targets = [{"to": target.key, "to_kind": target.vertex.kind} for target in pairs.targets]
+    # A large cluster has many pairs, so each text is formatted once and shared.
+    cells = [(port_verdict(ports, asked), *_format_open_ports(ports, asked)) for ports in pairs.matrix.ports]
+    targets = [(target.key, target.vertex.kind) for target in pairs.targets]
     for source, codes, are_open in zip(pairs.sources, pairs.matrix.codes, pairs.are_open, strict=True):
-        named = {"from": source.key, "from_kind": source.vertex.kind}
+        named = source.key, source.vertex.kind
         for column in np.flatnonzero(are_open).tolist():
-            yield named | targets[column] | cells[codes[column]]
+            yield ReachableRow(*named, *targets[column], *cells[codes[column]])
 
 
-def _ruling_row(ruling: Ruling) -> dict[str, Any]:
+def _ruling_row(ruling: Ruling) -> RulingRow:
     file, _, line = ruling.place.rpartition(":")
-    return {
-        "side": ruling.side,
-        "action": ruling.action,
-        "ports": str(ruling.ports),
-        "policy": ruling.policy.title if ruling.policy else "",
-        "rule": ruling.rule.path if ruling.rule else "",
-        "file": file,
-        "line": int(line) if line.isdecimal() else None,
-    }
+    return RulingRow(
+        side=ruling.side,
+        action=ruling.action,
+        ports=str(ruling.ports),
+        policy=ruling.policy.title if ruling.policy else "",
+        rule=ruling.rule.path if ruling.rule else "",
+        file=file,
+        line=int(line) if line.isdecimal() else None,
+    )

@@ -1,6 +1,6 @@
 """The report of ``gxsim reach``: one connection, a file of expectations, or many pairs."""
 
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterator, Sequence
 from dataclasses import replace
 from itertools import groupby, islice
 from typing import Any
@@ -9,7 +9,7 @@ import numpy as np
 
 from gxsim.analysis.base.fix_table import list_fixes, select_fixes
 from gxsim.analysis.connectivity.connection import ALLOWED, NOT_IN_SNAPSHOT, ConnectionResult, Ruling
-from gxsim.analysis.connectivity.expected_connections import FAILS, HOLDS
+from gxsim.analysis.connectivity.expected_connections import FAILS, HOLDS, ExpectedConnectionRow
 from gxsim.analysis.connectivity.open_ports import is_proxied, uniform_blocks
 from gxsim.analysis.connectivity.peers import ConnectionPeer, PeerAbbreviator
 from gxsim.commands.traffic.reach.fixes import (
@@ -20,7 +20,7 @@ from gxsim.commands.traffic.reach.fixes import (
     MISSING_POLICIES,
     list_missing_objects,
 )
-from gxsim.commands.traffic.reach.reach import CONNECTIONS, ISOLATION, ReachMatrix, ReachResult
+from gxsim.commands.traffic.reach.reach import CONNECTIONS, ISOLATION, IsolationRow, ReachMatrix, ReachResult
 from gxsim.kube.netpol.connections import OpenPorts, PortSet
 from gxsim.kube.netpol.ranges import ALL_PORTS
 from gxsim.model.base.notes import UNKNOWN
@@ -32,6 +32,7 @@ from gxsim.report.common.block import Block, Foot
 from gxsim.report.common.document import tables_document
 from gxsim.report.text.formatting import listed, plural
 from gxsim.report.text.grid import Cell, Grid, Heading, Tone, row
+from gxsim.report.text.table_drawing import draw_table
 from gxsim.util.sentences import Option, Sentence, as_sentence
 from gxsim.util.units import counted
 
@@ -166,62 +167,61 @@ def _describe_allowed_ways(connection: ConnectionResult) -> Iterator[str]:
         yield f"The entry point is {service.type} Service {service.key}, {number} on {names}."
 
 
-def _report_expectations(answer: Answer, reach: ReachResult, expected: Table) -> Answer:
+def _report_expectations(answer: Answer, reach: ReachResult, expected: Table[ExpectedConnectionRow]) -> Answer:
     """Return *answer* with the verdict on the *expected* connections, and a table of the unmet ones."""
-    results = sorted(expected.typed_rows(), key=lambda result: list(EXPECTATION_TONES).index(result["verdict"]))
-    failing, unknown = (sum(result["verdict"] == verdict for result in results) for verdict in (FAILS, UNKNOWN))
+    results = sorted(expected.records(), key=lambda result: list(EXPECTATION_TONES).index(result.verdict))
+    failing, unknown = (sum(result.verdict == verdict for result in results) for verdict in (FAILS, UNKNOWN))
     total = counted(len(results), "expectation")
     headline = f"{len(results)} of {total} {plural(len(results), 'holds', 'hold')}."
     if failing:
         headline = f"{failing} of {total} {plural(failing, 'fails', 'fail')}."
     elif unknown:
         headline = f"{unknown} of {total} cannot be checked."
-    unmet = [result for result in results if result["verdict"] != HOLDS]
-    rows = tuple(
-        row(
-            Cell(result["verdict"], EXPECTATION_TONES[result["verdict"]]),
-            str(result["line"]),
-            result["expectation"],
-            f"{result['failing']} of {result['pairs']}" if result["pairs"] else "–",
-        )
-        for result in unmet
+    unmet = [result for result in results if result.verdict != HOLDS]
+    grid = draw_table(
+        expected,
+        "Unmet expectations",
+        (Heading("Result"), lambda result: Cell(result.verdict, EXPECTATION_TONES[result.verdict])),
+        (Heading("Line", True), lambda result: str(result.line)),
+        (Heading("Expectation"), lambda result: result.expectation),
+        (
+            Heading("Pairs that fail", True),
+            lambda result: f"{result.failing} of {result.pairs}" if result.pairs else "–",
+        ),
+        rows=unmet,
     )
-    columns = (Heading("Result"), Heading("Line", True), Heading("Expectation"), Heading("Pairs that fail", True))
     return replace(
         answer,
         status="FAILED" if failing else "",
         headline=headline,
-        table=Grid(name=expected.name, title="Unmet expectations", columns=columns, rows=rows),
+        table=grid,
         blocks=list(_expectation_blocks(reach, expected, unmet)),
         details=lambda: [_expectations_grid(expected)],
     )
 
 
-def _expectation_blocks(reach: ReachResult, expected: Table, unmet: Sequence[Mapping[str, Any]]) -> Iterator[Block]:
+def _expectation_blocks(
+    reach: ReachResult, expected: Table[ExpectedConnectionRow], unmet: Sequence[ExpectedConnectionRow]
+) -> Iterator[Block]:
     """Yield a block on the first expectation that fails, and one on the objects that the input lacks."""
-    if unmet and (first := unmet[0])["failing"]:
-        outcome = "fails" if first["verdict"] == FAILS else "cannot be checked"
-        title = f"Line {first['line']} ({first['expectation']}): {outcome}"
-        yield _build_block(
-            reach, EXPECTATIONS if first["verdict"] == FAILS else MISSING_POLICIES, title, f"{first['why']}."
-        )
+    if unmet and (first := unmet[0]).failing:
+        outcome = "fails" if first.verdict == FAILS else "cannot be checked"
+        title = f"Line {first.line} ({first.expectation}): {outcome}"
+        yield _build_block(reach, EXPECTATIONS if first.verdict == FAILS else MISSING_POLICIES, title, f"{first.why}.")
     if names := list_missing_objects(expected):
         why = "An expectation cannot be checked without the objects that it names."
         yield _build_block(reach, MISSING_OBJECTS, f"{listed(names)}: not in the input", why)
 
 
-def _expectations_grid(expected: Table) -> Grid:
-    rows = tuple(
-        row(
-            str(result["line"]),
-            result["expectation"],
-            Cell(result["verdict"], EXPECTATION_TONES[result["verdict"]]),
-            result["why"] or result["comment"],
-        )
-        for result in expected.rows()
+def _expectations_grid(expected: Table[ExpectedConnectionRow]) -> Grid:
+    return draw_table(
+        expected,
+        "All expectations",
+        (Heading("Line", True), lambda result: str(result.line)),
+        (Heading("Expectation"), lambda result: result.expectation),
+        (Heading("Result"), lambda result: Cell(result.verdict, EXPECTATION_TONES[result.verdict])),
+        (Heading("Reason or comment"), lambda result: result.why or result.comment),
     )
-    columns = (Heading("Line", True), Heading("Expectation"), Heading("Result"), Heading("Reason or comment"))
-    return Grid(name=expected.name, title="All expectations", columns=columns, rows=rows)
 
 
 def _report_peers(answer: Answer, reach: ReachResult, pairs: ReachMatrix) -> Answer:
@@ -250,7 +250,7 @@ def _report_peers(answer: Answer, reach: ReachResult, pairs: ReachMatrix) -> Ans
     )
 
 
-def _report_overview(answer: Answer, reach: ReachResult, pairs: ReachMatrix, isolation: Table) -> Answer:
+def _report_overview(answer: Answer, reach: ReachResult, pairs: ReachMatrix, isolation: Table[IsolationRow]) -> Answer:
     """Return *answer* with a summary of which workloads can connect to each other."""
     workloads, in_scope = len(pairs.sources) - 1, len(isolation)
     if not in_scope:
@@ -281,23 +281,21 @@ def _report_overview(answer: Answer, reach: ReachResult, pairs: ReachMatrix, iso
     )
 
 
-def _describe_unrestricted(isolation: Table) -> Iterator[str]:
+def _describe_unrestricted(isolation: Table[IsolationRow]) -> Iterator[str]:
     for side, direction in ((INGRESS, "to"), (EGRESS, "from")):
-        if names := [workload["workload"] for workload in isolation.rows() if not workload[f"{side}_isolated"]]:
+        if names := [workload.workload for workload in isolation.records() if not workload.is_isolated(side)]:
             yield f"No policy restricts connections {direction} {listed(names, MAX_NAMED)}."
 
 
-def _isolation_grid(isolation: Table) -> Grid:
-    rows = tuple(
-        row(
-            workload["workload"],
-            *("isolated" if workload[f"{side}_isolated"] else Cell("open", "warn") for side in (INGRESS, EGRESS)),
-            Cell("denied", "bad") if workload["without_dns"] else "",
-        )
-        for workload in isolation.rows()
+def _isolation_grid(isolation: Table[IsolationRow]) -> Grid:
+    return draw_table(
+        isolation,
+        "Isolation",
+        (Heading("Workload"), lambda workload: workload.workload),
+        (Heading("Ingress"), lambda workload: "isolated" if workload.ingress_isolated else Cell("open", "warn")),
+        (Heading("Egress"), lambda workload: "isolated" if workload.egress_isolated else Cell("open", "warn")),
+        (Heading("DNS"), lambda workload: Cell("denied", "bad") if workload.without_dns else ""),
     )
-    columns = tuple(map(Heading, ("Workload", "Ingress", "Egress", "DNS")))
-    return Grid(name=ISOLATION.name, title="Isolation", columns=columns, rows=rows)
 
 
 def _matrix_cell(ports: OpenPorts) -> Cell:
@@ -356,7 +354,7 @@ def _ports_grid(pairs: ReachMatrix, max_named: int) -> Grid:
     )
 
 
-def _namespaces_grid(pairs: ReachMatrix, isolation: Table) -> Grid:
+def _namespaces_grid(pairs: ReachMatrix, isolation: Table[IsolationRow]) -> Grid:
     """Tabulate per namespace how many workloads are isolated, and which other namespaces can connect in or out."""
     namespaces = [party.vertex.namespace or "outside" for party in pairs.sources]
     last = len(namespaces) - 1
@@ -372,9 +370,9 @@ def _namespaces_grid(pairs: ReachMatrix, isolation: Table) -> Grid:
         return "all" if len(peers) == len(names) - 1 else listed(peers, 2)
 
     rows = []
-    for namespace, group in groupby(isolation.rows(), lambda workload: namespace_in(workload["workload"])):
+    for namespace, group in groupby(isolation.records(), lambda workload: namespace_in(workload.workload)):
         workloads, index = list(group), names.index(namespace)
-        isolated = (sum(workload[f"{side}_isolated"] for workload in workloads) for side in (INGRESS, EGRESS))
+        isolated = (sum(workload.is_isolated(side) for workload in workloads) for side in (INGRESS, EGRESS))
         shares = (f"{count} of {len(workloads)}" for count in isolated)
         rows.append(row(namespace, *shares, name_peers(index, are_open[:, index]), name_peers(index, are_open[index])))
     columns = (

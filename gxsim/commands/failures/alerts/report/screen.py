@@ -8,7 +8,6 @@ from gxsim.analysis.base.fix_table import list_fixes, select_fixes
 from gxsim.analysis.base.verdict import Verdict
 from gxsim.analysis.outage import standard_failures as standard
 from gxsim.commands.failures.alerts.report.tables import (
-    Row,
     alert_detail_grids,
     alert_remarks,
     coverage_grid,
@@ -19,7 +18,7 @@ from gxsim.commands.failures.alerts.result import AlertConcern, Alerting, judge_
 from gxsim.model.base.notes import ABOUT_CONTROL_PLANE, ABOUT_NODE_FAILURE, ABOUT_OUTAGES, GapReason
 from gxsim.model.prometheus.alert_verdicts import NEVER, UNKNOWN, WITHOUT_NEED
 from gxsim.model.spec.expectation import ALERT_METRICS
-from gxsim.monitoring.diagnosis.alert_tables import ALERTS, FAILURES
+from gxsim.monitoring.diagnosis.alert_tables import ALERTS, FAILURES, AlertFailureRow
 from gxsim.monitoring.diagnosis.outcomes import MAX_EXPLAINED_FAILURES
 from gxsim.report.common.answer import Answer, Detail, verdict_tone
 from gxsim.report.common.block import Block, Foot, NextStep
@@ -49,14 +48,14 @@ class Statement(NamedTuple):
 
 def alerts_answer(result: Alerting) -> Answer:
     """Report failed expectations and missed outages first, then false alarms and broken rules."""
-    failures = list(result.alert_failures.rows())
+    failures = result.alert_failures.records()
     statements = [*_expectations(result), *_missing_prometheus(result), *_coverage(result, failures), *_lags(result)]
     statements = statements or [_no_failures(result)]
     statements += _side_findings(result)
     concerns = result.concerns
     statements = sorted(dict.fromkeys(statements), key=lambda item: -concerns[item.concern] if item.concern else 0)
     grids = [coverage_grid(result), firing_grid(result), rules_grid(result)]
-    if len(failures) <= 1 and any(result.alerts.columns["failure"]):
+    if len(failures) <= 1 and any(alert.failure for alert in result.alerts.records()):
         grids.insert(0, grids.pop(1))
     main, *others = [grid for grid in grids if grid.rows] or grids
     remarks = [statement for statement in statements[1:] if not statement.title]
@@ -156,47 +155,45 @@ def _missing_prometheus(result: Alerting) -> Iterator[Statement]:
         )
 
 
-def _coverage(result: Alerting, failures: Sequence[Row]) -> Iterator[Statement]:
+def _coverage(result: Alerting, failures: Sequence[AlertFailureRow]) -> Iterator[Statement]:
     """Yield a statement on how many *failures* notify someone, and why the worst one does not."""
     if not failures:
         return
-    worst = max(failures, key=lambda failure: (judge_failure(failure), len(failure["services"])))
+    worst = max(failures, key=lambda failure: (judge_failure(failure), len(failure.services)))
     text = _describe_failure(worst) if len(failures) == 1 else _count_notifications(failures)
-    if worst["notified_after_s"] is not None or result.absent:
+    if worst.notified_after_s is not None or result.absent:
         yield Statement(AlertConcern.COVERAGE, text, holds=judge_failure(worst) is Verdict.OK)
         return
     outcome = "may notify no one" if judge_failure(worst) is Verdict.UNKNOWN else "notifies no one"
-    why = as_sentence(worst["why_not"]) if worst["why_not"] else _describe_failure(worst)
-    yield Statement(AlertConcern.COVERAGE, text, f"The {worst['failure']}: {outcome}", why)
+    why = as_sentence(worst.why_not) if worst.why_not else _describe_failure(worst)
+    yield Statement(AlertConcern.COVERAGE, text, f"The {worst.failure}: {outcome}", why)
 
 
-def _count_notifications(failures: Sequence[Row]) -> str:
+def _count_notifications(failures: Sequence[AlertFailureRow]) -> str:
     counts = Counter(map(judge_failure, failures))
-    missed = sum(
-        failure["notified_after_s"] is None and judge_failure(failure) != Verdict.UNKNOWN for failure in failures
-    )
+    missed = sum(failure.notified_after_s is None and judge_failure(failure) != Verdict.UNKNOWN for failure in failures)
     if missed:
         outages = counts[Verdict.AT_RISK]
         damage = f"; {outages} of them {plural(outages, 'takes', 'take')} down a Service" if outages else ""
         return f"{missed} of {len(failures)} failures {plural(missed, 'notifies', 'notify')} no one{damage}."
     if unknown := counts[Verdict.UNKNOWN]:
         return f"Whether anyone is notified is unknown for {unknown} of {len(failures)} failures."
-    slowest = approximate_duration(max(failure["notified_after_s"] for failure in failures))
+    slowest = approximate_duration(max(failure.notified_after_s or 0.0 for failure in failures))
     return f"All {len(failures)} failures notify a receiver, the slowest after {slowest}."
 
 
-def _describe_failure(failure: Row) -> str:
+def _describe_failure(failure: AlertFailureRow) -> str:
     """Say in one sentence whether an alert fires for *failure*, and who is notified how soon."""
-    name = failure["failure"]
-    if not failure["alerts"]:
-        damage = f", which takes down {counted(len(failure['services']), 'Service')}" if failure["services"] else ""
+    name = failure.failure
+    if not failure.alerts:
+        damage = f", which takes down {counted(len(failure.services), 'Service')}" if failure.services else ""
         return f"No alert fires for the {name}{damage}."
-    if failure["notified_after_s"] is not None:
-        delay = approximate_duration(failure["notified_after_s"])
+    if failure.notified_after_s is not None:
+        delay = approximate_duration(failure.notified_after_s)
         too_late = "" if judge_failure(failure) is Verdict.OK else ", when it is already over"
-        return f"Receiver {failure['receiver']} is notified {delay} after the {name}{too_late}."
-    outcome = "its receiver is unknown" if failure["is_unknown"] else "no one is notified"
-    return f"{failure['alerts'][0]} fires for the {name}, but {outcome}."
+        return f"Receiver {failure.receiver} is notified {delay} after the {name}{too_late}."
+    outcome = "its receiver is unknown" if failure.is_unknown else "no one is notified"
+    return f"{failure.alerts[0]} fires for the {name}, but {outcome}."
 
 
 def _lags(result: Alerting) -> Iterator[Statement]:
@@ -209,8 +206,8 @@ def _lags(result: Alerting) -> Iterator[Statement]:
     workloads = list(dict.fromkeys(result.lags.columns["workload"]))
     stale = f"{listed(workloads, 2)} {plural(len(workloads), 'gets', 'get')} stale data"
     concern, title = AlertConcern.STALE_DATA, f"{listed(workloads, 2)}: stale data"
-    if sent := next((alert for alert in result.relevant_alerts if alert["notified_after_s"] is not None), None):
-        yield Statement(concern, f"{stale}; {sent['receiver']} is notified of {sent['alert']}.", holds=True)
+    if sent := next((alert for alert in result.relevant_alerts if alert.notified_after_s is not None), None):
+        yield Statement(concern, f"{stale}; {sent.receiver} is notified of {sent.alert}.", holds=True)
     elif result.concerns[concern] is Verdict.UNKNOWN:
         why = "An alert fires, but its receiver is unknown."
         yield Statement(concern, f"{stale}; who is notified is unknown.", f"{title} may go unnoticed", why)
@@ -239,7 +236,7 @@ def _side_findings(result: Alerting) -> Iterator[Statement]:
         yield Statement(None, text if position < MAX_REMARKS else Detail(text))
     if broken := result.broken_rules:
         count = f"{len(broken)} of {counted(len(result.alert_rules), 'rule')} {plural(len(broken), 'has', 'have')}"
-        why = f"{broken[0]['alert']}: {broken[0]['problem'].rstrip('.')}."
+        why = f"{broken[0].alert}: {broken[0].problem.rstrip('.')}."
         yield Statement(AlertConcern.BROKEN_RULES, f"{count} a mistake.", f"{count} a mistake", why)
     if silent := _rules_with(result, NEVER):
         yield Statement(None, f"{listed(silent, 2)} never {plural(len(silent), 'fires', 'fire')} in this simulation.")
@@ -249,21 +246,21 @@ def _side_findings(result: Alerting) -> Iterator[Statement]:
 
 def _rules_with(result: Alerting, verdict: str) -> list[str]:
     """Return the distinct alert names of the rules that have *verdict*."""
-    return list(dict.fromkeys(rule["alert"] for rule in result.alert_rules.rows() if rule["verdict"] == verdict))
+    return list(dict.fromkeys(rule.alert for rule in result.alert_rules.records() if rule.verdict == verdict))
 
 
-def _list_assumptions(result: Alerting, failures: Sequence[Row]) -> Iterator[str]:
-    alerting = (failure for failure in failures if failure["alerts"])
-    doubts = (failure[name] for failure in alerting for name in ("prometheus_doubt", "alertmanager_doubt"))
+def _list_assumptions(result: Alerting, failures: Sequence[AlertFailureRow]) -> Iterator[str]:
+    alerting = (failure for failure in failures if failure.alerts)
+    doubts = (failure.prometheus_doubt or failure.alertmanager_doubt for failure in alerting)
     if doubt := next(filter(None, doubts), ""):
         yield f"{doubt}."
-    if guessed := list(dict.fromkeys(alert["alert"] for alert in result.alerts.rows() if alert["other_causes"])):
+    if guessed := list(dict.fromkeys(alert.alert for alert in result.alerts.records() if alert.other_causes)):
         yield f"{listed(guessed, 2)} may be caused by another failure than the one shown."
     if result.kinds:
         yield f"Each failure lasts {duration(standard.DURATION_S)}; none fills memory or disks, or adds load."
 
 
-def _list_omissions(result: Alerting, failures: Sequence[Row]) -> Iterator[str]:
+def _list_omissions(result: Alerting, failures: Sequence[AlertFailureRow]) -> Iterator[str]:
     if unknown := len(_rules_with(result, UNKNOWN)):
         rules = f"{counted(unknown, 'rule')} {plural(unknown, 'reads', 'read')}"
         yield f"{rules} metrics that are not simulated, so more alerts may fire."

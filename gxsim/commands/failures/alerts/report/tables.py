@@ -1,18 +1,24 @@
 """Tables about alerts: what fires for each failure, who is notified, and which rules are broken."""
 
 from collections import defaultdict
-from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
-from operator import itemgetter
+from collections.abc import Callable, Iterable, Iterator, Sequence
+from operator import attrgetter
 from pathlib import PurePath
-from typing import Any
 
 from gxsim.commands.failures.alerts.result import Alerting, judge_failure
 from gxsim.model.prometheus.alert_verdicts import FIRES, NEVER, VERDICTS, WITHOUT_NEED
-from gxsim.monitoring.diagnosis.alert_tables import ALERTS, FAILURES, RULES, SILENT
+from gxsim.monitoring.diagnosis.alert_tables import (
+    ALERTS,
+    FAILURES,
+    SILENT,
+    AlertFailureRow,
+    AlertRow,
+    AlertRuleRow,
+)
 from gxsim.report.text.formatting import approximate_range, duration, listed
-from gxsim.report.text.grid import Cell, Grid, Heading, Tone, headings, row
+from gxsim.report.text.grid import Cell, Grid, Heading, Tone, row
+from gxsim.report.text.table_drawing import draw_table
 
-Row = Mapping[str, Any]
 RULE_TONES: dict[str, Tone] = {FIRES: "good", WITHOUT_NEED: "bad", NEVER: "warn"}
 RULE_LABELS = {WITHOUT_NEED: "false alarm", NEVER: "never fires"}
 
@@ -20,23 +26,23 @@ RULE_LABELS = {WITHOUT_NEED: "false alarm", NEVER: "never fires"}
 def coverage_grid(result: Alerting) -> Grid:
     """Tabulate the first alert and notification of each failure. Standard failures that fare alike share a row."""
 
-    def outcome(failure: Row) -> tuple[object, ...]:
-        kind = result.kinds.get(failure["failure"]) or failure["failure"]
-        return kind, judge_failure(failure), bool(failure["services"]), tuple(failure["alerts"][:1])
+    def outcome(failure: AlertFailureRow) -> tuple[object, ...]:
+        kind = result.kinds.get(failure.failure) or failure.failure
+        return kind, judge_failure(failure), bool(failure.services), tuple(failure.alerts[:1])
 
     failures = sorted(
-        result.alert_failures.rows(), key=lambda failure: (-judge_failure(failure), -len(failure["services"]))
+        result.alert_failures.records(), key=lambda failure: (-judge_failure(failure), -len(failure.services))
     )
     rows = []
     for group in _grouped(failures, outcome):
         first = group[0]
         rows.append(
             row(
-                _first_of([failure["failure"] for failure in group]),
-                Cell(str(len(first["services"])), "bad" if first["services"] else "quiet"),
-                first["alerts"][0] if first["alerts"] else Cell("none", "bad" if first["services"] else "warn"),
-                _delays(group, "fires_after_s"),
-                _notified(group, is_unknown=first["is_unknown"]) if first["alerts"] else "–",
+                _first_of([failure.failure for failure in group]),
+                Cell(str(len(first.services)), "bad" if first.services else "quiet"),
+                first.alerts[0] if first.alerts else Cell("none", "bad" if first.services else "warn"),
+                _delays(failure.fires_after_s for failure in group),
+                _notified(group, is_unknown=first.is_unknown) if first.alerts else "–",
             )
         )
     columns = (
@@ -51,17 +57,17 @@ def coverage_grid(result: Alerting) -> Grid:
 
 def firing_grid(result: Alerting) -> Grid:
     """Tabulate the alerts by rule and receiver, those of failures first."""
-    alerts = sorted(result.alerts.rows(), key=lambda alert: not alert["failure"])
+    alerts = sorted(result.alerts.records(), key=lambda alert: not alert.failure)
     rows = []
-    for group in _grouped(alerts, lambda alert: (bool(alert["failure"]), alert["alert"], alert["receiver"])):
-        first, subjects = group[0], [alert["subject"] for alert in group if alert["subject"]]
+    for group in _grouped(alerts, lambda alert: (bool(alert.failure), alert.alert, alert.receiver)):
+        first, subjects = group[0], [alert.subject for alert in group if alert.subject]
         rows.append(
             row(
-                first["alert"],
+                first.alert,
                 _first_of(subjects) or "–",
-                _delays(group, "fires_after_s") if first["failure"] else Cell("false alarm", "warn"),
-                first["receiver"] or "–",
-                _notified(group, is_unknown=first["notifications"] is None),
+                _delays(alert.fires_after_s for alert in group) if first.failure else Cell("false alarm", "warn"),
+                first.receiver or "–",
+                _notified(group, is_unknown=first.notifications is None),
             )
         )
     timing = (Heading("Fires after", numeric=True), Heading("Receiver"), Heading("Notifies after", numeric=True))
@@ -71,17 +77,17 @@ def firing_grid(result: Alerting) -> Grid:
 
 def rules_grid(result: Alerting) -> Grid:
     """Tabulate the verdict on each rule."""
-    rows = tuple(
-        row(
-            rule["alert"],
-            Cell(RULE_LABELS.get(rule["verdict"], rule["verdict"]), RULE_TONES.get(rule["verdict"], "quiet")),
-            str(rule["failures"] or "–"),
-            rule["why"],
-        )
-        for rule in sorted(result.alert_rules.rows(), key=lambda rule: VERDICTS.index(rule["verdict"]))
-    )
-    return Grid(
-        name=RULES.name, title="Rules", columns=headings(RULES, "alert", "verdict", "failures", "why"), rows=rows
+    return draw_table(
+        result.alert_rules,
+        "Rules",
+        "alert",
+        (
+            "verdict",
+            lambda rule: Cell(RULE_LABELS.get(rule.verdict, rule.verdict), RULE_TONES.get(rule.verdict, "quiet")),
+        ),
+        ("failures", lambda rule: str(rule.failures or "–")),
+        "why",
+        rows=sorted(result.alert_rules.records(), key=lambda rule: VERDICTS.index(rule.verdict)),
     )
 
 
@@ -89,29 +95,29 @@ def alert_detail_grids(result: Alerting) -> list[Grid]:
     """Return the tables that explain broken rules, missed failures, and late or lost notifications."""
     corrections = (
         (
-            f"{rule['alert']} ({PurePath(rule['source']).name})",
-            rule["problem"],
+            f"{rule.alert} ({PurePath(rule.source).name})",
+            rule.problem,
             _correction_effect(rule),
-            rule["corrected"],
+            rule.corrected,
         )
-        for rule in result.alert_rules.rows()
-        if rule["problem"]
+        for rule in result.alert_rules.records()
+        if rule.problem
     )
     missed = (
-        (failure["failure"], listed(failure["services"], 3), failure["why_not"])
-        for failure in result.alert_failures.rows()
-        if failure["notified_after_s"] is None
+        (failure.failure, listed(failure.services, 3), failure.why_not)
+        for failure in result.alert_failures.records()
+        if failure.notified_after_s is None
     )
     alerts = (
         (
-            alert["failure"] or "none",
-            f"{alert['alert']} {alert['subject']}".strip(),
-            alert["receiver"] or "–",
-            *(duration(alert[name]) for name in ("fires_after_s", "notified_after_s", "ends_after_s")),
+            alert.failure or "none",
+            f"{alert.alert} {alert.subject}".strip(),
+            alert.receiver or "–",
+            *map(duration, (alert.fires_after_s, alert.notified_after_s, alert.ends_after_s)),
         )
-        for alert in result.alerts.rows()
+        for alert in result.alerts.records()
     )
-    silent = map(itemgetter("failure", "alert", "why"), result.silent_rules.rows())
+    silent = ((rule.failure, rule.alert, rule.why) for rule in result.silent_rules.records())
     return [
         _grid("corrections", "Corrected rules", ("Rule", "Problem", "Effect", "Change to"), corrections),
         _grid("missed", "Failures without a notification", ("Failure", "Services down", "Reason"), missed),
@@ -128,30 +134,30 @@ def alert_detail_grids(result: Alerting) -> list[Grid]:
 
 def alert_remarks(result: Alerting) -> Iterator[tuple[str, str, str]]:
     """Yield name, problem and reason for each alert that is late, ends early, never resolves or is not delivered."""
-    alerts = [alert for alert in result.alerts.rows() if alert["failure"]]
-    instance, rule = (itemgetter("from_s", "failure", "receiver", name) for name in ("labels", "alert"))
-    delivered = {key(alert) for alert in alerts if alert["notified_after_s"] is not None for key in (instance, rule)}
+    alerts = [alert for alert in result.alerts.records() if alert.failure]
+    instance, rule = (attrgetter("from_s", "failure", "receiver", name) for name in ("labels", "alert"))
+    delivered = {key(alert) for alert in alerts if alert.notified_after_s is not None for key in (instance, rule)}
     for alert in alerts:
-        name, receiver = alert["alert"], alert["receiver"] or "any receiver"
-        if alert["why_late"]:
-            yield name, "fires late", alert["why_late"]
-        if alert["why_ends"]:
-            yield name, "ends early", alert["why_ends"]
-        if alert["outlasts"]:
+        name, receiver = alert.alert, alert.receiver or "any receiver"
+        if alert.why_late:
+            yield name, "fires late", alert.why_late
+        if alert.why_ends:
+            yield name, "ends early", alert.why_ends
+        if alert.outlasts:
             yield name, "does not resolve", "it still fires after the failure has ended"
-        if alert["why_not"] and alert["notified_after_s"] is not None:
-            yield name, f"reaches {receiver} late", alert["why_not"]
-        elif alert["why_not"] and alert["notifications"] is not None and instance(alert) not in delivered:
-            yield name, f"is not {'always ' if rule(alert) in delivered else ''}sent to {receiver}", alert["why_not"]
+        if alert.why_not and alert.notified_after_s is not None:
+            yield name, f"reaches {receiver} late", alert.why_not
+        elif alert.why_not and alert.notifications is not None and instance(alert) not in delivered:
+            yield name, f"is not {'always ' if rule(alert) in delivered else ''}sent to {receiver}", alert.why_not
 
 
-def _correction_effect(rule: Row) -> str:
+def _correction_effect(rule: AlertRuleRow) -> str:
     """Say how correcting an alert *rule* changes the failures that it detects and its false alarms."""
     effects = []
-    if rule["corrected_failures"] != rule["failures"]:
-        effects.append(f"failures detected: {rule['failures']} → {rule['corrected_failures']}")
-    if rule["corrected_without_need"] != (rule["verdict"] == WITHOUT_NEED):
-        effects.append("fires in the baseline" if rule["corrected_without_need"] else "no false alarm")
+    if rule.corrected_failures != rule.failures:
+        effects.append(f"failures detected: {rule.failures} → {rule.corrected_failures}")
+    if rule.corrected_without_need != (rule.verdict == WITHOUT_NEED):
+        effects.append("fires in the baseline" if rule.corrected_without_need else "no false alarm")
     return "; ".join(effects)
 
 
@@ -160,7 +166,7 @@ def _grid(name: str, title: str, columns: Sequence[str], rows: Iterable[Sequence
     return Grid(name=name, title=title, columns=tuple(map(Heading, columns)), rows=tuple(unique))
 
 
-def _grouped(rows: Iterable[Row], key: Callable[[Row], object]) -> list[list[Row]]:
+def _grouped[R](rows: Iterable[R], key: Callable[[R], object]) -> list[list[R]]:
     groups = defaultdict(list)
     for values in rows:
         groups[key(values)].append(values)
@@ -171,15 +177,15 @@ def _first_of(names: Sequence[str]) -> str:
     return listed(list(dict.fromkeys(names)), 1)
 
 
-def _delays(rows: Sequence[Row], column: str) -> str:
-    delays_s = [values[column] for values in rows if values[column] is not None]
+def _delays(after_s: Iterable[float | None]) -> str:
+    delays_s = [delay_s for delay_s in after_s if delay_s is not None]
     if not delays_s:
         return "–"
     return approximate_range(delays_s) if max(delays_s) > 0 else "at once"
 
 
-def _notified(rows: Sequence[Row], *, is_unknown: bool) -> Cell:
+def _notified(rows: Sequence[AlertRow | AlertFailureRow], *, is_unknown: bool) -> Cell:
     """Format the delay until a notification. Without one, show "never", or "unknown" if *is_unknown*."""
-    if any(values["notified_after_s"] is not None for values in rows):
-        return Cell(_delays(rows, "notified_after_s"))
+    if any(alert.notified_after_s is not None for alert in rows):
+        return Cell(_delays(alert.notified_after_s for alert in rows))
     return Cell("unknown", "warn") if is_unknown else Cell("never", "bad")

@@ -6,11 +6,12 @@ from collections.abc import Iterator, Sequence
 from gxsim.analysis.scenario.result import Result
 from gxsim.commands.failures.run.report.table_grid import NO_VALUE, Columns, Row, table_grid, table_rows
 from gxsim.report.text.formatting import duration, listed
-from gxsim.report.text.grid import Cell, Grid, Tone
+from gxsim.report.text.grid import Cell, Grid, Heading, Tone, row
 from gxsim.simulation.dependencies.propagation import FAILS, STATES
 from gxsim.simulation.reasons.causes import format_cause
 from gxsim.simulation.results import jobs
 from gxsim.simulation.results.ranges import NOT_RECOVERED
+lazy from gxsim.monitoring.diagnosis.target_table import SCRAPE_TARGETS
 
 MAX_NAMES = 4
 POD_TONES: dict[str, Tone] = {"stuck": "bad", "Pending": "bad", "not ready yet": "warn"}
@@ -171,6 +172,7 @@ def _lags(result: Result) -> Grid:
 
 def _scrape_targets(result: Result) -> Grid:
     """Tabulate the Prometheus targets that are down."""
-    rows = (target for target in table_rows(result, "scrape_targets") if not target["is_up"])
-    columns: Columns = {"Job": "job", "Instance": "instance", "Why": "why"}
-    return table_grid(result, "scrape_targets", "Scrape targets that are down", columns, rows=rows)
+    targets = SCRAPE_TARGETS.read(result.tables) if "scrape_targets" in result.tables else ()
+    rows = tuple(row(target.job, target.instance, target.why) for target in targets if not target.is_up)
+    columns = Heading("Job"), Heading("Instance"), Heading("Why")
+    return Grid(name="scrape_targets", title="Scrape targets that are down", columns=columns, rows=rows)

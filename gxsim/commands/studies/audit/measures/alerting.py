@@ -2,10 +2,10 @@
 
 import math
 import re
-from collections.abc import Callable
+from collections.abc import Callable, Mapping
 from dataclasses import replace
 from functools import partial
-from typing import Any, NamedTuple
+from typing import NamedTuple
 
 from gxsim.analysis.base.result import tables_by_name
 from gxsim.analysis.outage.standard_failures import DURATION_S, HORIZON_S, WARM_UP_S, standard_failures, standard_faults
@@ -16,15 +16,15 @@ from gxsim.commands.studies.audit.measures.monitoring import WITHOUT_RULES, find
 from gxsim.commands.studies.audit.quantities import DURATION, NAMES, TRUTH
 from gxsim.commands.studies.audit.subject import AuditSubject
 from gxsim.loader.files.fields import suggest_name
+from gxsim.model.base.table import Table
 from gxsim.model.prometheus.alert_verdicts import FIRES, UNKNOWN, WITHOUT_NEED
 from gxsim.model.spec.fault import Fault, FaultSelector
-from gxsim.monitoring.diagnosis.alert_tables import alert_tables
+from gxsim.monitoring.diagnosis.alert_tables import ALERTS, RULES, AlertRow, AlertRuleRow, alert_tables
 from gxsim.monitoring.diagnosis.known_metrics import MISNAMED
 from gxsim.monitoring.diagnosis.observation import alerting_rules
 from gxsim.monitoring.exporters.registry import EXPORTERS
 from gxsim.util.units import human_duration, listed
 
-Row = dict[str, Any]
 _FULL_DISK = re.compile(r"disk of (\S+) at (100|\d?\d)%")
 # Prefixes of the metrics that gxsim derives from a Model, and that no known program exports.
 MODEL_METRIC_PREFIXES = ("fabric_", "http_", "outbox_", "projector_", "database_query_")
@@ -34,8 +34,8 @@ WITHOUT_NODES = not_measured("The input has no nodes, so nothing runs.", lacking
 class AlertOutcome(NamedTuple):
     """The row of a *rule* in the table ``alert_rules``, and its rows in ``alerts`` that the failure caused."""
 
-    rule: Row
-    alerts: list[Row]
+    rule: AlertRuleRow
+    alerts: list[AlertRow]
     command: str
 
 
@@ -65,12 +65,11 @@ def _build_faults(runs: AlertRuns, failure: str) -> tuple[Fault, ...]:
     return standard_faults(state, known[failure])
 
 
-def _alert_rows(subject: AuditSubject, failure: str) -> dict[str, list[Row]]:
+def _build_alert_tables(subject: AuditSubject, failure: str) -> Mapping[str, Table]:
     """Return the rows of the ``gxsim alerts`` tables for one *failure*, or for the baseline if it is empty."""
     runs = subject.cached(_alert_runs)
     outcomes = runs.outcomes(runs.run(_build_faults(runs, failure))) if failure else []
-    tables = tables_by_name(*alert_tables(runs.baseline, outcomes, is_matrix=not failure))
-    return {name: list(table.rows()) for name, table in tables.items()}
+    return tables_by_name(*alert_tables(runs.baseline, outcomes, is_matrix=not failure))
 
 
 def _measure_alert(
@@ -81,15 +80,15 @@ def _measure_alert(
         return WITHOUT_RULES
     if not subject.case.cluster.nodes:
         return WITHOUT_NODES
-    tables = subject.cached(_alert_rows, failure)
-    rule = next(row for row in tables["alert_rules"] if row["alert"] == alert)
+    tables = subject.cached(_build_alert_tables, failure)
+    rule = next(row for row in RULES.read(tables) if row.alert == alert)
     if _FULL_DISK.fullmatch(failure):
         command = ""
     else:
         command = subject.command("alerts", "--matrix") if failure else subject.command("alerts")
-    if rule["verdict"] == UNKNOWN:
-        return not_measured(f"{alert}: {rule['why']}.", lacking="series that gxsim does not simulate", command=command)
-    alerts = [row for row in tables["alerts"] if row["alert"] == alert and row["failure"]]
+    if rule.verdict == UNKNOWN:
+        return not_measured(f"{alert}: {rule.why}.", lacking="series that gxsim does not simulate", command=command)
+    alerts = [row for row in ALERTS.read(tables) if row.alert == alert and row.failure]
     return replace(measure(AlertOutcome(rule, alerts, command), failure), read_from=(written.source,))
 
 
@@ -97,9 +96,9 @@ def _describe_firing(outcome: AlertOutcome, failure: str) -> str:
     """Describe when the alert fires after *failure*, or why it does not."""
     rule = outcome.rule
     if not outcome.alerts:
-        return f"No alert for {failure}: {rule['why']}."
-    more = f"; {rule['why']}" if rule["verdict"] == FIRES and rule["why"] else ""
-    return f"{rule['alert']} fires {human_duration(rule['least_after_s'])} after {failure}{more}."
+        return f"No alert for {failure}: {rule.why}."
+    more = f"; {rule.why}" if rule.verdict == FIRES and rule.why else ""
+    return f"{rule.alert} fires {human_duration(rule.least_after_s or 0.0)} after {failure}{more}."
 
 
 def _measure_fires(outcome: AlertOutcome, failure: str) -> Measurement:
@@ -109,38 +108,38 @@ def _measure_fires(outcome: AlertOutcome, failure: str) -> Measurement:
 
 def _measure_firing_delay(outcome: AlertOutcome, failure: str) -> Measurement:
     """Measure the time from *failure* until the alert fires, which is infinite if it never does."""
-    after_s = outcome.rule["least_after_s"] if outcome.alerts else math.inf
+    after_s = outcome.rule.least_after_s if outcome.alerts else math.inf
     return Measurement(value=after_s, evidence=_describe_firing(outcome, failure), command=outcome.command)
 
 
 def _measure_receivers(outcome: AlertOutcome, failure: str) -> Measurement:
     """Measure which receivers are notified of the alert during *failure*."""
-    if not (sent := [row for row in outcome.alerts if row["notified_after_s"] is not None]):
-        why = next((f"No one is notified: {row['why_not']}." for row in outcome.alerts if row["why_not"]), "")
-        is_unknown = any(row["notifications"] is None for row in outcome.alerts)
+    if not (sent := [row for row in outcome.alerts if row.notified_after_s is not None]):
+        why = next((f"No one is notified: {row.why_not}." for row in outcome.alerts if row.why_not), "")
+        is_unknown = any(row.notifications is None for row in outcome.alerts)
         return Measurement(
             value=None if is_unknown else frozenset(),
             evidence=why or _describe_firing(outcome, failure),
             command=outcome.command,
             depends_on="the Alertmanager, which the input does not show" if is_unknown else "",
         )
-    first = min(sent, key=lambda row: row["notified_after_s"])
-    after = human_duration(first["notified_after_s"])
-    evidence = f"{first['receiver']} is notified of {first['alert']} {after} after {failure}."
-    return Measurement(value=frozenset(row["receiver"] for row in sent), evidence=evidence, command=outcome.command)
+    first = min(sent, key=lambda row: row.notified_after_s or 0.0)
+    after = human_duration(first.notified_after_s or 0.0)
+    evidence = f"{first.receiver} is notified of {first.alert} {after} after {failure}."
+    return Measurement(value=frozenset(row.receiver for row in sent), evidence=evidence, command=outcome.command)
 
 
 def _measure_false_alarm(outcome: AlertOutcome, _: str) -> Measurement:
     """Measure whether the alert fires in the baseline."""
-    is_false_alarm = outcome.rule["verdict"] == WITHOUT_NEED
-    why = outcome.rule["why"] if is_false_alarm else "it does not fire without a failure"
+    is_false_alarm = outcome.rule.verdict == WITHOUT_NEED
+    why = outcome.rule.why if is_false_alarm else "it does not fire without a failure"
     return Measurement(value=is_false_alarm, evidence=f"I{why[1:]}.", command=outcome.command)
 
 
 def _measure_rule_defect(outcome: AlertOutcome, _: str) -> Measurement:
     """Measure whether the alert's rule has a known defect."""
-    problem = outcome.rule["problem"]
-    evidence = f"{outcome.rule['alert']}: {problem or 'no known defect'}."
+    problem = outcome.rule.problem
+    evidence = f"{outcome.rule.alert}: {problem or 'no known defect'}."
     return Measurement(value=bool(problem), evidence=evidence, command=outcome.command)
 
 

@@ -6,6 +6,7 @@ from typing import Any
 
 from gxsim.commands.failures.availability.formatting import format_downtime
 from gxsim.commands.studies.sweep.metrics import DURATION, HOLDS, PERCENT, YEARLY
+from gxsim.commands.studies.sweep.tables import SensitivityRow
 from gxsim.util.units import exact_duration
 
 Row = Mapping[str, Any]
@@ -35,10 +36,18 @@ def format_difference(value: float | None, unit: str) -> str:
 
 def format_column(row: Row, column: str) -> str:
     """Format a value of the table ``points`` or ``sensitivity``. Failure rates support only two digits."""
-    value = row[column]
-    if row["unit"] == DURATION and row["measure"].startswith(YEARLY) and value is not None and math.isfinite(value):
+    return _format_measured(row[column], row["measure"], row["unit"])
+
+
+def format_effect(influence: SensitivityRow, effect: float | None) -> str:
+    """Format an *effect*, or its error, in the unit of the measure of *influence*."""
+    return _format_measured(effect, influence.measure, influence.unit)
+
+
+def _format_measured(value: float | None, measure: str, unit: str) -> str:
+    if unit == DURATION and measure.startswith(YEARLY) and value is not None and math.isfinite(value):
         return format_downtime(value / 60)
-    return format_amount(value, row["unit"])
+    return format_amount(value, unit)
 
 
 def is_optimistic(point: Row) -> bool:

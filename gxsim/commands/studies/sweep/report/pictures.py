@@ -8,8 +8,9 @@ from typing import Any
 import numpy as np
 
 from gxsim.commands.studies.sweep.axes import ResolvedAxis, format_axis_value
-from gxsim.commands.studies.sweep.report.measure_values import format_amount, format_column, format_mean
+from gxsim.commands.studies.sweep.report.measure_values import format_amount, format_effect, format_mean
 from gxsim.commands.studies.sweep.results import Row, Sweep
+from gxsim.commands.studies.sweep.tables import SensitivityRow
 from gxsim.model.spec.study import GRID
 from gxsim.report.charts.bar_rows import Bar, BarRow, Key, count_lines, draw_bar_chart
 from gxsim.report.charts.canvas import Canvas, Chart, get_colour
@@ -29,9 +30,9 @@ def list_sweep_charts(answer: Sweep) -> dict[str, Chart]:
     plan, measure = answer.plan, answer.plan.measures[0].text
     if not (points := [point for point in answer.ranking if math.isfinite(point["mean"])]):
         return {}
-    order = [influence["axis"] for influence in answer.influences()] or [axis.name for axis in plan.dimensions]
+    order = [influence.axis for influence in answer.influences()] or [axis.name for axis in plan.dimensions]
     axes = sorted(plan.dimensions, key=lambda axis: order.index(axis.name))
-    effects = [influence for influence in answer.influences() if influence["effect"]]
+    effects = [influence for influence in answer.influences() if influence.effect]
     charts: dict[str, Chart] = {}
     if plan.not_varied is None:
         is_grid = plan.design.name == GRID and len(axes) > 1
@@ -147,16 +148,17 @@ def _draw_ranking(answer: Sweep, points: Sequence[Row], axes: Sequence[ResolvedA
     canvas.notes.append(f"Point: {' · '.join(axis.name for axis in axes)}")
 
 
-def _draw_effects(influences: Sequence[Row], canvas: Canvas) -> None:
+def _draw_effects(influences: Sequence[SensitivityRow], canvas: Canvas) -> None:
     """Draw a bar for the effect of each axis on the metric."""
-    longest = max((row["effect"] for row in influences if math.isfinite(row["effect"])), default=1.0)
+    effects = [row.effect or 0.0 for row in influences]
+    longest = max(filter(math.isfinite, effects), default=1.0)
     rows = []
-    for row in influences[:MAX_BARS]:
-        bar = Bar(0, row["effect"], EFFECT) if math.isfinite(row["effect"]) else Bar(0, 2 * longest, UNBOUNDED)
-        rows.append(BarRow(row["axis"], [bar], format_column(row, "effect")))
+    for row, effect in zip(influences[:MAX_BARS], effects, strict=False):
+        bar = Bar(0, effect, EFFECT) if math.isfinite(effect) else Bar(0, 2 * longest, UNBOUNDED)
+        rows.append(BarRow(row.axis, [bar], format_effect(row, row.effect)))
     ax = draw_bar_chart(canvas, rows, "effect")
     ax.locator_params(axis="x", nbins=5)
-    ax.xaxis.set_major_formatter(partial(_format_tick, influences[0]["unit"]))
+    ax.xaxis.set_major_formatter(partial(_format_tick, influences[0].unit))
 
 
 def _draw_panels(answer: Sweep, points: Sequence[Row], axes: Sequence[ResolvedAxis], canvas: Canvas) -> None:

@@ -13,13 +13,14 @@ from gxsim.commands.studies.sweep.plan import ASSUMED_FILE
 from gxsim.commands.studies.sweep.report.measure_values import (
     OPTIMISTIC_MARK,
     format_column,
+    format_effect,
     format_interval,
     format_mean,
     format_seeds,
     is_optimistic,
 )
 from gxsim.commands.studies.sweep.results import Row, Sweep, is_noise
-from gxsim.commands.studies.sweep.tables import FAILED_RUNS, POINT_NOTES, POINTS, SENSITIVITY
+from gxsim.commands.studies.sweep.tables import FAILED_RUNS, POINT_NOTES, POINTS, SENSITIVITY, SensitivityRow
 from gxsim.model.base.notes import ABOUT_NODE_FAILURE, ABOUT_OUTAGES
 from gxsim.model.spec.fault import has_random_faults
 from gxsim.model.spec.study import GRID, MORRIS, SOBOL
@@ -113,8 +114,8 @@ def _list_blocks(result: Sweep) -> Iterator[Block]:
     unmet = result.list_unmet([0, *(point["point"] for point in ranking)])
     why = f"Not met under every assumption: {list_whole_names(unmet, 65)}." if unmet else ""
     if influences := result.significant_influences:
-        effect = f"It changes {result.plan.measures[0].text} by {format_column(influences[0], 'effect')}."
-        title = f"{influences[0]['axis']}: the assumed value with the largest effect"
+        effect = f"It changes {result.plan.measures[0].text} by {format_effect(influences[0], influences[0].effect)}."
+        title = f"{influences[0].axis}: the assumed value with the largest effect"
         yield Block(title=title, why=f"{effect} {why}".strip(), fixes=fixes)
     elif unmet:
         yield Block(title="Expectations: not always met", why=why)
@@ -140,10 +141,10 @@ def _largest_effect(result: Sweep) -> str:
     """Return a sentence that names the axis with the largest significant effect, or says why there is none."""
     influences = result.influences()
     if significant := result.significant_influences:
-        return f"Largest effect: {significant[0]['axis']} ({format_column(significant[0], 'effect')})."
-    if any(influence["effect"] for influence in influences):
+        return f"Largest effect: {significant[0].axis} ({format_effect(significant[0], significant[0].effect)})."
+    if any(influence.effect for influence in influences):
         return "No axis has a significant effect. More runs may reveal one."
-    if influences and all(influence["effect"] == 0 for influence in influences):
+    if influences and all(influence.effect == 0 for influence in influences):
         return "No axis has any effect."
     return "Too few points have a finite value to rank the axes."
 
@@ -172,8 +173,8 @@ def _list_omissions(result: Sweep) -> Iterator[str]:
     if unranked := [point for point in result.of_measure()[1:] if not point["rank"] and point["point"] not in failed]:
         yield f"Not ranked: {_point_numbers([point['point'] for point in unranked])} ({unranked[0]['remark']})."
     if ranking and result.has_study:
-        notes = (note for note in result.point_notes.rows() if note["point"] == ranking[0]["point"])
-        yield from [f"At the best point, {note['note']}." for note in notes if not note["assumed"]][:3]
+        notes = (note for note in result.point_notes.records() if note.point == ranking[0]["point"])
+        yield from [f"At the best point, {note.note}." for note in notes if not note.assumed][:3]
     for axis, sampled in zip(plan.dimensions, zip(*plan.design.points, strict=True), strict=True):
         if not axis.is_range and (
             values := [format_axis_value(value) for value in axis.values if value not in sampled]
@@ -275,14 +276,14 @@ def _effects_grid(result: Sweep, index: int) -> Grid:
     axes = {axis.name: axis for axis in plan.dimensions}
     rows = []
     for influence in result.influences(index):
-        effect = Cell(format_column(influence, "effect"))
-        if influence["effect"] == 0:
+        effect = Cell(format_effect(influence, influence.effect))
+        if influence.effect == 0:
             effect = Cell("none", "quiet")
         elif is_noise(influence):
             effect = Cell(f"{effect.text} (noise)", "quiet")
-        elif round(influence["effect_error"] or 0, 9):
-            effect = Cell(f"{effect.text} ± {format_column(influence, 'effect_error')}")
-        rows.append(row(influence["axis"], _axis_values(axes[influence["axis"]]), effect, *_variance_shares(influence)))
+        elif round(influence.effect_error or 0, 9):
+            effect = Cell(f"{effect.text} ± {format_effect(influence, influence.effect_error)}")
+        rows.append(row(influence.axis, _axis_values(axes[influence.axis]), effect, *_variance_shares(influence)))
     is_partial = any(point["runs"] < plan.runs or math.isinf(point["mean"]) for point in result.of_measure(index)[1:])
     grid = Grid(
         name=SENSITIVITY.name,
@@ -300,12 +301,12 @@ def _effects_grid(result: Sweep, index: int) -> Grid:
     return drop_constant_columns(grid)
 
 
-def _variance_shares(influence: Row) -> tuple[str, str]:
+def _variance_shares(influence: SensitivityRow) -> tuple[str, str]:
     """Format the share of the variance that an axis explains alone, and with its interactions."""
-    if influence["total_percent"] is None:
+    if influence.total_percent is None:
         return "–", "–"
-    error = f" ± {influence['total_error_percent']:.0f}" if influence["total_error_percent"] else ""
-    return f"{influence['alone_percent']:.0f}%", f"{influence['total_percent']:.0f}{error}%"
+    error = f" ± {influence.total_error_percent:.0f}" if influence.total_error_percent else ""
+    return f"{influence.alone_percent:.0f}%", f"{influence.total_percent:.0f}{error}%"
 
 
 def _expectations_grid(result: Sweep) -> Grid:
@@ -317,7 +318,7 @@ def _expectations_grid(result: Sweep) -> Grid:
         if baseline["mean"] is None:
             status = Cell("unknown", "warn")
         outcomes = [is_met[point] for point in result.plan.points[1:] if point not in failed]
-        axis = next((influence["axis"] for influence in result.influences(index) if influence["effect"]), "–")
+        axis = next((influence.axis for influence in result.influences(index) if influence.effect), "–")
         rows.append(row(baseline["measure"], status, f"{sum(outcomes)} of {len(outcomes)}", axis))
     columns = (Heading("Expectation"), Heading("Baseline"), Heading("Points met", numeric=True), Heading("Main axis"))
     legend = "An expectation is met at a point if every run meets it."
@@ -350,8 +351,8 @@ def _point_notes_grid(result: Sweep) -> Grid:
     points = defaultdict[str, list[str]](list)
     for point in filter(is_optimistic, result.of_measure()):
         points[f"may be worse: {point['remark']}"].append(str(point["point"] or "baseline"))
-    for note in result.point_notes.rows():
-        points[note["note"]].append(str(note["point"] or "all"))
+    for note in result.point_notes.records():
+        points[note.note].append(str(note.point or "all"))
     rows = tuple(row(listed(numbers), note) for note, numbers in points.items())
     columns = (Heading("Points"), heading(POINT_NOTES["note"]))
     return Grid(name=POINT_NOTES.name, title="Notes on points", columns=columns, rows=rows[:MAX_ROWS])

@@ -5,7 +5,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from functools import cached_property
 from pathlib import Path
-from typing import Any
+from typing import Annotated
 
 from gxsim.analysis.base.result import CommandResult
 from gxsim.analysis.base.verdict import Verdict, derive_verdict
@@ -41,7 +41,7 @@ from gxsim.errors import ScenarioError
 from gxsim.kube.controllers.disruption.pdb import pdbs_for_pod
 from gxsim.loader.scenario.inputs import InputDocuments
 from gxsim.model.base.notes import Action
-from gxsim.model.base.table import Column, Table, TableSchema
+from gxsim.model.base.table import Row, Table, TableSchema
 from gxsim.model.k8s.names import name_in, namespace_in
 from gxsim.model.k8s.pod import STARTING, Pod
 from gxsim.util.units import human_duration, listed
@@ -50,40 +50,41 @@ AS_PREDICTED, DIFFERS, OTHER_CAUSE = "as predicted", "differs", "changed by some
 NOT_DECIDED = "not decided"
 MAX_STARTUP_S = 300.0  # a new pod may take this long to become Ready without counting as a difference
 TIME_TOLERANCE_S, TIME_TOLERANCE_FRACTION = 2.0, 0.01  # tolerance of an eviction time beyond the range of all seeds
-NODE_CHANGES = TableSchema(
-    "node_changes",
-    "Node changes between the two snapshots",
-    (
-        Column("node", str, "Name of the node", "Node"),
-        Column(
-            "change",
-            str,
-            "lost, still lost, not ready, still not ready, away for a while, rebooted, back, drained, "
-            "drained and uncordoned, drained or lost, cordoned, uncordoned, tainted, deleted",
-            "Change",
-        ),
-        Column("ago_s", float, "Time before the second snapshot; empty if unknown", "Before the snapshot"),
-    ),
-    given_by=("gxsim validate",),
-)
-COMPARED_PODS = TableSchema(
-    "compared_pods",
-    "Each pod as predicted from the first snapshot and as found in the second",
-    (
-        Column("pod", str, "Namespace and name of the pod; empty for a predicted pod that is missing", "Pod"),
-        Column("workload", str, "Namespace and name of its workload", "Workload"),
-        Column("kind", str, "Kind of the workload"),
-        Column("node", str, "Node in the first snapshot; empty if unscheduled", "Before"),
-        Column("new", bool, "Whether the first snapshot lacks it"),
-        Column("predicted", str, "Ready, not Ready, Pending, Terminating, ended, gone; empty if no such pod"),
-        Column("predicted_nodes", tuple, "Nodes that the pod may run on"),
-        Column("found", str, "Status in the second snapshot"),
-        Column("found_node", str, "Node in the second snapshot; empty if none"),
-        Column("verdict", str, "as predicted, differs, not decided, or changed by something else", "Verdict"),
-        Column("why", str, "Cause of the difference, or what is random about the prediction", "Why"),
-    ),
-    given_by=("gxsim validate",),
-)
+
+
+class NodeChangeRow(Row, frozen=True):
+    """Node changes between the two snapshots."""
+
+    node: Annotated[str, "Name of the node", "Node"]
+    change: Annotated[
+        str,
+        "lost, still lost, not ready, still not ready, away for a while, rebooted, back, drained, "
+        "drained and uncordoned, drained or lost, cordoned, uncordoned, tainted, deleted",
+        "Change",
+    ]
+    ago_s: Annotated[float | None, "Time before the second snapshot; empty if unknown", "Before the snapshot"]
+
+
+NODE_CHANGES = TableSchema.of(NodeChangeRow, "node_changes", given_by=("gxsim validate",))
+
+
+class ComparedPodRow(Row, frozen=True):
+    """Each pod as predicted from the first snapshot and as found in the second."""
+
+    pod: Annotated[str, "Namespace and name of the pod; empty for a predicted pod that is missing", "Pod"]
+    workload: Annotated[str, "Namespace and name of its workload", "Workload"]
+    kind: Annotated[str, "Kind of the workload"]
+    node: Annotated[str, "Node in the first snapshot; empty if unscheduled", "Before"]
+    new: Annotated[bool, "Whether the first snapshot lacks it"]
+    predicted: Annotated[str, "Ready, not Ready, Pending, Terminating, ended, gone; empty if no such pod"]
+    predicted_nodes: Annotated[tuple[str, ...], "Nodes that the pod may run on"]
+    found: Annotated[str, "Status in the second snapshot"]
+    found_node: Annotated[str, "Node in the second snapshot; empty if none"]
+    verdict: Annotated[str, "as predicted, differs, not decided, or changed by something else", "Verdict"]
+    why: Annotated[str, "Cause of the difference, or what is random about the prediction", "Why"]
+
+
+COMPARED_PODS = TableSchema.of(ComparedPodRow, "compared_pods", given_by=("gxsim validate",))
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -99,19 +100,20 @@ class Comparison(CommandResult):
     after: str
     swapped: bool
     left_out: Mapping[str, frozenset[str]]
-    nodes: Table
-    pods: Table
+    nodes: Table[NodeChangeRow]
+    pods: Table[ComparedPodRow]
     beginning: InputSummary
 
     @property
     def good(self) -> bool:
         """Whether every pod matches the prediction, or differs for a reason that the snapshots show."""
-        return DIFFERS not in self.pods.columns["verdict"]
+        return all(pod.verdict != DIFFERS for pod in self.pods.records())
 
     @property
     def harm(self) -> Verdict:
         """AT_RISK if a pod differs from the prediction, and UNKNOWN if one cannot be checked."""
-        return derive_verdict(is_at_risk=not self.good, is_uncertain=NOT_DECIDED in self.pods.columns["verdict"])
+        is_uncertain = any(pod.verdict == NOT_DECIDED for pod in self.pods.records())
+        return derive_verdict(is_at_risk=not self.good, is_uncertain=is_uncertain)
 
 
 def are_snapshots(paths: Sequence[Path | str]) -> bool:
@@ -199,22 +201,22 @@ def compare(
     pair = SnapshotPair(first, second)
     changes = infer_node_changes(pair, drained)
     runs = ChangeSimulator(pair, changes)
-    rows = sorted(_PodComparer(runs).rows(), key=lambda row: VERDICT_ORDER.index(row["verdict"]))
+    rows = sorted(_PodComparer(runs).rows(), key=lambda row: VERDICT_ORDER.index(row.verdict))
     taken_s = second.taken_unix_s
     return Comparison(
         before=first.file,
         after=second.file,
         swapped=first is not files[0],
         left_out=pair.left_out,
-        nodes=NODE_CHANGES.table(
-            {
-                "node": change.node,
-                "change": change.what,
-                "ago_s": None if change.since_unix_s is None else taken_s - change.since_unix_s,
-            }
+        nodes=NODE_CHANGES.build(
+            NodeChangeRow(
+                node=change.node,
+                change=change.what,
+                ago_s=None if change.since_unix_s is None else taken_s - change.since_unix_s,
+            )
             for change in changes
         ),
-        pods=COMPARED_PODS.table(rows),
+        pods=COMPARED_PODS.build(rows),
         beginning=add_missing_kind_notes(
             summarise_input(first.case, runs.start.state),
             runs.start.state,
@@ -235,7 +237,7 @@ class _PodComparer:
         self.predicted: PredictedPods = runs.predict()
         self.choices: dict[int, PlacementVerdict] = check_placements(runs)
 
-    def rows(self) -> Iterator[dict[str, Any]]:
+    def rows(self) -> Iterator[ComparedPodRow]:
         """Yield a row for each active pod of the first snapshot, and for each new or missing pod."""
         for row, pod in enumerate(self.pair.before.cluster.pods):
             if pod.phase not in TERMINAL_PHASES and self.pair.is_compared(pod.template.namespace):
@@ -255,7 +257,7 @@ class _PodComparer:
 
     # ---- pods of the first snapshot -----------------------------------------------------------------------------
 
-    def _existing_pod_row(self, row: int, pod: Pod) -> dict[str, Any]:
+    def _existing_pod_row(self, row: int, pod: Pod) -> ComparedPodRow:
         """Build the row of a *pod* of the first snapshot, where it has the index *row*."""
         actual, slot, twin = (
             observed_state(self.pair.pods[row]),
@@ -358,7 +360,7 @@ class _PodComparer:
 
     # ---- new pods -----------------------------------------------------------------------------------------------
 
-    def _new_pod_rows(self, new: dict[PodSlot, list[int]]) -> Iterator[dict[str, Any]]:
+    def _new_pod_rows(self, new: dict[PodSlot, list[int]]) -> Iterator[ComparedPodRow]:
         """Yield a table row for each new pod of the second snapshot, and for each predicted pod that is missing.
 
         *new* holds the indices of the new pods by workload and ordinal or node (PodSlot). An exhausted quota admits
@@ -425,7 +427,7 @@ class _PodComparer:
             self._is_in_grace_period(row) or bool(self._explain_by_unready_kubelet(row, actual))
         )
 
-    def _unexpected_pod_row(self, row: int) -> dict[str, Any]:
+    def _unexpected_pod_row(self, row: int) -> ComparedPodRow:
         """Build the row of a new pod that was not predicted. *row* is its index in the second snapshot."""
         slot, pod = self.pair.slot_after(row), self.pair.after.cluster.pods[row]
         actual = observed_state(pod)
@@ -493,7 +495,7 @@ class _PodComparer:
             return IS_PENDING
         return NOT_READY if not_ready_reason else IS_READY
 
-    def _predicted_pod_row(self, row: int, randomness: str) -> dict[str, Any]:
+    def _predicted_pod_row(self, row: int, randomness: str) -> ComparedPodRow:
         """Build the table row of a predicted new pod, checking that the scheduler could have chosen its node.
 
         *row* is its index in the second snapshot. *randomness* is the remark to show if it matches the prediction.
@@ -551,7 +553,7 @@ class _PodComparer:
         pod: str = "",
         before: Pod | None = None,
         nodes: Sequence[str] = (),
-    ) -> dict[str, Any]:
+    ) -> ComparedPodRow:
         """Build a row of ``compared_pods``.
 
         *before* is the pod in the first snapshot, and *nodes* are its possible nodes.
@@ -559,16 +561,16 @@ class _PodComparer:
         expected = predicted or PodState("")
         if not nodes and expected.node:
             nodes = [expected.node]
-        return {
-            "pod": pod,
-            "workload": slot.workload,
-            "kind": slot.kind,
-            "node": before.node_name if before else "",
-            "new": before is None,
-            "predicted": expected.status,
-            "predicted_nodes": list(nodes),
-            "found": actual.status if actual else "",
-            "found_node": actual.node if actual else "",
-            "verdict": verdict,
-            "why": why,
-        }
+        return ComparedPodRow(
+            pod=pod,
+            workload=slot.workload,
+            kind=slot.kind,
+            node=before.node_name if before else "",
+            new=before is None,
+            predicted=expected.status,
+            predicted_nodes=tuple(nodes),
+            found=actual.status if actual else "",
+            found_node=actual.node if actual else "",
+            verdict=verdict,
+            why=why,
+        )

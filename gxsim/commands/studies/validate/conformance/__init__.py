@@ -8,7 +8,7 @@ import json
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import asdict, dataclass, field, replace
 from pathlib import Path
-from typing import Any
+from typing import Annotated, Any
 
 from gxsim.analysis.base.result import CommandResult, tables_by_name
 from gxsim.analysis.base.verdict import Verdict, derive_verdict
@@ -48,7 +48,7 @@ from gxsim.loader.files.csv_tables import read_table
 from gxsim.loader.files.fields import as_list
 from gxsim.loader.files.files import read_text_file
 from gxsim.loader.files.in_memory import expand_home
-from gxsim.model.base.table import Column, Table, TableSchema
+from gxsim.model.base.table import Row, Table, TableSchema
 from gxsim.util.csv_table import normalise_name
 
 FAMILIES: tuple[RecordingFamily, ...] = (
@@ -113,38 +113,46 @@ class FamilyAgreement:
         return self.agreed >= self.bound * self.checks
 
 
-FAMILY = Column("family", str, "Name of the family of recordings")
-CHECKS = Column("checks", int, "Number of checks")
-AGREED = Column("agreed", int, "Checks that agree")
-AGREEMENT = TableSchema(
-    "agreement",
-    "How many checks of each family of recordings agree",
-    (
-        FAMILY,
-        Column("recordings", int, "Recordings of the family"),
-        CHECKS,
-        AGREED,
-        Column("bound", float, "Required share of checks that agree, from 0 to 1"),
-    ),
-    given_by=("gxsim validate",),
-)
-SCENARIO_AGREEMENT = TableSchema(
-    "scenarios",
-    "How many checks of each scenario agree, for families that have scenarios",
-    (FAMILY, Column("scenario", str, "Name of the scenario"), CHECKS, AGREED),
-    given_by=("gxsim validate",),
-)
-DISAGREEMENTS = TableSchema(
-    "disagreements",
-    "Checks that do not agree, the worst recordings of each family first",
-    (
-        FAMILY,
-        Column("recording", str, "Name of the recording"),
-        Column("check", str, "Name of the check"),
-        Column("detail", str, "What differs"),
-    ),
-    given_by=("gxsim validate",),
-)
+_FamilyName = Annotated[str, "Name of the family of recordings"]
+_CheckCount = Annotated[int, "Number of checks"]
+_AgreedCount = Annotated[int, "Checks that agree"]
+
+
+class AgreementRow(Row, frozen=True):
+    """How many checks of each family of recordings agree."""
+
+    family: _FamilyName
+    recordings: Annotated[int, "Recordings of the family"]
+    checks: _CheckCount
+    agreed: _AgreedCount
+    bound: Annotated[float, "Required share of checks that agree, from 0 to 1"]
+
+
+AGREEMENT = TableSchema.of(AgreementRow, "agreement", given_by=("gxsim validate",))
+
+
+class ScenarioAgreementRow(Row, frozen=True):
+    """How many checks of each scenario agree, for families that have scenarios."""
+
+    family: _FamilyName
+    scenario: Annotated[str, "Name of the scenario"]
+    checks: _CheckCount
+    agreed: _AgreedCount
+
+
+SCENARIO_AGREEMENT = TableSchema.of(ScenarioAgreementRow, "scenarios", given_by=("gxsim validate",))
+
+
+class DisagreementRow(Row, frozen=True):
+    """Checks that do not agree, the worst recordings of each family first."""
+
+    family: _FamilyName
+    recording: Annotated[str, "Name of the recording"]
+    check: Annotated[str, "Name of the check"]
+    detail: Annotated[str, "What differs"]
+
+
+DISAGREEMENTS = TableSchema.of(DisagreementRow, "disagreements", given_by=("gxsim validate",))
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -165,18 +173,20 @@ class Agreement(CommandResult):
     @property
     def tables(self) -> Mapping[str, Table]:
         """The tables ``agreement``, ``scenarios`` and ``disagreements``."""
-        names = [column.name for column in AGREEMENT.columns[1:]]
         return tables_by_name(
-            AGREEMENT.table(
-                {"family": family.name, **{name: getattr(family, name) for name in names}} for family in self.families
+            AGREEMENT.build(
+                AgreementRow(family.name, family.recordings, family.checks, family.agreed, family.bound)
+                for family in self.families
             ),
-            SCENARIO_AGREEMENT.table(
-                {"family": family.name, "scenario": name, "checks": checks, "agreed": agreed}
+            SCENARIO_AGREEMENT.build(
+                ScenarioAgreementRow(family=family.name, scenario=name, checks=checks, agreed=agreed)
                 for family in self.families
                 for name, (agreed, checks) in family.groups.items()
             ),
-            DISAGREEMENTS.table(
-                {"family": family.name, **asdict(check)} for family in self.families for check in family.worst
+            DISAGREEMENTS.build(
+                DisagreementRow(family=family.name, **asdict(check))
+                for family in self.families
+                for check in family.worst
             ),
         )
 
