@@ -170,20 +170,20 @@ def ledger_history(series: Sequence[LedgerSeries]) -> Table[LedgerBinRow]:
     """Build the ``ledger`` table, with one row per channel and time bin."""
     rows = []
     for channel in series:
-        columns = LedgerBinRow(
-            time_s=channel.time_s,
-            created=channel.created,
-            committed=channel.committed,
-            projected=channel.projected,
-            height=channel.height,
-            block_interval_s=_ratio(np.diff(channel.time_s, prepend=0.0), channel.blocks),
-            transactions_per_block=_ratio(channel.committed, channel.blocks),
-            outbox=channel.outbox,
-            uncommitted=channel.uncommitted,
-            most_outbox=channel.most_outbox,
-            most_uncommitted=channel.most_uncommitted,
-            projector_lag_s=channel.projector_lag_s,
-        ) | {f"{name}_p{100 * level:.0f}_s": points for (name, level), points in channel.curves.items()}
+        columns = {
+            "time_s": channel.time_s,
+            "created": channel.created,
+            "committed": channel.committed,
+            "projected": channel.projected,
+            "height": channel.height,
+            "block_interval_s": _ratio(np.diff(channel.time_s, prepend=0.0), channel.blocks),
+            "transactions_per_block": _ratio(channel.committed, channel.blocks),
+            "outbox": channel.outbox,
+            "uncommitted": channel.uncommitted,
+            "most_outbox": channel.most_outbox,
+            "most_uncommitted": channel.most_uncommitted,
+            "projector_lag_s": channel.projector_lag_s,
+        } | {f"{name}_p{100 * level:.0f}_s": points for (name, level), points in channel.curves.items()}
         for values in zip(*columns.values(), strict=True):
             rows.append(LedgerBinRow(channel=channel.name, **dict(zip(columns, map(_to_cell, values), strict=True))))
     return LEDGER.build(rows)

@@ -74,7 +74,7 @@ def test_the_commands_agree(tmp_path, seed):
 
 def test_paths_shows_the_judged_requests_in_its_table():
     result = gxsim.paths(shop(), suite=suite("p99(all) < 1s"))
-    assert result.tables["objectives"].columns["value"] == [result.totals[0]["observed_p99_s"]]
+    assert result.tables["objectives"].columns["value"] == [result.totals[0].observed_p99_s]
     assert paths_answer(result).foot.checked[0].startswith("Met: p99(all) < 1s (")
 
 
@@ -174,7 +174,7 @@ def test_paths_shows_the_latency_of_the_settled_hpa():
     }
     objects = shop([*web(replicas=1), builders.hpa("shop/web", 1, 8, metrics=[metric])], rate=32, cpuTime="10ms")
     result = gxsim.paths(objects, suite=suite("p99(all) < 1s"))
-    assert result.tables["objectives"].columns["value"] == [result.totals[0]["observed_p99_s"]]
+    assert result.tables["objectives"].columns["value"] == [result.totals[0].observed_p99_s]
 
 
 def test_a_limit_range_can_break_an_objective(tmp_path):

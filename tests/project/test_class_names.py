@@ -8,7 +8,7 @@ from tests.support.source_files import Source, read_sources
 DEFINED_TWICE = set(
     """
     Bound Box CSIDriver CSINode CSIStorageCapacity Cause Cgroup Changes ClaimSpec
-    Cluster Colocation ConfiguredLoad Container ContainerStatus Contradiction Decision DemandCache DiskContents
+    Cluster Colocation ConfiguredLoad Container ContainerStatus Decision DemandCache DiskContents
     Drawing EndpointAddress EndpointSlice FailureKey FieldChange FieldSetting Finding Frame Framework
     Fullness Increment Kubelet LabelSelector Level Levels Link LoadBalancer Member NetworkDelays Node NodeAffinity
     NodeCpu NodeLoad NodeMemory NodeSelector NodeSelectorTerm ObjectChange Observations Obstacle Origin

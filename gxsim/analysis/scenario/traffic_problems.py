@@ -256,7 +256,7 @@ def _routing_problem(caller: CallerRow) -> Problem:
         fix = "" if cause == AFFINITY else f"Set a maximum age for connections to {step}."
         return Problem(ProblemKind.IDLE_PODS, Verdict.WARNING, step, text, fix)
     requests = f"{caller.requests:,} {plural(caller.requests, 'request', 'requests')}"
-    if cause == STOPPING:
+    if cause == STOPPING and caller.delay_s is not None:
         text = f"Pods of {step} stop before proxies notice ({human_duration(caller.delay_s)}) and refuse {requests}."
         return Problem(ProblemKind.STALE_ENDPOINTS, Verdict.DEGRADED, step, text, _pre_stop_fix(caller))
     if cause == NOT_READY:

@@ -67,7 +67,7 @@ def _load_increases(
     """
     for row in overloads.records() if overloads else ():
         if row.cause not in (LESS_CAPACITY, RETRIES):
-            rise = None if row.cause == START else LoadIncrease(row.from_s, row.cause, row.population)
+            rise = None if row.cause == START else LoadIncrease(row.from_s, row.cause, row.population or "")
             yield rise, _overlapping_slots(traffic, row.from_s, row.busy_until_s), True
     for first, past in zip(*runs(failing), strict=True):
         begin_s = float(traffic.slots.edges_s[first])

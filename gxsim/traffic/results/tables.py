@@ -3,7 +3,7 @@
 import math
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace
-from typing import Annotated
+from typing import Annotated, Any
 
 import numpy as np
 from msgspec import structs
@@ -284,7 +284,7 @@ def path_table(traffic: Traffic, queues: Sequence[GrowingQueue] = ()) -> Table[P
             excess = min(sent, math.ceil(_sum_group(traffic, unserved, path, population)[slots].sum()))
             if sent - excess < counts[ANSWERED]:
                 share, low, high = 100 * (sent - excess) / sent, None, None
-            latencies_s = {}
+            latencies_s: dict[str, Any] = {}
             for name, probability in QUANTILES.items():
                 interval = _quantile_interval(histogram[slots], traffic.simulated_share[slots], probability, splits)
                 latencies_s[f"{name}_s"], latencies_s[f"{name}_low_s"], latencies_s[f"{name}_high_s"] = interval
@@ -449,29 +449,29 @@ def waterfall_table(traffic: Traffic) -> Table[WaterfallRow]:
                     if visits:
                         travel_s, wait_s, service_s = (float(time / visits) for time in times)
                         rows.append(
-                            {
-                                "path": route.path.name,
-                                "population": name,
-                                "phase": PHASES[phase],
-                                "step": step,
-                                "visits": int(visits),
-                                "travel_s": travel_s,
-                                "wait_s": wait_s,
-                                "service_s": service_s,
-                            }
+                            WaterfallRow(
+                                path=route.path.name,
+                                population=name,
+                                phase=PHASES[phase],
+                                step=step,
+                                visits=int(visits),
+                                travel_s=travel_s,
+                                wait_s=wait_s,
+                                service_s=service_s,
+                            )
                         )
                 if count := int(answered[index][:, slots].sum()):
                     rows.append(
-                        {
-                            "path": route.path.name,
-                            "population": name,
-                            "phase": PHASES[phase],
-                            "step": "answer",
-                            "visits": count,
-                            "travel_s": float(answers[index][:, slots].sum() / count),
-                            "wait_s": 0.0,
-                            "service_s": 0.0,
-                        }
+                        WaterfallRow(
+                            path=route.path.name,
+                            population=name,
+                            phase=PHASES[phase],
+                            step="answer",
+                            visits=count,
+                            travel_s=float(answers[index][:, slots].sum() / count),
+                            wait_s=0.0,
+                            service_s=0.0,
+                        )
                     )
     return WATERFALL.build(rows)
 
@@ -571,17 +571,17 @@ def node_traffic_table(traffic: Traffic, state: ClusterState) -> Table[NodeTraff
             cores = state.allocatable[index, CPU] / 1000
             documented_cores = documented.get(node.name)
             rows.append(
-                {
-                    "node": node.name,
-                    "phase": PHASES[phase],
-                    "visits_per_second": float(visits[index] / lasts_s),
-                    "busy_cores": float(busy_s[index] / lasts_s),
-                    "cores": float(cores),
-                    "busy_percent": float(100 * busy_s[index] / lasts_s / cores) if cores else None,
-                    "documented_percent": 100 * documented_cores / cores
+                NodeTrafficRow(
+                    node=node.name,
+                    phase=PHASES[phase],
+                    visits_per_second=float(visits[index] / lasts_s),
+                    busy_cores=float(busy_s[index] / lasts_s),
+                    cores=float(cores),
+                    busy_percent=float(100 * busy_s[index] / lasts_s / cores) if cores else None,
+                    documented_percent=100 * documented_cores / cores
                     if documented_cores is not None and cores
                     else None,
-                }
+                )
             )
     return TRAFFIC_NODES.build(rows)
 

@@ -11,7 +11,7 @@ from gxsim.analysis.scenario.traffic_problems import ProblemKind, find_problems
 from gxsim.commands.report.render import render
 from gxsim.commands.traffic.paths.report.request_failures import find_triggers
 from gxsim.commands.traffic.paths.simulate import PathsAnswer
-from gxsim.traffic.results.tables import QUANTILES, is_endless
+from gxsim.traffic.results.tables import QUANTILES
 from tests.support.answers import grid_rows
 from tests.support.cases.traffic import ingress, own, service, written
 
@@ -119,7 +119,7 @@ def test_a_run_finds_the_overload(tmp_path: Path) -> None:
 def test_all_queues_grow_at_or_above_capacity(tmp_path: Path, rate: float, time: str) -> None:
     tables = gxsim.paths(shop(tmp_path, {"rate": rate}, station={"serviceTime": time})).tables
     assert list(tables["growing_queues"].columns["endless"]) == [True] * 3
-    assert all(is_endless(row, name) for row in tables["paths"].rows() for name in QUANTILES)
+    assert all(row.is_endless(name) for row in tables["paths"].records() for name in QUANTILES)
 
 
 @pytest.mark.slow

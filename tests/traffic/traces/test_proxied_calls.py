@@ -182,5 +182,5 @@ def test_today_is_the_same_in_every_question_and_the_proxy_needs_no_workers(tmp_
     routes, scale = ingress(("shop.example", "/", "cart")), application("cart", replicas=4)[0]
     case = load(tmp_path, spans, "nginx", routes, model, scale)
     today, busier = (gxsim.paths(case, rate=rate, advise=False) for rate in (None, 60))
-    assert today.traced.total["today_p99_s"] == busier.traced.total["today_p99_s"]
+    assert today.traced.total.today_p99_s == busier.traced.total.today_p99_s
     assert not busier.unproven_steps

@@ -76,7 +76,7 @@ def test_requests_may_fail_without_it(tmp_path):
 @pytest.mark.parametrize(("factor", "is_ok"), [(2, True), (12, False)])
 def test_its_usage_grows_with_the_load(tmp_path, factor, is_ok):
     result = gxsim.paths(shop(tmp_path, ONE_MINUTE, db="100m").load(factor), advise=False)
-    assert (result.bottleneck["step"], result.bottleneck["saturation_rate"]) == ("shop/db", pytest.approx(100))
+    assert (result.bottleneck.step, result.bottleneck.saturation_rate) == ("shop/db", pytest.approx(100))
     assert result.verdict is Verdict.OK if is_ok else result.verdict >= Verdict.DEGRADED
 
 

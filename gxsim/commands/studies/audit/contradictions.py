@@ -25,7 +25,7 @@ def find_contradictions(claims: Sequence[JudgedClaim]) -> list[ContradictionRow]
     positions = {judged.claim.id: position for position, judged in enumerate(claims)}
     by_pair: dict[frozenset[str], ContradictionRow] = {}
     for pair in (*_conflicting_values(claims), *_broken_consequences(claims)):
-        by_pair.setdefault(frozenset(pair[:2]), pair)
+        by_pair.setdefault(frozenset((pair.first, pair.second)), pair)
     return sorted(by_pair.values(), key=lambda pair: (positions[pair.first], positions[pair.second]))
 
 

@@ -35,7 +35,7 @@ class DependencyRow(Row, frozen=True):
     start: Annotated[bool, "Whether pods wait for it before they start"]
     group: Annotated[str, "Dependencies of one object in the same group are alternatives; empty: none"]
     enough: Annotated[int, "How many of the group are enough"]
-    older_than_s: Annotated[float, "For how long the target may fail before the probe does; empty: not at all"]
+    older_than_s: Annotated[float | None, "For how long the target may fail before the probe does; empty: not at all"]
     source: Annotated[str, "Where it comes from: model, paths, channels, observed, inferred or objects", "Source"]
     why: Annotated[str, "Where it is written", "Why"]
     refused: Annotated[

@@ -10,6 +10,7 @@ from typing import Annotated, NamedTuple
 
 import numpy as np
 
+from gxsim.analysis.base.result import tables_by_name
 from gxsim.analysis.scenario.traffic_problems import all_users
 from gxsim.commands.traffic.paths.simulate import LocalOverload, PathsAnswer, simulate_paths
 from gxsim.loader.case import Case
@@ -90,11 +91,7 @@ def try_local_routing(result: PathsAnswer) -> LocalRoutingTrial:
         after = simulate_paths(_with_local_policy(case, services), namespace=namespace)
     if _find_harmed_services(before, after) or after.verdict > before.verdict or not _is_faster(before, after):
         return rejected
-    tables = {
-        LOCAL_ROUTING.name: _latency_table(before, after),
-        LOCAL_SERVICES.name: _service_table(before, after, services),
-    }
-    return LocalRoutingTrial(tables)
+    return LocalRoutingTrial(tables_by_name(_latency_table(before, after), _service_table(before, after, services)))
 
 
 def _find_overload(result: PathsAnswer) -> LocalOverload | None:

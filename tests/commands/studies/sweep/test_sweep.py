@@ -100,8 +100,8 @@ def test_an_axis_that_only_draws_anew_moves_nothing_beyond_chance():
     scenario(faults=[LOSS | {"selector": {}, "mode": "one"}])
     answer = gxsim.sweep(study({"field": "scenario:faults[0].name", "values": ["a", "b"]}, runs=4))
     (influence,) = answer.influences()
-    assert 0 < influence["effect"] <= influence["by_chance"]
-    assert influence["axis"] not in render(answer).foot.checked[0].split()
+    assert 0 < influence.effect <= influence.by_chance
+    assert influence.axis not in render(answer).foot.checked[0].split()
 
 
 @pytest.mark.slow
@@ -118,7 +118,7 @@ def test_the_best_point_and_the_strongest_axis_come_first():
     assert [row["point"] for row in answer.ranking] == [2, 4, 1, 3]
     assert [(row["mean"], row["like_best"]) for row in answer.ranking[:2]] == [(0, True)] * 2
     assert "grace=20s, replicas=2" in render(answer).headline
-    assert [row["axis"] for row in answer.influences()] == ["replicas", "grace"]
+    assert [row.axis for row in answer.influences()] == ["replicas", "grace"]
 
 
 @pytest.mark.slow
@@ -126,7 +126,7 @@ def test_runs_double_only_where_the_precision_is_missed():
     answer = gxsim.sweep(study(REPLICAS, precision="1ms", maxRuns=12))
     _, one, two = answer.of_measure()
     assert (one["runs"], one["precise"], two["runs"], two["precise"]) == (12, False, 10, True)
-    assert answer.influences()[0]["effect"] == pytest.approx(one["mean"] - two["mean"])
+    assert answer.influences()[0].effect == pytest.approx(one["mean"] - two["mean"])
 
 
 @pytest.mark.slow_variations

@@ -28,7 +28,7 @@ def ask(folder, rate, **web):
 def test_an_event_loop_carries_one_core_of_work_within_a_range(tmp_path, rate, verdict):
     result = ask(tmp_path, rate, command="node server.js")
     assert result.capacity_range == pytest.approx((50, 187.5, 250, 475))
-    assert (result.verdict, result.bottleneck["saturation_rate"]) == (verdict, pytest.approx(250))
+    assert (result.verdict, result.bottleneck.saturation_rate) == (verdict, pytest.approx(250))
     assert "at most 250" not in screen(result)
     assert ("uncertain" in screen(result)) == (187.5 < rate < 475)
 
@@ -65,5 +65,5 @@ def test_a_cpu_time_that_the_model_states_gets_no_range(tmp_path):
     model = {"stations": [{"step": "shop/web", "cpuTime": "4ms"}]}
     case = load_shop(tmp_path, REQUESTS, model, [ONE_MINUTE], command="node server.js")
     result, row = gxsim.paths(case, advise=False), next(gxsim.headroom(case).tables["load"].rows())
-    assert (result.bottleneck["saturation_rate"], result.capacity_range) == (pytest.approx(250), None)
+    assert (result.bottleneck.saturation_rate, result.capacity_range) == (pytest.approx(250), None)
     assert (row["factor"], row["factor_low"]) == (5, None)

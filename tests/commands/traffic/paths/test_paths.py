@@ -50,12 +50,12 @@ def autoscaled_web():
 @pytest.mark.parametrize(("rate", "runs"), [(20, 1), (0.5, 1), (20, 2)])
 def test_a_modest_rate_has_the_p99_of_an_mm1_queue(tmp_path, rate, runs):
     (total,) = run(tmp_path, service("web"), model(rate), runs=runs).totals
-    assert total["p99_s"] == pytest.approx(math.log(100) / (40 - rate), rel=0.12)
+    assert total.p99_s == pytest.approx(math.log(100) / (40 - rate), rel=0.12)
 
 
 def test_a_scenario_keeps_its_horizon(tmp_path):
     (total,) = run(tmp_path, service("web"), model(), own("Scenario", horizon="1m")).totals
-    assert (total["lasts_s"], total["p99_s"]) == (60, None)
+    assert (total.lasts_s, total.p99_s) == (60, None)
 
 
 def test_the_run_ends_after_a_day_and_says_why_it_has_no_p99(tmp_path):
@@ -92,8 +92,8 @@ def test_a_growing_queue_is_no_full_success_before_any_timeout(tmp_path, rate, p
     result = run(tmp_path, service("web"), model(rate, paths=[path]), own("Scenario", horizon="1m"))
     (total,) = result.totals
     assert result.verdict is Verdict.DEGRADED
-    assert total["answered"] == total["sent"]
-    assert 100 > total["answered_percent"] == pytest.approx(100 * 40 / rate, rel=0.06)
+    assert total.answered == total.sent
+    assert 100 > total.answered_percent == pytest.approx(100 * 40 / rate, rel=0.06)
     assert max(result.tables["traffic_over_time"].columns["answered_percent"]) < 100
     assert not any(line.startswith("All ") for line in first_lines(result))
 
@@ -224,7 +224,7 @@ def test_users_and_pods_leave_a_removed_node(tmp_path):
     command = ["paths", "-f", str(file), "--load", "2x", "--remove-node", "a", "-o", "rows"]
     tables = json.loads(CliRunner().invoke(app, command).stdout)["tables"]
     total = tables["paths"][-1]
-    assert (total["rate"], total["answered_percent"]) == (pytest.approx(20, rel=0.05), 100)
+    assert (total.rate, total.answered_percent) == (pytest.approx(20, rel=0.05), 100)
     assert {row["node"] for row in tables["traffic_nodes"]} == set("bcd")
 
 

@@ -8,7 +8,7 @@ import yaml
 
 import gxsim
 from gxsim.analysis.base.verdict import Verdict
-from gxsim.analysis.latency.trace_comparison import find_mismatches
+from gxsim.analysis.latency.trace_comparison import TracedLatencyRow, find_mismatches
 from gxsim.commands.traffic.paths.report.screen import paths_answer
 from gxsim.model.base.notes import GapReason
 from gxsim.report.common.model_file import model_file_lines
@@ -24,7 +24,7 @@ KNOWN_DATABASE = {"stations": [{"step": "shop/db", "servers": 50}]}
 def test_slow_calls_stay_together(tmp_path):
     slow, quick = (Span("web", 0, 5 * ms, [query(turn * ms, ms) for turn in range(4)]) for ms in (100, 2))
     result = gxsim.paths(load_shop(tmp_path, [(n / 40, quick if n % 20 else slow) for n in range(200)]), advise=False)
-    assert (result.totals[0]["p90_s"], result.totals[0]["p99_s"]) == pytest.approx((0.01, 0.5), rel=0.02)
+    assert (result.totals[0].p90_s, result.totals[0].p99_s) == pytest.approx((0.01, 0.5), rel=0.02)
     assert (result.verdict, result.traced.is_changed) == (Verdict.OK, False)
 
 
@@ -103,7 +103,16 @@ def test_traces_of_failing_requests_are_not_ok(tmp_path, errors, verdict):
 
 @pytest.mark.parametrize(("traces", "mismatches"), [(20, []), (2000, ["p50"])])
 def test_a_difference_within_the_sampling_error_is_no_mismatch(traces, mismatches):
-    total = {"traced_p50_s": 0.5, "today_p50_s": 0.7, "traced_p99_s": 1.0, "today_p99_s": 1.2}
+    total = TracedLatencyRow(
+        "all",
+        traces,
+        traced_p50_s=0.5,
+        traced_p99_s=1.0,
+        today_p50_s=0.7,
+        today_p99_s=1.2,
+        changed_p50_s=None,
+        changed_p99_s=None,
+    )
     assert [shift.percentile for shift in find_mismatches(np.linspace(0, 1, traces), total)] == mismatches
 
 
@@ -112,7 +121,7 @@ def test_the_written_model_loads_again_and_confirms_nothing(tmp_path):
     written = load_shop(tmp_path, [], yaml.safe_load("\n".join(model_file_lines(case)))["spec"], workers=4)
     assert (written.model.stations, written.model.paths[0].tree) == (case.model.stations, case.model.paths[0].tree)
     for result in (gxsim.paths(case, advise=False), gxsim.paths(written, advise=False)):
-        assert result.totals[0]["p50_s"] == pytest.approx(0.02, rel=0.02)
+        assert result.totals[0].p50_s == pytest.approx(0.02, rel=0.02)
         edges = [
             edge for edge in result.health.graph.dependencies if edge.target.name == "db" and edge.source.name != "db"
         ]
@@ -182,4 +191,4 @@ def predict_under_quota(folder, mean_ms, limit_milli, workers, traced_busy, busy
 def test_traced_throttling_is_not_counted_twice(tmp_path):
     result, real_s = predict_under_quota(tmp_path, 30, 300, workers=4, traced_busy=0.25, busy=0.6)
     assert result.traced.mismatch is None
-    assert [result.traced.total[f"changed_{name}_s"] for name in ("p50", "p99")] == pytest.approx(real_s, rel=0.25)
+    assert [result.traced.total.changed_p50_s, result.traced.total.changed_p99_s] == pytest.approx(real_s, rel=0.25)

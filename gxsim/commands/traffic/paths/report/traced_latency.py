@@ -85,7 +85,7 @@ def describe_success(result: PathsAnswer, comparison: TraceComparison) -> str:
 def _describe_busiest(result: PathsAnswer) -> str:
     """Return a clause on the utilisation of the bottleneck, unless it is unknown or changes through faults."""
     step = next(iter(SATURATION.read(result.tables)), None)
-    if not (step and step.bottleneck) or result.case.scenario.faults:
+    if not (step and step.bottleneck) or step.peak_percent is None or result.case.scenario.faults:
         return ""
     name = step_name(step.step).split("/", 1)[-1]
     subjects = {SERVERS: f"{name}'s workers are", CPU: f"{name}'s CPU is"}

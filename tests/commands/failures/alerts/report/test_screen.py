@@ -1,22 +1,31 @@
 """The reports of ``gxsim alerts`` and ``gxsim alerts --test``."""
 
 import pytest
+from msgspec import structs
 
 import gxsim
 from gxsim.analysis.base.verdict import Verdict
 from gxsim.analysis.outage.standard_failures import standard_failures
 from gxsim.commands.failures.alerts.result import judge_failure
 from gxsim.commands.report.render import render
+from gxsim.monitoring.diagnosis.alert_tables import AlertFailureRow
 from tests.support.answers import assert_fits_screen, assert_transcript, screen
 
-MISSED = {
-    "from_s": 60,
-    "to_s": 660,
-    "notified_after_s": None,
-    "is_unknown": False,
-    "possible_alerts": (),
-    "services": (),
-}
+MISSED = AlertFailureRow(
+    failure="stop of node a",
+    alerts=(),
+    fires_after_s=None,
+    receiver="",
+    why_not="",
+    prometheus_doubt="",
+    alertmanager_doubt="",
+    from_s=60,
+    to_s=660,
+    notified_after_s=None,
+    is_unknown=False,
+    possible_alerts=(),
+    services=(),
+)
 # Each kind of failure and each outcome in gx: no alert, an alert that reaches no one, and a notification.
 SAMPLED_FAILURES = (
     "node ",
@@ -53,7 +62,7 @@ def sample_failures(state, namespace):
     ],
 )
 def test_a_missed_outage_is_worse_than_a_missed_failure(changes, verdict):
-    assert judge_failure(MISSED | changes) is verdict
+    assert judge_failure(structs.replace(MISSED, **changes)) is verdict
 
 
 @pytest.mark.slow

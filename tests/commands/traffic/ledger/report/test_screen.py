@@ -42,7 +42,7 @@ def test_a_healthy_channel_is_ok_and_has_the_latency_caveat(request, healthy):
     [(1.2, 1.8, "1.2s to 1.8s"), (1.2, 1.21, "1.2s"), (1.2, None, "1.2s to unbounded"), (None, None, "")],
 )
 def test_latency_is_shown_as_a_range(low_s, high_s, text):
-    assert format_latency_range({"low_latency_s": low_s, "high_latency_s": high_s}) == text
+    assert format_latency_range(low_s, high_s) == text
 
 
 def test_a_stall_is_an_outage(request):

@@ -31,9 +31,9 @@ def healthy():
 
 def test_latency_against_load_leads_with_the_current_load_and_the_objective(healthy):
     figure = healthy.plot()
-    lines, saturation_rate = plotted_lines(figure), healthy.bottleneck["saturation_rate"]
+    lines, saturation_rate = plotted_lines(figure), healthy.bottleneck.saturation_rate
     title = " ".join(figure.texts[0].get_text().split())
-    assert title.startswith(f"p99 is {latency(healthy.totals[0]['p99_s'])} at the current load of 50/s")
+    assert title.startswith(f"p99 is {latency(healthy.totals[0].p99_s)} at the current load of 50/s")
     assert f"shop/postgres saturates at {saturation_rate:.0f}/s" in title
     assert figure.axes[0].get_xlabel() == "requests per second"
     assert lines["current load, 50/s"].get_xdata()[0] == pytest.approx(50)
