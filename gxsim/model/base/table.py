@@ -105,7 +105,7 @@ class Row(Struct, frozen=True):
 def _list_columns(row_type: type[Row]) -> Iterator[Column]:
     annotations: dict[str, Any] = {}
     for base in reversed(row_type.__mro__):
-        annotations |= get_annotations(base)
+        annotations |= get_annotations(base, eval_str=True)  # a module may keep its annotations as text
     for name in row_type.__struct_fields__:
         annotation, *texts = get_args(annotations[name])
         yield Column(name.removesuffix("_"), _find_published_type(annotation), *texts)
