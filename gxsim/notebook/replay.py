@@ -2,13 +2,16 @@
 
 from __future__ import annotations  # so that users can read signatures without the imports for type checking
 
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING
+
+from msgspec import structs
 
 from gxsim.analysis.scenario.replay import Replay, replay
 from gxsim.errors import ScenarioError
 from gxsim.loader.case import Case
 from gxsim.notebook.reply import Reply
 from gxsim.report.progress import shown_progress
+from gxsim.simulation.results.replay import ReplaySummaryRow
 
 if TYPE_CHECKING:
     import pandas
@@ -41,7 +44,9 @@ class ReplayReply(Reply[Replay]):
                 raise ScenarioError("compare", f"{name} covers another period; replay the same usage in both")
             totals = reply.answer.totals
             change = _cost_change(self.answer.totals, totals)
-            rows.append({"replay": name, "verdict": str(reply.answer.verdict), "cost_change": change, **totals})
+            rows.append(
+                {"replay": name, "verdict": str(reply.answer.verdict), "cost_change": change, **structs.asdict(totals)}
+            )
         return pandas.DataFrame(rows).set_index("replay")
 
 
@@ -55,7 +60,7 @@ def _period(result: Replay) -> tuple[float, float]:
     return result.case.began_unix_s, result.case.scenario.horizon_s
 
 
-def _cost_change(before: dict[str, Any], after: dict[str, Any]) -> float | None:
-    if before["cost"] is None or after["cost"] is None or before["currency"] != after["currency"]:
+def _cost_change(before: ReplaySummaryRow, after: ReplaySummaryRow) -> float | None:
+    if before.cost is None or after.cost is None or before.currency != after.currency:
         return None
-    return round(after["cost"] - before["cost"], 2)
+    return round(after.cost - before.cost, 2)

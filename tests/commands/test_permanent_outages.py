@@ -15,6 +15,7 @@ from gxsim.report.text.formatting import time_range
 from gxsim.simulation.reasons import Cause
 from gxsim.simulation.results.ranges import UNAVAILABLE
 from tests.support.paths import ROOT
+from tests.support.range_rows import range_row
 
 SHOP = ROOT / "docs/example/shop.yaml"
 
@@ -72,7 +73,7 @@ def test_a_range_of_times_is_open_if_one_has_no_end(endless_s):
 
 
 def test_only_the_infinite_end_of_a_range_of_downtimes_is_permanent():
-    assert span({"measure": UNAVAILABLE, "unit": "duration", "low": 30, "high": math.inf}) == "30s–permanent"
+    assert span(range_row(UNAVAILABLE, "duration", 30, math.inf)) == "30s–permanent"
 
 
 @pytest.mark.parametrize(

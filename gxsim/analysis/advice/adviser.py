@@ -53,7 +53,7 @@ from gxsim.model.spec.suite import Disruption
 from gxsim.simulation.dependencies.graph import CONTROL_PLANE, GROUP
 from gxsim.simulation.reasons import Cause, ReasonCode
 from gxsim.simulation.reasons.broken_components import blames_stopped_component
-from gxsim.simulation.results.unrecovered import UNRECOVERED
+from gxsim.simulation.results.unrecovered import UnrecoveredRow
 from gxsim.util.sentences import join_sentences
 from gxsim.util.units import listed
 lazy from gxsim.analysis.advice.chart_fallback import prefer_writable
@@ -83,12 +83,12 @@ class Adviser:
         judge: Judge,
         *,
         event: Unavailability | None = None,
-        unrecovered: Table | None = None,
+        unrecovered: Table[UnrecoveredRow] | None = None,
         for_pending: Proposal | None = None,
         budget: TrialBudget | None = None,
     ):
         self._judge, self._event = judge, event
-        self._unrecovered = unrecovered or UNRECOVERED.table(())
+        self._unrecovered = unrecovered.records() if unrecovered else []
         self._for_pending = for_pending
         self._case, self._state = judge.classifier.case, judge.classifier.state
         self._for_plan = budget is not None and budget.is_unlimited
@@ -260,9 +260,9 @@ class Adviser:
     def _find_recorded_remedy(self, ref: ObjectRef) -> Proposal | None:
         """Return the remedy that the run has recorded for the pods behind *ref* that are still down at its end."""
         workload = find_workload(self._judge, ref)
-        for pods in self._unrecovered.typed_rows():
-            if pods["workload"] == str(workload) and pods["remedy"]:
-                return _convert_recorded_remedy(pods["remedy"], workload)
+        for pods in self._unrecovered:
+            if pods.workload == str(workload) and pods.remedy:
+                return _convert_recorded_remedy(pods.remedy, workload)
         return None
 
     def _find_place(self, trouble: Trouble, proposal: Proposal) -> FixLocation | None:

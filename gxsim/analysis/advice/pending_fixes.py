@@ -4,6 +4,7 @@ from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import replace
 
 import numpy as np
+from msgspec import structs
 
 from gxsim.analysis.fit.displaced_pods import NodeDisruption
 from gxsim.analysis.fit.outcomes import PendingPods
@@ -20,8 +21,8 @@ from gxsim.kube.state import READY, ClusterState, pod_workload_key
 from gxsim.kube.state.volume_nodes import pinning_volumes
 from gxsim.loader.case import Case
 from gxsim.model.base.table import Table
-from gxsim.model.k8s.names import namespace_in
 from gxsim.model.spec.model import Model
+from gxsim.simulation.results.unrecovered import UNRECOVERED, UnrecoveredRow
 
 
 def propose_for_failures(
@@ -70,10 +71,12 @@ def root_causes_with_fixes(assessment: Assessment | None, event: Unavailability 
     return root_causes_table(assessment.root_causes, lambda cause: str(chooser.propose_node(cause) or ""))
 
 
-def unrecovered_with_fixes(unrecovered: Table, state: ClusterState, case: Case) -> Table:
+def unrecovered_with_fixes(
+    unrecovered: Table[UnrecoveredRow], state: ClusterState, case: Case
+) -> Table[UnrecoveredRow]:
     """Return the table *unrecovered* with a remedy for the pods that fit on no node in the final *state*."""
-    rows = list(unrecovered.typed_rows())
-    stranded = {f"{namespace_in(row['workload'])}/{row['pod']}": row for row in rows if find_fit_error(row["why"])}
+    rows = unrecovered.records()
+    stranded = {row.pod_key: row for row in rows if find_fit_error(row.why)}
     if not stranded:
         return unrecovered
     pods = [pod for pod in state.pending_pods() if state.pod_key(pod) in stranded]
@@ -85,9 +88,10 @@ def unrecovered_with_fixes(unrecovered: Table, state: ClusterState, case: Case) 
     proposals, alone = dict.fromkeys(shared.workloads, shared), WorkloadUnblocker(unblocker)
     for pod in pods:
         row = stranded[state.pod_key(pod)]
-        workload, error = row["workload"], find_fit_error(row["why"])
+        workload, error = row.workload, find_fit_error(row.why)
         assert error is not None
         if workload not in proposals:  # no copy of a node takes it, as with a selector that matches none
             proposals[workload] = alone.propose(Unschedulable.of_pod(state, pod, error, failed), pods)
-        row["remedy"] = replace(proposals[workload], alternative=row["remedy"])  # such as undoing a rollout
-    return unrecovered.schema.table(rows)
+        remedy = replace(proposals[workload], alternative=str(row.remedy))  # such as undoing a rollout
+        stranded[row.pod_key] = structs.replace(row, remedy=remedy)
+    return UNRECOVERED.build(stranded.get(row.pod_key, row) for row in rows)

@@ -35,7 +35,7 @@ from gxsim.loader.apply.immutable_fields import RejectedUpdate
 from gxsim.model.base.notes import ASSUMED, Note
 from gxsim.model.base.table import Column, Table, TableSchema
 from gxsim.model.k8s.names import namespace_in
-from gxsim.simulation.results.node_pools import NEW_NODES, POOL_REFUSALS
+from gxsim.simulation.results.node_pools import NEW_NODES, POOL_REFUSALS, NewNodeRow, PoolRefusalRow
 
 NODES_BEFORE_AND_AFTER = TableSchema(
     "nodes",
@@ -117,8 +117,8 @@ class Difference(CommandResult):
     still_waiting: Table = field(default_factory=lambda: STILL_WAITING.table(()))
     cost: Table = field(default_factory=lambda: COST.table(()))
     final_state: FinalState = field(repr=False, compare=False)
-    new_nodes: Table | None = None
-    pool_refusals: Table | None = None
+    new_nodes: Table[NewNodeRow] | None = None
+    pool_refusals: Table[PoolRefusalRow] | None = None
     drifted_nodes: Table | None = None
     rolled_out: bool = False
     loses_control_plane: bool = False
@@ -177,7 +177,7 @@ class Difference(CommandResult):
 
         tables: dict[str, Any] = {name: filter_table(name) for name in OBJECT_COLUMNS}
         if self.pool_refusals is not None:
-            tables["pool_refusals"] = self.pool_refusals.where(lambda row: namespace_in(row["workload"]) in namespaces)
+            tables["pool_refusals"] = self.pool_refusals.keep(lambda row: namespace_in(row.workload) in namespaces)
         affects_only_others = not len(tables["moves"]) and not self.namespaces <= {*namespaces}
         return replace(self, **tables, rolled_out=self.rolled_out and not affects_only_others)
 
@@ -201,8 +201,8 @@ def compare_placements(
     has_pools = bool(new.state.cluster.node_pools)
     return Difference(
         final_state=FinalState.of_change(old, new),
-        new_nodes=NEW_NODES.table(change.new_nodes) if has_pools else None,
-        pool_refusals=POOL_REFUSALS.table(change.pool_refusals) if has_pools else None,
+        new_nodes=NEW_NODES.build(change.new_nodes) if has_pools else None,
+        pool_refusals=POOL_REFUSALS.build(change.pool_refusals) if has_pools else None,
         drifted_nodes=DRIFTED_NODES.table(list_drifted_nodes(change)) if has_pools or change.drifts else None,
         moves=build_moves_table(old, new),
         nodes=_build_nodes_table(old, new),

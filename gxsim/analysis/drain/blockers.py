@@ -52,7 +52,8 @@ from gxsim.simulation.reasons import Cause, Reason, ReasonCode
 from gxsim.simulation.reasons.broken_components import explain_stopped_component
 from gxsim.simulation.reasons.causes import ADMISSION_CAUSES, UNSEAL
 from gxsim.simulation.results.pod_reasons import PodReasons
-from gxsim.simulation.results.pods import pod_key_in_row
+from gxsim.simulation.results.pods import PODS, PodFateRow
+from gxsim.simulation.results.services import SERVICES
 from gxsim.util.kernels.intervals import at
 lazy from gxsim.analysis.remediation.drain_remedies import pdb_remedy
 
@@ -141,8 +142,7 @@ def find_unpredicted_pods(predicted: Sequence[Obstacle], pods: Table, run: Compl
     Where pods compete for the last capacity, the prediction and the *run* may leave different ones Pending.
     """
     known = {obstacle.pod for obstacle in predicted}
-    outcomes = run.tables["pods"].typed_rows()
-    reasons = {pod_key_in_row(outcome): outcome["why"] for outcome in outcomes if outcome["cause"] == NO_CAPACITY}
+    reasons = {fate.pod_key: fate.why for fate in PODS.read(run.tables) if fate.cause == NO_CAPACITY}
     for row in pods.rows():
         if row["cause"] == NO_CAPACITY and row["until"] == UNCORDON and row["pod"] not in known:
             yield Obstacle(row["node"], row["pod"], NO_CAPACITY, reasons[row["pod"]], remedy="")
@@ -159,35 +159,33 @@ def find_unrecovered_pods(pods: Table, uncordoned: CompletedRun, profile: Schedu
     for row in pods.rows():
         if row["until"] == NOT_ON_UNCORDON:
             outcome = outcomes[row["pod"], row["evicted_s"]]
-            if pod_key_in_row(outcome, "successor") in sealed:
-                yield Obstacle(row["node"], row["pod"], outcome["cause"], Reason(ReasonCode.SEALED), UNSEAL)
+            if outcome.successor_key in sealed:
+                yield Obstacle(row["node"], row["pod"], outcome.cause, Reason(ReasonCode.SEALED), UNSEAL)
                 continue
             why, remedy = (
                 _explain_missing_replacement(uncordoned, profile, outcome),
                 UNCORDON_DOES_NOT_HELP.format(node=shlex.quote(row["node"])),
             )
-            yield Obstacle(row["node"], row["pod"], outcome["cause"], why, remedy)
+            yield Obstacle(row["node"], row["pod"], outcome.cause, why, remedy)
 
 
-def _explain_missing_replacement(
-    run: CompletedRun, profile: SchedulerProfile, outcome: Mapping[str, Any]
-) -> Reason | str:
+def _explain_missing_replacement(run: CompletedRun, profile: SchedulerProfile, outcome: PodFateRow) -> Reason | str:
     """Explain why the replacement of an evicted pod does not run.
 
     *outcome* is the pod's row in the ``pods`` table of *run*.
     """
     state = run.state
-    if outcome["cause"] in ADMISSION_CAUSES:
+    if outcome.cause in ADMISSION_CAUSES:
         names = [pod_workload_key(state, pod) for pod in range(len(state.pod_names))]
-        denial = PodReasons(run.timeline).denial(int(pod_top_owners(state)[names.index(outcome["workload"])]))
-        return explain_denial(denial) if denial else str(outcome["why"])
-    if outcome["cause"] == Cause.LOCAL_IMAGE:
-        return Reason(ReasonCode.IMAGE_IN_NO_REGISTRY, details={"message": str(outcome["why"])})
-    if outcome["cause"] == Cause.CONTROL_PLANE and (stopped := explain_stopped_component(state)):
+        denial = PodReasons(run.timeline).denial(int(pod_top_owners(state)[names.index(outcome.workload)]))
+        return explain_denial(denial) if denial else str(outcome.why)
+    if outcome.cause == Cause.LOCAL_IMAGE:
+        return Reason(ReasonCode.IMAGE_IN_NO_REGISTRY, details={"message": str(outcome.why)})
+    if outcome.cause == Cause.CONTROL_PLANE and (stopped := explain_stopped_component(state)):
         return stopped
-    if outcome["cause"] != NO_CAPACITY:
-        return str(outcome["why"])
-    key = pod_key_in_row(outcome, "successor")
+    if outcome.cause != NO_CAPACITY:
+        return str(outcome.why)
+    key = outcome.successor_key
     pod = next(pod for pod in np.flatnonzero(state.pod_active).tolist() if state.pod_key(pod) == key)
     return why_no_node_fits(state, profile, pod, ()).also(explain_new_node(state, pod))
 
@@ -280,7 +278,7 @@ def find_webhook_outages(state: ClusterState, order: Sequence[int], run: Complet
     *order* holds the indices of the drained nodes. The first replacement pods are created while the endpoint is being
     withdrawn. The simulation admits them, but a real cluster may reject them.
     """
-    down_services = {row["service"] for row in run.tables["services"].rows() if row["none_s"]}
+    down_services = {row.service for row in SERVICES.read(run.tables) if row.none_s}
     services, leaving = (
         {service.key: service for service in state.cluster.services},
         state.pod_ready & np.isin(state.pod_node, order),
@@ -299,7 +297,7 @@ def find_lost_voters(run: CompletedRun, first_node: str) -> Iterator[Obstacle]:
 
     A member that was not evicted is attributed to *first_node*, the name of the first drained node.
     """
-    evicted = {pod_key_in_row(row, "successor"): row["node"] for row in run.tables["pods"].rows()}
+    evicted = {row.successor_key: row.node for row in PODS.read(run.tables)}
     for event in run.timeline.events:
         if event.reason == VOTER_LOST:
             why = Reason(ReasonCode.VOTER_LOST, event.related, {"message": event.message})
@@ -311,16 +309,16 @@ def find_preempted_pods(first_node: str, run: CompletedRun) -> Iterator[Obstacle
 
     It is attributed to the node that its preemptor was evicted from, or else to *first_node*.
     """
-    outcomes = [row for row in run.tables["pods"].rows() if row["evicted_s"] is not None]
-    evicted = {pod_key_in_row(row, "successor"): row for row in outcomes}
+    outcomes = [row for row in PODS.read(run.tables) if row.evicted_s is not None]
+    evicted = {row.successor_key: row for row in outcomes}
     preemptors = {event.name: event.related for event in run.timeline.events if event.reason == "Preempted"}
     for row in outcomes:
-        preemptor = preemptors.get(pod_key_in_row(row))
-        if preemptor and row["serving_s"] is None and row["outcome"] != "no longer wanted":
-            origin = evicted.get(preemptor, {"node": first_node, "workload": preemptor})
-            node = origin["node"]
-            why = Reason(ReasonCode.PREEMPTED_AND_PENDING, origin["workload"], {"node": row["node"]})
-            yield Obstacle(node, pod_key_in_row(row), PREEMPTED, why, remedy="")
+        preemptor = preemptors.get(row.pod_key)
+        if preemptor and row.serving_s is None and row.outcome != "no longer wanted":
+            origin = evicted.get(preemptor)
+            node, workload = (origin.node, origin.workload) if origin else (first_node, preemptor)
+            why = Reason(ReasonCode.PREEMPTED_AND_PENDING, workload, {"node": row.node})
+            yield Obstacle(node, row.pod_key, PREEMPTED, why, remedy="")
 
 
 def find_out_of_memory_pods(start: SimulationStart, first_node: str, run: CompletedRun) -> Iterator[Obstacle]:

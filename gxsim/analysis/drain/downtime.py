@@ -159,8 +159,8 @@ def measure_services(
     """Measure each Service that is down or at risk in *outages*, worst first. *turns* are the node upgrades, if any."""
     by_service = {outage.name: outage for outage in outages if outage.kind is OutageKind.SERVICE}
     services = []
-    for explanation in outage_table(health, map(_longest_part, by_service.values()), BEGIN_S).rows():
-        outage = by_service[explanation["object"]]
+    for explanation in outage_table(health, map(_longest_part, by_service.values()), BEGIN_S).records():
+        outage = by_service[explanation.object]
         unhealthy = health.intervals(outage.vertex, BEGIN_S) if outage.is_certain else ()
         at_risk = [interval for interval in unhealthy if interval.state == MAY_FAIL]
         service = ServiceDowntime(
@@ -168,9 +168,9 @@ def measure_services(
             is_certain=outage.is_certain,
             downtime=measure_downtime(health.timeline, outage.intervals, turns),
             at_risk_s=measure_downtime(health.timeline, at_risk, turns).slowest_s,
-            needs=explanation["needs"],
-            why=explanation["why"],
-            first_cause=explanation["first_cause"],
+            needs=explanation.needs,
+            why=str(explanation.why),
+            first_cause=explanation.first_cause,
         )
         services.append(service)
     return _sort_worst_first(services)

@@ -5,6 +5,7 @@ from dataclasses import replace
 from functools import partial
 
 import numpy as np
+from msgspec import structs
 
 from gxsim.analysis.advice.advice_tables import AdviceTables
 from gxsim.analysis.after.final_state import FinalState
@@ -252,7 +253,7 @@ def _simulate_plan(
     pods, unrecovered = build_eviction_table(drains.run, BEGIN_S), list[Obstacle]()
     health, uncordoned = Health(drains.run.timeline, case.model), None
     observed = observe_drain_run(start, drains.run, health, pods_on_nodes(state, order))
-    failing = FAILING.table(build_failing_rows(health, observed.new_outages))
+    failing = FAILING.build(build_failing_rows(health, observed.new_outages))
     denied = find_permanent_policy_outages(health, failing)
     if NOT_ON_UNCORDON in pods.columns["until"] or has_pending_voter(health) or denied:
         uncordoned = simulate_uncordon(start, order, drains, timeout_s)
@@ -284,8 +285,10 @@ def _simulate_plan(
     if uncordoned and denied:
         after = Health(uncordoned.timeline, case.model).states
         denied = {vertex: cause for vertex, cause in denied.items() if after.overall(vertex).states[-1] >= MAY_FAIL}
-        causes = {(vertex.kind, vertex.key): cause for vertex, cause in denied.items()}
-        failing = FAILING.table(row | causes.get((row["kind"], row["object"]), {}) for row in failing.typed_rows())
+        causes = {(vertex.kind, vertex.key): cause._asdict() for vertex, cause in denied.items()}
+        failing = FAILING.build(
+            structs.replace(row, **causes.get((row.kind, row.object), {})) for row in failing.records()
+        )
     plan = build_drain_plan(
         state, order, drains, pods, obstacles, simulate_fixed_duration_s(start, order, timeout_s, blocking)
     )

@@ -7,6 +7,7 @@ from dataclasses import dataclass, field, replace
 from typing import Any
 
 import numpy as np
+from msgspec import structs
 
 from gxsim.analysis.drain.blockers import BEGIN_S, OBSTACLES, WITHOUT_CONTROLLER, Obstacle
 from gxsim.analysis.drain.drain_run import DrainSequence
@@ -38,7 +39,10 @@ from gxsim.simulation.dependencies.health import Health
 from gxsim.simulation.dependencies.outages import Outage, OutageKind, called_or_dependent
 from gxsim.simulation.dependencies.propagation import MAY_FAIL
 from gxsim.simulation.raft.control_plane_roles import control_plane_roles
-from gxsim.simulation.results.health import FAILING, outage_table
+from gxsim.simulation.results.health import FAILING, FailingRow, outage_table
+from gxsim.simulation.results.node_pools import NewNodeRow, PoolRefusalRow
+from gxsim.simulation.results.ranges import RangeRow
+from gxsim.simulation.results.services import SERVICES
 
 DRAINS = TableSchema(
     "drains",
@@ -136,15 +140,15 @@ class DrainPlan(MaintenancePlan):
     obstacles: Table
     pods: Table
     services: Table
-    failing: Table = field(default_factory=lambda: FAILING.table(()))
+    failing: Table[FailingRow] = field(default_factory=lambda: FAILING.build(()))
     still_refused: frozenset[Vertex] = frozenset()
-    new_nodes: Table | None = None
-    pool_refusals: Table | None = None
+    new_nodes: Table[NewNodeRow] | None = None
+    pool_refusals: Table[PoolRefusalRow] | None = None
     helped_s: float | None = None
     away: Table = field(default_factory=lambda: SERVICES_AWAY.table(()))
     pending: Table = field(default_factory=lambda: PENDING_AT_END.table(()))
     seed: int = 0
-    ranges: Table | None = None
+    ranges: Table[RangeRow] | None = None
     only_control_plane_node: str = ""
     pool: str = ""
     fastest_helped_s: float | None = None
@@ -202,14 +206,16 @@ def with_outages(plan: DrainPlan, run: ObservedRun, obstacles: Sequence[Obstacle
     )
 
 
-def build_failing_rows(health: Health, outages: Sequence[Outage]) -> Iterator[dict[str, Any]]:
+def build_failing_rows(health: Health, outages: Sequence[Outage]) -> Iterator[FailingRow]:
     """Yield the rows of the ``failing`` table, with times since the start of the plan."""
     vertices = {(vertex.kind, vertex.key): vertex for vertex in called_or_dependent(health)}
     listed = [outage for outage in outages if (outage.vertex.kind, outage.name) in vertices]
-    for row in outage_table(health, listed, BEGIN_S).typed_rows():
-        if health.states.overall(vertices[row["kind"], row["object"]]).states[-1] == MAY_FAIL:
-            row["may_fail_s"] = math.inf
-        yield row | {end: _since_begin_s(row[end]) for end in ("from_s", "to_s")}
+    for row in outage_table(health, listed, BEGIN_S).records():
+        ends_at_risk = health.states.overall(vertices[row.kind, row.object]).states[-1] == MAY_FAIL
+        may_fail_s = math.inf if ends_at_risk else row.may_fail_s
+        yield structs.replace(
+            row, may_fail_s=may_fail_s, from_s=_since_begin_s(row.from_s), to_s=_since_begin_s(row.to_s)
+        )
 
 
 def widen_drain_plan(plan: DrainPlan, other: DrainPlan, *, is_run: bool) -> DrainPlan:
@@ -323,24 +329,24 @@ def build_drain_plan(
 
 def _build_interrupted_table(state: ClusterState, order: Sequence[int], run: CompletedRun, pods: Table) -> Table:
     """Tabulate the Services that go down in *run*, which drains the nodes in *order*. *pods* is its eviction table."""
-    down = [row for row in run.tables["services"].rows() if row["none_s"]]
+    down = [row for row in SERVICES.read(run.tables) if row.none_s]
     elsewhere = state.pod_active & state.pod_ready & ~np.isin(state.pod_node, order)
     earlier = _describe_new_node_recovery(state, pods)
-    remarks = failover_remarks(state, {row["service"] for row in down}, elsewhere)
+    remarks = failover_remarks(state, {row.service for row in down}, elsewhere)
     earlier |= {service: str(remark) for service, remark in remarks.items()}
     until = find_service_recovery(state, pods)
     series = service_series(run.timeline) if down else []
     degraded = {counts.name for counts in series if 0 < counts.answering[-1] < counts.expected[-1]}
     interrupted = []
     for row in down:
-        name, is_permanent = row["service"], row["none_to_s"] is None
-        none_s = math.inf if is_permanent else row["none_s"]
+        name, is_permanent = row.service, row.none_to_s is None
+        none_s = math.inf if is_permanent else row.none_s
         recovery = until.get(name, UNCORDON) if is_permanent else ""
         interrupted.append(
             {
                 "service": name,
                 "none_s": none_s,
-                "degraded_s": math.inf if name in degraded else row["degraded_s"],
+                "degraded_s": math.inf if name in degraded else row.degraded_s,
                 "lasts": is_permanent,
                 "earlier": earlier.get(name, ""),
                 "until": recovery,

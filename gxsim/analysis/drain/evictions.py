@@ -2,7 +2,6 @@
 
 import math
 from operator import itemgetter
-from typing import Any
 
 import numpy as np
 
@@ -15,7 +14,7 @@ from gxsim.kube.state.selection import service_pod_mask
 from gxsim.model.base.table import Column, Table, TableSchema
 from gxsim.simulation.reasons import Cause
 from gxsim.simulation.results.jobs import job_ends
-from gxsim.simulation.results.pods import ReplacementMatcher, pod_key_in_row
+from gxsim.simulation.results.pods import PODS, PodFateRow, ReplacementMatcher
 from gxsim.util.kernels.intervals import at
 
 EVICTIONS = TableSchema(
@@ -56,8 +55,8 @@ def build_eviction_table(run: CompletedRun, begin_s: float, uncordoned: Complete
     """
     state, outcomes = run.state, index_pod_outcomes(run, begin_s)
     after_uncordon = index_pod_outcomes(uncordoned, begin_s) if uncordoned else {}
-    recovered = {key for key, outcome in after_uncordon.items() if outcome["serving_s"] is not None}
-    replacements, taken = ReplacementMatcher(state), {pod_key_in_row(row, "successor") for row in outcomes.values()}
+    recovered = {key for key, outcome in after_uncordon.items() if outcome.serving_s is not None}
+    replacements, taken = ReplacementMatcher(state), {row.successor_key for row in outcomes.values()}
     replacements.taken[:] = [state.pod_key(pod) in taken for pod in range(len(state.pod_names))]
     rows = []
     for pod, evicted_s in find_evicted_pods(run).items():
@@ -78,11 +77,11 @@ def build_eviction_table(run: CompletedRun, begin_s: float, uncordoned: Complete
             if replacement == PENDING and _is_job_failed_by_eviction(run, pod, evicted_s):
                 row |= {"outcome": "stuck", "cause": Cause.FAILED_JOB, "until": NEVER}
         else:
-            row |= {name: outcome[name] for name in ("successor_node", "without_s", "outcome", "cause")}
-            row["serving_s"] = None if outcome["serving_s"] is None else outcome["serving_s"] - begin_s
-            if outcome["cause"] == "nothing fits" and is_fargate_pod(state, pod):
+            row |= {name: getattr(outcome, name) for name in ("successor_node", "without_s", "outcome", "cause")}
+            row["serving_s"] = None if outcome.serving_s is None else outcome.serving_s - begin_s
+            if outcome.cause == "nothing fits" and is_fargate_pod(state, pod):
                 row |= {"outcome": NEW_NODE, "cause": NEW_NODE}
-        if outcome is not None and outcome["serving_s"] is None and outcome["outcome"] != "no longer wanted":
+        if outcome is not None and outcome.serving_s is None and outcome.outcome != "no longer wanted":
             if key in recovered or row["cause"] == NEW_NODE or is_recreated_with_node(state, pod):
                 row["until"] = UNCORDON
             elif row["cause"] in PERMANENT_CAUSES:
@@ -131,10 +130,10 @@ def find_service_recovery(state: ClusterState, pods: Table) -> dict[str, str]:
     return until_by_service
 
 
-def index_pod_outcomes(run: CompletedRun, begin_s: float) -> dict[tuple[str, float], dict[str, Any]]:
+def index_pod_outcomes(run: CompletedRun, begin_s: float) -> dict[tuple[str, float], PodFateRow]:
     """Index the deleted pods in the ``pods`` table of *run* by pod key and deletion time since *begin_s*."""
-    rows = (row for row in run.tables["pods"].rows() if row["evicted_s"] is not None)
-    return {(pod_key_in_row(row), row["evicted_s"] - begin_s): row for row in rows}
+    fates = PODS.read(run.tables)
+    return {(fate.pod_key, fate.evicted_s - begin_s): fate for fate in fates if fate.evicted_s is not None}
 
 
 def find_evicted_pods(run: CompletedRun) -> dict[int, float]:

@@ -21,7 +21,7 @@ from gxsim.kube.state import NO_OWNER
 from gxsim.model.base.table import Column, Table, TableSchema
 from gxsim.model.k8s.cluster import Cluster
 from gxsim.simulation.results.job_pods import JobPods
-from gxsim.simulation.results.jobs import ASSUMED_RUN, assumed_run_s, job_rows
+from gxsim.simulation.results.jobs import JOBS, JobOutcomeRow, assumed_run_s, job_rows
 
 DRAIN_JOBS = TableSchema(
     "drain_jobs",
@@ -33,7 +33,7 @@ DRAIN_JOBS = TableSchema(
         Column("fewest_failed", int, "Minimum over all simulated pod timings and seeds"),
         Column("most_failed", int, "Maximum"),
         Column("runs_failed", int, "Runs in which one fails"),
-        ASSUMED_RUN,
+        JOBS["assumed_run_s"],
     ),
     given_by=("gxsim drain", "gxsim drain --all"),
 )
@@ -52,12 +52,12 @@ def affordable_jobs_s(cluster: Cluster) -> float:
 def find_failed_jobs(run: ObservedRun) -> Table:
     """Build the ``drain_jobs`` table: the Jobs that fail in *run* but not in its baseline."""
     failed = set(run.derive(failed_jobs_table).columns["job"])
-    jobs_by_owner = defaultdict[tuple[str, str], list[dict[str, Any]]](list)
+    jobs_by_owner = defaultdict[tuple[str, str], list[JobOutcomeRow]](list)
     for job in job_rows(JobPods(run.timeline), run.case.model).values() if failed else ():
-        if (name := job["job"]) in failed:
-            jobs_by_owner[("CronJob", job["cron_job"]) if job["cron_job"] else ("Job", name)].append(job)
+        if (name := job.job) in failed:
+            jobs_by_owner[("CronJob", job.cron_job) if job.cron_job else ("Job", name)].append(job)
     return DRAIN_JOBS.table(
-        {"object": name, "kind": kind, "runs_failed": 1, "assumed_run_s": jobs[0]["assumed_run_s"]}
+        {"object": name, "kind": kind, "runs_failed": 1, "assumed_run_s": jobs[0].assumed_run_s}
         | dict.fromkeys(("failed", "fewest_failed", "most_failed"), len(jobs))
         for (kind, name), jobs in jobs_by_owner.items()
     )

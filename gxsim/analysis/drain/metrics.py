@@ -15,6 +15,7 @@ from gxsim.simulation.results.ranges import (
     OBSTACLE,
     UNAVAILABLE,
     MetricKey,
+    RangeRow,
     RunMetrics,
     flag_metric,
     range_table,
@@ -47,7 +48,7 @@ def collect_run_metrics(
     return {MetricKey(DRAIN, "all nodes", DURATION): duration_s} | times_s | dict.fromkeys(harms, 1.0)
 
 
-def build_ranges_table(by_seed: Mapping[int, Mapping[MetricKey, float | None]]) -> Table:
+def build_ranges_table(by_seed: Mapping[int, Mapping[MetricKey, float | None]]) -> Table[RangeRow]:
     """Build the ``ranges`` table from the metrics of each seed. Durations that are infinite in any run are omitted."""
     infinite = {metric for metrics in by_seed.values() for metric, time_s in metrics.items() if time_s is None}
     finite: dict[int, RunMetrics] = {

@@ -27,7 +27,8 @@ from gxsim.analysis.runs.runner import CompletedRun
 from gxsim.model.base.object_ref import ObjectRef
 from gxsim.model.base.table import Column, Table, TableSchema
 from gxsim.simulation.dependencies.graph import ENTRY, GROUP
-from gxsim.simulation.results.pods import pod_key_in_row
+from gxsim.simulation.results.node_pools import NewNodeRow, PoolRefusalRow
+from gxsim.simulation.results.ranges import RangeRow
 from gxsim.simulation.upgrade import REBOOTED, REPLACED, NodeUpgrade, blocked_s
 
 NOT_READY = "not Ready"
@@ -97,9 +98,9 @@ class UpgradePlan(MaintenancePlan):
     is_away_assumed: bool
     beginning: InputSummary
     seed: int
-    ranges: Table | None = None
-    new_nodes: Table | None = None
-    pool_refusals: Table | None = None
+    ranges: Table[RangeRow] | None = None
+    new_nodes: Table[NewNodeRow] | None = None
+    pool_refusals: Table[PoolRefusalRow] | None = None
     unguarded: Mapping[str, tuple[str, ...]] = field(default_factory=dict)
     sealed_stores: tuple[SealedStore, ...] = ()
     is_partial: bool = False
@@ -159,7 +160,7 @@ def build_upgrade_evictions(run: CompletedRun) -> Table:
     for row in rows:
         row |= as_range(without_s=None)
         if row["until"] == NOT_ON_UNCORDON:
-            replacement = pod_key_in_row(outcomes[row["pod"], row["evicted_s"]], "successor")
+            replacement = outcomes[row["pod"], row["evicted_s"]].successor_key
             if last_s.get(replacement, 0.0) > row["evicted_s"]:
                 row |= {"until": "", "cause": "", "without_s": None}
     return EVICTIONS.table(rows)

@@ -49,7 +49,7 @@ from gxsim.simulation.dependencies.health import Health
 from gxsim.simulation.raft.members import member_nodes
 from gxsim.simulation.reasons import Reason, ReasonCode
 from gxsim.simulation.reasons.causes import UNSEAL
-from gxsim.simulation.results.pods import pod_key_in_row
+from gxsim.simulation.results.pods import PodFateRow
 from gxsim.simulation.upgrade import REPLACED, NodeUpgrade, RollingUpgrade
 from gxsim.util.progress import SIMULATE, step
 from gxsim.util.rng import Streams
@@ -273,7 +273,7 @@ def _find_eviction_obstacles(order: UpgradeOrder, simulated: UpgradeRun, pods: T
     Pods that stay down after their node returns are left to ``find_unrecovered_pods``.
     """
     state, batches = simulated.run.state, {node: batch for batch in order.batches for node in batch}
-    outcomes = {(row["node"], pod_key_in_row(row)): row for row in index_pod_outcomes(simulated.run, BEGIN_S).values()}
+    outcomes = {(fate.node, fate.pod_key): fate for fate in index_pod_outcomes(simulated.run, BEGIN_S).values()}
     unrecovered = {(row["node"], row["pod"]) for row in pods.rows() if row["until"] == NOT_ON_UNCORDON}
     scheduling_failures = defaultdict[str, list[Event]](list)
     for event in simulated.run.timeline.events:
@@ -290,14 +290,14 @@ def _find_eviction_obstacles(order: UpgradeOrder, simulated: UpgradeRun, pods: T
                     yield obstacle
 
 
-def _find_fit_error(outcome: Mapping[str, Any], scheduling_failures: Mapping[str, Sequence[Event]]) -> FitError | None:
+def _find_fit_error(outcome: PodFateRow, scheduling_failures: Mapping[str, Sequence[Event]]) -> FitError | None:
     """Return the scheduler's error for a pod's replacement, or None if the replacement was scheduled promptly.
 
     *outcome* is the pod's row in the ``pods`` table. *scheduling_failures* holds the FailedScheduling events by pod
     key.
     """
-    bound_s = math.inf if outcome["bound_s"] is None else outcome["bound_s"]
-    if outcome["created_s"] is None or bound_s - outcome["created_s"] < MAX_SCHEDULER_BACKOFF_S:
+    bound_s = math.inf if outcome.bound_s is None else outcome.bound_s
+    if outcome.created_s is None or bound_s - outcome.created_s < MAX_SCHEDULER_BACKOFF_S:
         return None
-    events = scheduling_failures.get(pod_key_in_row(outcome, "successor"), ())
-    return next((event.fit_error for event in events if (event.last_s or event.time_s) >= outcome["created_s"]), None)
+    events = scheduling_failures.get(outcome.successor_key, ())
+    return next((event.fit_error for event in events if (event.last_s or event.time_s) >= outcome.created_s), None)

@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING, Any
 
 from gxsim.analysis.placement.place import Placed
 from gxsim.simulation.dependencies.graph import SERVICE, Vertex
+from gxsim.simulation.results.node_pools import NewNodeRow, PoolRefusalRow
 
 if TYPE_CHECKING:
     from gxsim.analysis.edits.rollout_orders import RolloutOrders
@@ -77,8 +78,8 @@ class RolloutResult:
     held: Rows = ()
     preempted: Rows = ()
     preemptors: tuple[tuple[KindAndName, Preemptor], ...] = ()  # each preempted workload, and what preempts it
-    new_nodes: Rows = ()
-    pool_refusals: Rows = ()  # of the pods that stay Pending
+    new_nodes: tuple[NewNodeRow, ...] = ()
+    pool_refusals: tuple[PoolRefusalRow, ...] = ()  # of the pods that stay Pending
     drifts: tuple[NodeDrift, ...] = ()
     interruptions: tuple[RolloutInterruption, ...] = ()
     baseline_interruptions: tuple[RolloutInterruption, ...] = ()  # these also occur without the change

@@ -220,7 +220,7 @@ def summarise_rollout(
         preempted=tuple({"workload": subject, "pods": pods} for subject, pods in preempted.items()),
         preemptors=tuple(run.list_preemptors()) if run else (),
         new_nodes=tuple(new_node_rows(run.state)) if run else (),
-        pool_refusals=tuple(final_refusal_table(run.state).typed_rows()) if run else (),
+        pool_refusals=tuple(final_refusal_table(run.state).records()) if run else (),
         interruptions=tuple(sorted(gaps.values(), key=lambda gap: gap.name)),
         baseline_interruptions=tuple(baseline),
         unprobed=tuple(sorted(impact.name for impact in unprobed)),

@@ -18,6 +18,7 @@ from gxsim.model.base.notes import ABOUT_PATHS, ASSUMED, GapReason, NoGap, Note
 from gxsim.model.k8s.cluster import Cluster
 from gxsim.model.spec.model import Model
 from gxsim.simulation.dependencies.delays import user_delays
+from gxsim.simulation.results.scalings import SCALINGS
 from gxsim.util.units import counted
 
 HPA_SETTLING_S = 1800.0  # assumed: six times the default window for scaling down
@@ -120,8 +121,7 @@ def _settle_hpas(case: Case) -> Case:
     scenario = replace(case.scenario, horizon_s=HPA_SETTLING_S, faults=(), data_plane=(), expect=())
     populations = tuple(replace(users, bursts=()) for users in case.model.populations)
     tables = simulate(replace(case, scenario=scenario, model=replace(case.model, populations=populations))).tables
-    scalings = tables["scalings"].where(lambda row: row["replicas"] != row["replicas_before"]).columns
-    settled = dict(zip(scalings["autoscaler"], scalings["replicas"], strict=True))
+    settled = {row.autoscaler: row.replicas for row in SCALINGS.read(tables) if row.replicas != row.replicas_before}
     scales, notes = [], []
     for hpa in case.cluster.autoscalers:
         if hpa.key in settled:

@@ -15,6 +15,7 @@ from gxsim.model.base.table import Table
 from gxsim.model.k8s.cluster import SCALABLE_KINDS
 from gxsim.simulation.dependencies.graph import CONTROL_PLANE, GROUP, SERVICE
 from gxsim.simulation.dependencies.outages import CALLED_KINDS
+from gxsim.simulation.results.health import FailingRow
 
 # Values of the column ``loss``.
 ONE_NODE, TWO_NODES, ZONES, REGIONS, SPOT_POOLS = "1 node", "2 nodes", "zone", "region", "spot"
@@ -82,7 +83,7 @@ class Damage:
         return sum(entry.pods for entry in missing if entry.kind in SCALABLE_KINDS)
 
     @property
-    def causes(self) -> tuple[Mapping[str, Any], ...]:
+    def causes(self) -> tuple[FailingRow, ...]:
         """The rows of the table ``failing``, if they were measured."""
         return tuple(self.metrics.get("failing", ()))
 

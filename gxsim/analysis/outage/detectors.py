@@ -29,6 +29,7 @@ from gxsim.simulation.dependencies.graph import (
 )
 from gxsim.simulation.dependencies.propagation import DEGRADED, is_selector
 from gxsim.simulation.dependencies.root_cause import RootCauseFinder
+from gxsim.simulation.results.denied_connections import DeniedConnectionRow
 lazy from gxsim.analysis.outage.denied_connections import (
     denied_connections_table,
     identify_connection,
@@ -73,23 +74,23 @@ def detect_lost_dependencies(run: ObservedRun) -> Iterator[Impact]:
 def detect_denied_connections(run: ObservedRun) -> Iterator[Impact]:
     """Yield the connections that NetworkPolicies newly deny."""
     denied = run.derive(find_new_denials)
-    for link in denied.typed_rows() if denied else ():
+    for link in denied.records() if denied else ():
         yield denial_impact(link, run.namespace)
 
 
-def find_new_denials(run: ObservedRun) -> Table | None:
+def find_new_denials(run: ObservedRun) -> Table[DeniedConnectionRow] | None:
     """Tabulate the connections that NetworkPolicies deny in *run* but not in its baseline; None without policies."""
     if not run.health.denials:
         return None
     denied = later_denials_table(run)
-    denied = denied.where(lambda row: any(is_in_namespace(row[end], run.namespace) for end in ("caller", "target")))
+    denied = denied.keep(lambda row: any(is_in_namespace(end, run.namespace) for end in (row.caller, row.target)))
     if not (len(denied) and run.baseline):
         return denied
-    in_baseline = set(map(identify_connection, run.baseline.derive(_find_denials).rows()))
-    return denied.where(lambda row: identify_connection(row) not in in_baseline)
+    in_baseline = set(map(identify_connection, run.baseline.derive(_find_denials).records()))
+    return denied.keep(lambda row: identify_connection(row) not in in_baseline)
 
 
-def _find_denials(run: ObservedRun) -> Table:
+def _find_denials(run: ObservedRun) -> Table[DeniedConnectionRow]:
     return denied_connections_table(run.case, run.health)[0]
 
 

@@ -261,7 +261,7 @@ class MissedSchedule(NamedTuple):
 
     due: int
     skipped: int
-    most_late_s: float
+    most_late_s: float | None
 
 
 # ---- payloads: requests and connections ---------------------------------------------------------------------------

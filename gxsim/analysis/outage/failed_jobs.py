@@ -22,7 +22,8 @@ from gxsim.model.base.object_ref import ObjectRef
 from gxsim.model.base.table import Column, Table, TableSchema
 from gxsim.model.k8s.job import FAILURE_TARGET
 from gxsim.model.k8s.names import is_in_namespace
-from gxsim.simulation.results.cron_jobs import job_tables
+from gxsim.simulation.results.cron_jobs import CronJobRow, job_tables
+from gxsim.simulation.results.jobs import JobOutcomeRow
 
 JOB_FAILURE_FIELDS = {  # the Job field behind each reason of the condition Failed
     "BackoffLimitExceeded": "backoffLimit",
@@ -134,34 +135,37 @@ def _find_possible_job_failures(failure: SimulatedFailure) -> dict[str, Event]:
     return {top_owners[name].key: event for name, event in events.items() if event.reason != "DeadlineExceeded"}
 
 
-def scoped_job_tables(failure: SimulatedFailure, run: ObservedRun) -> list[Table]:
+def scoped_job_tables(failure: SimulatedFailure, run: ObservedRun) -> tuple[Table[JobOutcomeRow], Table[CronJobRow]]:
     """Build the tables ``jobs`` and ``cron_jobs`` of *run*, limited to the failure's namespace."""
     case = failure.start.case
-    return [
-        table.schema.table(row for row in table.rows() if is_in_namespace(row[name], failure.namespace))
-        for table, name in zip(
-            job_tables(run.timeline, case.model, case.began_unix_s), ("job", "cron_job"), strict=True
-        )
-    ]
+    jobs, cron_jobs = job_tables(run.timeline, case.model, case.began_unix_s)
+    return (
+        jobs.keep(lambda row: is_in_namespace(row.job, failure.namespace)),
+        cron_jobs.keep(lambda row: is_in_namespace(row.cron_job, failure.namespace)),
+    )
 
 
-def find_affected_jobs(failure: SimulatedFailure, jobs: Table, cron_jobs: Table) -> frozenset[str]:
+def find_affected_jobs(
+    failure: SimulatedFailure, jobs: Table[JobOutcomeRow], cron_jobs: Table[CronJobRow]
+) -> frozenset[str]:
     """Return the names of the CronJobs and standalone Jobs whose problems differ from those in the baseline."""
     problems = _count_job_problems(jobs, cron_jobs)
     in_baseline = _count_job_problems(*scoped_job_tables(failure, failure.baseline)) if problems else {}
     return frozenset(name for name in problems if problems[name] != in_baseline.get(name))
 
 
-def _count_job_problems(jobs: Table, cron_jobs: Table) -> dict[str, Counter[tuple[str, str]]]:
+def _count_job_problems(
+    jobs: Table[JobOutcomeRow], cron_jobs: Table[CronJobRow]
+) -> dict[str, Counter[tuple[str, str]]]:
     """Count failures, skipped starts and late starts by (outcome, reason), per CronJob or standalone Job."""
     problems = defaultdict[str, Counter[tuple[str, str]]](Counter)
-    for job in jobs.rows():
-        if job["why"] or job["failed_pods"]:
-            problems[job["cron_job"] or job["job"]][job["outcome"], job["why"]] += 1
-    for cron in cron_jobs.rows():
-        for column in ("skipped", "late"):
-            if cron[column] and not cron["skipped_suspended"]:
-                problems[cron["cron_job"]][column, cron[f"why_{column}"]] = cron[column]
+    for job in jobs.records():
+        if job.why or job.failed_pods:
+            problems[job.cron_job or job.job][job.outcome, job.why] += 1
+    for cron in cron_jobs.records():
+        for problem, count, why in (("skipped", cron.skipped, cron.why_skipped), ("late", cron.late, cron.why_late)):
+            if count and not cron.skipped_suspended:
+                problems[cron.cron_job][problem, why] = count
     return problems
 
 

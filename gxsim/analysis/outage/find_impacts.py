@@ -9,7 +9,9 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace
 from functools import cached_property
 from itertools import pairwise
-from typing import Any, NamedTuple
+from typing import NamedTuple
+
+from msgspec import structs
 
 from gxsim.analysis.base.verdict import Verdict
 from gxsim.analysis.outage.effects import DeniedLink, Effect, Meaning, OtherRuns, Overloaded
@@ -53,7 +55,9 @@ from gxsim.simulation.dependencies.propagation import FAILS, MAY_FAIL, is_select
 from gxsim.simulation.dependencies.root_cause import CausalStep, RootCauseFinder, immediate_reason
 from gxsim.simulation.reasons import Reason, ReasonCode
 from gxsim.simulation.results import ranges
+from gxsim.simulation.results.denied_connections import DeniedConnectionRow
 from gxsim.simulation.results.pod_reasons import PodReasons
+from gxsim.simulation.results.ranges import RangeRow
 from gxsim.simulation.results.scope import is_in_scope
 
 MIN_PROLONGATION_S = 60.0  # assumed: a shorter wait for a dependency is part of starting up
@@ -271,13 +275,17 @@ def judge_preexisting(
             yield replace(impact, is_incident=has_failed_nodes and impact.outage.start_s <= from_s)
 
 
-def denial_impact(link: Mapping[str, Any], namespace: str) -> Impact:
+def denial_impact(link: DeniedConnectionRow, namespace: str) -> Impact:
     """Return the impact of a row of the table ``refused_connections``. It concerns the namespaces at both ends."""
-    caller, target = str(link["caller"]), str(link["target"])
-    end = caller if namespace in ("", object_ref(caller).namespace) else target
-    denial = DeniedLink(caller, target, link["port"], link["policy"], link["source"], link["from_s"])
+    end = link.caller if namespace in ("", object_ref(link.caller).namespace) else link.target
+    denial = DeniedLink(link.caller, link.target, link.port, link.policy, link.source, link.from_s)
     return Impact(
-        object_ref(end), Effect.DENIED, link["why"], denial, is_inferred=not link["is_certain"], extra_details=link
+        object_ref(end),
+        Effect.DENIED,
+        link.why,
+        denial,
+        is_inferred=not link.is_certain,
+        extra_details=structs.asdict(link),
     )
 
 
@@ -308,20 +316,20 @@ def with_order_shares(impacts: Sequence[Impact], races: Table) -> tuple[Impact, 
     return tuple(shared)
 
 
-def other_run_impacts(metrics: Table | None, runs: int) -> Iterator[Impact]:
+def other_run_impacts(metrics: Table[RangeRow] | None, runs: int) -> Iterator[Impact]:
     """Yield what occurs in some of *runs* but not in the first. *metrics* is the table ``ranges``, if any."""
-    for metric in metrics.rows() if metrics else ():
-        verdict = OTHER_RUN_VERDICTS.get(metric["measure"])
-        if verdict and metric["high"] and not metric["first"] and metric["kind"] != ranges.EXPECTATION:
-            kind = metric["kind"] if metric["kind"] in (SERVICE, GROUP, CHANNEL, PATH, CONTROL_PLANE.kind) else WORKLOAD
-            downtimes_s = {Verdict.OUTAGE: metric["high"], Verdict.PERMANENT_OUTAGE: math.inf}
-            subject = object_ref(metric["object"], kind)
+    for metric in metrics.records() if metrics else ():
+        verdict = OTHER_RUN_VERDICTS.get(metric.measure)
+        if verdict and metric.high and not metric.first and metric.kind != ranges.EXPECTATION:
+            kind = metric.kind if metric.kind in (SERVICE, GROUP, CHANNEL, PATH, CONTROL_PLANE.kind) else WORKLOAD
+            downtimes_s = {Verdict.OUTAGE: metric.high, Verdict.PERMANENT_OUTAGE: math.inf}
+            subject = object_ref(metric.object, kind)
             yield Impact(
                 subject,
                 Effect.IN_OTHER_RUNS,
                 "",
-                OtherRuns(metric["measure"], runs, metric["runs_above_zero"], metric["high_seed"]),
-                extra_details=metric,
+                OtherRuns(metric.measure, runs, metric.runs_above_zero, metric.high_seed),
+                extra_details=structs.asdict(metric),
                 downtime_s=downtimes_s.get(verdict),
                 severity=verdict,
             )

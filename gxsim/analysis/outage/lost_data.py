@@ -64,7 +64,7 @@ class LostData:
         for pod, fate in self.failure.rescheduled.items():
             if paths := required_paths(self.state, pod):
                 neighbours = np.flatnonzero(
-                    state.pod_active & (state.pod_node == state.node_index[fate["successor_node"]])
+                    state.pod_active & (state.pod_node == state.node_index[fate.successor_node])
                 )
                 present = {path for other in neighbours.tolist() for path in required_paths(state, other)}
                 missing[pod] = [path for path in paths if path not in present]
@@ -72,7 +72,7 @@ class LostData:
 
     def required_paths_by_workload(self) -> dict[str, list[str]]:
         """Return the hostPaths that replacement pods need and their new node may lack, by workload."""
-        return {self.failure.rescheduled[pod]["workload"]: paths for pod, paths in self.required_paths_by_pod.items()}
+        return {self.failure.rescheduled[pod].workload: paths for pod, paths in self.required_paths_by_pod.items()}
 
     def is_topology_assumed(self, pods: Sequence[int]) -> bool:
         """Return True if it is only assumed which nodes can reach a volume of *pods*."""

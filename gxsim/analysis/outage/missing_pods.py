@@ -1,7 +1,7 @@
 """Find the pods that are not replaced after a failure, even if their Service keeps an endpoint."""
 
 from collections import Counter, defaultdict
-from collections.abc import Collection, Iterator, Mapping
+from collections.abc import Collection, Iterator
 from functools import cached_property
 from typing import Any
 
@@ -30,6 +30,7 @@ from gxsim.simulation.dependencies.outages import evaluated_groups
 from gxsim.simulation.reasons import Cause, Reason, ReasonCode
 from gxsim.simulation.reasons.causes import ADMISSION_CAUSES
 from gxsim.simulation.results.pod_reasons import owner_blocker
+from gxsim.simulation.results.unrecovered import UnrecoveredRow
 
 MISSING_PODS = TableSchema(
     "missing_pods",
@@ -76,7 +77,7 @@ def detect_missing_pods(failure: SimulatedFailure) -> Iterator[Impact]:
         severity = Verdict.UNKNOWN if pods["workload"] in uncertain else None
         payload = MissingPods(*(pods[column] for column in MissingPods._fields))
         yield Impact(
-            _refer_to_workload(failure, pods),
+            _refer_to_workload(failure, pods["kind"], pods["workload"]),
             Effect.PODS_MISSING,
             pods["why"],
             payload,
@@ -85,22 +86,30 @@ def detect_missing_pods(failure: SimulatedFailure) -> Iterator[Impact]:
         )
     if not failure.nodes:  # pods that are made to fail wait for no node
         return
-    replicas = [row for row in failure.unrecovered if row["kind"] in SCALABLE_KINDS and _has_stopped(failure, row)]
-    first_rows = {row["workload"]: row for row in reversed(replicas)}
-    stopped = _count_by_workload([{**row, "pods": row["pods"] - row["never_up"]} for row in replicas])
-    for workload, count in (stopped - _count_by_workload(list(missing.rows()))).items():
+    replicas = [row for row in failure.unrecovered if row.kind in SCALABLE_KINDS and _has_stopped(failure, row)]
+    first_rows = {row.workload: row for row in reversed(replicas)}
+    stopped = Counter[str]()
+    for row in replicas:
+        stopped[row.workload] += row.pods - row.never_up
+    for pods in missing.rows():
+        stopped[pods["workload"]] -= pods["pods"]
+    for workload, count in (+stopped).items():
         if workload in failure.derive(_find_worse_than_baseline):
             row = first_rows[workload]
-            payload = MissingPods(count, row["kind"], row["cause"])
+            payload = MissingPods(count, row.kind, row.cause)
             yield Impact(
-                _refer_to_workload(failure, row), Effect.PODS_MISSING, row["why"], payload, severity=Verdict.OK
+                _refer_to_workload(failure, row.kind, workload),
+                Effect.PODS_MISSING,
+                row.why,
+                payload,
+                severity=Verdict.OK,
             )
 
 
-def _refer_to_workload(failure: SimulatedFailure, row: Mapping[str, Any]) -> ObjectRef:
+def _refer_to_workload(failure: SimulatedFailure, kind: str, workload: str) -> ObjectRef:
     """Return the workload of a table *row*. Its kind stays open if the graph knows it under that of its controller."""
-    vertex = Vertex(row["kind"], *split_key(row["workload"]))
-    return ObjectRef(*vertex) if vertex in failure.health.graph.workloads else object_ref(row["workload"])
+    vertex = Vertex(kind, *split_key(workload))
+    return ObjectRef(*vertex) if vertex in failure.health.graph.workloads else object_ref(workload)
 
 
 def missing_pods_table(failure: SimulatedFailure) -> Table:
@@ -113,9 +122,9 @@ def missing_pods_table(failure: SimulatedFailure) -> Table:
     )
 
 
-def _has_stopped(failure: SimulatedFailure, unrecovered: Mapping[str, Any]) -> bool:
+def _has_stopped(failure: SimulatedFailure, unrecovered: UnrecoveredRow) -> bool:
     """Return True if a row of the table ``unrecovered`` has a replica that served until the failure or later."""
-    return bool(unrecovered["pods"] > unrecovered["never_up"] and unrecovered["since_s"] >= failure.lost_s)
+    return unrecovered.pods > unrecovered.never_up and unrecovered.since_s >= failure.lost_s
 
 
 def _find_worse_than_baseline(failure: SimulatedFailure) -> Collection[str]:
@@ -123,11 +132,11 @@ def _find_worse_than_baseline(failure: SimulatedFailure) -> Collection[str]:
     return _count_by_workload(failure.unrecovered) - _count_by_workload(failure.baseline.unrecovered)
 
 
-def is_waiting_for_repair(unrecovered: Mapping[str, Any]) -> bool:
+def is_waiting_for_repair(unrecovered: UnrecoveredRow) -> bool:
     """Return True if the pod in a typed row of ``unrecovered`` is tied to a failed node, and returns with it."""
-    why = unrecovered["why"]
+    why = unrecovered.why
     is_static = isinstance(why, Reason) and why.code is ReasonCode.STATIC_POD
-    return is_static or unrecovered["cause"] in NODE_BOUND_CAUSES
+    return is_static or unrecovered.cause in NODE_BOUND_CAUSES
 
 
 class _MissingPodFinder:
@@ -136,8 +145,8 @@ class _MissingPodFinder:
     def __init__(self, failure: SimulatedFailure):
         self.failure, self.state = failure, failure.state
 
-    def _find_owner(self, unrecovered: Mapping[str, Any]) -> int:
-        workload = Vertex(unrecovered["kind"], *split_key(unrecovered["workload"]))
+    def _find_owner(self, unrecovered: UnrecoveredRow) -> int:
+        workload = Vertex(unrecovered.kind, *split_key(unrecovered.workload))
         return max(self.failure.health.graph.workloads.get(workload, ()), default=NO_OWNER)
 
     def rows(self, down: Collection[str]) -> list[dict[str, Any]]:
@@ -146,24 +155,24 @@ class _MissingPodFinder:
         on_unknown_nodes = {pod_workload_key(self.state, pod) for pod in failure.on_unknown_node.nonzero()[0].tolist()}
         groups: dict[tuple[str, str, str], dict[str, Any]] = {}
         for unrecovered in failure.unrecovered:
-            name, count = unrecovered["workload"], unrecovered["pods"] - unrecovered["never_up"]
+            name, count = unrecovered.workload, unrecovered.pods - unrecovered.never_up
             if not _has_stopped(failure, unrecovered):
                 continue
             if name in on_unknown_nodes or not is_in_namespace(name, failure.namespace):
                 continue
             reason, obstacle = self._replacement_blocker(unrecovered), self._preexisting_obstacle(unrecovered)
-            cause, denial = (reason.cause, reason.denial) if reason else (unrecovered["cause"], None)
+            cause, denial = (reason.cause, reason.denial) if reason else (unrecovered.cause, None)
             if obstacle and not denial:
                 cause = CAUSE_BY_STAGE[obstacle.stage]
             if not (is_repaired or obstacle or cause in BLOCKING_CAUSES):
                 continue
             if cause == Cause.UNSCHEDULABLE and (pinned := self._pinned_by_operator(unrecovered)):
                 reason, cause = pinned, pinned.cause
-            key = name, unrecovered["kind"], cause
+            key = name, unrecovered.kind, cause
             if key not in groups:
                 groups[key] = {
                     "workload": name,
-                    "kind": unrecovered["kind"],
+                    "kind": unrecovered.kind,
                     "pods": 0,
                     "for_good": bool(obstacle)
                     or cause in PERMANENT_CAUSES
@@ -173,31 +182,31 @@ class _MissingPodFinder:
                     if obstacle
                     else self._explain(unrecovered, reason),
                     "leaves": self._quorum_warnings.get(name, ""),
-                    "is_outage": name in down and (cause == unrecovered["cause"] or not (denial or obstacle)),
+                    "is_outage": name in down and (cause == unrecovered.cause or not (denial or obstacle)),
                 }
             groups[key]["pods"] += count
         rows = (row for row in groups.values() if row["workload"] in failure.derive(_find_worse_than_baseline))
         return sorted(rows, key=lambda row: (not row["for_good"], not row["leaves"], row["workload"]))
 
-    def _pinned_by_operator(self, unrecovered: Mapping[str, Any]) -> Reason | None:
+    def _pinned_by_operator(self, unrecovered: UnrecoveredRow) -> Reason | None:
         """Return a reason if an operator ties the Pending pod to one node, so that no other node would help."""
-        pod = self._pods.get((unrecovered["workload"], unrecovered["pod"]))
+        pod = self._pods.get((unrecovered.workload, unrecovered.pod))
         template = None if pod is None else self.state.template_of(pod)
         if template and template.managed and len(allowed_nodes(template, self.state.nodes)) == 1:
             return Reason(ReasonCode.PINNED_BY_OPERATOR, template.managed.profile.title)
         return None
 
-    def _preexisting_obstacle(self, unrecovered: Mapping[str, Any]) -> RestartObstacle | None:
+    def _preexisting_obstacle(self, unrecovered: UnrecoveredRow) -> RestartObstacle | None:
         """Return what would have blocked the replacement even before the failure.
 
         Return None if nothing would, or if the original pod has not been deleted.
         """
-        workload, pod = unrecovered["workload"], self._pods.get((unrecovered["workload"], unrecovered["pod"]))
+        workload, pod = unrecovered.workload, self._pods.get((unrecovered.workload, unrecovered.pod))
         if pod is not None and pod < len(self.failure.start.state.pod_names) and not self.state.pod_terminating[pod]:
             return None
         by_pod = self._obstacles.get(workload, {})
-        is_named = unrecovered["kind"] == "StatefulSet" and pod is not None
-        return by_pod.get(unrecovered["pod"]) if is_named else next(iter(by_pod.values()), None)
+        is_named = unrecovered.kind == "StatefulSet" and pod is not None
+        return by_pod.get(unrecovered.pod) if is_named else next(iter(by_pod.values()), None)
 
     @cached_property
     def _obstacles(self) -> dict[str, dict[str, RestartObstacle]]:
@@ -212,19 +221,19 @@ class _MissingPodFinder:
                 obstacles[pod_workload_key(state, pod)][state.pod_names[pod]] = obstacle
         return obstacles
 
-    def _replacement_blocker(self, unrecovered: Mapping[str, Any]) -> Reason | None:
+    def _replacement_blocker(self, unrecovered: UnrecoveredRow) -> Reason | None:
         """Return the admission denial or missing controller that prevents a replacement, or None.
 
         For a Terminating pod, this is what would block the replacement once the pod is gone.
         """
         owner = self._find_owner(unrecovered)
         if (
-            unrecovered["cause"] in ADMISSION_CAUSES
+            unrecovered.cause in ADMISSION_CAUSES
             and owner != NO_OWNER
             and (rejection := self.failure.pod_reasons.last_rejection(owner))
         ):
             return rejection
-        pod = self._pods.get((unrecovered["workload"], unrecovered["pod"]))
+        pod = self._pods.get((unrecovered.workload, unrecovered.pod))
         if pod is not None and self.state.pod_terminating[pod]:
             if owner == NO_OWNER and (bare := owner_blocker(self.state, pod)):
                 return bare
@@ -233,23 +242,19 @@ class _MissingPodFinder:
                 return Reason(ReasonCode.REJECTED_BY_ADMISSION, details={"message": str(denial), "denial": denial})
         return None
 
-    def _explain(self, unrecovered: Mapping[str, Any], reason: Reason | None) -> Reason | str:
+    def _explain(self, unrecovered: UnrecoveredRow, reason: Reason | None) -> Reason | str:
         """Explain a missing pod, naming the rejected field or the scheduling constraint where there is one."""
         if reason and reason.denial:
-            namespace, name = split_key(unrecovered["workload"])
-            field = locate_denial(self.state.cluster, reason.denial, (unrecovered["kind"], namespace, name))
+            namespace, name = split_key(unrecovered.workload)
+            field = locate_denial(self.state.cluster, reason.denial, (unrecovered.kind, namespace, name))
             return describe_denial(self._written, reason.denial, field)
-        pod = self._pods.get((unrecovered["workload"], unrecovered["pod"]))
-        if (
-            unrecovered["cause"] == Cause.UNSCHEDULABLE
-            and pod is not None
-            and not self._pinned_by_operator(unrecovered)
-        ):
+        pod = self._pods.get((unrecovered.workload, unrecovered.pod))
+        if unrecovered.cause == Cause.UNSCHEDULABLE and pod is not None and not self._pinned_by_operator(unrecovered):
             failed_nodes = [
                 self.state.nodes[node].name for node in self.failure.nodes if self.failure.duration_s is None
             ]
             return explain_blockers(self._scheduler.decide(pod), failed_nodes)
-        return reason or unrecovered["why"]
+        return reason or unrecovered.why
 
     @cached_property
     def _scheduler(self) -> Framework:
@@ -283,9 +288,9 @@ class _MissingPodFinder:
         return warnings
 
 
-def _count_by_workload(rows: Collection[Mapping[str, Any]]) -> Counter[str]:
+def _count_by_workload(rows: Collection[UnrecoveredRow]) -> Counter[str]:
     """Sum the column ``pods`` of *rows* by workload."""
     counts = Counter[str]()
     for row in rows:
-        counts[row["workload"]] += row["pods"]
+        counts[row.workload] += row.pods
     return counts

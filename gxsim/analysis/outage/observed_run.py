@@ -11,8 +11,8 @@ from gxsim.model.base.table import Table
 from gxsim.simulation.dependencies.health import Health
 from gxsim.simulation.dependencies.outages import Outage, find_outages
 from gxsim.simulation.results.pod_reasons import PodReasons
-from gxsim.simulation.results.pods import NO_LONGER_WANTED, pod_key_in_row, pod_table
-from gxsim.simulation.results.unrecovered import unrecovered_table
+from gxsim.simulation.results.pods import NO_LONGER_WANTED, PodFateRow, pod_table
+from gxsim.simulation.results.unrecovered import UnrecoveredRow, unrecovered_table
 
 if TYPE_CHECKING:
     from gxsim.analysis.runs.runner import SimulationStart
@@ -74,19 +74,19 @@ class ObservedRun:
         return PodReasons(self.timeline, self.health)
 
     @cached_property
-    def pods(self) -> Table:
+    def pods(self) -> Table[PodFateRow]:
         """The table ``pods``: what became of each pod that stopped serving."""
         return pod_table(self.timeline, self.pod_reasons)
 
     @cached_property
-    def unrecovered(self) -> list[dict[str, Any]]:
+    def unrecovered(self) -> list[UnrecoveredRow]:
         """The typed rows of the table ``unrecovered``: the pods that are not serving at the end."""
-        return list(unrecovered_table(self.timeline, self.pod_reasons, self.pods).typed_rows())
+        return unrecovered_table(self.timeline, self.pod_reasons, self.pods).records()
 
     @cached_property
-    def fates(self) -> dict[int, dict[str, Any]]:
+    def fates(self) -> dict[int, PodFateRow]:
         """The last row in the table ``pods`` of each pod that stopped serving, by pod index."""
-        by_key = {pod_key_in_row(fate): fate for fate in self.pods.rows()}
+        by_key = {fate.pod_key: fate for fate in self.pods.records()}
         keys = map(self.state.pod_key, range(len(self.state.pod_names) if by_key else 0))
         return {pod: by_key[key] for pod, key in enumerate(keys) if key in by_key}
 
@@ -96,19 +96,19 @@ class ObservedRun:
         state, node_down = self.state, self.timeline.changes("node_down")
         failed_s = np.full(len(state.nodes), -np.inf)
         np.maximum.at(failed_s, node_down.rows[node_down.values > 0], node_down.times_s[node_down.values > 0])
-        wanted = (pod for pod, fate in self.fates.items() if fate["outcome"] != NO_LONGER_WANTED)
+        wanted = (pod for pod, fate in self.fates.items() if fate.outcome != NO_LONGER_WANTED)
         bound = (pod for pod in wanted if state.pod_node[pod] != PENDING)
         is_deleted = ~np.isnan(state.pod_deleted_s)
         return [pod for pod in bound if is_deleted[pod] or failed_s[state.pod_node[pod]] >= state.pod_created_s[pod]]
 
     @cached_property
-    def rescheduled(self) -> dict[int, dict[str, Any]]:
+    def rescheduled(self) -> dict[int, PodFateRow]:
         """The ``fates`` of the stopped pods whose replacement gets another node."""
         stopped = set(self.stopped_pods)
         return {
             pod: fate
             for pod, fate in self.fates.items()
-            if pod in stopped and fate["successor_node"] not in ("", fate["node"])
+            if pod in stopped and fate.successor_node not in ("", fate.node)
         }
 
     def is_in_scope(self, pod: int) -> bool:

@@ -1,11 +1,12 @@
 """Explain why a Service or workload is down after a failure, as ``Reason`` values."""
 
 from collections import Counter, defaultdict
-from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Collection, Iterable, Iterator, Sequence
 from dataclasses import replace
 from functools import cached_property
 from itertools import chain
-from typing import Any, NamedTuple
+from operator import itemgetter
+from typing import NamedTuple
 
 import numpy as np
 
@@ -49,24 +50,26 @@ from gxsim.simulation.reasons import Cause, Reason, ReasonCode
 from gxsim.simulation.reasons.broken_components import blames_stopped_component
 from gxsim.simulation.results.cached_images import find_cached_image_recoveries
 from gxsim.simulation.results.events import is_out_of_memory
+from gxsim.simulation.results.health import FailingRow
 from gxsim.simulation.results.node_pools import recorded_refusals, refusal_table, uncertain_workloads
-from gxsim.simulation.results.services import service_table
+from gxsim.simulation.results.services import ServiceEndpointsRow, service_table
+from gxsim.simulation.results.unrecovered import UnrecoveredRow
 from gxsim.util.units import listed
 
 MAX_REASONS = 3
 
 
-def summarise_unready_pods(unrecovered: Iterable[Mapping[str, Any]]) -> Reason | None:
+def summarise_unready_pods(unrecovered: Iterable[UnrecoveredRow]) -> Reason | None:
     """Summarise why the pods in the typed rows of the table ``unrecovered`` are not serving, or return None.
 
     Pods with the same reason are grouped. Existing pods come before those that were never created.
     """
     existing, missing = defaultdict[Reason, list[str]](list), Counter[Reason]()
     for row in unrecovered:
-        if row["why"] and row["pod"]:
-            existing[row["why"]].append(row["pod"])
-        elif row["why"]:
-            missing[row["why"]] += row["pods"]
+        if isinstance(row.why, Reason) and row.pod:
+            existing[row.why].append(row.pod)
+        elif isinstance(row.why, Reason):
+            missing[row.why] += row.pods
     parts = [reason.wrap(ReasonCode.PODS_NOT_SERVING, pods=tuple(pods)) for reason, pods in existing.items()]
     for reason, count in missing.items():
         code = ReasonCode.PODS_WAIT_FOR_ORDINAL if reason.cause is Cause.ORDER else ReasonCode.PODS_NOT_CREATED
@@ -139,14 +142,14 @@ def find_endpoint_losses(failure: SimulatedFailure) -> dict[Vertex, EndpointLoss
         series = series_since(series, failure.lost_s)
         if not (series.answering_at_start or outage.is_preexisting):  # the failure interrupts its start-up
             series = replace(series, answering_at_start=1)
-        (row,) = service_table([series], failure.timeline.horizon_s).rows()
+        (row,) = service_table([series], failure.timeline.horizon_s).records()
         is_service = outage.kind is OutageKind.SERVICE
         pods = all_member_pods(members[outage.name]) if is_service else workloads[outage.name]
         if why := reasons.explain(pods, row):
             if is_service and outage.name in remarks:
                 why = why.also(remarks[outage.name])
             owners = frozenset(pod_workload_key(state, pod) for pod in pods)
-            losses[outage.vertex] = EndpointLoss(why, owners, is_permanent=row["none_to_s"] is None)
+            losses[outage.vertex] = EndpointLoss(why, owners, is_permanent=row.none_to_s is None)
     return losses
 
 
@@ -171,20 +174,18 @@ class OutageReasons:
     def __init__(self, failure: SimulatedFailure, data_loss: LostData):
         self.failure, self.data_loss, self.state, self.timeline = failure, data_loss, failure.state, failure.timeline
 
-    def explain(self, members: Sequence[int], row: Mapping[str, Any]) -> Reason | None:
+    def explain(self, members: Sequence[int], row: ServiceEndpointsRow) -> Reason | None:
         """Explain the downtime of a Service or workload, during the failure and after the repair.
 
         *members* are its pod rows, and *row* is its table row. Return None if it has no downtime.
         """
-        return (
-            self._explain_during_failure(members, row).also(self.explain_after_repair(members, row))
-            if row["none_s"]
-            else None
-        )
+        if not row.none_s:
+            return None
+        return self._explain_during_failure(members, row).also(self.explain_after_repair(members, row.none_to_s))
 
-    def explain_after_repair(self, members: Sequence[int], row: Mapping[str, Any]) -> Reason | None:
+    def explain_after_repair(self, members: Sequence[int], recovered_s: float | None) -> Reason | None:
         """Explain why *members* are still not serving well after the repair. Return None if they are."""
-        after_s = self._choose_check_delay_s(row["none_to_s"]) if row["none_s"] else None
+        after_s = self._choose_check_delay_s(recovered_s)
         if after_s is None:
             return None
         workloads = {identify_workload(self.state, pod) for pod in members}
@@ -192,19 +193,19 @@ class OutageReasons:
         rows = [
             unrecovered
             for unrecovered in self.failure.unrecovered_after(after_s)
-            if (unrecovered["kind"], unrecovered["workload"]) in workloads
+            if (unrecovered.kind, unrecovered.workload) in workloads
         ]
-        rows = [unrecovered for unrecovered in rows if unrecovered["pod"] in names or not unrecovered["pod"]] or rows
-        if row["none_to_s"] is not None and all(unrecovered["cause"] == "starting" for unrecovered in rows):
+        rows = [unrecovered for unrecovered in rows if unrecovered.pod in names or not unrecovered.pod] or rows
+        if recovered_s is not None and all(unrecovered.cause == "starting" for unrecovered in rows):
             return None  # ``_slow_restart`` reports this
         summary = summarise_unready_pods(rows)
         return summary.wrap(ReasonCode.STILL_DOWN_AFTER_REPAIR, after_s=after_s) if summary else None
 
-    def root_cause_after_repair(self, vertex: Vertex, failing: Mapping[str, Any]) -> Reason | None:
+    def root_cause_after_repair(self, vertex: Vertex, failing: FailingRow) -> Reason | None:
         """Return the root cause of *vertex* well after the repair, if it differs from that in its *failing* row."""
-        after_s = self._choose_check_delay_s(failing["to_s"])
+        after_s = self._choose_check_delay_s(failing.to_s)
         causes = [] if after_s is None else self._root_causes.chain(vertex, self.failure.ends_s + after_s)
-        if not causes or str(reason := first_reason(causes)) == str(failing["why"]):
+        if not causes or str(reason := first_reason(causes)) == str(failing.why):
             return None
         return reason.wrap(ReasonCode.AFTER_REPAIR)
 
@@ -238,19 +239,20 @@ class OutageReasons:
         services = self.state.cluster.services
         return {s.key: s for group in groups for s in services if follows_role(self.state, s, group)}
 
-    def _explain_during_failure(self, members: Sequence[int], row: Mapping[str, Any]) -> Reason:
+    def _explain_during_failure(self, members: Sequence[int], row: ServiceEndpointsRow) -> Reason:
         """Explain why none of *members* is ready while the failure lasts."""
-        if external := self._root_causes.external_cause(service_vertex(row.get("service", ""))):
+        assert row.none_from_s is not None
+        if external := self._root_causes.external_cause(service_vertex(row.service)):
             return external.reason
-        if by_probe := self._root_causes.dependency_stop_reason(members, row["none_from_s"]):
+        if by_probe := self._root_causes.dependency_stop_reason(members, row.none_from_s):
             return by_probe
-        if service := self._services_with_roles.get(row.get("service")):
-            if by_role := explain_failover(self.timeline, service, row["none_from_s"]):
+        if service := self._services_with_roles.get(row.service):
+            if by_role := explain_failover(self.timeline, service, row.none_from_s):
                 return by_role
             periods = service_membership(self.state, service)
-            members = np.flatnonzero(periods.pods[periods.period(np.array(row["none_from_s"]))]).tolist()
-        if row["none_from_s"] > self.failure.lost_s + IMMEDIATE_S and not self._are_reclaimed(members):
-            return self._explain_delayed_outage(members, row["none_from_s"])
+            members = np.flatnonzero(periods.pods[periods.period(np.array(row.none_from_s))]).tolist()
+        if row.none_from_s > self.failure.lost_s + IMMEDIATE_S and not self._are_reclaimed(members):
+            return self._explain_delayed_outage(members, row.none_from_s)
         pods = [pod for pod in members if self.failure.ready[pod]] or [
             pod for pod in members if self.failure.unready[pod]
         ]
@@ -258,12 +260,12 @@ class OutageReasons:
             return Reason(ReasonCode.LAST_POD_NOT_READY)
         if self.failure.failed_pods.issuperset(pods):
             return Reason(ReasonCode.ALL_PODS_FAIL)
-        if row["none_to_s"] is not None and (row["none_to_s"] < self.failure.ends_s or self.failure.is_repair_moot):
+        if row.none_to_s is not None and (row.none_to_s < self.failure.ends_s or self.failure.is_repair_moot):
             caveats = [*self._volume_caveat(pods), *self._host_path_caveat(pods), *self._cached_image_caveat(pods)]
             placement = self._describe_placement(pods, members)
             if (created_s := self._find_first_creation_s(pods)) is not None:
                 placement = placement.with_details(replaced_after_s=created_s - self.failure.lost_s)
-            return placement.also(*caveats, *self._replacement_delays(pods, row["none_s"]))
+            return placement.also(*caveats, *self._replacement_delays(pods, row.none_s))
         pods_by_cause: dict[str, list[int]] = {}
         for pod in pods:
             if missing := self.failure.why_not_replaced(pod):
@@ -273,7 +275,7 @@ class OutageReasons:
             why = why.also(*self._explain_groups(pods_by_cause.values()))
         elif pods_by_cause and (reason := self._explain_not_replaced(pods)):
             why = _combine_with_placement(why, reason)
-        return why.also(*self._slow_restart(pods, row["none_s"]))
+        return why.also(*self._slow_restart(pods, row.none_s))
 
     def _are_reclaimed(self, members: Sequence[int]) -> bool:
         """Return True if all ready *members* ran on Spot nodes that got a notice, and so stop only after it."""
@@ -333,26 +335,31 @@ class OutageReasons:
         Only delays that make up a notable share of *downtime_s* count. Start-up counts if it takes more than half.
         """
         state, min_delay_s = self.state, MIN_DELAY_SHARE * downtime_s
-        replaced = [(self.failure.fates[pod], pod) for pod in pods if pod in self.failure.fates]
-        replaced = [
-            (fate, pod) for fate, pod in replaced if fate["created_s"] is not None and fate["serving_s"] is not None
-        ]
-        if not replaced:
+        fates = {pod: self.failure.fates[pod] for pod in pods if pod in self.failure.fates}
+        serving_s = {
+            pod: fate.serving_s
+            for pod, fate in fates.items()
+            if fate.created_s is not None and fate.serving_s is not None
+        }
+        if not serving_s:
             return
-        fate, pod = min(replaced, key=lambda pair: pair[0]["serving_s"])
-        replacement = f"{state.template_of(pod).namespace}/{fate['successor']}"
-        if None not in (fate["noticed_s"], fate["evicted_s"]):
-            stayed_s = fate["evicted_s"] - fate["noticed_s"]
+        pod = min(serving_s, key=serving_s.__getitem__)
+        fate = fates[pod]
+        assert fate.created_s is not None
+        assert fate.bound_s is not None
+        replacement = f"{state.template_of(pod).namespace}/{fate.successor}"
+        if fate.noticed_s is not None and fate.evicted_s is not None:
+            stayed_s = fate.evicted_s - fate.noticed_s
             tolerated_s = self.failure.unreachable_toleration_s(pod)
             if DEFAULT_TOLERATION_S < tolerated_s <= stayed_s:
                 yield Reason(ReasonCode.LONG_TOLERATION, details={"toleration_s": tolerated_s})
             if stayed_s - tolerated_s > min_delay_s:
                 yield Reason(ReasonCode.EVICTIONS_RATE_LIMITED)
-        is_created_late = fate["evicted_s"] is not None and fate["created_s"] - fate["evicted_s"] > min_delay_s
+        is_created_late = fate.evicted_s is not None and fate.created_s - fate.evicted_s > min_delay_s
         if is_created_late and (denial := self.failure.pod_reasons.denial(int(pod_top_owners(state)[pod]))):
             yield explain_denial(denial)
-        waited_s = fate["bound_s"] - fate["created_s"]
-        if waited_s > min_delay_s and fate["successor_node"] not in self.failure.start.state.node_index:
+        waited_s = fate.bound_s - fate.created_s
+        if waited_s > min_delay_s and fate.successor_node not in self.failure.start.state.node_index:
             yield Reason(ReasonCode.WAITS_FOR_NEW_NODE, details={"pending_s": waited_s})
         elif (
             waited_s > min_delay_s and ("Pod", replacement, "FailedScheduling") in self.failure.pod_reasons.last_events
@@ -360,10 +367,10 @@ class OutageReasons:
             yield Reason(ReasonCode.PENDING_FOR_A_TIME, details={"pending_s": waited_s})
             if new_node_hint := explain_node_autoscaling(state, pod):
                 yield new_node_hint
-        detach_s = self._find_detach_wait_s(replacement, fate["bound_s"], fate["serving_s"])
+        detach_s = self._find_detach_wait_s(replacement, fate.bound_s, serving_s[pod])
         if detach_s > min_delay_s:
             yield Reason(ReasonCode.WAITS_FOR_DETACH, details={"waited_s": detach_s})
-        startup_s = fate["serving_s"] - fate["bound_s"] - detach_s
+        startup_s = serving_s[pod] - fate.bound_s - detach_s
         if startup_s > min(downtime_s / 2, max(min_delay_s, MIN_STARTUP_S)):
             yield Reason(ReasonCode.SLOW_REPLACEMENT, details={"startup_s": startup_s})
 
@@ -379,15 +386,12 @@ class OutageReasons:
     def _slow_restart(self, pods: Sequence[int], downtime_s: float) -> Iterator[Reason]:
         """Yield a reason if restarting *pods* after the repair takes a notable share of *downtime_s*."""
         repaired_s = self.failure.ends_s
-        fates = [
-            self.failure.fates[pod]
-            for pod in pods
-            if pod in self.failure.fates and self.failure.fates[pod]["serving_s"] is not None
-        ]
-        first = min(fates, key=lambda fate: fate["serving_s"], default=None)
-        if first is not None and first["serving_s"] > repaired_s:
-            startup_s = first["serving_s"] - max(first["bound_s"] or repaired_s, repaired_s)
-            if startup_s > MIN_DELAY_SHARE * downtime_s and startup_s > (first["serving_s"] - repaired_s) / 2:
+        fates = (self.failure.fates[pod] for pod in pods if pod in self.failure.fates)
+        recoveries = ((fate.serving_s, fate.bound_s) for fate in fates if fate.serving_s is not None)
+        serving_s, bound_s = min(recoveries, key=itemgetter(0), default=(0.0, None))
+        if serving_s > repaired_s:
+            startup_s = serving_s - max(bound_s or repaired_s, repaired_s)
+            if startup_s > MIN_DELAY_SHARE * downtime_s and startup_s > (serving_s - repaired_s) / 2:
                 yield Reason(ReasonCode.SLOW_RESTART, details={"startup_s": startup_s})
 
     def _volume_caveat(self, pods: Sequence[int]) -> Iterator[Reason]:
@@ -418,7 +422,7 @@ class OutageReasons:
 
     def _find_first_creation_s(self, pods: Sequence[int]) -> float | None:
         """Return when the first replacement of *pods* is created, or None if none is."""
-        times_s = (self.failure.fates[pod]["created_s"] for pod in pods if pod in self.failure.fates)
+        times_s = (self.failure.fates[pod].created_s for pod in pods if pod in self.failure.fates)
         return min((created_s for created_s in times_s if created_s is not None), default=None)
 
     def _explain_fargate(self, pods: Sequence[int]) -> Reason:

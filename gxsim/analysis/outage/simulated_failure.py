@@ -4,7 +4,7 @@ from collections import Counter
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import replace
 from functools import cached_property
-from typing import Any, NamedTuple
+from typing import NamedTuple
 
 import numpy as np
 from numpy.typing import NDArray
@@ -29,7 +29,8 @@ from gxsim.model.spec.fault import Fault, FaultSelector
 from gxsim.simulation.dependencies.health import Health
 from gxsim.simulation.reasons import Cause, Reason
 from gxsim.simulation.results.pod_reasons import PodReasons
-from gxsim.simulation.results.pods import pod_key_in_row
+from gxsim.simulation.results.pods import PodFateRow
+from gxsim.simulation.results.unrecovered import UnrecoveredRow
 
 PERMANENT_FAILURE_HORIZON_S = 3600.0  # how long a failure that is never repaired is simulated
 RECOVERY_S = 1800.0  # how long the simulation continues after a repair
@@ -85,7 +86,7 @@ class SimulatedFailure(ObservedRun):
         self.nodes = sorted({row for target in targets for row in target.nodes})
         self.failed_pods = {pod for target in targets for pod in target.pods}
         self.ready, self.unready = self._readiness_before()
-        self._unrecovered_cache: dict[float, list[dict[str, Any]]] = {}
+        self._unrecovered_cache: dict[float, list[UnrecoveredRow]] = {}
 
     def _repeat(self, faults: Sequence[Fault], until_s: float) -> CompletedRun:
         return next(simulate_failures(self.start, (), [RunSpec(faults=tuple(faults), horizon_s=until_s)]))
@@ -137,13 +138,13 @@ class SimulatedFailure(ObservedRun):
         return toleration_s(self.state.template_of(pod).tolerations, [UNREACHABLE])
 
     @cached_property
-    def fates(self) -> dict[int, dict[str, Any]]:
+    def fates(self) -> dict[int, PodFateRow]:
         """The outcome of each serving pod that the failure stopped: its row of the table ``pods``, by pod index."""
-        serving_pods = {pod: self.state.pod_key(pod) for pod in self._find_ready_pods(self.pods.columns["pod"])}
-        by_name: dict[str, dict[str, Any]] = {}
-        for row in self.pods.rows():
-            if row["lost_s"] >= self.lost_s:
-                by_name.setdefault(pod_key_in_row(row), row)
+        rows, by_name = self.pods.records(), dict[str, PodFateRow]()
+        serving_pods = {pod: self.state.pod_key(pod) for pod in self._find_ready_pods([row.pod for row in rows])}
+        for row in rows:
+            if row.lost_s >= self.lost_s:
+                by_name.setdefault(row.pod_key, row)
         return {pod: by_name[name] for pod, name in serving_pods.items() if name in by_name}
 
     def _find_ready_pods(self, names: Sequence[str]) -> list[int]:
@@ -168,7 +169,7 @@ class SimulatedFailure(ObservedRun):
         unrepaired = [replace(fault, duration_s=None) for fault in self.run.spec.faults]
         return self._repeat(unrepaired, self.lost_s + max(self.duration_s, BEGIN_S))
 
-    def unrecovered_after(self, after_s: float) -> list[dict[str, Any]]:
+    def unrecovered_after(self, after_s: float) -> list[UnrecoveredRow]:
         """Return the rows of the table ``unrecovered`` at *after_s* after the repair, at most ``RECOVERY_S``."""
         if after_s not in self._unrecovered_cache:
             is_end = after_s >= RECOVERY_S
@@ -181,7 +182,7 @@ class SimulatedFailure(ObservedRun):
 
         Which nodes come first depends on when each last renewed its Lease.
         """
-        if len(self.nodes) < 3 or not any(fate["evicted_s"] for fate in self.fates.values()):
+        if len(self.nodes) < 3 or not any(fate.evicted_s for fate in self.fates.values()):
             return False
         return any(missing.cause == Cause.NOT_EVICTED for missing in self.not_replaced_by_workload.values())
 
@@ -258,27 +259,26 @@ class SimulatedFailure(ObservedRun):
         with_named_pods = {workload for workload, _ in self.not_replaced_by_pod}
         counts: dict[KindAndKey, Counter[NotReplaced]] = {}
         for row in self._unrecovered_at_repair:
-            workload = row["kind"], row["workload"]
-            if workload not in with_named_pods or (workload, row["pod"]) in self.not_replaced_by_pod:
-                counts.setdefault(workload, Counter())[NotReplaced(row["cause"], row["why"])] += row["pods"]
+            workload = row.kind, row.workload
+            if workload not in with_named_pods or (workload, row.pod) in self.not_replaced_by_pod:
+                counts.setdefault(workload, Counter())[NotReplaced(row.cause, row.why)] += row.pods
         return {name: reasons.most_common(1)[0][0] for name, reasons in counts.items()}
 
     @cached_property
     def not_replaced_by_pod(self) -> dict[tuple[KindAndKey, str], NotReplaced]:
         """The reason why each formerly ready pod with a stable name is not replaced, by (workload, pod name)."""
-        pods = self._find_ready_pods([row["pod"] for row in self._unrecovered_at_repair])
+        pods = self._find_ready_pods([row.pod for row in self._unrecovered_at_repair])
         ready = {(identify_workload(self.state, pod), self.state.pod_names[pod]) for pod in pods}
         reasons = {
-            ((row["kind"], row["workload"]), row["pod"]): NotReplaced(row["cause"], row["why"])
-            for row in self._unrecovered_at_repair
+            ((row.kind, row.workload), row.pod): NotReplaced(row.cause, row.why) for row in self._unrecovered_at_repair
         }
         return {key: missing for key, missing in reasons.items() if key in ready}
 
     @cached_property
-    def _unrecovered_at_repair(self) -> list[dict[str, Any]]:
+    def _unrecovered_at_repair(self) -> list[UnrecoveredRow]:
         return self._unrecovered_rows(self.run_until_repair)
 
-    def _unrecovered_rows(self, run: CompletedRun) -> list[dict[str, Any]]:
+    def _unrecovered_rows(self, run: CompletedRun) -> list[UnrecoveredRow]:
         """Return the rows of the table ``unrecovered``: the pods that are not serving at the end of *run*."""
         if run is self.run:
             return self.unrecovered

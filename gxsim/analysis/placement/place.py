@@ -39,7 +39,7 @@ from gxsim.model.base.notes import Action, Gap
 from gxsim.model.base.table import Column, Table, TableSchema
 from gxsim.model.k8s.names import is_in_namespace
 from gxsim.simulation.reasons.broken_components import explain_stopped_component
-from gxsim.simulation.results.nodes import list_allocatable_cells
+from gxsim.simulation.results.nodes import list_allocatable
 from gxsim.util.rng import Streams
 from gxsim.util.sharing import SharedResults
 lazy from gxsim.analysis.fit.outcomes import pending_reason
@@ -162,7 +162,7 @@ class Placed(CommandResult):
     def nodes(self) -> Table:
         """Build a table of each node with its pod count, requests and allocatable resources."""
         state = self.state
-        allocatable = list_allocatable_cells(state)
+        allocatable = list_allocatable(state)
         bound = state.pod_exists & (state.pod_phase <= PHASE_RUNNING) & (state.pod_node != PENDING)
         pods = np.bincount(state.pod_node[bound], minlength=len(state.nodes))
         return NODE_REQUESTS.table(
@@ -171,7 +171,8 @@ class Placed(CommandResult):
                 "pods": int(pods[row]),
                 "requests_cpu_milli": int(state.requested[row, CPU]),
                 "requests_memory_bytes": int(state.requested[row, MEMORY]),
-                **allocatable[row],
+                "allocatable_cpu_milli": allocatable[row][0],
+                "allocatable_memory_bytes": allocatable[row][1],
             }
             for row, node in enumerate(state.nodes)
         )

@@ -21,6 +21,7 @@ from gxsim.model.k8s.denial import (
 from gxsim.model.k8s.names import namespace_in
 from gxsim.model.k8s.node_pool import RefusalCause
 from gxsim.simulation.reasons.pools import refusal_remedy
+from gxsim.simulation.results.node_pools import PoolRefusalRow
 from gxsim.util.units import listed
 
 Row = Mapping[str, Any]
@@ -75,31 +76,31 @@ def _describe_remedy(denial: Denial | None) -> str:
     return "correct what the API server's message names"
 
 
-def list_decisive_refusals(refusals: Table | None) -> list[Row]:
+def list_decisive_refusals(refusals: Table[PoolRefusalRow] | None) -> list[PoolRefusalRow]:
     """Return the first row of ``pool_refusals`` for each workload, unless it only says that a pool is not scaled."""
-    return _list_decisive(refusals.rows() if refusals else ())
+    return _list_decisive(refusals.records() if refusals else ())
 
 
-def _list_decisive(rows: Iterable[Row]) -> list[Row]:
-    first: dict[str, Row] = {}
+def _list_decisive(rows: Iterable[PoolRefusalRow]) -> list[PoolRefusalRow]:
+    first: dict[str, PoolRefusalRow] = {}
     for entry in rows:
-        if entry["cause"] != RefusalCause.FIXED_SIZE:
-            first.setdefault(entry["workload"], entry)
-    return sorted(first.values(), key=lambda entry: -entry["pods"])
+        if entry.cause != RefusalCause.FIXED_SIZE:
+            first.setdefault(entry.workload, entry)
+    return sorted(first.values(), key=lambda entry: -entry.pods)
 
 
-def advise_on_pool_refusals(refusals: Table | None) -> Iterator[Fix]:
+def advise_on_pool_refusals(refusals: Table[PoolRefusalRow] | None) -> Iterator[Fix]:
     """Yield advice on the most relevant of the *refusals*. If that one is unknown, a known limit comes first.
 
     Its subjects are the keys of the workloads that the same pool refuses for the same cause.
     """
-    rows = list(refusals.typed_rows()) if refusals else []
+    rows = refusals.records() if refusals else []
     entries = _list_decisive(rows)[:1]
-    if entries and entries[0]["is_unknown"]:
-        others = (entry for entry in rows if entry["workload"] == entries[0]["workload"])
-        entries = [entry for entry in others if entry["cause"] == RefusalCause.AT_LIMIT][:1] + entries
+    if entries and entries[0].is_unknown:
+        others = (entry for entry in rows if entry.workload == entries[0].workload)
+        entries = [entry for entry in others if entry.cause == RefusalCause.AT_LIMIT][:1] + entries
     for entry in entries:
-        if remedy := refusal_remedy(entry["why"].details["refusal"]):
-            alike = (other for other in rows if (other["cause"], other["pool"]) == (entry["cause"], entry["pool"]))
-            workloads = tuple(dict.fromkeys(str(other["workload"]) for other in alike))
-            yield Fix(Label.NEEDS if entry["is_unknown"] else Label.TO_DO, remedy + ".", workloads)
+        if remedy := refusal_remedy(entry.why.details["refusal"]):
+            alike = (other for other in rows if (other.cause, other.pool) == (entry.cause, entry.pool))
+            workloads = tuple(dict.fromkeys(other.workload for other in alike))
+            yield Fix(Label.NEEDS if entry.is_unknown else Label.TO_DO, remedy + ".", workloads)

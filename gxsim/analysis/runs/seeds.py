@@ -9,7 +9,7 @@ from gxsim.analysis.runs.parallel import map_runs
 from gxsim.analysis.runs.work_budget import WORK_PER_S
 from gxsim.errors import Argument, ScenarioError
 from gxsim.model.base.table import Table
-from gxsim.simulation.results.ranges import RunMetrics, range_table
+from gxsim.simulation.results.ranges import RangeRow, RunMetrics, range_table
 
 Progress = Callable[[float], None]
 MAX_RUNS = 10_000
@@ -45,7 +45,7 @@ def simulate_with_ranges[T](
     seed: int,
     runs: int,
     progress: Progress | None = None,
-) -> tuple[T, Table | None]:
+) -> tuple[T, Table[RangeRow] | None]:
     """Simulate *runs* seeds. Return the first result and the table ``ranges``, which is None for one run.
 
     *simulate* takes a seed, or None for the first run (whose seed is *seed*), and a ``progress`` callback for the

@@ -5,12 +5,9 @@ from functools import cached_property
 
 import numpy as np
 
-from gxsim.kube.scheduler.skews import measure_skews
-from gxsim.kube.state import NO_OWNER, pod_top_owner
-from gxsim.kube.state.ownership import pod_workload_key
 from gxsim.kube.state.timeline import Timeline
 from gxsim.loader.case import Case
-from gxsim.model.base.table import SOONEST_S, Column, Table, TableSchema
+from gxsim.model.base.table import SOONEST_S, Table
 from gxsim.simulation.dependencies.endpoints import ServiceSeries, service_series
 from gxsim.simulation.dependencies.health import Health
 from gxsim.simulation.results.health import failing_table, health_table
@@ -24,44 +21,7 @@ from gxsim.simulation.results.scalings import scaling_table
 from gxsim.simulation.results.services import service_interval_table, service_table
 from gxsim.simulation.results.unrecovered import unrecovered_table
 from gxsim.simulation.results.uptime import uptime_table
-from gxsim.simulation.results.workloads import node_failure_table, workload_table
-
-SKEWS = TableSchema(
-    "skews",
-    "Final skew of the topology spread constraints of workloads that rolled out during the run",
-    (
-        Column("workload", str, "Namespace and name of the workload"),
-        Column("topology_key", str, "The node label that its pods are spread across"),
-        Column("skew", int, "Pods in the fullest domain minus those in the emptiest"),
-        Column("max_skew", int, "The maxSkew of the constraint"),
-    ),
-)
-
-
-def skew_table(timeline: Timeline) -> Table:
-    """Tabulate the final topology spread skew of workloads that rolled out during the run.
-
-    Old pods count towards the skew while new ones are placed, so a rollout can leave a constraint violated.
-    """
-    state = timeline.state
-    initial_templates = set(state.pod_template[timeline.at("pod_exists", 0.0) > 0].tolist())
-    updated_pods = {
-        pod
-        for pod, template in enumerate(state.pod_template.tolist())
-        if template not in initial_templates
-        and (root := pod_top_owner(state, pod)) != NO_OWNER
-        and state.owners[root].revision > 1
-    }
-    return SKEWS.table(
-        {
-            "workload": pod_workload_key(state, pod),
-            "topology_key": constraint.topology_key,
-            "skew": int(skew),
-            "max_skew": constraint.max_skew,
-        }
-        for pod, constraint, skew in (measure_skews(state) if updated_pods else ())
-        if pod in updated_pods
-    )
+from gxsim.simulation.results.workloads import NodeLossRow, node_failure_table, skew_table, workload_table
 
 
 class RunTables(Mapping[str, Table]):
@@ -203,14 +163,13 @@ TABLE_BUILDERS: dict[str, Callable[[RunTables], Table | Sequence[Table]]] = {
 TABLE_NAMES = tuple(TABLE_BUILDERS)
 
 
-def during_failure_s(node_failures: Table, timeline: Timeline) -> float:
+def during_failure_s(node_failures: Table[NodeLossRow], timeline: Timeline) -> float:
     """Return the time that best represents the state during the failure.
 
     That is just before the first failed node returns, when replacements have settled. Without a node failure, it is
     when the fewest pods are serving.
     """
-    recoveries_s = [back_s for back_s in node_failures.columns["back_s"] if back_s is not None]
+    recoveries_s = [failure.back_s for failure in node_failures.records() if failure.back_s is not None]
     if len(node_failures):
         return float(np.nextafter(min(recoveries_s, default=timeline.horizon_s), 0.0))
-    counts = pod_count_table(timeline).columns
-    return float(counts["time_s"][int(np.argmin(counts["answering"]))])
+    return min(pod_count_table(timeline).records(), key=lambda counts: counts.answering).time_s

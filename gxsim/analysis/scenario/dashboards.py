@@ -22,7 +22,7 @@ from gxsim.monitoring.diagnosis.panels import (
 from gxsim.monitoring.promql.engine import PromQLEngine
 from gxsim.monitoring.promql.series import Bools, Floats, QueryError
 from gxsim.monitoring.promql.syntax import find_selectors, parse
-from gxsim.simulation.results.nodes import initial_usage_coverage
+from gxsim.simulation.results.nodes import NODES, initial_usage_coverage
 from gxsim.util.gc_tuning import collector_paused
 from gxsim.util.units import listed
 
@@ -83,7 +83,7 @@ def evaluate_dashboards(result: Result, times_s: Floats) -> Dashboards:
     downtimes_s = _prometheus_downtimes_s(scraped)
     times_s = np.union1d(times_s, np.minimum(downtimes_s, result.timeline.horizon_s))
     reader = _PanelEvaluator(
-        scraped, times_s, downtimes_s, has_usage=not initial_usage_coverage(result.tables["nodes"]).is_unknown
+        scraped, times_s, downtimes_s, has_usage=not initial_usage_coverage(NODES.read(result.tables)).is_unknown
     )
     graphs = [
         (

@@ -3,6 +3,7 @@
 import math
 from collections import defaultdict
 from collections.abc import Iterator, Sequence
+from typing import Annotated
 
 import numpy as np
 
@@ -14,21 +15,23 @@ from gxsim.errors import ScenarioError
 from gxsim.kube.datastores.catalog import identify_datastore
 from gxsim.kube.state import ClusterState
 from gxsim.loader.files.fields import suggest_name
-from gxsim.model.base.table import Column, Table, TableSchema
+from gxsim.model.base.table import Row, Table, TableSchema
 from gxsim.model.spec.fault import Fault
 from gxsim.model.spec.model import Model
 from gxsim.simulation.faults.targets import select_owners
+from gxsim.simulation.results.workloads import NODE_LOSSES
 from gxsim.simulation.storage.rpo_rto import evaluate_crash
 from gxsim.simulation.storage.surviving_copies import DataHolders, Member
 
-WRITES_LOST = TableSchema(
-    "writes_lost",
-    "The most acknowledged writes that each store can lose in the run. Only built if an expectation reads it",
-    (
-        Column("workload", str, "Namespace and name of the workload"),
-        Column("writes_lost_s", float, "How far back writes are lost; inf for all, empty if unknown"),
-    ),
-)
+
+class WritesLostRow(Row, frozen=True):
+    """The most acknowledged writes that each store can lose in the run. Only built if an expectation reads it."""
+
+    workload: Annotated[str, "Namespace and name of the workload"]
+    writes_lost_s: Annotated[float | None, "How far back writes are lost; inf for all, empty if unknown"]
+
+
+WRITES_LOST = TableSchema.of(WritesLostRow, "writes_lost")
 
 
 def check_restores(faults: Sequence[Fault], state: ClusterState, model: Model, path: str = "faults") -> None:
@@ -46,7 +49,7 @@ def check_restores(faults: Sequence[Fault], state: ClusterState, model: Model, p
                 raise ScenarioError(f"{path}[{position}].parameters.backup", problem)
 
 
-def writes_lost_table(run: ObservedRun) -> Table:
+def writes_lost_table(run: ObservedRun) -> Table[WritesLostRow]:
     """Build the table ``writes_lost`` from the lost disks, emptied directories, node failures and crashes of *run*."""
     contents, losses_s = DiskContents(run.state, run.case.model), defaultdict[str, list[float | None]](list)
     emptied = {impact.name for impact in detect_lost_files(run)}
@@ -57,7 +60,9 @@ def writes_lost_table(run: ObservedRun) -> Table:
     for member in contents.members:
         if member.key not in restored or contents.holders.find_store(member):
             losses_s[member.key] += _find_crash_losses_s(run, contents.holders, member)
-    return WRITES_LOST.table({"workload": name, "writes_lost_s": _worst_s(losses_s[name])} for name in sorted(losses_s))
+    return WRITES_LOST.build(
+        WritesLostRow(workload=name, writes_lost_s=_worst_s(losses_s[name])) for name in sorted(losses_s)
+    )
 
 
 def _worst_s(losses_s: Sequence[float | None]) -> float | None:
@@ -92,7 +97,7 @@ def _may_lose_writes(holders: DataHolders, member: Member) -> bool:
 def find_pods_on_failed_nodes(result: Result) -> set[int]:
     """Return the rows of the pods that were on a node when it failed."""
     timeline, pods = result.timeline, set[int]()
-    for failure in result.tables["node_losses"].rows():
-        is_on_node = timeline.at("pod_node", failure["lost_s"]) == result.state.node_index[failure["node"]]
-        pods.update(np.flatnonzero(is_on_node & (timeline.at("pod_exists", failure["lost_s"]) > 0)).tolist())
+    for failure in NODE_LOSSES.read(result.tables):
+        is_on_node = timeline.at("pod_node", failure.lost_s) == result.state.node_index[failure.node]
+        pods.update(np.flatnonzero(is_on_node & (timeline.at("pod_exists", failure.lost_s) > 0)).tolist())
     return pods

@@ -8,6 +8,7 @@ import math
 from collections import defaultdict
 from collections.abc import Iterator, Mapping, Sequence
 from fnmatch import fnmatchcase
+from typing import Annotated
 
 import numpy as np
 
@@ -16,25 +17,26 @@ from gxsim.analysis.outage.impact import Impact
 from gxsim.analysis.outage.impact_classes import ImpactClassifier
 from gxsim.analysis.targets.applications import Applications
 from gxsim.model.base.object_ref import ObjectRef
-from gxsim.model.base.table import Column, Table, TableSchema
+from gxsim.model.base.table import Row, Table, TableSchema
 from gxsim.model.spec.expectation import Expectation
 from gxsim.model.spec.suite import DEFAULT_ERROR_SHARE, UNAVAILABLE
 from gxsim.simulation.dependencies.error_series import total_s
+from gxsim.simulation.results.services import SERVICES
 from gxsim.util.kernels.uptime import NEVER, Windows, union_windows
 
-DOWNTIMES = TableSchema(
-    "named_downtimes",
-    "The downtime of each object, under each name that a Suite has for it. Only built if an expectation reads it",
-    (
-        Column("name", str, "A name that a pattern can match, such as app:shop or users:emea"),
-        Column("kind", str, "Kind of the object"),
-        Column("object", str, "The Service, workload, host, quorum, channel, request path or user population"),
-        Column("downtime_s", float, "Total time of its outages, failovers and failed connections; empty if unknown"),
-        Column("may_fail_s", float, "Further time in which it may be down"),
-        Column("is_down_at_end", bool, "True if it has not recovered when the run ends"),
-    ),
-    given_by=("gxsim run",),
-)
+
+class NamedDowntimeRow(Row, frozen=True):
+    """The downtime of each object, under each name that a Suite has for it. Only built if an expectation reads it."""
+
+    name: Annotated[str, "A name that a pattern can match, such as app:shop or users:emea"]
+    kind: Annotated[str, "Kind of the object"]
+    object: Annotated[str, "The Service, workload, host, quorum, channel, request path or user population"]
+    downtime_s: Annotated[float | None, "Total time of its outages, failovers and failed connections; empty if unknown"]
+    may_fail_s: Annotated[float, "Further time in which it may be down"]
+    is_down_at_end: Annotated[bool, "True if it has not recovered when the run ends"]
+
+
+DOWNTIMES = TableSchema.of(NamedDowntimeRow, "named_downtimes", given_by=("gxsim run",))
 # Retries or queues may hide a part of these outages from the simulated requests. ``lose`` counts them in full.
 SOFTENED_OUTAGES = (Effect.DELAYED, Effect.SOME_REQUESTS_FAIL, Effect.LOSES_MEMBER)
 
@@ -43,10 +45,12 @@ def reads_downtimes(expectation: Expectation, tables: Mapping[str, Table]) -> bo
     """Return True if *expectation* bounds the downtime of something other than the Services in *tables*."""
     if expectation.measure != UNAVAILABLE:
         return False
-    return not any(fnmatchcase(service, expectation.argument) for service in tables["services"].columns["service"])
+    return not any(fnmatchcase(row.service, expectation.argument) for row in SERVICES.read(tables))
 
 
-def downtimes_table(impacts: Sequence[Impact], classifier: ImpactClassifier, horizon_s: float) -> Table:
+def downtimes_table(
+    impacts: Sequence[Impact], classifier: ImpactClassifier, horizon_s: float
+) -> Table[NamedDowntimeRow]:
     """Build the table ``named_downtimes`` from the *impacts* on all namespaces, in a run that ends at *horizon_s*."""
     applications = Applications(classifier)
     by_name = defaultdict[tuple[str, ObjectRef], list[Impact]](list)
@@ -65,16 +69,16 @@ def downtimes_table(impacts: Sequence[Impact], classifier: ImpactClassifier, hor
         possible = [*harms, *(risk for impact in harms for risk in impact.extensions if _is_downtime(risk))]
         is_known = ref not in unsimulated and all(impact.downtimes_s for impact in certain)
         rows.append(
-            {
-                "name": name,
-                "kind": ref.kind,
-                "object": str(ref),
-                "downtime_s": downtime_s if is_known else None,
-                "may_fail_s": _total_downtime_s(possible, horizon_s) - downtime_s,
-                "is_down_at_end": any(math.inf in impact.downtimes_s for impact in certain),
-            }
+            NamedDowntimeRow(
+                name=name,
+                kind=ref.kind,
+                object=str(ref),
+                downtime_s=downtime_s if is_known else None,
+                may_fail_s=_total_downtime_s(possible, horizon_s) - downtime_s,
+                is_down_at_end=any(math.inf in impact.downtimes_s for impact in certain),
+            )
         )
-    return DOWNTIMES.table(rows)
+    return DOWNTIMES.build(rows)
 
 
 def _is_downtime(impact: Impact) -> bool:

@@ -12,8 +12,10 @@ from contextlib import suppress
 from dataclasses import dataclass, field, replace
 from fnmatch import fnmatchcase
 from functools import partial
-from operator import attrgetter, itemgetter
+from operator import attrgetter
 from typing import Any
+
+from msgspec import structs
 
 from gxsim.analysis.scenario.alert_delays import (
     DelayGetter,
@@ -24,7 +26,10 @@ from gxsim.analysis.scenario.alert_delays import (
     longest_bounds_s,
     soonest_bounds_s,
 )
+from gxsim.analysis.scenario.data_loss import WRITES_LOST
 from gxsim.analysis.scenario.downtimes import DOWNTIMES, reads_downtimes
+from gxsim.analysis.scenario.pauses import PAUSES
+from gxsim.analysis.scenario.quorum_tables import CONSENSUS_GROUPS
 from gxsim.analysis.targets.applications import matches_pattern
 from gxsim.errors import ExpectationError, raise_all
 from gxsim.loader.files.fields import suggest_name
@@ -37,10 +42,22 @@ from gxsim.simulation.dependencies.graph import CHANNEL, PATH, SERVICE
 from gxsim.simulation.dependencies.propagation import FAILS, MAY_FAIL, STATES
 from gxsim.simulation.dependencies.workloads import BATCH_KINDS
 from gxsim.simulation.reasons.causes import ADMISSION_CAUSES, Cause, format_cause
-from gxsim.simulation.results.jobs import COMPLETE, FAILED, RUNNING, WAITING, has_failed
-from gxsim.simulation.results.nodes import GIVE_DISK_SIZE
-from gxsim.simulation.results.ranges import NOT_RECOVERED
+from gxsim.simulation.results.consensus import LEADERS, WRITE_GAPS
+from gxsim.simulation.results.cron_jobs import CRON_JOBS, CronJobRow
+from gxsim.simulation.results.events import EVENTS
+from gxsim.simulation.results.full_disks import FULL_DISKS
+from gxsim.simulation.results.health import FAILING, HEALTH
+from gxsim.simulation.results.jobs import COMPLETE, FAILED, JOBS, RUNNING, WAITING, JobOutcomeRow
+from gxsim.simulation.results.lags import PROJECTIONS
+from gxsim.simulation.results.nodes import GIVE_DISK_SIZE, NODES, NodeLoadRow
+from gxsim.simulation.results.pods import NOT_RECOVERED, PODS
+from gxsim.simulation.results.quorum import QUORUM
+from gxsim.simulation.results.replay import SUMMARY, ReplaySummaryRow
 from gxsim.simulation.results.scope import NamespaceScope
+from gxsim.simulation.results.services import SERVICE_INTERVALS, SERVICES, ServiceEndpointsRow, ServiceIntervalRow
+from gxsim.simulation.results.unrecovered import UNRECOVERED, UnrecoveredRow
+from gxsim.simulation.results.volumes import VOLUMES
+from gxsim.simulation.results.workloads import NODE_LOSSES, WORKLOADS
 from gxsim.util.kernels.intervals import total_duration_s
 from gxsim.util.units import human_duration, listed
 lazy from gxsim.fabric.tables import LEDGER, LEDGER_CLIENTS, LEDGER_LATENCY, LEDGER_PAUSES, LedgerChannelRow
@@ -164,16 +181,16 @@ def _names_other_objects(tables: Tables, expectation: Expectation) -> bool:
 
 def _evaluate_named_downtime(tables: Tables, expectation: Expectation) -> ExpectationResult:
     """Evaluate ``unavailable`` for the worst of the objects that its pattern matches, as it would in a Suite."""
-    table, pattern = tables[DOWNTIMES.name], expectation.argument
-    rows = [row for row in table.rows() if matches_pattern(pattern, row["name"])]
+    downtimes, pattern = DOWNTIMES.read(tables), expectation.argument
+    rows = [row for row in downtimes if matches_pattern(pattern, row.name)]
     if not rows:
         raise LookupError(
-            f"no service or other object matches; {suggest_name(pattern, sorted({*table.columns['name']}))}"
+            f"no service or other object matches; {suggest_name(pattern, sorted({row.name for row in downtimes}))}"
         )
-    longest_s = max(row["downtime_s"] or 0.0 for row in rows)
+    longest_s = max(row.downtime_s or 0.0 for row in rows)
 
-    unknown = sorted({row["object"] for row in rows if row["downtime_s"] is None})
-    ongoing = sorted({row["object"] for row in rows if row["is_down_at_end"]})
+    unknown = sorted({row.object for row in rows if row.downtime_s is None})
+    ongoing = sorted({row.object for row in rows if row.is_down_at_end})
     why_unknown = ""
     if unknown and not _is_decided_by(expectation, longest_s):
         why_unknown = f"the run does not show the downtime of {listed(unknown, 3)}"
@@ -183,9 +200,9 @@ def _evaluate_named_downtime(tables: Tables, expectation: Expectation) -> Expect
         return ExpectationResult(expectation=expectation, observed=UNKNOWN, holds=False, why_unknown=why_unknown)
 
     holds, may_fail_s = expectation.holds(longest_s), {}
-    for row in sorted(rows, key=itemgetter("may_fail_s"), reverse=True):
-        if holds and not expectation.holds(max(longest_s, (row["downtime_s"] or 0.0) + row["may_fail_s"])):
-            may_fail_s[row["object"]] = row["may_fail_s"]
+    for row in sorted(rows, key=lambda row: row.may_fail_s, reverse=True):
+        if holds and not expectation.holds(max(longest_s, (row.downtime_s or 0.0) + row.may_fail_s)):
+            may_fail_s[row.object] = row.may_fail_s
     return ExpectationResult(expectation=expectation, observed=longest_s, holds=holds, may_fail_s=may_fail_s)
 
 
@@ -244,36 +261,35 @@ def _describe_ongoing(names: Sequence[str], state: str) -> str:
 
 def _without_endpoint_at_end(tables: Tables) -> Iterator[str]:
     """Yield the Services that end the run without a ready endpoint, unless they were scaled to 0."""
-    rows = (row for row in tables["services"].rows() if row["none_s"] > row["scaled_to_zero_s"] == 0)
-    return (row["service"] for row in rows if row["none_to_s"] is None)
+    rows = (row for row in SERVICES.read(tables) if row.none_s > row.scaled_to_zero_s == 0)
+    return (row.service for row in rows if row.none_to_s is None)
 
 
-def _in_last_interval(column: str, value: str, tables: Tables) -> Iterator[str]:
-    """Yield the Services whose last row in ``service_intervals`` has *value* in *column*."""
+def _last_intervals(tables: Tables) -> Iterator[ServiceIntervalRow]:
+    """Yield the intervals in which a Service lacks endpoints that last until the end of the run."""
     horizon_s = _horizon_s(tables)
-    rows = tables["service_intervals"].rows()
-    return (row["service"] for row in rows if row[column] == value and row["to_s"] >= horizon_s)
+    return (row for row in SERVICE_INTERVALS.read(tables) if row.to_s >= horizon_s)
 
 
 def _failing_at_end(tables: Tables) -> Iterator[str]:
     """Yield the Services that end the run down, for lack of endpoints, data or a dependency."""
     yield from _without_endpoint_at_end(tables)
-    rows = (row for row in tables["failing"].rows() if (row["kind"], row["state"]) == (SERVICE, STATES[FAILS]))
-    services = tables["services"].rows()
-    recovered = {row["service"] for row in services if not row["none_s"] or row["none_to_s"] is not None}
-    ongoing = (row for row in rows if row["to_s"] is None)
-    yield from (row["object"] for row in ongoing if row["object"] in recovered or not row["by_itself"])
+    rows = (row for row in FAILING.read(tables) if (row.kind, row.state) == (SERVICE, STATES[FAILS]))
+    services = SERVICES.read(tables)
+    recovered = {row.service for row in services if not row.none_s or row.none_to_s is not None}
+    ongoing = (row for row in rows if row.to_s is None)
+    yield from (row.object for row in ongoing if row.object in recovered or not row.by_itself)
 
 
 def _short_at_end(tables: Tables) -> Iterator[str]:
     """Yield the workloads that end the run with missing pods."""
     yield from (workload for workload, _ in _unreplaced(tables))
-    yield from (row["workload"] for row in _never_up(tables))
+    yield from (row.workload for row in _never_up(tables))
 
 
 def _without_quorum_at_end(tables: Tables) -> Iterator[str]:
     """Yield the consensus groups that end the run without quorum."""
-    last = {row["group"]: row["quorum"] for row in tables["quorum"].rows()}
+    last = {row.group: row.quorum for row in QUORUM.read(tables)}
     return (group for group, has_quorum in last.items() if not has_quorum)
 
 
@@ -284,13 +300,9 @@ def _at_risk_s(tables: Tables, expectation: Expectation, observed: float) -> dic
     """
     kinds, at_worst = WORST_CASES[expectation.measure]
     spans = defaultdict[str, list[Span]](list)
-    for row in tables["health"].rows():
-        if (
-            row["kind"] in kinds
-            and row["state"] == STATES[MAY_FAIL]
-            and fnmatchcase(row["object"], expectation.argument)
-        ):
-            spans[row["object"]].append((row["from_s"], row["to_s"]))
+    for row in HEALTH.read(tables):
+        if row.kind in kinds and row.state == STATES[MAY_FAIL] and fnmatchcase(row.object, expectation.argument):
+            spans[row.object].append((row.from_s, row.to_s))
     may_fail_s = {
         name: total_duration_s(object_spans)
         for name, object_spans in spans.items()
@@ -329,12 +341,12 @@ def _worst_case_success_percent(
 def _worst_case_jobs(tables: Tables, expectation: Expectation, spans: Sequence[Span], observed: float) -> float:
     """Return the worst value of a Job measure if all Jobs that ran during *spans* fail."""
 
-    def at_worst(job: dict[str, Any]) -> dict[str, Any]:
-        ended_s = math.inf if job["ended_s"] is None else job["ended_s"]
-        ran = any(job["created_s"] < to_s and from_s < ended_s for from_s, to_s in spans)
-        return job | {"outcome": FAILED} if ran else job
+    def at_worst(job: JobOutcomeRow) -> JobOutcomeRow:
+        ended_s = math.inf if job.ended_s is None else job.ended_s
+        ran = any(job.created_s < to_s and from_s < ended_s for from_s, to_s in spans)
+        return structs.replace(job, outcome=FAILED) if ran else job
 
-    jobs = tables["jobs"].schema.table(map(at_worst, tables["jobs"].rows()))
+    jobs = JOBS.build(map(at_worst, JOBS.read(tables)))
     value = _try_measure({"jobs": jobs, "cron_jobs": tables["cron_jobs"]}, expectation)
     worse = min if expectation.measure == "succeeded" else max
     return observed if value is None else worse(observed, value)
@@ -354,9 +366,9 @@ def _require_known(value: float | None, why_unknown: str) -> float:
     return value
 
 
-def _require_disk_sizes(nodes: Iterable[Mapping[str, Any]]) -> None:
+def _require_disk_sizes(nodes: Iterable[NodeLoadRow]) -> None:
     """Raise NotMeasurable if any of the *nodes* rows has no disk size."""
-    if names := list(dict.fromkeys(row["node"] for row in nodes if row["allocatable_disk_bytes"] is None)):
+    if names := list(dict.fromkeys(row.node for row in nodes if row.allocatable_disk_bytes is None)):
         raise NotMeasurable(f"the disk size of {listed(names, 3)} is unknown; {GIVE_DISK_SIZE}")
 
 
@@ -369,43 +381,41 @@ def _matching_rows(table: Table, column: str, expectation: Expectation, *, noun:
     return rows
 
 
-def _match_records[R](records: Sequence[R], column: str, expectation: Expectation) -> list[R]:
+def _match_records[R](records: Sequence[R], column: str, expectation: Expectation, noun: str = "") -> list[R]:
     """Return the *records* whose *column* matches the argument of *expectation*. Raise LookupError if none does."""
     names = [str(getattr(record, column)) for record in records]
     matching = [record for record, name in zip(records, names, strict=True) if fnmatchcase(name, expectation.argument)]
     if not matching:
-        raise LookupError(f"no {column} matches; {suggest_name(expectation.argument, sorted(set(names)))}")
+        raise LookupError(f"no {noun or column} matches; {suggest_name(expectation.argument, sorted(set(names)))}")
     return matching
 
 
-def _worst_value_measure(
-    table: str, by: str, column: str, worst: Callable = max
+def _select[R: Row](schema: TableSchema[R], tables: Tables, expectation: Expectation, *, noun: str = "") -> list[R]:
+    """Return the rows whose first column matches the expectation's pattern. Raise LookupError if there is none."""
+    return _match_records(tables[schema.name].records(), schema.columns[0].name, expectation, noun)
+
+
+def _worst_measure[R: Row](
+    schema: TableSchema[R], value_of: Callable[[R], float], worst: Callable = max
 ) -> Callable[[Tables, Expectation], float]:
-    """Return a function that measures an expectation as the *worst* value of *column* in *table*.
-
-    Only the rows whose column *by* matches the expectation's pattern count.
-    """
-
-    def measure(tables: Tables, expectation: Expectation) -> float:
-        return float(worst(row[column] for row in _matching_rows(tables[table], by, expectation)))
-
-    return measure
+    """Build a measure that returns the *worst* value among the matching rows of a table."""
+    return lambda tables, expectation: float(worst(map(value_of, _select(schema, tables, expectation))))
 
 
-def _downtime_measure(column: str, *, with_pauses: bool = False) -> Callable[[Tables, Expectation], float]:
-    """Build a measure that returns the longest time in *column* among the matching Services.
+def _downtime_measure(
+    downtime_s: Callable[[ServiceEndpointsRow], float], *, with_pauses: bool = False
+) -> Callable[[Tables, Expectation], float]:
+    """Build a measure that returns the longest *downtime_s* among the matching Services.
 
     It is unknown if one of them never had a ready endpoint, unless the others already decide the outcome. Failovers
     count if it is *with_pauses*.
     """
 
     def measure(tables: Tables, expectation: Expectation) -> float:
-        rows = _matching_rows(tables["services"], "service", expectation)
-        paused_s = {}
-        if with_pauses and "pauses" in tables:
-            paused_s = {pause["service"]: pause["paused_s"] for pause in tables["pauses"].rows()}
-        longest_s = float(max(row[column] + paused_s.get(row["service"], 0.0) for row in rows))
-        never_served = [row["service"] for row in rows if math.isnan(row["availability_percent"]) and not row[column]]
+        rows = _select(SERVICES, tables, expectation)
+        paused_s = {pause.service: pause.paused_s for pause in PAUSES.read(tables)} if with_pauses else {}
+        longest_s = float(max(downtime_s(row) + paused_s.get(row.service, 0.0) for row in rows))
+        never_served = [row.service for row in rows if math.isnan(row.availability_percent) and not downtime_s(row)]
         if never_served and not _is_decided_by(expectation, longest_s):
             names = listed(never_served, 3)
             raise NotMeasurable(f"no ready endpoint at {names} for the whole run, so there is no outage to measure")
@@ -418,17 +428,17 @@ def _outcome_count_measure(*names: str) -> Callable[[Tables, Expectation], float
     """Build a measure that counts the affected pods with one of the given outcomes."""
 
     def measure(tables: Tables, _: Expectation) -> float:
-        return float(sum(outcome in names for outcome in tables["pods"].columns["outcome"]))
+        return float(sum(fate.outcome in names for fate in PODS.read(tables)))
 
     return measure
 
 
 def _time_without_quorum_s(tables: Tables, expectation: Expectation) -> float:
     """Return the longest total time without quorum among the matching groups."""
-    rows = _matching_rows(tables["quorum"], "group", expectation)
+    rows = _select(QUORUM, tables, expectation)
     lost: dict[str, float] = {}
     for row in rows:
-        lost[row["group"]] = lost.get(row["group"], 0.0) + (0.0 if row["quorum"] else row["to_s"] - row["from_s"])
+        lost[row.group] = lost.get(row.group, 0.0) + (0.0 if row.quorum else row.to_s - row.from_s)
     return max(lost.values())
 
 
@@ -439,47 +449,47 @@ def _quorum_status(tables: Tables, expectation: Expectation) -> str:
 
 def _longest_write_gap_s(tables: Tables, expectation: Expectation) -> float:
     """Return the longest pause in writes among the matching groups."""
-    _matching_rows(tables["leaders"], "group", expectation)
-    gaps = [row for row in tables["write_gaps"].rows() if fnmatchcase(row["group"], expectation.argument)]
-    return max((row["gap_s"] for row in gaps), default=0.0)
+    _select(LEADERS, tables, expectation)
+    gaps = [row for row in WRITE_GAPS.read(tables) if fnmatchcase(row.group, expectation.argument)]
+    return max((row.gap_s for row in gaps), default=0.0)
 
 
 def _slowest_commit_s(tables: Tables, expectation: Expectation) -> float:
     """Return the slowest commit latency among the matching groups; inf if none commits."""
-    rows = _matching_rows(tables["leaders"], "group", expectation)
-    commits_s = [row["slowest_commit_s"] for row in rows if row["slowest_commit_s"] is not None]
-    has_leader = any(row["leader"] for row in rows)
-    for group in _matching_rows(tables["consensus_groups"], "group", expectation) if has_leader else ():
+    rows = _select(LEADERS, tables, expectation)
+    commits_s = [row.slowest_commit_s for row in rows if row.slowest_commit_s is not None]
+    has_leader = any(row.leader for row in rows)
+    for group in _select(CONSENSUS_GROUPS, tables, expectation) if has_leader else ():
         lacking = "the delay between the nodes is unknown; set network in a Model"
-        _require_known(group["most_commit_s"], lacking if group["members"] > 1 else "the disk latency is unknown")
+        _require_known(group.most_commit_s, lacking if group.members > 1 else "the disk latency is unknown")
     return max(commits_s, default=float("inf"))
 
 
 def _count_elections(tables: Tables, expectation: Expectation) -> float:
     """Return the largest number of leader terms after the first among the matching groups."""
-    groups = [row["group"] for row in _matching_rows(tables["leaders"], "group", expectation) if row["leader"]]
+    groups = [row.group for row in _select(LEADERS, tables, expectation) if row.leader]
     return float(max((groups.count(group) - 1 for group in set(groups)), default=0))
 
 
 def _longest_missing_pod_s(tables: Tables, expectation: Expectation) -> float:
     """Return the longest time for which a matching workload lacks one of its pods."""
-    rows = [row for row in tables["pods"].rows() if fnmatchcase(row["workload"], expectation.argument)]
-    never_up = (row for row in _never_up(tables) if fnmatchcase(row["workload"], expectation.argument))
-    waits_s = [_horizon_s(tables) - row["since_s"] for row in never_up]
+    rows = [row for row in PODS.read(tables) if fnmatchcase(row.workload, expectation.argument)]
+    never_up = (row for row in _never_up(tables) if fnmatchcase(row.workload, expectation.argument))
+    waits_s = [_horizon_s(tables) - row.since_s for row in never_up]
     if not rows and not waits_s:
-        _matching_rows(tables["workloads"], "workload", expectation)
-    return float(max((*waits_s, *(row["without_s"] for row in rows)), default=0.0))
+        _select(WORKLOADS, tables, expectation)
+    return float(max((*waits_s, *(row.without_s for row in rows)), default=0.0))
 
 
 def _count_ready(tables: Tables, expectation: Expectation) -> float:
     """Count the pods of the matching workloads that are serving at the end."""
-    return float(sum(row["answering_end"] for row in _matching_rows(tables["workloads"], "workload", expectation)))
+    return float(sum(row.answering_end for row in _select(WORKLOADS, tables, expectation)))
 
 
 def _count_not_ready(tables: Tables, expectation: Expectation) -> float:
     """Count the desired pods of the matching workloads that are not serving at the end."""
-    rows = _matching_rows(tables["workloads"], "workload", expectation)
-    return float(sum(max(row["desired"] - row["answering_end"], 0) for row in rows))
+    rows = _select(WORKLOADS, tables, expectation)
+    return float(sum(max(row.desired - row.answering_end, 0) for row in rows))
 
 
 def _count_not_ready_by_cause(tables: Tables, expectation: Expectation) -> float:
@@ -488,7 +498,7 @@ def _count_not_ready_by_cause(tables: Tables, expectation: Expectation) -> float
     causes = {cause for name, cause in names.items() if fnmatchcase(name, expectation.argument)}
     if not causes:
         raise LookupError(f"no cause matches; {suggest_name(expectation.argument, sorted(names))}")
-    return float(sum(row["pods"] for row in tables["unrecovered"].rows() if row["cause"] in causes))
+    return float(sum(row.pods for row in UNRECOVERED.read(tables) if row.cause in causes))
 
 
 def _count_targets_down(tables: Tables, expectation: Expectation) -> float:
@@ -502,62 +512,60 @@ def _count_stuck_pods(tables: Tables, _: Expectation) -> float:
     """Count the pods that were never replaced or never came up. Rejected pods count under ``missing`` instead."""
     stuck = _unreplaced(tables)
     for row in _never_up(tables):
-        if row["cause"] not in (*ADMISSION_CAUSES, "starting"):
-            stuck[row["workload"], row["kind"]] += row["never_up"]
-    for row in tables["workloads"].rows():
-        if row["kind"] in (*BATCH_KINDS, "Pod"):  # the table unrecovered omits run-to-completion pods
-            key = row["workload"], row["kind"]
-            stuck[key] = max(stuck[key], row["pending"])
+        if row.cause not in (*ADMISSION_CAUSES, "starting"):
+            stuck[row.workload, row.kind] += row.never_up
+    for status in WORKLOADS.read(tables):
+        if status.kind in (*BATCH_KINDS, "Pod"):  # the table unrecovered omits run-to-completion pods
+            key = status.workload, status.kind
+            stuck[key] = max(stuck[key], status.pending)
     return float(stuck.total())
 
 
 def _unreplaced(tables: Tables) -> Counter[tuple[str, str]]:
     """Count the failed pods without a serving replacement, by workload and kind."""
-    return Counter((row["workload"], row["kind"]) for row in tables["pods"].rows() if row["outcome"] in NOT_RECOVERED)
+    return Counter((row.workload, row.kind) for row in PODS.read(tables) if row.outcome in NOT_RECOVERED)
 
 
-def _never_up(tables: Tables) -> Iterator[dict[str, Any]]:
+def _never_up(tables: Tables) -> Iterator[UnrecoveredRow]:
     """Yield the rows of the table ``unrecovered`` for desired pods that never served.
 
     The count ``never_up`` is reduced to exclude the surge pods of a rollout, which are not desired.
     """
     unreplaced = _unreplaced(tables)
     short = {
-        (key := (row["workload"], row["kind"])): row["desired"] - row["answering_end"] - unreplaced[key]
-        for row in tables["workloads"].rows()
+        (key := (row.workload, row.kind)): row.desired - row.answering_end - unreplaced[key]
+        for row in WORKLOADS.read(tables)
     }
-    for row in tables["unrecovered"].rows():
-        key = row["workload"], row["kind"]
-        if (pods := min(row["never_up"], short.setdefault(key, row["never_up"]))) > 0:
+    for row in UNRECOVERED.read(tables):
+        key = row.workload, row.kind
+        if (pods := min(row.never_up, short.setdefault(key, row.never_up))) > 0:
             short[key] -= pods
-            yield row | {"never_up": pods}
+            yield structs.replace(row, never_up=pods)
 
 
 def _count_stuck_rollouts(tables: Tables, expectation: Expectation) -> float:
     """Count the matching workloads whose rollout is stuck."""
-    return float(
-        sum(bool(row["stuck_rollout"]) for row in _matching_rows(tables["workloads"], "workload", expectation))
-    )
+    return float(sum(bool(row.stuck_rollout) for row in _select(WORKLOADS, tables, expectation)))
 
 
 def _count_rejected_pvcs(tables: Tables, _: Expectation) -> float:
     """Count the PVCs whose creation was rejected."""
-    events = (row for row in tables["events"].rows() if row["kind"] == "PersistentVolumeClaim")
-    return float(len({row["object"] for row in events if row["reason"] == "FailedCreate"}))
+    events = (row for row in EVENTS.read(tables) if row.kind == "PersistentVolumeClaim")
+    return float(len({row.object for row in events if row.reason == "FailedCreate"}))
 
 
 def _count_lost_volumes(tables: Tables, expectation: Expectation) -> float:
     """Count the destroyed volumes of the matching workloads."""
-    workloads = {row["workload"] for row in _matching_rows(tables["workloads"], "workload", expectation)}
-    lost = (f"{namespace_in(row['claim'])}/{row['workload']}" for row in tables["volumes"].rows() if row["lost"])
+    workloads = {row.workload for row in _select(WORKLOADS, tables, expectation)}
+    lost = (f"{namespace_in(row.claim)}/{row.workload}" for row in VOLUMES.read(tables) if row.lost)
     return float(sum(workload in workloads for workload in lost))
 
 
 def _writes_lost_s(tables: Tables, expectation: Expectation) -> float:
     """Return the worst RPO among the matching stores; inf if one loses all its data."""
-    rows = _matching_rows(tables["writes_lost"], "workload", expectation, noun="workload with data")
-    worst_s = float(max(row["writes_lost_s"] or 0.0 for row in rows))
-    if worst_s < math.inf and (unknown := [row["workload"] for row in rows if row["writes_lost_s"] is None]):
+    rows = _select(WRITES_LOST, tables, expectation, noun="workload with data")
+    worst_s = float(max(row.writes_lost_s or 0.0 for row in rows))
+    if worst_s < math.inf and (unknown := [row.workload for row in rows if row.writes_lost_s is None]):
         raise NotMeasurable(
             f"the durability of {listed(unknown, 3)} is not declared; add stores or backups to the Model"
         )
@@ -565,13 +573,13 @@ def _writes_lost_s(tables: Tables, expectation: Expectation) -> float:
 
 
 def _horizon_s(tables: Tables) -> float:
-    return float(max(tables["nodes"].columns["time_s"]))
+    return max(load.time_s for load in NODES.read(tables))
 
 
 def _longest_detection_s(tables: Tables, expectation: Expectation) -> float:
     """Return the longest time until the failure of a matching node is detected; inf if one never is."""
-    rows = _matching_rows(tables["node_losses"], "node", expectation)
-    return max(float("inf") if row["noticed_s"] is None else row["noticed_s"] - row["lost_s"] for row in rows)
+    rows = _select(NODE_LOSSES, tables, expectation)
+    return max(float("inf") if row.noticed_s is None else row.noticed_s - row.lost_s for row in rows)
 
 
 def _latency_s(get_latency_s: Callable[[PathRow], float | None], tables: Tables, expectation: Expectation) -> float:
@@ -597,31 +605,34 @@ def _latency_s(get_latency_s: Callable[[PathRow], float | None], tables: Tables,
 
 def _max_requested_percent(tables: Tables, expectation: Expectation) -> float:
     """Return the highest percentage of a node's allocatable cpu, memory or disk that is requested."""
-    resource = expectation.argument
-    amounts = {"cpu": "most_requests_cpu_milli", "memory": "most_requests_memory_bytes", "disk": "volumes_bytes"}
-    offers = {"cpu": "allocatable_cpu_milli", "memory": "allocatable_memory_bytes", "disk": "allocatable_disk_bytes"}
-    if resource not in amounts:
+    resource, loads = expectation.argument, NODES.read(tables)
+    readers: dict[str, Callable[[NodeLoadRow], tuple[int, int | None]]] = {
+        "cpu": lambda load: (load.most_requests_cpu_milli, load.allocatable_cpu_milli),
+        "memory": lambda load: (load.most_requests_memory_bytes, load.allocatable_memory_bytes),
+        "disk": lambda load: (load.volumes_bytes, load.allocatable_disk_bytes),
+    }
+    if resource not in readers:
         raise LookupError(f"unknown resource {resource!r}; expected cpu, memory or disk")
     if resource == "disk":
-        _require_disk_sizes(tables["nodes"].rows())
-    if names := list(dict.fromkeys(row["node"] for row in tables["nodes"].rows() if row[offers[resource]] is None)):
+        _require_disk_sizes(loads)
+    amounts = [(load.node, *readers[resource](load)) for load in loads]
+    if names := list(dict.fromkeys(node for node, _, allocatable in amounts if allocatable is None)):
         raise NotMeasurable(f"the size of {listed(names, 3)} is unknown; add the Nodes with their status")
-    rows = [row for row in tables["nodes"].rows() if row[offers[resource]]]
-    return max((100.0 * row[amounts[resource]] / row[offers[resource]] for row in rows), default=0.0)
+    return max((100.0 * requested / allocatable for _, requested, allocatable in amounts if allocatable), default=0.0)
 
 
 def _longest_full_disk_s(tables: Tables, expectation: Expectation) -> float:
     """Return the longest total time for which the disk of a matching node is full."""
-    nodes = _matching_rows(tables["nodes"], "node", expectation)
+    nodes = _select(NODES, tables, expectation)
     spans = {
-        (row["node"], row["from_s"], float("inf") if row["to_s"] is None else row["to_s"])
-        for row in tables["full_disks"].rows()
-        if fnmatchcase(row["node"], expectation.argument)
+        (row.node, row.from_s, float("inf") if row.to_s is None else row.to_s)
+        for row in FULL_DISKS.read(tables)
+        if fnmatchcase(row.node, expectation.argument)
     }
     spent: dict[str, float] = {}
     for node, from_s, to_s in spans:
         spent[node] = spent.get(node, 0.0) + to_s - from_s
-    _require_disk_sizes(row for row in nodes if row["node"] not in spent)  # a fault fills a disk of any size
+    _require_disk_sizes(row for row in nodes if row.node not in spent)  # a fault fills a disk of any size
     return max(spent.values(), default=0.0)
 
 
@@ -678,31 +689,31 @@ def _largest_outbox(tables: Tables, expectation: Expectation) -> float:
     return float(max(row.most_outbox for row in _match_channels(tables, LEDGER, expectation)))
 
 
-def _jobs_by_owner(tables: Tables, expectation: Expectation) -> dict[str, list[dict[str, Any]]]:
+def _jobs_by_owner(tables: Tables, expectation: Expectation) -> dict[str, list[JobOutcomeRow]]:
     """Group the rows of ``jobs`` by matching CronJob or standalone Job. Raise LookupError if none matches."""
-    jobs: dict[str, list[dict[str, Any]]] = {name: [] for name in tables["cron_jobs"].columns["cron_job"]}
-    for job in tables["jobs"].rows():
-        jobs.setdefault(job["cron_job"] or job["job"], []).append(job)
+    jobs: dict[str, list[JobOutcomeRow]] = {cron.cron_job: [] for cron in CRON_JOBS.read(tables)}
+    for job in JOBS.read(tables):
+        jobs.setdefault(job.cron_job or job.job, []).append(job)
     matching = {name: rows for name, rows in jobs.items() if fnmatchcase(name, expectation.argument)}
     if not matching:
         raise LookupError(f"no CronJob or unfinished Job matches; {suggest_name(expectation.argument, sorted(jobs))}")
     return matching
 
 
-def _cron_jobs(tables: Tables, expectation: Expectation) -> list[dict[str, Any]]:
+def _cron_jobs(tables: Tables, expectation: Expectation) -> list[CronJobRow]:
     """Return the matching rows of ``cron_jobs``. Raise LookupError if there is none."""
-    return _matching_rows(tables["cron_jobs"], "cron_job", expectation, noun="CronJob")
+    return _select(CRON_JOBS, tables, expectation, noun="CronJob")
 
 
 def _count_succeeded_jobs(tables: Tables, expectation: Expectation) -> float:
     """Return the fewest completed Jobs of any matching CronJob or standalone Job."""
     owners = _jobs_by_owner(tables, expectation).values()
-    return float(min(sum(job["outcome"] == COMPLETE for job in jobs) for jobs in owners))
+    return float(min(sum(job.outcome == COMPLETE for job in jobs) for jobs in owners))
 
 
 def _count_failed_jobs(tables: Tables, expectation: Expectation) -> float:
     """Return the most failed Jobs of any matching CronJob or standalone Job."""
-    return float(max(sum(map(has_failed, jobs)) for jobs in _jobs_by_owner(tables, expectation).values()))
+    return float(max(sum(job.has_failed for job in jobs) for jobs in _jobs_by_owner(tables, expectation).values()))
 
 
 def _longest_job_s(tables: Tables, expectation: Expectation) -> float:
@@ -713,10 +724,10 @@ def _longest_job_s(tables: Tables, expectation: Expectation) -> float:
     owners = _jobs_by_owner(tables, expectation).values()
     jobs = [job for jobs in owners for job in jobs]
     if not _count_succeeded_jobs(tables, expectation) or any(
-        job["outcome"] not in (COMPLETE, RUNNING, WAITING) for job in jobs
+        job.outcome not in (COMPLETE, RUNNING, WAITING) for job in jobs
     ):
         return float("inf")
-    return float(max(job["took_s"] for job in jobs))
+    return float(max(job.took_s or 0.0 for job in jobs))
 
 
 def _assumed_run_s(tables: Tables, expectation: Expectation) -> dict[str, float]:
@@ -725,12 +736,12 @@ def _assumed_run_s(tables: Tables, expectation: Expectation) -> dict[str, float]
     The number of missed schedules depends on them only with ``concurrencyPolicy: Forbid``.
     """
     if expectation.measure in ("succeeded", "failed", "completed_after"):
-        run_s = {name: jobs[0]["assumed_run_s"] for name, jobs in _jobs_by_owner(tables, expectation).items() if jobs}
+        run_s = {name: jobs[0].assumed_run_s for name, jobs in _jobs_by_owner(tables, expectation).items() if jobs}
     elif expectation.measure in ("missed", "without_success"):
         run_s = {
-            cron["cron_job"]: cron["assumed_run_s"]
+            cron.cron_job: cron.assumed_run_s
             for cron in _cron_jobs(tables, expectation)
-            if cron["started"] and (expectation.measure != "missed" or cron["concurrency_policy"] == "Forbid")
+            if cron.started and (expectation.measure != "missed" or cron.concurrency_policy == "Forbid")
         }
     else:
         return {}
@@ -746,14 +757,14 @@ def _read_data_plane[R: Row](tables: Tables, schema: TableSchema[R], plane: str)
 
 def _ageing_at_end(tables: Tables) -> Iterator[str]:
     """Yield the channels whose projection is still falling behind at the end of the run."""
-    return (row["channel"] for row in tables["projections"].rows() if row["oldest_s"] and row["to_s"] is None)
+    return (row.channel for row in PROJECTIONS.read(tables) if row.oldest_s and row.to_s is None)
 
 
 ONGOING_AT_END: dict[str, Callable[[Tables], Iterator[str]]] = {  # by measure: the objects whose outage has not ended
     "unavailable": _failing_at_end,
     "no_endpoint": _without_endpoint_at_end,
-    "degraded": partial(_in_last_interval, "state", "degraded"),
-    "undetected": partial(_in_last_interval, "knowledge", "not yet detected"),
+    "degraded": lambda tables: (row.service for row in _last_intervals(tables) if row.state == "degraded"),
+    "undetected": lambda tables: (row.service for row in _last_intervals(tables) if row.knowledge != "known"),
     "without": _short_at_end,
     "projection_age": _ageing_at_end,
     **dict.fromkeys(("quorum_lost", "write_gap"), _without_quorum_at_end),
@@ -900,14 +911,10 @@ def _longest_delay_s(alerts: Iterable[AlertRow], get_delay_s: DelayGetter) -> fl
     return max(delays_s.values(), default=math.inf)
 
 
-def _replay_total(tables: Tables, column: str) -> float:
-    try:
-        (total,) = tables["summary"].columns[column]
-    except KeyError:
-        raise LookupError("only a replay measures this; set replay: true in the Scenario") from None
-    if total is None:
-        raise NotMeasurable("a node has no price, or currencies differ")
-    return float(total)
+def _replay_totals(tables: Tables) -> ReplaySummaryRow:
+    if SUMMARY.name not in tables:
+        raise LookupError("only a replay measures this; set replay: true in the Scenario")
+    return SUMMARY.read(tables)[0]
 
 
 MEASURERS: dict[str, Callable[[Tables, Expectation], Any]] = {
@@ -915,17 +922,17 @@ MEASURERS: dict[str, Callable[[Tables, Expectation], Any]] = {
     "fires": _alert_delay_s,
     "notified": _notification_delay_s,
     "quorum_lost": _time_without_quorum_s,
-    "tolerates_members": _worst_value_measure("quorum", "group", "tolerates_members", min),
-    "tolerates_nodes": _worst_value_measure("quorum", "group", "tolerates_nodes", min),
-    "members": _worst_value_measure("consensus_groups", "group", "members", min),
+    "tolerates_members": _worst_measure(QUORUM, lambda row: row.tolerates_members, min),
+    "tolerates_nodes": _worst_measure(QUORUM, lambda row: row.tolerates_nodes, min),
+    "members": _worst_measure(CONSENSUS_GROUPS, lambda row: row.members, min),
     "write_gap": _longest_write_gap_s,
     "commit": _slowest_commit_s,
     "elections": _count_elections,
-    "unavailable": _downtime_measure("failing_s", with_pauses=True),
-    "no_endpoint": _downtime_measure("none_s"),
-    "degraded": _worst_value_measure("services", "service", "degraded_s"),
-    "undetected": _worst_value_measure("services", "service", "undetected_s"),
-    "fewest": _worst_value_measure("services", "service", "fewest_answering", min),
+    "unavailable": _downtime_measure(lambda row: row.failing_s, with_pauses=True),
+    "no_endpoint": _downtime_measure(lambda row: row.none_s),
+    "degraded": _worst_measure(SERVICES, lambda row: row.degraded_s),
+    "undetected": _worst_measure(SERVICES, lambda row: row.undetected_s),
+    "fewest": _worst_measure(SERVICES, lambda row: row.fewest_answering, min),
     "p50": partial(_latency_s, lambda row: row.p50_s),
     "p99": partial(_latency_s, lambda row: row.observed_p99_s),
     "detected": _longest_detection_s,
@@ -933,20 +940,20 @@ MEASURERS: dict[str, Callable[[Tables, Expectation], Any]] = {
     "ready": _count_ready,
     "not_ready": _count_not_ready,
     "not_ready_for": _count_not_ready_by_cause,
-    "restarts": _worst_value_measure("workloads", "workload", "restarts"),
+    "restarts": _worst_measure(WORKLOADS, lambda row: row.restarts),
     "targets_down": _count_targets_down,
     "moved": _outcome_count_measure("moved"),
     "in_place": _outcome_count_measure("back in place", "recreated in place"),
     "stuck": _count_stuck_pods,
-    "pending": lambda tables, _: float(sum(tables["workloads"].columns["pending"])),
-    "missing": lambda tables, _: float(sum(tables["workloads"].columns["missing"])),
+    "pending": lambda tables, _: float(sum(row.pending for row in WORKLOADS.read(tables))),
+    "missing": lambda tables, _: float(sum(row.missing for row in WORKLOADS.read(tables))),
     "refused_claims": _count_rejected_pvcs,
     "stuck_rollouts": _count_stuck_rollouts,
     "succeeded": _count_succeeded_jobs,
     "failed": _count_failed_jobs,
-    "missed": lambda tables, expectation: float(max(row["skipped"] for row in _cron_jobs(tables, expectation))),
+    "missed": lambda tables, expectation: float(max(row.skipped for row in _cron_jobs(tables, expectation))),
     "without_success": lambda tables, expectation: max(
-        row["without_success_s"] for row in _cron_jobs(tables, expectation)
+        row.without_success_s for row in _cron_jobs(tables, expectation)
     ),
     "completed_after": _longest_job_s,
     "full": _longest_full_disk_s,
@@ -955,16 +962,16 @@ MEASURERS: dict[str, Callable[[Tables, Expectation], Any]] = {
     "stood_still": _channel_stall_s,
     "outbox": _largest_outbox,
     "projector_lag": _longest_projector_lag_s,
-    "projection_age": _worst_value_measure("projections", "channel", "oldest_s"),
+    "projection_age": _worst_measure(PROJECTIONS, lambda row: row.oldest_s),
     "commit_p99": _commit_p99_s,
     "applied_twice": _count_applied_twice,
-    "volumes_lost": lambda tables, _: float(sum(tables["volumes"].columns["lost"])),
+    "volumes_lost": lambda tables, _: float(sum(row.lost for row in VOLUMES.read(tables))),
     "data_lost": _count_lost_volumes,
     "writes_lost": _writes_lost_s,
-    "volumes_unreachable": lambda tables, _: float(sum(s > 0 for s in tables["volumes"].columns["unreachable_s"])),
+    "volumes_unreachable": lambda tables, _: float(sum(row.unreachable_s > 0 for row in VOLUMES.read(tables))),
     "requests": _max_requested_percent,
-    "cost": lambda tables, _: _replay_total(tables, "cost"),
-    "node_hours": lambda tables, _: _replay_total(tables, "node_hours"),
-    "overload_time": lambda tables, _: 60 * _replay_total(tables, "overload_minutes"),
-    "pending_time": lambda tables, _: 60 * _replay_total(tables, "pending_minutes"),
+    "cost": lambda tables, _: _require_known(_replay_totals(tables).cost, "a node has no price, or currencies differ"),
+    "node_hours": lambda tables, _: _replay_totals(tables).node_hours,
+    "overload_time": lambda tables, _: 60 * _replay_totals(tables).overload_minutes,
+    "pending_time": lambda tables, _: 60 * _replay_totals(tables).pending_minutes,
 }

@@ -4,7 +4,6 @@ import math
 from collections import defaultdict
 from collections.abc import Collection, Iterator, Sequence
 from dataclasses import replace
-from typing import Any
 
 import numpy as np
 
@@ -23,7 +22,7 @@ from gxsim.analysis.outage.slow_etcd import find_slow_etcd
 from gxsim.analysis.runs.runner import SimulationStart
 from gxsim.analysis.scenario.downtimes import downtimes_table
 from gxsim.analysis.scenario.result import Result
-from gxsim.analysis.scenario.side_effects import find_side_effects, optional_rows
+from gxsim.analysis.scenario.side_effects import find_side_effects
 from gxsim.analysis.state.service_status import ServiceStatus, find_planned_paths
 from gxsim.kube.state.selection import workloads_without_service
 from gxsim.model.base.object_ref import ObjectRef
@@ -33,6 +32,9 @@ from gxsim.simulation.dependencies.health import Health
 from gxsim.simulation.dependencies.outages import Outage, OutageKind
 from gxsim.simulation.reasons import Cause, Reason, ReasonCode
 from gxsim.simulation.results.connection_errors import connection_error_table
+from gxsim.simulation.results.jobs import JOBS
+from gxsim.simulation.results.services import SERVICES
+from gxsim.simulation.results.unrecovered import UNRECOVERED, UnrecoveredRow
 from gxsim.simulation.results.uptime import services_without_pods
 from gxsim.simulation.results.workloads import summarize_ready_pods
 lazy from gxsim.traffic.results.retried import BRIDGED
@@ -80,7 +82,7 @@ def _observe(result: Result, classifier: ImpactClassifier, tolerance: ErrorToler
 
 def _judge_without_baseline(result: Result, detected: Sequence[Impact]) -> Iterator[Impact]:
     """Yield the *detected* impacts for a Scenario, where the time before the first fault stands in for a baseline."""
-    job_reasons = {job["job"]: job["why"] or job["reason"] for job in optional_rows(result, "jobs")}
+    job_reasons = {job.job: job.why or job.reason for job in JOBS.read(result.tables)}
     for impact in detected:
         if isinstance(impact.payload, FailedJob):  # without a payload, the Jobs of one CronJob share a row
             yield replace(
@@ -101,10 +103,10 @@ class _OutageImpacts:
         self.result, self.run, self.health = result, run, run.health
         self.statuses = result.beginning.services if result.beginning else {}
         self.explained_workloads = set[str]()  # their unready pods are given as the cause of an outage
-        self._unready = defaultdict[str, list[dict[str, Any]]](list)
-        for pods in result.tables["unrecovered"].typed_rows():
-            self._unready[pods["workload"]].append(pods)
-        self._services = {service["service"]: service for service in result.tables["services"].rows()}
+        self._unready = defaultdict[str, list[UnrecoveredRow]](list)
+        for pods in UNRECOVERED.read(result.tables):
+            self._unready[pods.workload].append(pods)
+        self._services = {service.service: service for service in SERVICES.read(result.tables)}
         self._bridged = {path.path: path for path in BRIDGED.read(result.tables)} if "bridged" in result.tables else {}
         self._oom_killed = {
             node_and_workload
@@ -150,14 +152,14 @@ class _OutageImpacts:
     def _explain(self, impact: Impact, outage: Outage) -> Impact:
         """Replace the root cause of *impact* by the reason why its own pods stay down, if there is one."""
         service = self._services.get(outage.name) if outage.vertex.kind == SERVICE else None
-        if service and service["scaled_to_zero_s"] > outage.observed_s / 2:
+        if service and service.scaled_to_zero_s > outage.observed_s / 2:
             return replace(impact, reason=Reason(ReasonCode.SCALED_TO_ZERO), dependency=None, root_cause=None)
         backends = self._backends(outage)
         if outage.is_direct and outage.is_permanent:
             unready = [pods for workload in backends for pods in self._unready[workload.key]]
-            self.explained_workloads.update(pods["workload"] for pods in unready)
-            if blocked := [pods for pods in unready if pods["cause"] not in SYMPTOMS]:
-                return replace(impact, reason=blocked[0]["why"], dependency=None, root_cause=None)
+            self.explained_workloads.update(pods.workload for pods in unready)
+            if blocked := [pods for pods in unready if pods.cause not in SYMPTOMS]:
+                return replace(impact, reason=blocked[0].why, dependency=None, root_cause=None)
         if outage.is_direct and outage.is_permanent and self._ends_empty(outage):
             return replace(impact, reason=Reason(ReasonCode.BACK_WITHOUT_DATA), dependency=None, root_cause=None)
         root = impact.root_cause.vertex.name if impact.root_cause else ""

@@ -3,7 +3,7 @@
 from collections.abc import Mapping, Sequence
 from dataclasses import replace
 from functools import lru_cache
-from typing import Any, NamedTuple
+from typing import Annotated, NamedTuple
 
 import numpy as np
 from numpy.typing import NDArray
@@ -15,7 +15,7 @@ from gxsim.analysis.outage.quorum_domains import (
 from gxsim.analysis.runs.failures import Failure
 from gxsim.kube.state import ClusterState
 from gxsim.loader.case import Case
-from gxsim.model.base.table import Column, Table, TableSchema
+from gxsim.model.base.table import Row, Table, TableSchema
 from gxsim.model.spec.model import Network
 from gxsim.simulation.dependencies.delays import delays_by_region
 from gxsim.simulation.raft.failover import TRIALS, simulate_failover
@@ -28,126 +28,137 @@ from gxsim.util.kernels.pairs import GroupedMatrix, PairMatrix, submatrix
 from gxsim.util.kernels.quorum import majority
 from gxsim.util.rng import Streams
 
-MAX_SUBSET_MEMBERS = 10  # 1 024 subsets
+MAX_SUBSET_MEMBERS = 10  # 1 024 subsets; QuorumSubsetRow names this limit
 MODELLED = "as modelled"
 NO_DELAY = " and no delay between nodes"
 COMPARISON_TRIALS = 500  # elections per compared network, which gives the mean to 1%
 
-GROUP = Column("group", str, "Name of the consensus group", "Group")
-LEAST_COMMIT = Column(
-    "least_commit_s", float, "Commit latency with the best leader; inf if none can commit; empty if unknown"
-)
-MOST_COMMIT = Column("most_commit_s", float, "Commit latency with the worst leader")
-FORWARDED = Column("forwarded_s", float, "Commit latency of a write that the farthest follower forwards", "Forwarded")
-MORE_THAN_ONE_TERM = Column(
-    "more_than_one_term", float, "Share of elections that take more than one term, 0 to 1", "More than one term"
-)
+GroupName = Annotated[str, "Name of the consensus group", "Group"]
+MemberCount = Annotated[int, "Voting members"]
+MembersUp = Annotated[int, "Members that are up"]
+MembersNeeded = Annotated[int, "Members needed for quorum", "Needed"]
+NodeCount = Annotated[int, "Nodes that the members run on"]
+MemberTolerance = Annotated[int, "Member failures tolerated; -1 without quorum", "Tolerates members"]
+NodeTolerance = Annotated[int, "Node failures tolerated; -1 without quorum", "Tolerates nodes"]
+LeastCommit = Annotated[float | None, "Commit latency with the best leader; inf if none can commit; empty if unknown"]
+MostCommit = Annotated[float | None, "Commit latency with the worst leader"]
+Forwarded = Annotated[float | None, "Commit latency of a write that the farthest follower forwards", "Forwarded"]
+RepeatedElections = Annotated[float, "Share of elections that take more than one term, 0 to 1", "More than one term"]
 
-CONSENSUS_GROUPS = TableSchema(
-    "consensus_groups",
-    "Failure tolerance, commit latency and failover time of each consensus group at the start",
-    (
-        GROUP,
-        Column("protocol", str, "Protocol, which sets the timers; or a detected datastore, which has no timings"),
-        Column("heartbeat_s", float, "Heartbeat interval"),
-        Column("election_timeout_s", float, "Minimum election timeout"),
-        Column("members", int, "Voting members"),
-        Column("up", int, "Members that are up"),
-        Column("needed", int, "Members needed for quorum", "Needed"),
-        Column("nodes", int, "Nodes that the members run on"),
-        Column("tolerates_members", int, "Member failures tolerated; -1 without quorum", "Tolerates members"),
-        Column("tolerates_nodes", int, "Node failures tolerated; -1 without quorum", "Tolerates nodes"),
-        LEAST_COMMIT,
-        MOST_COMMIT,
-        FORWARDED,
-        Column("mean_gap_s", float, "Mean write pause after the leader fails; inf if none is elected"),
-        Column("p99_gap_s", float, "p99 of the write pause after the leader fails"),
-        Column("assumes", str, "Assumed values behind its timings"),
-    ),
-    given_by=("gxsim run", "gxsim quorum"),
-)
-QUORUM_SUBSETS = TableSchema(
-    "quorum_subsets",
-    "Quorum after each combination of member or node failures, "
-    f"in groups of up to {MAX_SUBSET_MEMBERS} members or nodes",
-    (
-        GROUP,
-        Column("losing", str, "What fails: members or nodes"),
-        Column("lost", str, "Names of the failed members or nodes, if any"),
-        Column("up", int, "Members that are left", "Up"),
-        Column("quorum", bool, "Whether they form a quorum", "Quorum"),
-        Column("tolerates_members", int, "Further member failures tolerated; -1 without quorum", "Tolerates members"),
-        Column("tolerates_nodes", int, "Further node failures tolerated; -1 without quorum", "Tolerates nodes"),
-    ),
-    given_by=("gxsim run", "gxsim quorum"),
-)
-COMMIT_LATENCY = TableSchema(
-    "commit_latency",
-    "Commit latency of each consensus group by leader",
-    (
-        GROUP,
-        Column("leader", str, "Member that leads"),
-        Column("commit_s", float, "Commit latency; inf if this member is down; empty if unknown"),
-        FORWARDED,
-    ),
-    given_by=("gxsim run", "gxsim quorum"),
-)
-ROUND_TRIPS = TableSchema(
-    "round_trips",
-    "Commit latency and failover time of each consensus group at several round-trip times",
-    (
-        GROUP,
-        Column("network", str, "Network between the nodes: as modelled, or others to compare with", "Network"),
-        Column("round_trip_s", float, "Longest round-trip time between two members; empty if unknown", "Round trip"),
-        LEAST_COMMIT,
-        MOST_COMMIT,
-        FORWARDED,
-        Column("mean_gap_s", float, "Mean write pause after the leader fails; inf if none is elected", "Failover"),
-        MORE_THAN_ONE_TERM,
-    ),
-    given_by=("gxsim run", "gxsim quorum"),
-)
-FAILOVER = TableSchema(
-    "failover",
-    "Election time of each consensus group, with its own timers and with those of other systems",
-    (
-        GROUP,
-        Column("timers", str, "Timers of the group itself (as modelled), or of another system", "Timers"),
-        Column("heartbeat_s", float, "Heartbeat interval", "Heartbeat"),
-        Column("election_timeout_s", float, "Minimum election timeout", "Timeout"),
-        Column("mean_s", float, "Mean time to elect a new leader; inf if none is elected", "Mean"),
-        Column("median_s", float, "Median time to elect a new leader", "Median"),
-        Column("p99_s", float, "p99 of the time to elect a new leader", "p99"),
-        Column("mean_gap_s", float, "Mean time without writes", "No writes"),
-        MORE_THAN_ONE_TERM,
-    ),
-    given_by=("gxsim quorum",),
-)
-QUORUM_DOMAINS = TableSchema(
-    "quorum_domains",
-    "Each failure domain whose failure alone breaks the quorum of a consensus group, as placed at the start",
-    (
-        GROUP,
-        Column("domain_kind", str, "node, zone, region, or domain for one that the Model declares", "Kind"),
-        Column("domain", str, "Name of the failure domain", "Domain"),
-        Column("up", int, "Members that are left", "Left"),
-        CONSENSUS_GROUPS["needed"],
-    ),
-    given_by=("gxsim quorum",),
-)
-WORST_MOMENT = TableSchema(
-    "quorum_worst_moment",
-    "Each consensus group when it tolerates the fewest further failures. Only for a Scenario with faults",
-    (
-        GROUP,
-        Column("time_s", float, "When the group first is in this state"),
-        *(CONSENSUS_GROUPS[name] for name in ("members", "up", "needed", "nodes")),
-        *(CONSENSUS_GROUPS[name] for name in ("tolerates_members", "tolerates_nodes")),
-        Column("down", tuple, "Members that are down"),
-        Column("critical_domains", tuple, "Domains whose failure would then break the quorum, as kind/name"),
-    ),
-    given_by=("gxsim quorum",),
-)
+
+class ConsensusGroupRow(Row, frozen=True):
+    """Failure tolerance, commit latency and failover time of each consensus group at the start."""
+
+    group: GroupName
+    protocol: Annotated[str, "Protocol, which sets the timers; or a detected datastore, which has no timings"]
+    heartbeat_s: Annotated[float | None, "Heartbeat interval"]
+    election_timeout_s: Annotated[float | None, "Minimum election timeout"]
+    members: MemberCount
+    up: MembersUp
+    needed: MembersNeeded
+    nodes: NodeCount
+    tolerates_members: MemberTolerance
+    tolerates_nodes: NodeTolerance
+    least_commit_s: LeastCommit
+    most_commit_s: MostCommit
+    forwarded_s: Forwarded
+    mean_gap_s: Annotated[float | None, "Mean write pause after the leader fails; inf if none is elected"]
+    p99_gap_s: Annotated[float | None, "p99 of the write pause after the leader fails"]
+    assumes: Annotated[str, "Assumed values behind its timings"]
+
+
+CONSENSUS_GROUPS = TableSchema.of(ConsensusGroupRow, "consensus_groups", given_by=("gxsim run", "gxsim quorum"))
+
+
+class QuorumSubsetRow(Row, frozen=True):
+    """Quorum after each combination of member or node failures, in groups of up to 10 members or nodes."""
+
+    group: GroupName
+    losing: Annotated[str, "What fails: members or nodes"]
+    lost: Annotated[str, "Names of the failed members or nodes, if any"]
+    up: Annotated[int, "Members that are left", "Up"]
+    quorum: Annotated[bool, "Whether they form a quorum", "Quorum"]
+    tolerates_members: Annotated[int, "Further member failures tolerated; -1 without quorum", "Tolerates members"]
+    tolerates_nodes: Annotated[int, "Further node failures tolerated; -1 without quorum", "Tolerates nodes"]
+
+
+QUORUM_SUBSETS = TableSchema.of(QuorumSubsetRow, "quorum_subsets", given_by=("gxsim run", "gxsim quorum"))
+
+
+class CommitLatencyRow(Row, frozen=True):
+    """Commit latency of each consensus group by leader."""
+
+    group: GroupName
+    leader: Annotated[str, "Member that leads"]
+    commit_s: Annotated[float | None, "Commit latency; inf if this member is down; empty if unknown"]
+    forwarded_s: Forwarded
+
+
+COMMIT_LATENCY = TableSchema.of(CommitLatencyRow, "commit_latency", given_by=("gxsim run", "gxsim quorum"))
+
+
+class RoundTripRow(Row, frozen=True):
+    """Commit latency and failover time of each consensus group at several round-trip times."""
+
+    group: GroupName
+    network: Annotated[str, "Network between the nodes: as modelled, or others to compare with", "Network"]
+    round_trip_s: Annotated[float | None, "Longest round-trip time between two members; empty if unknown", "Round trip"]
+    least_commit_s: LeastCommit
+    most_commit_s: MostCommit
+    forwarded_s: Forwarded
+    mean_gap_s: Annotated[float, "Mean write pause after the leader fails; inf if none is elected", "Failover"]
+    more_than_one_term: RepeatedElections
+
+
+ROUND_TRIPS = TableSchema.of(RoundTripRow, "round_trips", given_by=("gxsim run", "gxsim quorum"))
+
+
+class ElectionTimeRow(Row, frozen=True):
+    """Election time of each consensus group, with its own timers and with those of other systems."""
+
+    group: GroupName
+    timers: Annotated[str, "Timers of the group itself (as modelled), or of another system", "Timers"]
+    heartbeat_s: Annotated[float, "Heartbeat interval", "Heartbeat"]
+    election_timeout_s: Annotated[float, "Minimum election timeout", "Timeout"]
+    mean_s: Annotated[float, "Mean time to elect a new leader; inf if none is elected", "Mean"]
+    median_s: Annotated[float, "Median time to elect a new leader", "Median"]
+    p99_s: Annotated[float, "p99 of the time to elect a new leader", "p99"]
+    mean_gap_s: Annotated[float, "Mean time without writes", "No writes"]
+    more_than_one_term: RepeatedElections
+
+
+FAILOVER = TableSchema.of(ElectionTimeRow, "failover", given_by=("gxsim quorum",))
+
+
+class QuorumDomainRow(Row, frozen=True):
+    """Each failure domain whose failure alone breaks the quorum of a consensus group, as placed at the start."""
+
+    group: GroupName
+    domain_kind: Annotated[str, "node, zone, region, or domain for one that the Model declares", "Kind"]
+    domain: Annotated[str, "Name of the failure domain", "Domain"]
+    up: Annotated[int, "Members that are left", "Left"]
+    needed: MembersNeeded
+
+
+QUORUM_DOMAINS = TableSchema.of(QuorumDomainRow, "quorum_domains", given_by=("gxsim quorum",))
+
+
+class WorstMomentRow(Row, frozen=True):
+    """Each consensus group when it tolerates the fewest further failures. Only for a Scenario with faults."""
+
+    group: GroupName
+    time_s: Annotated[float, "When the group first is in this state"]
+    members: MemberCount
+    up: MembersUp
+    needed: MembersNeeded
+    nodes: NodeCount
+    tolerates_members: MemberTolerance
+    tolerates_nodes: NodeTolerance
+    down: Annotated[tuple[str, ...], "Members that are down"]
+    critical_domains: Annotated[tuple[str, ...], "Domains whose failure would then break the quorum, as kind/name"]
+
+
+WORST_MOMENT = TableSchema.of(WorstMomentRow, "quorum_worst_moment", given_by=("gxsim quorum",))
 
 
 class DetectedGroup(NamedTuple):
@@ -168,7 +179,7 @@ def group_table(
     detected: Sequence[DetectedGroup] = (),
     *,
     has_network: bool = True,
-) -> Table:
+) -> Table[ConsensusGroupRow]:
     """Tabulate each group's timers, failure tolerance, commit latency and failover time.
 
     Commit latency is unknown unless the Model *has_network*: it would reflect only the assumed disk write.
@@ -183,52 +194,64 @@ def group_table(
         min_commit_s, max_commit_s = _finite_range(commit_s)
         is_known = is_commit_latency_known(members, has_network=has_network)
         rows.append(
-            {
-                "group": members.group.name,
-                "protocol": members.group.protocol,
-                "heartbeat_s": profile.tick_s * profile.heartbeat_ticks,
-                "election_timeout_s": profile.election_timeout_s,
+            ConsensusGroupRow(
+                group=members.group.name,
+                protocol=members.group.protocol,
+                heartbeat_s=profile.tick_s * profile.heartbeat_ticks,
+                election_timeout_s=profile.election_timeout_s,
                 **_tolerance_columns(members.node[0], members.up[0]),
-                "least_commit_s": _if_known(min_commit_s, is_known),
-                "most_commit_s": _if_known(max_commit_s, is_known),
-                "forwarded_s": _if_known(_finite_range(forwarded_s)[1], is_known),
-                "mean_gap_s": failovers.mean_gap_s,
-                "p99_gap_s": failovers.p99_gap_s,
-                "assumes": _assumptions(profile, has_network),
-            }
+                least_commit_s=_if_known(min_commit_s, is_known),
+                most_commit_s=_if_known(max_commit_s, is_known),
+                forwarded_s=_if_known(_finite_range(forwarded_s)[1], is_known),
+                mean_gap_s=failovers.mean_gap_s,
+                p99_gap_s=failovers.p99_gap_s,
+                assumes=_assumptions(profile, has_network),
+            )
         )
-    unknown = dict.fromkeys(column.name for column in CONSENSUS_GROUPS.columns)
     for group in detected:
-        known = {"group": group.name, "protocol": group.software, "assumes": ""}
-        rows.append(unknown | known | _tolerance_columns(group.node, group.up, group.needed))
-    return CONSENSUS_GROUPS.table(rows)
+        rows.append(
+            ConsensusGroupRow(
+                group=group.name,
+                protocol=group.software,
+                heartbeat_s=None,
+                election_timeout_s=None,
+                **_tolerance_columns(group.node, group.up, group.needed),
+                least_commit_s=None,
+                most_commit_s=None,
+                forwarded_s=None,
+                mean_gap_s=None,
+                p99_gap_s=None,
+                assumes="",
+            )
+        )
+    return CONSENSUS_GROUPS.build(rows)
 
 
-def domain_table(groups: Sequence[Voters], domains: Sequence[Failure]) -> Table:
+def domain_table(groups: Sequence[Voters], domains: Sequence[Failure]) -> Table[QuorumDomainRow]:
     """Tabulate the *domains* that the quorum of each group depends on."""
-    return QUORUM_DOMAINS.table(
-        {
-            "group": voters.group,
-            "domain_kind": critical.failure.kind.value,
-            "domain": critical.failure.name,
-            "up": critical.left,
-            "needed": voters.needed,
-        }
+    return QUORUM_DOMAINS.build(
+        QuorumDomainRow(
+            group=voters.group,
+            domain_kind=critical.failure.kind.value,
+            domain=critical.failure.name,
+            up=critical.left,
+            needed=voters.needed,
+        )
         for voters in groups
         for critical in find_critical_domains(voters, domains)
     )
 
 
-def worst_moment_table(groups: Sequence[Voters], domains: Sequence[Failure]) -> Table:
+def worst_moment_table(groups: Sequence[Voters], domains: Sequence[Failure]) -> Table[WorstMomentRow]:
     """Tabulate *groups*, each given at its worst moment."""
-    return WORST_MOMENT.table(
-        {
-            "group": voters.group,
-            "time_s": voters.time_s,
+    return WORST_MOMENT.build(
+        WorstMomentRow(
+            group=voters.group,
+            time_s=voters.time_s,
             **_tolerance_columns(voters.node, voters.up, voters.needed),
-            "down": tuple(name for name, is_up in zip(voters.names, voters.up, strict=True) if not is_up),
-            "critical_domains": tuple(domain.failure.key.target for domain in find_critical_domains(voters, domains)),
-        }
+            down=tuple(name for name, is_up in zip(voters.names, voters.up, strict=True) if not is_up),
+            critical_domains=tuple(domain.failure.key.target for domain in find_critical_domains(voters, domains)),
+        )
         for voters in groups
     )
 
@@ -246,12 +269,14 @@ def _tolerance_columns(node: NDArray, up: NDArray, needed: int = 0) -> dict[str,
     }
 
 
-def subset_table(groups: Sequence[Members], node_names: Sequence[str], detected: Sequence[DetectedGroup] = ()) -> Table:
+def subset_table(
+    groups: Sequence[Members], node_names: Sequence[str], detected: Sequence[DetectedGroup] = ()
+) -> Table[QuorumSubsetRow]:
     """Tabulate the quorum after each combination of member failures, and of node failures.
 
     Groups with more than ``MAX_SUBSET_MEMBERS`` members or nodes are skipped.
     """
-    rows = []
+    rows = list[QuorumSubsetRow]()
     placements = [(members.group.name, members.names, members.node[0], members.up[0], 0) for members in groups]
     placements += [(group.name, group.members, group.node, group.up, group.needed) for group in detected]
     for name, member_names, node, up, needed in placements:
@@ -261,12 +286,13 @@ def subset_table(groups: Sequence[Members], node_names: Sequence[str], detected:
             ("nodes", len(labels), node_subsets),
         ):
             if count <= MAX_SUBSET_MEMBERS:
-                subsets = _subset_rows(what, enumerate_all(node, up, needed), member_names, labels)
-                rows += [{"group": name, "losing": what, **row} for row in subsets]
-    return QUORUM_SUBSETS.table(rows)
+                rows += _subset_rows(name, what, enumerate_all(node, up, needed), member_names, labels)
+    return QUORUM_SUBSETS.build(rows)
 
 
-def latency_table(groups: Sequence[Members], delays_s: PairMatrix, *, has_network: bool = True) -> Table:
+def latency_table(
+    groups: Sequence[Members], delays_s: PairMatrix, *, has_network: bool = True
+) -> Table[CommitLatencyRow]:
     """Tabulate the commit latency with each member as leader, for direct and for forwarded writes."""
     rows = []
     for members in groups:
@@ -275,20 +301,20 @@ def latency_table(groups: Sequence[Members], delays_s: PairMatrix, *, has_networ
         )
         is_known = is_commit_latency_known(members, has_network=has_network)
         rows += [
-            {
-                "group": members.group.name,
-                "leader": name,
-                "commit_s": _if_known(float(commit_s), is_known),
-                "forwarded_s": _if_known(float(forwarded_s), is_known),
-            }
+            CommitLatencyRow(
+                group=members.group.name,
+                leader=name,
+                commit_s=_if_known(float(commit_s), is_known),
+                forwarded_s=_if_known(float(forwarded_s), is_known),
+            )
             for name, commit_s, forwarded_s in zip(members.names, *latencies_s, strict=True)
         ]
-    return COMMIT_LATENCY.table(rows)
+    return COMMIT_LATENCY.build(rows)
 
 
 def round_trip_table(
     groups: Sequence[Members], networks: Mapping[str, PairMatrix], streams: Streams, *, has_network: bool = True
-) -> Table:
+) -> Table[RoundTripRow]:
     """Tabulate commit latency and failover time under each of the *networks*, given as one-way node delays.
 
     Groups on a single node have no round trip and are left out.
@@ -306,21 +332,23 @@ def round_trip_table(
             min_commit_s, max_commit_s = _finite_range(commit_s)
             is_known = has_network or name != MODELLED
             rows.append(
-                {
-                    "group": members.group.name,
-                    "network": name,
-                    "round_trip_s": _if_known(float((between_s + between_s.T).max()), is_known),
-                    "least_commit_s": _if_known(min_commit_s, is_known),
-                    "most_commit_s": _if_known(max_commit_s, is_known),
-                    "forwarded_s": _if_known(_finite_range(forwarded_s)[1], is_known),
-                    "mean_gap_s": failovers.mean_gap_s,
-                    "more_than_one_term": failovers.more_than_one_term,
-                }
+                RoundTripRow(
+                    group=members.group.name,
+                    network=name,
+                    round_trip_s=_if_known(float((between_s + between_s.T).max()), is_known),
+                    least_commit_s=_if_known(min_commit_s, is_known),
+                    most_commit_s=_if_known(max_commit_s, is_known),
+                    forwarded_s=_if_known(_finite_range(forwarded_s)[1], is_known),
+                    mean_gap_s=failovers.mean_gap_s,
+                    more_than_one_term=failovers.more_than_one_term,
+                )
             )
-    return ROUND_TRIPS.table(rows)
+    return ROUND_TRIPS.build(rows)
 
 
-def failover_table(groups: Sequence[Members], delays_s: PairMatrix, streams: Streams, *, trials: int) -> Table:
+def failover_table(
+    groups: Sequence[Members], delays_s: PairMatrix, streams: Streams, *, trials: int
+) -> Table[ElectionTimeRow]:
     """Tabulate the time without a leader, and without writes, after a leader fails, for several sets of timers.
 
     Times are inf if the group cannot elect another leader. Single-member groups are left out.
@@ -335,19 +363,19 @@ def failover_table(groups: Sequence[Members], delays_s: PairMatrix, streams: Str
                 members, profile, _member_delays_s(members, delays_s), streams, stream, trials=trials
             )
             rows.append(
-                {
-                    "group": members.group.name,
-                    "timers": name,
-                    "heartbeat_s": profile.tick_s * profile.heartbeat_ticks,
-                    "election_timeout_s": profile.election_timeout_s,
-                    "mean_s": failovers.mean_s,
-                    "median_s": failovers.median_s,
-                    "p99_s": failovers.p99_s,
-                    "mean_gap_s": failovers.mean_gap_s,
-                    "more_than_one_term": failovers.more_than_one_term,
-                }
+                ElectionTimeRow(
+                    group=members.group.name,
+                    timers=name,
+                    heartbeat_s=profile.tick_s * profile.heartbeat_ticks,
+                    election_timeout_s=profile.election_timeout_s,
+                    mean_s=failovers.mean_s,
+                    median_s=failovers.median_s,
+                    p99_s=failovers.p99_s,
+                    mean_gap_s=failovers.mean_gap_s,
+                    more_than_one_term=failovers.more_than_one_term,
+                )
             )
-    return FAILOVER.table(rows)
+    return FAILOVER.build(rows)
 
 
 def _if_known(time_s: float, is_known: bool) -> float | None:
@@ -443,18 +471,20 @@ def _quantile(values_s: NDArray, p: float) -> float:
 
 
 def _subset_rows(
-    what: str, subsets: FailureSubsets, names: Sequence[str], nodes: Sequence[str]
-) -> list[dict[str, Any]]:
+    group: str, what: str, subsets: FailureSubsets, names: Sequence[str], nodes: Sequence[str]
+) -> list[QuorumSubsetRow]:
     """Build one row per subset of failed members or nodes, as *what* specifies."""
     lost, labels = (subsets.lost, names) if what == "members" else (subsets.nodes_lost, nodes)
     return [
-        {
-            "lost": ", ".join(label for label, has_failed in zip(labels, lost[i], strict=True) if has_failed),
-            "up": int(subsets.up[i]),
-            "quorum": bool(subsets.quorum[i]),
-            "tolerates_members": int(subsets.tolerates_members[i]),
-            "tolerates_nodes": int(subsets.tolerates_nodes[i]),
-        }
+        QuorumSubsetRow(
+            group=group,
+            losing=what,
+            lost=", ".join(label for label, has_failed in zip(labels, lost[i], strict=True) if has_failed),
+            up=int(subsets.up[i]),
+            quorum=bool(subsets.quorum[i]),
+            tolerates_members=int(subsets.tolerates_members[i]),
+            tolerates_nodes=int(subsets.tolerates_nodes[i]),
+        )
         for i in range(len(lost))
     ]
 

@@ -7,7 +7,6 @@ Removals obey the autoscalers' timers and budgets, but can come later than real 
 
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, field, replace
-from typing import Any
 
 from gxsim.analysis.base.fix_table import tabulate_fixes
 from gxsim.analysis.base.result import CommandResult, tables_by_name
@@ -33,7 +32,7 @@ from gxsim.model.base.notes import Action
 from gxsim.model.base.table import SOONEST_S, Table
 from gxsim.simulation.dependencies.outages import find_outages
 from gxsim.simulation.results.node_pools import POOL_REFUSALS, pool_tables
-from gxsim.simulation.results.replay import ReplayResults
+from gxsim.simulation.results.replay import SUMMARY, ReplayResults, ReplaySummaryRow
 from gxsim.simulation.results.scope import resolve_scope
 
 
@@ -70,9 +69,9 @@ class Replay(CommandResult):
     is_throttled: bool = False
 
     @property
-    def totals(self) -> dict[str, Any]:
+    def totals(self) -> ReplaySummaryRow:
         """The only row of the table ``summary``."""
-        return next(iter(self.tables["summary"].rows()))
+        return SUMMARY.read(self.tables)[0]
 
     @property
     def passed(self) -> bool:

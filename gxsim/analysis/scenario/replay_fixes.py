@@ -9,6 +9,7 @@ from gxsim.analysis.outage.impact import Impact
 from gxsim.analysis.placement.refusal_fixes import advise_on_pool_refusals
 from gxsim.analysis.remediation.propose import propose_for_overload
 from gxsim.model.base.table import Table
+from gxsim.simulation.results.node_pools import PoolRefusalRow
 from gxsim.util.sentences import Command, Option, Sentence, gxsim_command
 
 
@@ -18,7 +19,7 @@ def impact_key(impact: Impact) -> str:
     return f"{impact.effect.name} {impact.object}" if is_about_capacity else "outage"
 
 
-def advise_on_replay(impacts: Iterable[Impact], pool_refusals: Table | None) -> Iterator[Fix]:
+def advise_on_replay(impacts: Iterable[Impact], pool_refusals: Table[PoolRefusalRow] | None) -> Iterator[Fix]:
     """Yield one piece of advice for each ``impact_key`` of the harmful *impacts*."""
     harmful = {impact_key(impact): impact for impact in impacts if impact.verdict is not Verdict.OK}
     on_pools = list(advise_on_pool_refusals(pool_refusals))

@@ -13,6 +13,7 @@ from gxsim.analysis.base.verdict import Verdict
 from gxsim.analysis.outage.find_impacts import filter_impacts
 from gxsim.analysis.outage.impact import Impact, worst_verdict
 from gxsim.model.base.table import SOONEST_S
+from gxsim.simulation.results.pods import PODS
 from gxsim.util.units import human_duration
 
 if TYPE_CHECKING:
@@ -141,7 +142,7 @@ class Result(CommandResult):
 
     def __repr__(self) -> str:
         expectations_met = sum(verdict.holds for verdict in self.verdicts)
-        outcomes = self.tables["pods"].columns["outcome"]
+        outcomes = [fate.outcome for fate in PODS.read(self.tables)]
         counts = (
             ", ".join(f"{outcomes.count(outcome)} {outcome}" for outcome in sorted(set(outcomes))) or "no pod failed"
         )

@@ -40,10 +40,18 @@ from gxsim.model.spec.fault import FaultEffect
 from gxsim.simulation.dependencies.graph import CHANNEL, GROUP, NODE, SERVICE
 from gxsim.simulation.reasons.causes import Cause, format_cause
 from gxsim.simulation.results import jobs, ranges
-from gxsim.simulation.results.cron_jobs import ON_SCHEDULE, STILL_RUNNING
-from gxsim.simulation.results.degradations import OVER_QUOTA
-from gxsim.simulation.results.lags import WRITES
+from gxsim.simulation.results.consensus import WRITE_GAPS
+from gxsim.simulation.results.cron_jobs import CRON_JOBS, ON_SCHEDULE, STILL_RUNNING
+from gxsim.simulation.results.degradations import DEGRADATIONS, OVER_QUOTA
+from gxsim.simulation.results.jobs import JOBS
+from gxsim.simulation.results.lags import LAGS, PROJECTIONS, WRITES
+from gxsim.simulation.results.pods import NOT_RECOVERED, PODS
+from gxsim.simulation.results.quorum import QUORUM
 from gxsim.simulation.results.rollouts import last_rollouts, stalled_rollouts
+from gxsim.simulation.results.scalings import SCALINGS, ScalingRow
+from gxsim.simulation.results.services import SERVICES
+from gxsim.simulation.results.unrecovered import UNRECOVERED, UnrecoveredRow
+from gxsim.simulation.results.workloads import SKEWS, WORKLOADS
 from gxsim.traffic.results.connections import CONNECTIONS
 lazy from gxsim.monitoring.diagnosis.target_table import SCRAPE_TARGETS
 lazy from gxsim.traffic.results.tables import ALL, FAILURES, PATHS, PathRow
@@ -106,7 +114,7 @@ def _unknown_latency(result: Result, detected: Collection[Impact]) -> Iterator[I
     Without request paths, the warning about etcd is the answer to a slow disk.
     """
     has_paths = bool(result.case.model.paths)
-    actions = {fault["action"] for fault in optional_rows(result, "degradations")} - {PARTITION, OVER_QUOTA}
+    actions = {fault.action for fault in DEGRADATIONS.read(result.tables)} - {PARTITION, OVER_QUOTA}
     if not has_paths and any(impact.effect is Effect.SLOW_WRITES for impact in detected):
         actions.discard(DISK_SLOW)
     if actions and "paths" not in result.tables:
@@ -118,10 +126,10 @@ def _unready_pods(result: Result, explained_workloads: Collection[str]) -> Itera
 
     As in ``lose``, pods that only wait for the repair of their node do not count towards the verdict.
     """
-    groups = defaultdict[tuple[str, str, bool], list[Row]](list)
-    for pods in optional_rows(result, "unrecovered"):
-        is_preexisting = result.has_baseline and pods["since_s"] <= SOONEST_S
-        groups[pods["workload"], pods["cause"], is_preexisting].append(pods)
+    groups = defaultdict[tuple[str, str, bool], list[UnrecoveredRow]](list)
+    for pods in UNRECOVERED.read(result.tables):
+        is_preexisting = result.has_baseline and pods.since_s <= SOONEST_S
+        groups[pods.workload, pods.cause, is_preexisting].append(pods)
     is_node_down = bool((result.state.node_down & result.state.node_exists).any())
     for (workload, cause, is_preexisting), members in groups.items():
         if workload not in explained_workloads:
@@ -129,29 +137,29 @@ def _unready_pods(result: Result, explained_workloads: Collection[str]) -> Itera
             yield Impact(
                 object_ref(workload),
                 Effect.PODS_MISSING,
-                members[0]["why"] or format_cause(cause),
-                MissingPods(sum(pods["pods"] for pods in members)),
+                members[0].why or format_cause(cause),
+                MissingPods(sum(pods.pods for pods in members)),
                 severity=Verdict.OK if is_expected else None,
                 is_preexisting=is_preexisting,
             )
 
     # The table ``unrecovered`` lacks bare pods that run to completion.
     listed = {workload for workload, _, _ in groups}
-    for status in optional_rows(result, "workloads"):
-        if status["workload"] not in listed and status["kind"] == "Pod" and status["pending"]:
-            yield Impact(object_ref(status["workload"], "Pod"), Effect.PENDING)
-    for fate in optional_rows(result, "pods"):
-        if fate["workload"] not in listed and fate["kind"] == "Pod" and fate["outcome"] in ranges.NOT_RECOVERED:
-            yield Impact(object_ref(fate["workload"], "Pod"), Effect.PODS_MISSING, fate["why"], MissingPods(1))
+    for status in WORKLOADS.read(result.tables):
+        if status.workload not in listed and status.kind == "Pod" and status.pending:
+            yield Impact(object_ref(status.workload, "Pod"), Effect.PENDING)
+    for fate in PODS.read(result.tables):
+        if fate.workload not in listed and fate.kind == "Pod" and fate.outcome in NOT_RECOVERED:
+            yield Impact(object_ref(fate.workload, "Pod"), Effect.PODS_MISSING, fate.why, MissingPods(1))
 
 
 def _restarts(result: Result, detected: Collection[Impact]) -> Iterator[Impact]:
     """Yield an impact for each workload whose pods restart repeatedly, and for which no cause is reported."""
     killed = (impact.name for impact in detected if impact.effect is Effect.OUT_OF_MEMORY)
-    reported = {*killed, *result.tables["unrecovered"].columns["workload"]}
-    for status in optional_rows(result, "workloads"):
-        if status["restarts"] > 1 and status["workload"] not in reported:
-            yield Impact(object_ref(status["workload"]), Effect.RESTARTS, payload=Count(status["restarts"]))
+    reported = {*killed, *(pods.workload for pods in UNRECOVERED.read(result.tables))}
+    for status in WORKLOADS.read(result.tables):
+        if status.restarts > 1 and status.workload not in reported:
+            yield Impact(object_ref(status.workload), Effect.RESTARTS, payload=Count(status.restarts))
 
 
 def _drains(result: Result) -> Iterator[Impact]:
@@ -187,27 +195,30 @@ def _rollouts(result: Result) -> Iterator[Impact]:
         elif rolled.key not in stuck:
             yield Impact(object_ref(rolled.key), Effect.ROLLOUT_UNFINISHED)
     metrics = ranges.index_ranges(result.tables.get("ranges"))
-    for skew in optional_rows(result, "skews"):
-        in_all_runs = metrics.get((ranges.WORKLOAD, skew["workload"], ranges.SKEW))
-        worst = in_all_runs["high"] if in_all_runs else skew["skew"]
-        if worst > skew["max_skew"]:
-            seed = in_all_runs["high_seed"] if in_all_runs and worst > skew["skew"] else None
-            payload = Skew(worst, skew["max_skew"], skew["topology_key"], seed)
+    for skew in SKEWS.read(result.tables):
+        in_all_runs = metrics.get((ranges.WORKLOAD, skew.workload, ranges.SKEW))
+        worst = int(in_all_runs.high) if in_all_runs else skew.skew
+        if worst > skew.max_skew:
+            seed = in_all_runs.high_seed if in_all_runs and worst > skew.skew else None
+            payload = Skew(worst, skew.max_skew, skew.topology_key, seed)
             yield Impact(
-                object_ref(skew["workload"]), Effect.SKEWED, payload=payload, extra_details=skew | {"skew": worst}
+                object_ref(skew.workload),
+                Effect.SKEWED,
+                payload=payload,
+                extra_details=structs.asdict(skew) | {"skew": worst},
             )
 
 
 def _autoscalers(result: Result) -> Iterator[Impact]:
     """Yield an impact for each workload that an HPA scales, as a warning if it cannot scale far enough."""
-    by_workload = defaultdict[str, list[Row]](list)
-    for scaling in optional_rows(result, "scalings"):
-        by_workload[scaling["workload"]].append(scaling)
+    by_workload = defaultdict[str, list[ScalingRow]](list)
+    for scaling in SCALINGS.read(result.tables):
+        by_workload[scaling.workload].append(scaling)
     for workload, scalings in by_workload.items():
-        sizes = [scalings[0]["replicas_before"], *(scaling["replicas"] for scaling in scalings)]
-        pending = [scaling["why_pending"] for scaling in scalings if scaling["pending"]]
-        wanted = [scaling["recommended"] for scaling in scalings if scaling["limited_by"] == MAX_REPLICAS]
-        payload = HpaScaling(min(sizes), max(sizes), None if pending else max(wanted, default=None))
+        sizes = [scalings[0].replicas_before, *(scaling.replicas for scaling in scalings)]
+        pending = [scaling.why_pending for scaling in scalings if scaling.pending]
+        wanted = [scaling.recommended for scaling in scalings if scaling.limited_by == MAX_REPLICAS]
+        payload = HpaScaling(min(sizes), max(sizes), None if pending else max(filter(None, wanted), default=None))
         effect = Effect.HPA_LIMITED if pending or wanted else Effect.SCALED
         yield Impact(object_ref(workload), effect, pending[0] if pending else "", payload)
 
@@ -220,34 +231,38 @@ def _rejected_claims(result: Result) -> Iterator[Impact]:
 
 def _jobs(result: Result) -> Iterator[Impact]:
     """Yield impacts for CronJobs that miss their schedule, unfinished Jobs, and completed standalone Jobs."""
-    for cron_job in optional_rows(result, "cron_jobs"):
-        never_ends = cron_job["why_skipped"] == STILL_RUNNING and not cron_job["succeeded"]
-        workload = object_ref(cron_job["cron_job"], "CronJob")
-        missed = MissedSchedule(cron_job["due"], cron_job["skipped"], cron_job["most_late_s"])
-        if never_ends or cron_job["why_skipped"] not in ON_SCHEDULE:
-            yield Impact(workload, Effect.JOBS_SKIPPED, cron_job["why_skipped"], missed, extra_details=cron_job)
-        elif cron_job["why_late"] not in ON_SCHEDULE:
-            yield Impact(workload, Effect.JOB_LATE, cron_job["why_late"], missed, extra_details=cron_job)
-    for job in optional_rows(result, "jobs"):
-        workload = object_ref(job["cron_job"], "CronJob") if job["cron_job"] else object_ref(job["job"], "Job")
-        if jobs.has_failed(job):
+    for cron_job in CRON_JOBS.read(result.tables):
+        never_ends = cron_job.why_skipped == STILL_RUNNING and not cron_job.succeeded
+        workload = object_ref(cron_job.cron_job, "CronJob")
+        missed = MissedSchedule(cron_job.due, cron_job.skipped, cron_job.most_late_s)
+        if never_ends or cron_job.why_skipped not in ON_SCHEDULE:
+            yield Impact(
+                workload, Effect.JOBS_SKIPPED, cron_job.why_skipped, missed, extra_details=structs.asdict(cron_job)
+            )
+        elif cron_job.why_late not in ON_SCHEDULE:
+            yield Impact(workload, Effect.JOB_LATE, cron_job.why_late, missed, extra_details=structs.asdict(cron_job))
+    for job in JOBS.read(result.tables):
+        workload = object_ref(job.cron_job, "CronJob") if job.cron_job else object_ref(job.job, "Job")
+        if job.has_failed:
             continue
-        if job["outcome"] != jobs.COMPLETE and (job["why"] or job["outcome"] == jobs.REPLACED):
-            yield Impact(workload, Effect.JOB_UNFINISHED, job["why"] or "")
-        elif job["outcome"] == jobs.COMPLETE and not job["cron_job"]:
-            yield Impact(workload, Effect.JOB_COMPLETES, job["why"] or "", Elapsed(job["took_s"]))
+        if job.outcome != jobs.COMPLETE and (job.why or job.outcome == jobs.REPLACED):
+            yield Impact(workload, Effect.JOB_UNFINISHED, job.why or "")
+        elif job.outcome == jobs.COMPLETE and not job.cron_job:
+            yield Impact(workload, Effect.JOB_COMPLETES, job.why or "", Elapsed(job.took_s))
 
 
 def _quorums(result: Result) -> Iterator[Impact]:
     """Yield the consensus groups that keep their quorum but lose members or their leader."""
     gaps_s = defaultdict[str, float](float)
-    for gap in optional_rows(result, "write_gaps"):
-        gaps_s[gap["group"]] = max(gaps_s[gap["group"]], gap["gap_s"])
-    fewest = {votes["group"]: votes for votes in sorted(optional_rows(result, "quorum"), key=lambda row: -row["up"])}
+    for gap in WRITE_GAPS.read(result.tables):
+        gaps_s[gap.group] = max(gaps_s[gap.group], gap.gap_s)
+    fewest = {votes.group: votes for votes in sorted(QUORUM.read(result.tables), key=lambda row: -row.up)}
     for name, votes in fewest.items():
-        if votes["quorum"] and (votes["up"] < votes["voters"] or gaps_s[name]):
-            payload = Votes(votes["up"], votes["voters"], gaps_s[name])
-            yield Impact(object_ref(name, GROUP), Effect.QUORUM_KEPT, payload=payload, extra_details=votes)
+        if votes.quorum and (votes.up < votes.voters or gaps_s[name]):
+            payload = Votes(votes.up, votes.voters, gaps_s[name])
+            yield Impact(
+                object_ref(name, GROUP), Effect.QUORUM_KEPT, payload=payload, extra_details=structs.asdict(votes)
+            )
 
 
 def _etcd(result: Result) -> Iterator[Impact]:
@@ -259,14 +274,14 @@ def _etcd(result: Result) -> Iterator[Impact]:
 def _lags(result: Result) -> Iterator[Impact]:
     """Yield impacts for ledger projections that fall behind, and for probes that will soon fail on stale data."""
     horizon_s = result.timeline.horizon_s
-    for projection in optional_rows(result, "projections"):
-        if projection["cut"] and projection["stage"] != WRITES:
-            channel = ObjectRef(CHANNEL, "", projection["channel"])
-            yield Impact(channel, Effect.PROJECTION_LAGS, projection["cut"], Elapsed(projection["oldest_s"]))
-    for lag in optional_rows(result, "lags"):
-        left_s = lag["limit_s"] - horizon_s
-        if lag["to_s"] is None and 0 < left_s <= max(SOON_S, horizon_s):
-            yield Impact(object_ref(lag["workload"]), Effect.PROBE_WILL_FAIL, payload=StaleProbe(lag["target"], left_s))
+    for projection in PROJECTIONS.read(result.tables):
+        if projection.cut and projection.stage != WRITES:
+            channel = ObjectRef(CHANNEL, "", projection.channel)
+            yield Impact(channel, Effect.PROJECTION_LAGS, projection.cut, Elapsed(projection.oldest_s))
+    for lag in LAGS.read(result.tables):
+        left_s = lag.limit_s - horizon_s
+        if lag.to_s is None and 0 < left_s <= max(SOON_S, horizon_s):
+            yield Impact(object_ref(lag.workload), Effect.PROBE_WILL_FAIL, payload=StaleProbe(lag.target, left_s))
 
 
 def _requests(result: Result) -> Iterator[Impact]:
@@ -356,12 +371,12 @@ def _scrape_targets(result: Result) -> Iterator[Impact]:
 
 def _fewer_endpoints(result: Result) -> Iterator[Impact]:
     """Yield an impact for each Service that loses endpoints but stays up."""
-    for service in optional_rows(result, "services"):
-        if service["degraded_s"] and not service["none_s"] and not service["failing_s"]:
-            remaining = RemainingEndpoints(*(service[column] for column in RemainingEndpoints._fields))
+    for service in SERVICES.read(result.tables):
+        if service.degraded_s and not service.none_s and not service.failing_s:
+            remaining = RemainingEndpoints(service.fewest_answering, service.answering_at_start, service.degraded_s)
             yield Impact(
-                object_ref(service["service"], SERVICE),
+                object_ref(service.service, SERVICE),
                 Effect.FEWER_ENDPOINTS,
                 payload=remaining,
-                extra_details=service,
+                extra_details=structs.asdict(service),
             )

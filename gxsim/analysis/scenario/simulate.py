@@ -53,7 +53,7 @@ from gxsim.simulation.results.ranges import (
 )
 from gxsim.simulation.results.replay import SUMMARY, ReplayResults
 from gxsim.simulation.results.scope import NamespaceScope, resolve_scope
-from gxsim.simulation.results.unrecovered import UNRECOVERED
+from gxsim.simulation.results.unrecovered import UNRECOVERED, UnrecoveredRow
 from gxsim.util.rng import Streams
 from gxsim.version import VERSION
 
@@ -359,7 +359,7 @@ def _simulate_scenario(
 def _build_result(start: SimulationStart, run: CompletedRun, namespace: str) -> Result:
     """Simulate the data plane of *run* and build its tables. The result has no verdicts or impacts yet."""
     case, scenario, seed = start.case, start.case.scenario, start.seed
-    initial_tables = [node_failure_headroom(start.state, case.model, case.profile)]
+    initial_tables: list[Table] = [node_failure_headroom(start.state, case.model, case.profile)]
     if case.placement is not None:
         scheduled, _ = build_initial_state(case, None, tie_breaker(case, Streams(seed)))
         initial_tables.append(placement_table(start.state, scheduled))
@@ -411,7 +411,7 @@ def _build_result(start: SimulationStart, run: CompletedRun, namespace: str) -> 
     )
 
 
-def _add_remedies(unrecovered: Table, run: CompletedRun, case: Case) -> Table:
+def _add_remedies(unrecovered: Table[UnrecoveredRow], run: CompletedRun, case: Case) -> Table[UnrecoveredRow]:
     if not len(unrecovered):
         return unrecovered
     from gxsim.analysis.advice.pending_fixes import unrecovered_with_fixes  # deferred for a faster start-up

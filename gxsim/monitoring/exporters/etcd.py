@@ -27,6 +27,7 @@ from gxsim.monitoring.exporters.hosts import degradation_amount, endpoint_node, 
 from gxsim.simulation.dependencies.delays import node_delays
 from gxsim.simulation.raft.members import member_nodes
 from gxsim.simulation.raft.profiles import PROFILES
+from gxsim.simulation.results.consensus import LEADERS
 
 DISK_BOUNDS_S = tuple(0.001 * 2**power for power in range(14))
 ROUND_TRIP_BOUNDS_S = tuple(0.0001 * 2**power for power in range(16))
@@ -45,9 +46,9 @@ def _leader_node(run: MonitoredRun) -> Signal:
     if group is None:
         leader = constant(ELSEWHERE)
     else:
-        terms = [row for row in run.tables["leaders"].rows() if row["group"] == group.name]
-        rows = [run.state.node_index.get(row["leader"], ELSEWHERE) if row["leader"] else NO_LEADER for row in terms]
-        leader = step_signal([row["from_s"] for row in terms], rows)
+        terms = [row for row in LEADERS.read(run.tables) if row.group == group.name]
+        rows = [run.state.node_index.get(row.leader, ELSEWHERE) if row.leader else NO_LEADER for row in terms]
+        leader = step_signal([row.from_s for row in terms], rows)
     faults = (run.cached(is_fault_active, action, ETCD) for action in ("quorum-loss", "component-stop"))
     return leader.during(combine(lambda lost, stopped: lost + stopped == 0, *faults), NO_LEADER)
 

@@ -28,6 +28,7 @@ from gxsim.monitoring.exporters.requests import is_application
 from gxsim.monitoring.exporters.simulated_calls import BOUNDS_S
 from gxsim.simulation.dependencies.graph import CHANNEL, Vertex, group_vertex, service_vertex
 from gxsim.simulation.raft.profiles import group_profile
+from gxsim.simulation.results.consensus import LEADERS
 
 if TYPE_CHECKING:
     from gxsim.monitoring.exporters.channel_flow import ChannelFlow
@@ -86,9 +87,7 @@ def _members(run: MonitoredRun) -> dict[tuple[str, int], list[ChannelMember]]:
 
 def _leader_terms(run: MonitoredRun, group: str) -> list[tuple[float, str]]:
     """Return the start time and the leader's name of each term of *group*. The name is "" while there is none."""
-    columns = run.tables["leaders"].columns
-    rows = zip(columns["group"], columns["from_s"], columns["leader"], strict=True)
-    return [(from_s, leader or "") for name, from_s, leader in rows if name == group]
+    return [(term.from_s, term.leader) for term in LEADERS.read(run.tables) if term.group == group]
 
 
 def _is_leader(run: MonitoredRun, member: ChannelMember) -> Signal:

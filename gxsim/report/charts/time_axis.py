@@ -9,11 +9,13 @@ from gxsim.analysis.scenario.result import Result
 from gxsim.model.base.object_ref import ObjectRef
 from gxsim.report.text.formatting import DAY_S
 from gxsim.simulation.dependencies.error_series import ErrorSeries
+from gxsim.simulation.results.pods import PODS, PodFateRow
+from gxsim.simulation.results.workloads import NODE_LOSSES, NodeLossRow
 
 STEPS_S = (1, 2, 5, 10, 15, 30, 60, 120, 300, 600, 900, 1800, 3600, 7200, 10800, 21600, 43200, DAY_S, 2 * DAY_S)
 LEAD_S, CLOSE_S = 30.0, 600.0
 MARGIN = 0.08  # before and after an outage, as a share of its length
-NODE_MARKS = {"lost_s": "down", "noticed_s": "detected", "back_s": "recovered"}
+NODE_MARKS = ("down", "detected", "recovered")
 LETTER = 0.0135  # character width, as a share of the panel's width
 
 
@@ -74,8 +76,8 @@ def list_harm_periods(
 
 def first_failure_s(result: Result) -> float | None:
     """Return when the first node or pod failed, or None."""
-    lost = [*result.tables["node_losses"].columns["lost_s"], *result.tables["pods"].columns["lost_s"]]
-    return min(lost, default=None)
+    failures: list[NodeLossRow | PodFateRow] = [*NODE_LOSSES.read(result.tables), *PODS.read(result.tables)]
+    return min((failure.lost_s for failure in failures), default=None)
 
 
 def ticks(span: TimeSpan, start_s: float, max_count: int = 6) -> tuple[list[float], list[str]]:
@@ -106,17 +108,21 @@ def _label(second: int, step_s: int, new_day: bool) -> str:
 
 def all_marks(result: Result) -> list[tuple[float, str]]:
     """Return the time and label of each node failure, detection, eviction and recovery, and of other faults."""
-    failures = list(result.tables["node_losses"].rows())
-    moments = [(row[column], name) for row in failures for column, name in NODE_MARKS.items()]
-    evicted = [second for second in result.tables["pods"].columns["evicted_s"] if second is not None]
+    failures = NODE_LOSSES.read(result.tables)
+    moments = [
+        mark for row in failures for mark in zip((row.lost_s, row.noticed_s, row.back_s), NODE_MARKS, strict=True)
+    ]
+    evicted = [fate.evicted_s for fate in PODS.read(result.tables) if fate.evicted_s is not None]
     moments += [(min(evicted), "evicted")] if evicted else []
-    lost = {row["node"] for row in failures}
+    lost = {row.node for row in failures}
     moments += [
         (event.time_s, event.action if event.begins else f"{event.action} ends")
         for event in result.timeline.fault_events
         if lost.isdisjoint(event.targets)
     ]
-    return sorted(dict.fromkeys(mark for mark in moments if mark[0] is not None), key=lambda moment: moment[0])
+    return sorted(
+        dict.fromkeys((time_s, name) for time_s, name in moments if time_s is not None), key=lambda moment: moment[0]
+    )
 
 
 def visible_marks(result: Result, span: TimeSpan) -> list[tuple[float, str]]:

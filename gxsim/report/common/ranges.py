@@ -12,9 +12,9 @@ from gxsim.report.text.formatting import duration, format_availability, listed
 from gxsim.report.text.grid import Cell, Grid, Heading, row
 from gxsim.simulation.dependencies.graph import CHANNEL, CONTROL_PLANE, GROUP, PATH, SERVICE
 from gxsim.simulation.results import ranges as metrics
-from gxsim.simulation.results.uptime import KINDS
+from gxsim.simulation.results.ranges import RangeRow
+from gxsim.simulation.results.uptime import KINDS, UPTIME, UptimeRow
 
-Row = Mapping[str, Any]
 FORMATS: Mapping[str, Callable[[float], str]] = {"duration": duration, "percent": "{:.1f}%".format}
 METRIC_NAMES = {
     metrics.DETECTED: "time to NotReady",
@@ -43,41 +43,40 @@ METRIC_NAMES = {
 NAMED_WITH_KIND = (PATH, CHANNEL, metrics.USERS, metrics.PHASE, CONTROL_PLANE.kind)
 
 
-def span(metric: Row) -> str:
+def span(metric: RangeRow) -> str:
     """Format a row of ``ranges`` as ``7m37s–17m13s``, or return an empty string if all runs agree."""
-    low, high = _format(metric, "low"), _format(metric, "high")
+    low, high = _format(metric, metric.low), _format(metric, metric.high)
     return "" if low == high else f"{low}–{high}"
 
 
-def _format(metric: Row, column: str) -> str:
-    value = metric[column]
+def _format(metric: RangeRow, value: float | None) -> str:
     if value is None:
         return "–"
-    if value == math.inf and metric["measure"] == metrics.UNAVAILABLE:
+    if value == math.inf and metric.measure == metrics.UNAVAILABLE:
         return "permanent"
-    if metric["unit"] in FORMATS:
-        return FORMATS[metric["unit"]](value)
+    if metric.unit in FORMATS:
+        return FORMATS[metric.unit](value)
     return f"{value:,.0f}" if abs(value) >= 1000 else f"{value:.4g}"
 
 
-def grid_of_ranges(ranges: Table | None, seed: int, runs: int) -> Grid:
+def grid_of_ranges(ranges: Table[RangeRow] | None, seed: int, runs: int) -> Grid:
     """Tabulate the metrics that differ between *runs* runs from *seed* on, the widest range first."""
     by_key = metrics.index_ranges(ranges)
     varying = [
         metric
         for metric in by_key.values()
-        if span(metric) and metric["kind"] != metrics.EXPECTATION and metric["measure"] not in metrics.FLAGS
+        if span(metric) and metric.kind != metrics.EXPECTATION and metric.measure not in metrics.FLAGS
         if not _repeats_downtime(metric, by_key)
     ]
-    varying.sort(key=lambda metric: (metric["unit"] != "count", metric["low"] - metric["high"]))
+    varying.sort(key=lambda metric: (metric.unit != "count", metric.low - metric.high))
     rows = tuple(
         row(
-            _title(metric) if metric["kind"] in NAMED_WITH_KIND else metric["object"],
+            _title(metric) if metric.kind in NAMED_WITH_KIND else metric.object,
             _metric_name(metric),
-            _format(metric, "first"),
-            _format(metric, "median"),
+            _format(metric, metric.first),
+            _format(metric, metric.median),
             span(metric),
-            "first" if metric["high_seed"] == seed else str(metric["high_seed"]),  # --seed would break ties at random
+            "first" if metric.high_seed == seed else str(metric.high_seed),  # --seed would break ties at random
         )
         for metric in varying
     )
@@ -91,27 +90,27 @@ def grid_of_ranges(ranges: Table | None, seed: int, runs: int) -> Grid:
     )
 
 
-def request_range_grids(ranges: Table | None, seed: int, runs: int) -> list[Grid]:
+def request_range_grids(ranges: Table[RangeRow] | None, seed: int, runs: int) -> list[Grid]:
     """Return the table of ranges, or no table for a single run."""
     return [] if ranges is None else [grid_of_ranges(ranges, seed, runs)]
 
 
-def _metric_name(metric: Row) -> str:
-    if (metric["kind"], metric["measure"]) == (GROUP, metrics.UNAVAILABLE):
+def _metric_name(metric: RangeRow) -> str:
+    if (metric.kind, metric.measure) == (GROUP, metrics.UNAVAILABLE):
         return METRIC_NAMES[metrics.NO_MAJORITY]
-    return METRIC_NAMES.get(metric["measure"], str(metric["measure"]).replace("_", " "))
+    return METRIC_NAMES.get(metric.measure, metric.measure.replace("_", " "))
 
 
-def _repeats_downtime(metric: Row, by_key: Mapping[Any, Row]) -> bool:
+def _repeats_downtime(metric: RangeRow, by_key: Mapping[Any, RangeRow]) -> bool:
     """Return True if *metric* is a Service's time without endpoints and has the same range as its downtime."""
-    downtime = by_key.get((SERVICE, metric["object"], metrics.UNAVAILABLE))
-    return metric["measure"] == metrics.NO_ENDPOINT and downtime is not None and span(downtime) == span(metric)
+    downtime = by_key.get((SERVICE, metric.object, metrics.UNAVAILABLE))
+    return metric.measure == metrics.NO_ENDPOINT and downtime is not None and span(downtime) == span(metric)
 
 
-def _title(item: Row) -> str:
-    if item["kind"] == CONTROL_PLANE.kind:
+def _title(item: RangeRow | UptimeRow) -> str:
+    if item.kind == CONTROL_PLANE.kind:
         return "Control plane"
-    return f"{'Consensus group' if item['kind'] == GROUP else item['kind']} {item['object']}"
+    return f"{'Consensus group' if item.kind == GROUP else item.kind} {item.object}"
 
 
 def of_first_run(grid: Grid, runs: int) -> Grid:
@@ -127,19 +126,20 @@ def format_uptime(percent: float) -> str:
 def uptime_grid(result: Result) -> Grid:
     """Tabulate the availability of each object that goes down in some run, unless it is always down."""
 
-    def lowest(item: Row) -> float:
-        return float(item["available_low_percent" if result.runs > 1 else "available_percent"] or 0.0)
+    def lowest(item: UptimeRow) -> float:
+        return (item.available_low_percent or 0.0) if result.runs > 1 else item.available_percent
 
-    failing = [item for item in result.tables["uptime"].rows() if lowest(item) < 100]
-    failing = [item for item in failing if item["available_percent"] or item["available_high_percent"]]
-    groups = defaultdict[tuple[str, ...], list[Row]](list)
-    for item in sorted(failing, key=lambda item: (KINDS.index(item["kind"]), lowest(item))):
-        cells = [format_uptime(item["available_percent"])]
-        cells += [duration(item["failing_s"] or None), str(item["outages"]), duration(item["longest_s"] or None)]
+    failing = [item for item in UPTIME.read(result.tables) if lowest(item) < 100]
+    failing = [item for item in failing if item.available_percent or item.available_high_percent]
+    groups = defaultdict[tuple[str, ...], list[UptimeRow]](list)
+    for item in sorted(failing, key=lambda item: (KINDS.index(item.kind), lowest(item))):
+        cells = [format_uptime(item.available_percent)]
+        cells += [duration(item.failing_s or None), str(item.outages), duration(item.longest_s or None)]
         if result.runs > 1:
-            ends = dict.fromkeys(format_uptime(item[f"available_{end}_percent"]) for end in ("low", "high"))
-            cells += ["–".join(ends), format_uptime(item["available_mean_percent"])]
-        groups[item["kind"], *cells].append(item)
+            shares = (item.available_low_percent, item.available_high_percent, item.available_mean_percent)
+            low, high, mean = (format_uptime(share or 0.0) for share in shares)
+            cells += ["–".join(dict.fromkeys((low, high))), mean]
+        groups[item.kind, *cells].append(item)
     rows = []
     for (_, available, *others), items in groups.items():
         name = listed([_title(item) for item in items], 1)

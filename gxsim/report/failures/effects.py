@@ -379,7 +379,7 @@ def _misses_schedule(impact: Impact) -> Wording:
     if impact.effect is Effect.JOBS_SKIPPED:
         effect = f"{missed.skipped} of {missed.due} skipped"
     else:
-        effect = f"{approximate_duration(missed.most_late_s)} late"
+        effect = f"{approximate_duration(missed.most_late_s or 0.0)} late"
     return Wording(effect, clause=f"CronJob {NAMES} misses its schedule")
 
 

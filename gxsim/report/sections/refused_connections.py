@@ -1,29 +1,28 @@
 """The detail table on connections between workloads that NetworkPolicies deny."""
 
 from collections import defaultdict
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Iterable, Sequence
 from typing import Any
 
 from gxsim.model.base.table import Table
 from gxsim.report.text.formatting import listed, time_of_day
 from gxsim.report.text.grid import Cell, Grid, Heading, heading, headings, row
-from gxsim.simulation.results.denied_connections import CONSENSUS, DENIED_CONNECTIONS, KINDS
+from gxsim.simulation.results.denied_connections import CONSENSUS, DENIED_CONNECTIONS, KINDS, DeniedConnectionRow
 
-Row = Mapping[str, Any]
 MAX_NAMES = 2
 
 
-def refusals_grid(table: Table | None, start_s: float) -> Grid:
+def refusals_grid(table: Table[DeniedConnectionRow] | None, start_s: float) -> Grid:
     """Tabulate the denied connections. *start_s* is the time of day at which the run starts."""
-    groups = _group(table.rows() if table else ())
-    groups.sort(key=lambda group: (not group[0]["is_certain"], KINDS.index(group[0]["kind"]), -len(group)))
+    groups = _group(table.records() if table else ())
+    groups.sort(key=lambda group: (not group[0].is_certain, KINDS.index(group[0].kind), -len(group)))
     columns = (
         *headings(DENIED_CONNECTIONS, "kind", "caller", "target", "port"),
         Heading("When"),
         heading(DENIED_CONNECTIONS["policy"]),
         heading(DENIED_CONNECTIONS["source"], 110),
     )
-    is_certain = all(group[0]["is_certain"] for group in groups)
+    is_certain = all(group[0].is_certain for group in groups)
     return Grid(
         name=DENIED_CONNECTIONS.name,
         title="Denied connections",
@@ -33,29 +32,30 @@ def refusals_grid(table: Table | None, start_s: float) -> Grid:
     )
 
 
-def _group(connections: Iterable[Row]) -> list[list[Row]]:
+def _group(connections: Iterable[DeniedConnectionRow]) -> list[list[DeniedConnectionRow]]:
     """Group the callers that are denied the same targets, at the same time and by the same policy."""
-    by_caller = defaultdict[tuple[Any, ...], list[Row]](list)
+    by_caller = defaultdict[tuple[Any, ...], list[DeniedConnectionRow]](list)
     for connection in connections:
-        columns = ("kind", "port", "from_s", "to_s", "is_certain", "side", "policy", "caller")
-        by_caller[tuple(connection[name] for name in columns)].append(connection)
-    groups = defaultdict[tuple[Any, ...], list[Row]](list)
+        when = connection.from_s, connection.to_s
+        denial = connection.is_certain, connection.side, connection.policy
+        by_caller[connection.kind, connection.port, when, denial, connection.caller].append(connection)
+    groups = defaultdict[tuple[Any, ...], list[DeniedConnectionRow]](list)
     for (kind, *shared, caller), denied in by_caller.items():
-        targets = frozenset(connection["target"] for connection in denied) | ({caller} if kind == CONSENSUS else set())
+        targets = frozenset(connection.target for connection in denied) | ({caller} if kind == CONSENSUS else set())
         groups[kind, *shared, targets] += denied
     return list(groups.values())
 
 
-def _row(group: Sequence[Row], start_s: float) -> tuple[Cell, ...]:
+def _row(group: Sequence[DeniedConnectionRow], start_s: float) -> tuple[Cell, ...]:
     first = group[0]
     return row(
-        Cell(first["kind"], "bad") if first["is_certain"] else Cell(f"{first['kind']}?", "warn"),
-        _names(connection["caller"] for connection in group),
-        _names(connection["target"] for connection in group),
-        first["port"],
-        _interval(first["from_s"], first["to_s"], start_s),
-        f"{first['policy'].partition(' ')[2]} ({first['side']})",
-        first["source"],
+        Cell(first.kind, "bad") if first.is_certain else Cell(f"{first.kind}?", "warn"),
+        _names(connection.caller for connection in group),
+        _names(connection.target for connection in group),
+        first.port,
+        _interval(first.from_s, first.to_s, start_s),
+        f"{first.policy.partition(' ')[2]} ({first.side})",
+        first.source,
     )
 
 

@@ -1,35 +1,40 @@
 """Find pods that could be rescheduled only because their new node has an image that cannot be pulled."""
 
 import math
-from collections.abc import Iterable, Iterator, Mapping
-from typing import Any
+from collections.abc import Iterable, Iterator
 
 from gxsim.kube.kubelet.image_pulls import Images
 from gxsim.kube.state import ClusterState, pod_workload_key
 from gxsim.kube.state.pod_names import find_pods_named
 from gxsim.kube.state.timeline import Timeline
+from gxsim.simulation.results.pods import PodFateRow
 
 
-def find_cached_image_recoveries(timeline: Timeline, fates: Iterable[Mapping[str, Any]]) -> dict[str, str]:
+def find_cached_image_recoveries(timeline: Timeline, fates: Iterable[PodFateRow]) -> dict[str, str]:
     """Map each workload that recovered thanks to a cached image to a clause that says where.
 
     *fates* are rows of the table ``pods``.
     """
     state, images = timeline.state, timeline.state.records.get_or_create(Images)
     moved = {
-        (fate["workload"], fate["successor"]): fate
+        (fate.workload, fate.successor): fate
         for fate in fates
-        if fate["serving_s"] is not None and fate["successor_node"] not in ("", fate["node"])
+        if fate.serving_s is not None and fate.successor_node not in ("", fate.node)
     }
     names, clauses = {name for _, name in moved}, dict[str, str]()
     for pod in find_pods_named(state, names):
         fate = moved.get((pod_workload_key(state, pod), state.pod_names[pod]))
-        if fate and fate["workload"] not in clauses and (needed := list(_unpullable_images(state, pod))):
-            is_up = timeline.at("node_down", fate["serving_s"]) == 0
+        if (
+            fate
+            and fate.serving_s is not None
+            and fate.workload not in clauses
+            and (needed := list(_unpullable_images(state, pod)))
+        ):
+            is_up = timeline.at("node_down", fate.serving_s) == 0
             holders = [node for node, up in enumerate(is_up) if up and all(images.has(state, node, i) for i in needed)]
-            if state.node_index[fate["successor_node"]] in holders:
+            if state.node_index[fate.successor_node] in holders:
                 which = f"one of {len(holders)} nodes" if holders[1:] else "the last node"
-                clauses[fate["workload"]] = f"rescheduled on {fate['successor_node']}, {which} with its image"
+                clauses[fate.workload] = f"rescheduled on {fate.successor_node}, {which} with its image"
     return clauses
 
 

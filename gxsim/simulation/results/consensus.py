@@ -1,45 +1,52 @@
 """The tables of leaders, terms and write gaps of each consensus group during a run."""
 
 from collections.abc import Sequence
+from typing import Annotated
 
 import numpy as np
 
-from gxsim.model.base.table import Column, Table, TableSchema
+from gxsim.model.base.table import Row, Table, TableSchema
 from gxsim.simulation.raft.history import LeaderHistory
 from gxsim.simulation.raft.members import Members
 from gxsim.simulation.raft.profiles import group_profile
 from gxsim.util.kernels.intervals import durations, runs
 
 FAULT_DOMINANCE_FACTOR = 10  # a commit this many times slower than the assumed disk write is dominated by faults
-LEADERS = TableSchema(
-    "leaders",
-    "Leader of each consensus group over time, with its term and commit latency",
-    (
-        Column("group", str, "Name of the consensus group", "Group"),
-        Column("from_s", float, "Start of the interval", "From"),
-        Column("to_s", float, "End of the interval, or of the run"),
-        Column("leader", str, "Leading member; empty if there is none", "Leader"),
-        Column("term", int, "Raft term", "Term"),
-        Column("commit_s", float, "Best-case commit latency; empty if unknown or nothing could be committed", "Commit"),
-        Column("slowest_commit_s", float, "Worst-case commit latency; empty if commit_s is", "Slowest"),
-        Column("rival", str, "Partitioned member that still acted as leader in an older term, if any", "Stale leader"),
-        Column("rival_s", float, "Time that the stale leader kept acting as leader"),
-    ),
-)
-WRITE_GAPS = TableSchema(
-    "write_gaps",
-    "Intervals in which a consensus group could not commit writes because it had lost its leader or quorum",
-    (
-        Column("group", str, "Name of the consensus group", "Group"),
-        Column("from_s", float, "Start of the interval", "From"),
-        Column("to_s", float, "End of the interval, or of the run"),
-        Column("gap_s", float, "Duration of the gap", "Write gap"),
-        Column("led", str, "Leader before the gap, if any", "Leader before"),
-        Column("leads", str, "Leader after the gap; empty if none was elected during the run", "Leader after"),
-        Column("terms", int, "Increase in the Raft term"),
-        Column("patience_s", float, "Timeout of a request that was forwarded to the failed leader", "Client timeout"),
-    ),
-)
+
+
+class LeaderRow(Row, frozen=True):
+    """Leader of each consensus group over time, with its term and commit latency."""
+
+    group: Annotated[str, "Name of the consensus group", "Group"]
+    from_s: Annotated[float, "Start of the interval", "From"]
+    to_s: Annotated[float, "End of the interval, or of the run"]
+    leader: Annotated[str, "Leading member; empty if there is none", "Leader"]
+    term: Annotated[int, "Raft term", "Term"]
+    commit_s: Annotated[
+        float | None, "Best-case commit latency; empty if unknown or nothing could be committed", "Commit"
+    ]
+    slowest_commit_s: Annotated[float | None, "Worst-case commit latency; empty if commit_s is", "Slowest"]
+    rival: Annotated[str, "Partitioned member that still acted as leader in an older term, if any", "Stale leader"]
+    rival_s: Annotated[float, "Time that the stale leader kept acting as leader"]
+
+
+LEADERS = TableSchema.of(LeaderRow, "leaders")
+
+
+class WriteGapRow(Row, frozen=True):
+    """Intervals in which a consensus group could not commit writes because it had lost its leader or quorum."""
+
+    group: Annotated[str, "Name of the consensus group", "Group"]
+    from_s: Annotated[float, "Start of the interval", "From"]
+    to_s: Annotated[float, "End of the interval, or of the run"]
+    gap_s: Annotated[float, "Duration of the gap", "Write gap"]
+    led: Annotated[str, "Leader before the gap, if any", "Leader before"]
+    leads: Annotated[str, "Leader after the gap; empty if none was elected during the run", "Leader after"]
+    terms: Annotated[int, "Increase in the Raft term"]
+    patience_s: Annotated[float, "Timeout of a request that was forwarded to the failed leader", "Client timeout"]
+
+
+WRITE_GAPS = TableSchema.of(WriteGapRow, "write_gaps")
 
 
 def is_commit_latency_known(members: Members, *, has_network: bool) -> bool:
@@ -47,7 +54,7 @@ def is_commit_latency_known(members: Members, *, has_network: bool) -> bool:
     return has_network and len(members.names) > 1
 
 
-def leader_table(histories: Sequence[LeaderHistory], horizon_s: float, *, has_network: bool = True) -> Table:
+def leader_table(histories: Sequence[LeaderHistory], horizon_s: float, *, has_network: bool = True) -> Table[LeaderRow]:
     """Build the table ``leaders``, with one row per group and leader term or leaderless period."""
     rows = []
     for history in histories:
@@ -63,19 +70,19 @@ def leader_table(histories: Sequence[LeaderHistory], horizon_s: float, *, has_ne
             commits_s = commits_s[np.isfinite(commits_s)]
             rivals = history.rival[start:end]
             rows.append(
-                {
-                    "group": history.members.group.name,
-                    "from_s": float(history.times_s[start]),
-                    "to_s": until_s,
-                    "leader": _member_name(history, int(history.leader[start])),
-                    "term": int(history.term[end - 1]),
-                    "commit_s": _reportable_s(commits_s.min(initial=np.inf), min_reported_s),
-                    "slowest_commit_s": _reportable_s(commits_s.max(initial=-np.inf), min_reported_s),
-                    "rival": _member_name(history, int(rivals.max())),
-                    "rival_s": float(durations_s[start:end][rivals >= 0].sum()),
-                }
+                LeaderRow(
+                    group=history.members.group.name,
+                    from_s=float(history.times_s[start]),
+                    to_s=until_s,
+                    leader=_member_name(history, int(history.leader[start])),
+                    term=int(history.term[end - 1]),
+                    commit_s=_reportable_s(commits_s.min(initial=np.inf), min_reported_s),
+                    slowest_commit_s=_reportable_s(commits_s.max(initial=-np.inf), min_reported_s),
+                    rival=_member_name(history, int(rivals.max())),
+                    rival_s=float(durations_s[start:end][rivals >= 0].sum()),
+                )
             )
-    return LEADERS.table(rows)
+    return LEADERS.build(rows)
 
 
 def _reportable_s(commit_s: float, minimum_s: float) -> float | None:
@@ -87,7 +94,7 @@ def _member_name(history: LeaderHistory, member: int) -> str:
     return history.members.names[member] if member >= 0 else ""
 
 
-def write_gap_table(histories: Sequence[LeaderHistory], horizon_s: float) -> Table:
+def write_gap_table(histories: Sequence[LeaderHistory], horizon_s: float) -> Table[WriteGapRow]:
     """Build the table ``write_gaps``, with one row per group and interval in which no write could commit."""
     rows = []
     for history in histories:
@@ -98,15 +105,15 @@ def write_gap_table(histories: Sequence[LeaderHistory], horizon_s: float) -> Tab
             before = history.leader[first - 1] if first else -1
             terms = int(history.term[min(end, len(history.term) - 1)] - history.term[max(first - 1, 0)])
             rows.append(
-                {
-                    "group": history.members.group.name,
-                    "from_s": from_s,
-                    "to_s": to_s,
-                    "gap_s": to_s - from_s,
-                    "led": _member_name(history, int(before)),
-                    "leads": _member_name(history, int(history.leader[end])) if has_ended else "",
-                    "terms": terms,
-                    "patience_s": group_profile(history.members.group).request_timeout_s,
-                }
+                WriteGapRow(
+                    group=history.members.group.name,
+                    from_s=from_s,
+                    to_s=to_s,
+                    gap_s=to_s - from_s,
+                    led=_member_name(history, int(before)),
+                    leads=_member_name(history, int(history.leader[end])) if has_ended else "",
+                    terms=terms,
+                    patience_s=group_profile(history.members.group).request_timeout_s,
+                )
             )
-    return WRITE_GAPS.table(rows)
+    return WRITE_GAPS.build(rows)

@@ -3,7 +3,7 @@
 from bisect import bisect_right
 from collections import Counter, defaultdict
 from collections.abc import Mapping, Sequence
-from typing import Any
+from typing import Annotated
 
 import numpy as np
 
@@ -12,85 +12,79 @@ from gxsim.kube.controllers.workloads.cron_schedule import Schedule
 from gxsim.kube.state import Event
 from gxsim.kube.state.timeline import Timeline
 from gxsim.kube.state.workloads import Jobs
-from gxsim.model.base.table import Column, Table, TableSchema
+from gxsim.model.base.table import Row, Table, TableSchema
 from gxsim.model.spec.model import Model
 from gxsim.simulation.results.job_pods import LATE_S, JobPods
 from gxsim.simulation.results.jobs import (
-    ASSUMED_RUN,
     COMPLETE,
     JOBS,
+    AssumedRun,
+    JobOutcomeRow,
     assumed_run_s,
     counted_job_rows,
-    has_failed,
     job_rows,
 )
 from gxsim.util.kernels.intervals import at
 
-Row = dict[str, Any]
-FORBID, DEADLINE, CONTROLLER_DOWN, SUSPENDED, OTHER = SKIPS = (
-    "skipped_forbid",
-    "skipped_deadline",
-    "skipped_controller_away",
-    "skipped_suspended",
-    "skipped_other",
-)
+FORBID, DEADLINE, CONTROLLER_DOWN, SUSPENDED, OTHER = range(5)  # the reasons for skipped runs that have a column
 # nothing went wrong; the Job just takes longer than the schedule allows
 STILL_RUNNING = "the previous Job is still running"
 IS_SUSPENDED = "the CronJob is suspended"
 ON_SCHEDULE = ("", IS_SUSPENDED, STILL_RUNNING)  # reasons for skipped or late runs that no fault causes
 CONTROL_PLANE_IS_DOWN = "the control plane is down"
-CRON_JOBS = TableSchema(
-    "cron_jobs",
-    "Scheduled, started, late and skipped runs of each CronJob, and the results of its Jobs",
-    (
-        Column("cron_job", str, "Namespace and name of the CronJob", "CronJob"),
-        Column("schedule", str, "Cron schedule"),
-        Column("concurrency_policy", str, "Allow, Forbid or Replace"),
-        Column("due", int, "Scheduled runs, including a missed run from before the start that was caught up", "Due"),
-        Column("started", int, "Runs for which a Job was created", "Started"),
-        Column("late", int, "Runs that started more than a minute late", "Late"),
-        Column("most_late_s", float, "Longest delay; empty if no run was late"),
-        Column("made_up_s", float, "Start time of the most delayed run"),
-        Column("skipped", int, "Runs for which no Job was created", "Skipped"),
-        Column(FORBID, int, "Runs skipped by concurrencyPolicy: Forbid"),
-        Column(DEADLINE, int, "Runs that missed startingDeadlineSeconds while the control plane was down"),
-        Column(
-            CONTROLLER_DOWN, int, "Other runs missed while the control plane was down; only the latest is caught up"
-        ),
-        Column(SUSPENDED, int, "Runs skipped because the CronJob was suspended"),
-        Column(OTHER, int, "Runs skipped for another reason, such as a quota"),
-        Column("succeeded", int, "Jobs that completed during the run", "Succeeded"),
-        Column("failed", int, "Jobs that failed or have the FailureTarget condition", "Failed"),
-        Column(
-            "without_success_s",
-            float,
-            "Longest time without a completed Job, including the start and end of the run",
-            "No success for",
-        ),
-        Column("why_skipped", str, "Main reason for skipped runs, if any"),
-        Column("skipped_for_that", int, "Runs skipped for that reason"),
-        Column("why_late", str, "Reason for the longest delay, if any"),
-        ASSUMED_RUN,
-    ),
-    given_by=("gxsim run", "gxsim lose"),
-)
 
 
-def job_tables(timeline: Timeline, model: Model, began_unix_s: float) -> list[Table]:
+class CronJobRow(Row, frozen=True):
+    """Scheduled, started, late and skipped runs of each CronJob, and the results of its Jobs."""
+
+    cron_job: Annotated[str, "Namespace and name of the CronJob", "CronJob"]
+    schedule: Annotated[str, "Cron schedule"]
+    concurrency_policy: Annotated[str, "Allow, Forbid or Replace"]
+    due: Annotated[int, "Scheduled runs, including a missed run from before the start that was caught up", "Due"]
+    started: Annotated[int, "Runs for which a Job was created", "Started"]
+    late: Annotated[int, "Runs that started more than a minute late", "Late"]
+    most_late_s: Annotated[float | None, "Longest delay; empty if no run was late"]
+    made_up_s: Annotated[float | None, "Start time of the most delayed run"]
+    skipped: Annotated[int, "Runs for which no Job was created", "Skipped"]
+    skipped_forbid: Annotated[int, "Runs skipped by concurrencyPolicy: Forbid"]
+    skipped_deadline: Annotated[int, "Runs that missed startingDeadlineSeconds while the control plane was down"]
+    skipped_controller_away: Annotated[
+        int, "Other runs missed while the control plane was down; only the latest is caught up"
+    ]
+    skipped_suspended: Annotated[int, "Runs skipped because the CronJob was suspended"]
+    skipped_other: Annotated[int, "Runs skipped for another reason, such as a quota"]
+    succeeded: Annotated[int, "Jobs that completed during the run", "Succeeded"]
+    failed: Annotated[int, "Jobs that failed or have the FailureTarget condition", "Failed"]
+    without_success_s: Annotated[
+        float, "Longest time without a completed Job, including the start and end of the run", "No success for"
+    ]
+    why_skipped: Annotated[str, "Main reason for skipped runs, if any"]
+    skipped_for_that: Annotated[int, "Runs skipped for that reason"]
+    why_late: Annotated[str, "Reason for the longest delay, if any"]
+    assumed_run_s: AssumedRun
+
+
+CRON_JOBS = TableSchema.of(CronJobRow, "cron_jobs", given_by=("gxsim run", "gxsim lose"))
+
+
+def job_tables(timeline: Timeline, model: Model, began_unix_s: float) -> tuple[Table[JobOutcomeRow], Table[CronJobRow]]:
     """Build the tables ``jobs`` and ``cron_jobs`` for a run that starts at the Unix time *began_unix_s*."""
     pods, owners = JobPods(timeline), timeline.state.owners
     jobs = job_rows(pods, model)
-    jobs_by_parent, events_by_name = defaultdict[int, dict[int, Row]](dict), defaultdict[str, list[Event]](list)
+    jobs_by_parent, events_by_name = (
+        defaultdict[int, dict[int, JobOutcomeRow]](dict),
+        defaultdict[str, list[Event]](list),
+    )
     for job, row in jobs.items():
         jobs_by_parent[owners[job].parent][job] = row
     for event in timeline.events:
         if event.kind == "CronJob":
             events_by_name[event.name].append(event)
-    all_jobs, counted_by_parent = list(jobs.values()), defaultdict[int, list[Row]](list)
+    all_jobs, counted_by_parent = list(jobs.values()), defaultdict[int, list[JobOutcomeRow]](list)
     for cron_job, job_row in counted_job_rows(timeline, model):
         counted_by_parent[cron_job].append(job_row)
         all_jobs.append(job_row)
-    all_jobs.sort(key=lambda job: job["created_s"])
+    all_jobs.sort(key=lambda job: job.created_s)
     rows = [
         _CronJobRuns(pods, row, jobs_by_parent[row], counted_by_parent[row], events_by_name[owner.key]).row(
             model, began_unix_s
@@ -98,7 +92,7 @@ def job_tables(timeline: Timeline, model: Model, began_unix_s: float) -> list[Ta
         for row, owner in enumerate(owners)
         if owner.kind == "CronJob"
     ]
-    return [JOBS.table(all_jobs), CRON_JOBS.table(rows)]
+    return JOBS.build(all_jobs), CRON_JOBS.build(rows)
 
 
 class _CronJobRuns:
@@ -108,47 +102,57 @@ class _CronJobRuns:
     """
 
     def __init__(
-        self, pods: JobPods, row: int, jobs: Mapping[int, Row], counted: Sequence[Row], events: Sequence[Event]
+        self,
+        pods: JobPods,
+        row: int,
+        jobs: Mapping[int, JobOutcomeRow],
+        counted: Sequence[JobOutcomeRow],
+        events: Sequence[Event],
     ):
         self.pods, self.timeline, self.owner_row, self.jobs = pods, pods.timeline, row, jobs
         self.owner = pods.state.owners[row]
         assert self.owner.workload.cron is not None
         self.cron = self.owner.workload.cron
         self.starts_s = [event.time_s for event in events if event.reason == "SuccessfulCreate"]
-        self.starts_s = sorted([*self.starts_s, *(job["created_s"] for job in counted)])
-        self.successes_s = sorted(job["ended_s"] for job in (*jobs.values(), *counted) if job["outcome"] == COMPLETE)
+        self.starts_s = sorted([*self.starts_s, *(job.created_s for job in counted)])
+        ends_s = (job.ended_s for job in (*jobs.values(), *counted) if job.outcome == COMPLETE)
+        self.successes_s = sorted(ended_s for ended_s in ends_s if ended_s is not None)
         self.rejection = next((e.message for e in events if e.reason in ("FailedCreate", "UnknownTimeZone")), "")
-        self.by_creation = sorted((job["created_s"], owner) for owner, job in jobs.items())
+        self.by_creation = sorted((job.created_s, owner) for owner, job in jobs.items())
         self.levels = [self.timeline.levels(name) for name in ("control_plane", "etcd_quorum")]
 
-    def row(self, model: Model, began_unix_s: float) -> Row:
+    def row(self, model: Model, began_unix_s: float) -> CronJobRow:
         """Build this CronJob's row of the table ``cron_jobs``."""
         late, skipped_s = self._late_and_skipped(self._due_s(model, began_unix_s), model)
         skips = [self._obstacle(due_s) for due_s in skipped_s]
-        counts = Counter(column for column, _ in skips)
+        counts = Counter(obstacle for obstacle, _ in skips)
         reason_counts = Counter(why for _, why in skips)
         why_skipped = max(reason_counts, key=lambda why: (why != STILL_RUNNING, reason_counts[why]), default="")
         most_late_s, made_up_s = max(late, default=(None, None))
         milestones_s = [max(0.0, self.owner.created_s), *self.successes_s, self._until_s()]
-        return {
-            "cron_job": self.owner.key,
-            "schedule": self.cron.schedule,
-            "concurrency_policy": self.cron.concurrency_policy,
-            "due": len(self.starts_s) + len(skips),
-            "started": len(self.starts_s),
-            "late": len(late),
-            "most_late_s": most_late_s,
-            "made_up_s": made_up_s,
-            "skipped": len(skips),
-            **{column: counts[column] for column in SKIPS},
-            "succeeded": len(self.successes_s),
-            "failed": sum(has_failed(job) for job in self.jobs.values()),
-            "without_success_s": float(np.diff(milestones_s).max()),
-            "why_skipped": why_skipped,
-            "skipped_for_that": reason_counts[why_skipped],
-            "why_late": self._why_late(late),
-            "assumed_run_s": assumed_run_s(self.pods.state, self.owner_row, model),
-        }
+        return CronJobRow(
+            cron_job=self.owner.key,
+            schedule=self.cron.schedule,
+            concurrency_policy=self.cron.concurrency_policy,
+            due=len(self.starts_s) + len(skips),
+            started=len(self.starts_s),
+            late=len(late),
+            most_late_s=most_late_s,
+            made_up_s=made_up_s,
+            skipped=len(skips),
+            skipped_forbid=counts[FORBID],
+            skipped_deadline=counts[DEADLINE],
+            skipped_controller_away=counts[CONTROLLER_DOWN],
+            skipped_suspended=counts[SUSPENDED],
+            skipped_other=counts[OTHER],
+            succeeded=len(self.successes_s),
+            failed=sum(job.has_failed for job in self.jobs.values()),
+            without_success_s=float(np.diff(milestones_s).max()),
+            why_skipped=why_skipped,
+            skipped_for_that=reason_counts[why_skipped],
+            why_late=self._why_late(late),
+            assumed_run_s=assumed_run_s(self.pods.state, self.owner_row, model),
+        )
 
     def _until_s(self) -> float:
         """Return the end of the run, or for a deleted CronJob the first operator action after its last Job."""
@@ -187,13 +191,13 @@ class _CronJobRuns:
         if not late:
             return ""
         delay_s, start_s = max(late)
-        column, why = self._obstacle(start_s - delay_s)
-        return CONTROL_PLANE_IS_DOWN if column == DEADLINE else why
+        obstacle, why = self._obstacle(start_s - delay_s)
+        return CONTROL_PLANE_IS_DOWN if obstacle == DEADLINE else why
 
-    def _obstacle(self, due_s: float) -> tuple[str, str]:
+    def _obstacle(self, due_s: float) -> tuple[int, str]:
         """Explain why the run due at *due_s* did not start on time.
 
-        Return the name of the ``cron_jobs`` column that counts such runs, and the explanation as a clause.
+        Return the kind of obstacle, such as ``FORBID``, and the explanation as a clause.
         """
         if self.cron.suspend:
             return SUSPENDED, IS_SUSPENDED
@@ -222,5 +226,5 @@ class _CronJobRuns:
         if not position:
             return None
         job = self.by_creation[position - 1][1]
-        ended_s = self.jobs[job]["ended_s"]
+        ended_s = self.jobs[job].ended_s
         return job if ended_s is None or ended_s >= time_s else None

@@ -1,6 +1,7 @@
 """The table of network, disk, CPU and clock faults, and caveats on which of their effects are simulated."""
 
 from collections.abc import Callable, Iterator, Sequence
+from typing import Annotated
 
 import numpy as np
 
@@ -19,7 +20,7 @@ from gxsim.kube.state.degradation import (
 )
 from gxsim.kube.state.lost_disks import LostDisks
 from gxsim.kube.state.timeline import Timeline
-from gxsim.model.base.table import Column, Table, TableSchema
+from gxsim.model.base.table import Row, Table, TableSchema
 from gxsim.model.spec.fault import FaultEffect
 from gxsim.model.spec.model import Model
 from gxsim.simulation.dependencies.quorum_stores import unconfigured_store_names
@@ -37,42 +38,41 @@ ETCD_WARNS_S = 1.0  # etcdserver/api/rafthttp: clock difference between peers at
 
 UNITS = {DELAY: "s", LOSS: "share", BANDWIDTH: "bytes/s", DISK_SLOW: "s", CPU_STRESS: "cores", CLOCK_SKEW: "s"}
 
-DEGRADATIONS = TableSchema(
-    "degradations",
-    "Network, disk, CPU and clock faults, with their targets, size and timing. Faults on the same target add up",
-    (
-        Column("fault", str, "Name of the fault in the scenario"),
-        Column("action", str, "Fault action, such as delay"),
-        Column("at", str, "Affected nodes and pods", "At"),
-        Column("towards", str, "Other ends of the affected links; empty except for network faults"),
-        Column("direction", str, "Affected direction of traffic: to, from or both"),
-        Column(
-            "amount",
-            float,
-            "One-way delay, delay per write, clock offset or other size of the fault; empty for a partition",
-        ),
-        Column("unit", str, "Unit of the amount: s, share, bytes/s or cores"),
-        Column("from_s", float, "Start of the fault", "From"),
-        Column("to_s", float, "End of the interval, or of the run", "To"),
-    ),
-)
+
+class DegradationRow(Row, frozen=True):
+    """Network, disk, CPU and clock faults, with their targets, size and timing. Faults on the same target add up."""
+
+    fault: Annotated[str, "Name of the fault in the scenario"]
+    action: Annotated[str, "Fault action, such as delay"]
+    at: Annotated[str, "Affected nodes and pods", "At"]
+    towards: Annotated[str, "Other ends of the affected links; empty except for network faults"]
+    direction: Annotated[str, "Affected direction of traffic: to, from or both"]
+    amount: Annotated[
+        float | None, "One-way delay, delay per write, clock offset or other size of the fault; empty for a partition"
+    ]
+    unit: Annotated[str, "Unit of the amount: s, share, bytes/s or cores"]
+    from_s: Annotated[float, "Start of the fault", "From"]
+    to_s: Annotated[float, "End of the interval, or of the run", "To"]
 
 
-def degradation_table(timeline: Timeline) -> Table:
+DEGRADATIONS = TableSchema.of(DegradationRow, "degradations")
+
+
+def degradation_table(timeline: Timeline) -> Table[DegradationRow]:
     """Build the table ``degradations``, with one row per degradation that started during the run."""
     state = timeline.state
-    return DEGRADATIONS.table(
-        {
-            "fault": fault.fault,
-            "action": fault.action,
-            "at": ", ".join(end_names(state, fault.near)),
-            "towards": ", ".join(far_side_names(state, fault)),
-            "direction": fault.direction if fault.action in LINK_ACTIONS else "",
-            "amount": None if fault.action == PARTITION else float(fault.amount),
-            "unit": UNITS.get(fault.action, ""),
-            "from_s": float(fault.begin_s),
-            "to_s": min(float(fault.end_s), timeline.horizon_s),
-        }
+    return DEGRADATIONS.build(
+        DegradationRow(
+            fault=fault.fault,
+            action=fault.action,
+            at=", ".join(end_names(state, fault.near)),
+            towards=", ".join(far_side_names(state, fault)),
+            direction=fault.direction if fault.action in LINK_ACTIONS else "",
+            amount=None if fault.action == PARTITION else float(fault.amount),
+            unit=UNITS.get(fault.action, ""),
+            from_s=float(fault.begin_s),
+            to_s=min(float(fault.end_s), timeline.horizon_s),
+        )
         for fault in timeline.degradations
     )
 

@@ -1,11 +1,11 @@
 """The table of connections between workloads that NetworkPolicies deny during a run."""
 
 from collections.abc import Iterable, Iterator, Mapping
-from typing import Any
+from typing import Annotated
 
 from gxsim.kube.netpol.verdicts import ConnectionVerdict
 from gxsim.loader.files.file_names import portable_source
-from gxsim.model.base.table import Column, Table, TableSchema
+from gxsim.model.base.table import Row, Table, TableSchema
 from gxsim.model.k8s.network_policy import NetworkPolicy
 from gxsim.simulation.dependencies.pod_connections import DeniedConnection
 from gxsim.simulation.dependencies.policy_denials import Port, TimedDenial
@@ -14,40 +14,40 @@ KINDS = REQUEST, CONSENSUS, LEDGER, NEED, SCRAPE, NOTIFICATION = (
     *("request", "consensus", "ledger"),
     *("need", "scrape", "notification"),
 )
-DENIED_CONNECTIONS = TableSchema(
-    "refused_connections",
-    "Connections between workloads that a network policy denies or may deny. Present only if there are any",
-    (
-        Column("kind", str, f"Purpose of the connection: {', '.join(KINDS)}", "Kind"),
-        Column("caller", str, "Source workload or peer", "From"),
-        Column("target", str, "Destination workload or peer", "To"),
-        Column("port", str, "Destination protocol and port; only the protocol if the port is unknown", "Port"),
-        Column("from_s", float, "Time from which the connection is denied", "Begins"),
-        Column("to_s", float, "Time until which it is denied; empty if beyond the end of the run", "Ends"),
-        Column("is_certain", bool, "Whether the input is sufficient to confirm the denial"),
-        Column("side", str, "Side that denies it: the source's egress or the destination's ingress"),
-        Column(
-            "policy",
-            str,
-            "Deciding policy; if there are several, the one whose rule comes closest to matching",
-            "Policy",
-        ),
-        Column("source", str, "File and line of the policy", "File"),
-        Column("other_policies", str, "Other policies that select that side and do not allow the connection"),
-        Column("why", str, "Explanation, in which 'it' refers to the destination"),
-    ),
-    given_by=("gxsim run", "gxsim lose", "gxsim alerts", "gxsim quorum"),
+
+
+class DeniedConnectionRow(Row, frozen=True):
+    """Connections between workloads that a network policy denies or may deny. Present only if there are any."""
+
+    kind: Annotated[str, f"Purpose of the connection: {', '.join(KINDS)}", "Kind"]
+    caller: Annotated[str, "Source workload or peer", "From"]
+    target: Annotated[str, "Destination workload or peer", "To"]
+    port: Annotated[str, "Destination protocol and port; only the protocol if the port is unknown", "Port"]
+    from_s: Annotated[float, "Time from which the connection is denied", "Begins"]
+    to_s: Annotated[float | None, "Time until which it is denied; empty if beyond the end of the run", "Ends"]
+    is_certain: Annotated[bool, "Whether the input is sufficient to confirm the denial"]
+    side: Annotated[str, "Side that denies it: the source's egress or the destination's ingress"]
+    policy: Annotated[
+        str, "Deciding policy; if there are several, the one whose rule comes closest to matching", "Policy"
+    ]
+    source: Annotated[str, "File and line of the policy", "File"]
+    other_policies: Annotated[str, "Other policies that select that side and do not allow the connection"]
+    why: Annotated[str, "Explanation, in which 'it' refers to the destination"]
+
+
+DENIED_CONNECTIONS = TableSchema.of(
+    DeniedConnectionRow, "refused_connections", given_by=("gxsim run", "gxsim lose", "gxsim alerts", "gxsim quorum")
 )
 
 
 def denied_connection_table(
     by_kind: Mapping[str, Iterable[DeniedConnection]], horizon_s: float, file_names: Mapping[str, str]
-) -> Table:
+) -> Table[DeniedConnectionRow]:
     """Build the table ``refused_connections``, with one row per kind, workload pair, port and interval.
 
     A dependency that also appears under another kind is listed only under that kind.
     """
-    rows, listed_already = list[dict[str, Any]](), set[tuple[str, str, Port]]()
+    rows, listed_already = list[DeniedConnectionRow](), set[tuple[str, str, Port]]()
     for kind in (*(kind for kind in KINDS if kind != NEED), NEED):
         connections = [
             connection for connection in by_kind.get(kind, ()) if kind != NEED or connection[:3] not in listed_already
@@ -58,8 +58,8 @@ def denied_connection_table(
             for connection in _merge_intervals(connections)
             if connection.denial.from_s < horizon_s
         )
-    rows.sort(key=lambda row: (not row["is_certain"], KINDS.index(row["kind"]), row["from_s"]))
-    return DENIED_CONNECTIONS.table(rows)
+    rows.sort(key=lambda row: (not row.is_certain, KINDS.index(row.kind), row.from_s))
+    return DENIED_CONNECTIONS.build(rows)
 
 
 def _merge_intervals(connections: Iterable[DeniedConnection]) -> Iterator[DeniedConnection]:
@@ -86,21 +86,23 @@ def _rank_policies(verdict: ConnectionVerdict) -> list[NetworkPolicy]:
     return sorted(verdict.policies, key=lambda policy: (policy not in ruling, "deny" not in policy.name))
 
 
-def _row(kind: str, connection: DeniedConnection, horizon_s: float, file_names: Mapping[str, str]) -> dict[str, Any]:
+def _row(
+    kind: str, connection: DeniedConnection, horizon_s: float, file_names: Mapping[str, str]
+) -> DeniedConnectionRow:
     """Build the table row for one denied *connection*. Its ``to_s`` is None if the denial lasts until *horizon_s*."""
     (number, protocol), (from_s, to_s, verdict) = connection.port, connection.denial
     first, *others = _rank_policies(verdict)
-    return {
-        "kind": kind,
-        "caller": connection.source,
-        "target": connection.target,
-        "port": f"{protocol} {number or ''}".strip(),
-        "from_s": max(from_s, 0.0),
-        "to_s": to_s if to_s < horizon_s else None,
-        "is_certain": not verdict.allowed,
-        "side": verdict.side,
-        "policy": first.title,
-        "source": portable_source(first.source, file_names),
-        "other_policies": ", ".join(policy.title for policy in others),
-        "why": verdict.why,
-    }
+    return DeniedConnectionRow(
+        kind=kind,
+        caller=connection.source,
+        target=connection.target,
+        port=f"{protocol} {number or ''}".strip(),
+        from_s=max(from_s, 0.0),
+        to_s=to_s if to_s < horizon_s else None,
+        is_certain=not verdict.allowed,
+        side=verdict.side,
+        policy=first.title,
+        source=portable_source(first.source, file_names),
+        other_policies=", ".join(policy.title for policy in others),
+        why=verdict.why,
+    )

@@ -1,10 +1,12 @@
 """The table of Events, aggregated as in ``kubectl get events``, and the incidents that only Events reveal."""
 
 from collections import defaultdict
+from typing import Annotated
 
 from gxsim.kube.state import Event, pod_workload_key
 from gxsim.kube.state.timeline import Timeline
-from gxsim.model.base.table import Column, Table, TableSchema
+from gxsim.model.base.table import Row, Table, TableSchema
+from gxsim.model.k8s.fit_error import FitError
 from gxsim.simulation.dependencies.graph import GROUP
 from gxsim.simulation.raft.lost_voters import VOTER_LOST
 from gxsim.simulation.results.ranges import LOST_VOTER, OUT_OF_MEMORY, STUCK_ROLLOUT, WORKLOAD, RunMetrics, flag_metric
@@ -39,22 +41,22 @@ def memory_events(timeline: Timeline, from_s: float) -> dict[tuple[str, str], li
     return grouped
 
 
-EVENTS = TableSchema(
-    "events",
-    "Kubernetes Events, with identical Events of an object aggregated",
-    (
-        Column("first_s", float, "Time of the first occurrence", "First"),
-        Column("last_s", float, "Time of the last occurrence", "Last"),
-        Column("count", int, "Number of occurrences", "Count"),
-        Column("kind", str, "Kind of the involved object", "Kind"),
-        Column("object", str, "Namespace and name of the involved object"),
-        Column("reason", str, "Event reason, such as Evicted", "Reason"),
-        Column("message", str, "Event message"),
-    ),
-)
+class EventRow(Row, frozen=True):
+    """Kubernetes Events, with identical Events of an object aggregated."""
+
+    first_s: Annotated[float, "Time of the first occurrence", "First"]
+    last_s: Annotated[float, "Time of the last occurrence", "Last"]
+    count: Annotated[int, "Number of occurrences", "Count"]
+    kind: Annotated[str, "Kind of the involved object", "Kind"]
+    object: Annotated[str, "Namespace and name of the involved object"]
+    reason: Annotated[str, "Event reason, such as Evicted", "Reason"]
+    message: Annotated[str | FitError, "Event message"]
 
 
-def event_table(timeline: Timeline) -> Table:
+EVENTS = TableSchema.of(EventRow, "events")
+
+
+def event_table(timeline: Timeline) -> Table[EventRow]:
     """Build the table ``events``, with one row per object, reason and message, in order of first occurrence."""
     occurrences: dict[tuple[str, str, str, str], tuple[float, float, int]] = {}
     for event in timeline.events:
@@ -64,15 +66,15 @@ def event_table(timeline: Timeline) -> Table:
         occurrences[key] = (min(first_s, event.time_s), max(until_s, last_s), count + event.count)
     fit_errors = {(event.name, event.message): event.fit_error for event in timeline.events if event.fit_error}
     rows = sorted((*times, *key) for key, times in occurrences.items())
-    return EVENTS.table(
-        {
-            "first_s": first_s,
-            "last_s": last_s,
-            "count": count,
-            "kind": kind,
-            "object": name,
-            "reason": reason,
-            "message": fit_errors.get((name, message), message),
-        }
+    return EVENTS.build(
+        EventRow(
+            first_s=first_s,
+            last_s=last_s,
+            count=count,
+            kind=kind,
+            object=name,
+            reason=reason,
+            message=fit_errors.get((name, message), message),
+        )
         for first_s, last_s, count, kind, name, reason, message in rows
     )

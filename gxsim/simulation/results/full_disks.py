@@ -1,30 +1,33 @@
 """The table of full disks: how long each was full, and how the applications on it reacted."""
 
+from typing import Annotated
+
 import numpy as np
 
 from gxsim.kube.datastores.catalog import identify_datastore
 from gxsim.kube.state.timeline import Timeline
-from gxsim.model.base.table import Column, Table, TableSchema
+from gxsim.model.base.table import Row, Table, TableSchema
 from gxsim.simulation.dependencies.graph import DISK, Vertex
 from gxsim.simulation.dependencies.health import Health
 
-FULL_DISKS = TableSchema(
-    "full_disks",
-    "Applications affected by a full disk, how they reacted and when they recovered",
-    (
-        Column("node", str, "Name of the node", "Node"),
-        Column("from_s", float, "Time when the disk became full", "Full at"),
-        Column("to_s", float, "Time when space was freed; empty if not during the run"),
-        Column("pod", str, "Namespace and name of the pod"),
-        Column("software", str, "Application, identified by its image", "Software"),
-        Column("at_full", str, "Reaction: ends (exits), refuses (rejects writes) or drops (discards data)"),
-        Column("what", str, "Description of the reaction", "Why"),
-        Column("back_s", float, "Time when a pod of that name recovered; empty if not during the run", "Recovered"),
-    ),
-)
+
+class FullDiskRow(Row, frozen=True):
+    """Applications affected by a full disk, how they reacted and when they recovered."""
+
+    node: Annotated[str, "Name of the node", "Node"]
+    from_s: Annotated[float, "Time when the disk became full", "Full at"]
+    to_s: Annotated[float | None, "Time when space was freed; empty if not during the run"]
+    pod: Annotated[str, "Namespace and name of the pod"]
+    software: Annotated[str, "Application, identified by its image", "Software"]
+    at_full: Annotated[str, "Reaction: ends (exits), refuses (rejects writes) or drops (discards data)"]
+    what: Annotated[str, "Description of the reaction", "Why"]
+    back_s: Annotated[float | None, "Time when a pod of that name recovered; empty if not during the run", "Recovered"]
 
 
-def full_disk_table(health: Health) -> Table:
+FULL_DISKS = TableSchema.of(FullDiskRow, "full_disks")
+
+
+def full_disk_table(health: Health) -> Table[FullDiskRow]:
     """Build the table ``full_disks``, with one row per full-disk interval and affected pod."""
     timeline, state, rows = health.timeline, health.timeline.state, []
     for node, name in enumerate(timeline.node_names):
@@ -37,18 +40,18 @@ def full_disk_table(health: Health) -> Table:
                 software = identify_datastore(state.template_of(pod))
                 if software.at_full != "runs":
                     rows.append(
-                        {
-                            "node": name,
-                            "from_s": float(from_s),
-                            "to_s": until,
-                            "pod": state.pod_key(pod),
-                            "software": software.name,
-                            "at_full": software.at_full,
-                            "what": software.what,
-                            "back_s": _recovery_time_s(timeline, pod, until),
-                        }
+                        FullDiskRow(
+                            node=name,
+                            from_s=float(from_s),
+                            to_s=until,
+                            pod=state.pod_key(pod),
+                            software=software.name,
+                            at_full=software.at_full,
+                            what=software.what,
+                            back_s=_recovery_time_s(timeline, pod, until),
+                        )
                     )
-    return FULL_DISKS.table(rows)
+    return FULL_DISKS.build(rows)
 
 
 def _pods_on(timeline: Timeline, node: int, time_s: float) -> list[int]:

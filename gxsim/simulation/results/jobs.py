@@ -2,7 +2,7 @@
 
 from collections import defaultdict
 from collections.abc import Iterator, Mapping, Sequence
-from typing import Any
+from typing import Annotated
 
 from gxsim.kube.kubelet.pod_timing import PodLifecycles, RunTimes
 from gxsim.kube.state import NO_OWNER, ClusterState, Event, top_owner
@@ -10,7 +10,7 @@ from gxsim.kube.state.ownership import owners_of_kind
 from gxsim.kube.state.timeline import Timeline
 from gxsim.kube.state.workloads import Jobs
 from gxsim.model.base.model_options import ADD_RUN_TIME
-from gxsim.model.base.table import Column, TableSchema
+from gxsim.model.base.table import Row, TableSchema
 from gxsim.model.spec.model import Model
 from gxsim.simulation.results.job_pods import JobPods
 from gxsim.simulation.results.pod_reasons import missing_pvc_reason
@@ -22,64 +22,69 @@ SUSPENDED, REPLACED, DELETED = "suspended", "replaced", "deleted"
 FAILURES = ("BackoffLimitExceeded", "DeadlineExceeded", "PodFailurePolicy", "FailedIndexes", "MaxFailedIndexesExceeded")
 COMPLETED = "Completed"  # an Event reason
 FAILURE_TARGET, SUCCESS_CRITERIA_MET = INTERIM = ("FailureTarget", "SuccessCriteriaMet")
-ASSUMED_RUN = Column("assumed_run_s", float, "Assumed pod run time; empty if the Model configures it")
-JOBS = TableSchema(
-    "jobs",
-    "Outcome of each Job that was active during the run, including those of CronJobs",
-    (
-        Column("job", str, "Namespace and name of the Job", "Job"),
-        Column("cron_job", str, "Namespace and name of the owning CronJob, if any"),
-        Column("created_s", float, "Creation time; 0 if it existed at the start", "Created"),
-        Column("ended_s", float, "Time when it was marked Complete or Failed; empty if not during the run", "Ended"),
-        Column("took_s", float, "Time from creation until it finished or the run ended; empty if it was deleted"),
-        Column(
-            "outcome",
-            str,
-            "complete, failed, cannot end, running, waiting (for a node or a pod), suspended, replaced (by the next "
-            "Job of its CronJob) or deleted",
-            "Outcome",
-        ),
-        Column("reason", str, "Reason for the final or interim condition, such as FailureTarget, if any"),
-        Column("pods", int, "Number of pods", "Pods"),
-        Column("failed_pods", int, "Pods that failed or were deleted before finishing"),
-        Column("succeeded_pods", int, "Pods that succeeded"),
-        Column("why", str, "What blocked or delayed the Job, if anything", "Why"),
-        ASSUMED_RUN,
-    ),
-    given_by=("gxsim run", "gxsim lose"),
-)
+AssumedRun = Annotated[float | None, "Assumed pod run time; empty if the Model configures it"]
 
 
-def job_rows(pods: JobPods, model: Model) -> dict[int, dict[str, Any]]:
+class JobOutcomeRow(Row, frozen=True):
+    """Outcome of each Job that was active during the run, including those of CronJobs."""
+
+    job: Annotated[str, "Namespace and name of the Job", "Job"]
+    cron_job: Annotated[str, "Namespace and name of the owning CronJob, if any"]
+    created_s: Annotated[float, "Creation time; 0 if it existed at the start", "Created"]
+    ended_s: Annotated[float | None, "Time when it was marked Complete or Failed; empty if not during the run", "Ended"]
+    took_s: Annotated[float | None, "Time from creation until it finished or the run ended; empty if it was deleted"]
+    outcome: Annotated[
+        str,
+        "complete, failed, cannot end, running, waiting (for a node or a pod), suspended, replaced (by the next "
+        "Job of its CronJob) or deleted",
+        "Outcome",
+    ]
+    reason: Annotated[str, "Reason for the final or interim condition, such as FailureTarget, if any"]
+    pods: Annotated[int, "Number of pods", "Pods"]
+    failed_pods: Annotated[int, "Pods that failed or were deleted before finishing"]
+    succeeded_pods: Annotated[int, "Pods that succeeded"]
+    why: Annotated[str, "What blocked or delayed the Job, if anything", "Why"]
+    assumed_run_s: AssumedRun
+
+    @property
+    def has_failed(self) -> bool:
+        """True if the Job has failed, or has the FailureTarget condition."""
+        return self.outcome == FAILED or self.reason == FAILURE_TARGET
+
+
+JOBS = TableSchema.of(JobOutcomeRow, "jobs", given_by=("gxsim run", "gxsim lose"))
+
+
+def job_rows(pods: JobPods, model: Model) -> dict[int, JobOutcomeRow]:
     """Build the rows of the table ``jobs``, keyed by each Job's owner row."""
     state, events = pods.state, _events_by_job(pods.timeline)
     jobs = [job for job in pods.pods_by_job if not state.owners[job].workload.finished]
     tops = {job: top_owner(state, job) for job in jobs}
     run_s = {top: assumed_run_s(state, top, model) for top in set(tops.values())}
-    return {job: _row(pods, job, events[job]) | {"assumed_run_s": run_s[tops[job]]} for job in jobs}
+    return {job: _row(pods, job, events[job], run_s[tops[job]]) for job in jobs}
 
 
-def counted_job_rows(timeline: Timeline, model: Model) -> Iterator[tuple[int, dict[str, Any]]]:
+def counted_job_rows(timeline: Timeline, model: Model) -> Iterator[tuple[int, JobOutcomeRow]]:
     """Yield the CronJob's owner row and the ``jobs`` row of each Job that was counted instead of simulated."""
     state = timeline.state
     jobs = state.records.read(Jobs).counted
     run_s = {cron_job: assumed_run_s(state, cron_job, model) for cron_job in {job.cron_job for job in jobs}}
     for job in jobs:
         owner, is_complete = state.owners[job.cron_job], job.ended_s <= timeline.horizon_s
-        row = {
-            "job": f"{owner.namespace}/{job.name}",
-            "cron_job": owner.key,
-            "created_s": job.created_s,
-            "ended_s": job.ended_s if is_complete else None,
-            "took_s": min(job.ended_s, timeline.horizon_s) - job.created_s,
-            "outcome": COMPLETE if is_complete else RUNNING,
-            "reason": COMPLETED if is_complete else "",
-            "pods": 1,
-            "failed_pods": 0,
-            "succeeded_pods": int(is_complete),
-            "why": "",
-            "assumed_run_s": run_s[job.cron_job],
-        }
+        row = JobOutcomeRow(
+            job=f"{owner.namespace}/{job.name}",
+            cron_job=owner.key,
+            created_s=job.created_s,
+            ended_s=job.ended_s if is_complete else None,
+            took_s=min(job.ended_s, timeline.horizon_s) - job.created_s,
+            outcome=COMPLETE if is_complete else RUNNING,
+            reason=COMPLETED if is_complete else "",
+            pods=1,
+            failed_pods=0,
+            succeeded_pods=int(is_complete),
+            why="",
+            assumed_run_s=run_s[job.cron_job],
+        )
         yield job.cron_job, row
 
 
@@ -117,11 +122,6 @@ def describe_assumed_run_times(run_s: Mapping[str, float | None]) -> str:
     return f"pods {listed(parts, 3)} (to change that, add {ADD_RUN_TIME})" if parts else ""
 
 
-def has_failed(job: dict[str, Any]) -> bool:
-    """Return True if the ``jobs`` row *job* has failed, or has the FailureTarget condition."""
-    return bool(job["outcome"] == FAILED or job["reason"] == FAILURE_TARGET)
-
-
 def _events_by_job(timeline: Timeline) -> dict[int, list[Event]]:
     """Group Job Events by owner row. If Jobs share a name, an Event belongs to the latest one created by then."""
     owners, named = timeline.state.owners, defaultdict[str, list[int]](list)
@@ -134,8 +134,8 @@ def _events_by_job(timeline: Timeline) -> dict[int, list[Event]]:
     return events
 
 
-def _row(pods: JobPods, job: int, events: Sequence[Event]) -> dict[str, Any]:
-    """Build the ``jobs`` row of the Job in owner row *job*, given its *events*."""
+def _row(pods: JobPods, job: int, events: Sequence[Event], run_s: float | None) -> JobOutcomeRow:
+    """Build the ``jobs`` row of the Job in owner row *job*, given its *events* and its assumed run time."""
     owners, pod_rows = pods.state.owners, pods.pods_by_job[job]
     owner, created_s = owners[job], max(0.0, owners[job].created_s)
     end = _final_event(events)
@@ -145,19 +145,20 @@ def _row(pods: JobPods, job: int, events: Sequence[Event]) -> dict[str, Any]:
     else:
         outcome, why = COMPLETE if end.reason == COMPLETED else FAILED, ""
     until_s = pods.timeline.horizon_s if end is None else end.time_s
-    return {
-        "job": owner.key,
-        "cron_job": "" if owner.parent == NO_OWNER else owners[owner.parent].key,
-        "created_s": created_s,
-        "ended_s": None if end is None else end.time_s,
-        "took_s": None if outcome in (REPLACED, DELETED) else until_s - created_s,
-        "outcome": outcome,
-        "reason": interim if end is None else end.reason,
-        "pods": len(pod_rows),
-        "failed_pods": int(pods.failed[pod_rows].sum()),
-        "succeeded_pods": int(pods.succeeded[pod_rows].sum()),
-        "why": why or pods.describe_disruption(job),
-    }
+    return JobOutcomeRow(
+        job=owner.key,
+        cron_job="" if owner.parent == NO_OWNER else owners[owner.parent].key,
+        created_s=created_s,
+        ended_s=None if end is None else end.time_s,
+        took_s=None if outcome in (REPLACED, DELETED) else until_s - created_s,
+        outcome=outcome,
+        reason=interim if end is None else end.reason,
+        pods=len(pod_rows),
+        failed_pods=int(pods.failed[pod_rows].sum()),
+        succeeded_pods=int(pods.succeeded[pod_rows].sum()),
+        why=why or pods.describe_disruption(job),
+        assumed_run_s=run_s,
+    )
 
 
 def _unfinished_outcome(pods: JobPods, job: int) -> tuple[str, str]:

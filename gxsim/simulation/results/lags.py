@@ -3,11 +3,12 @@
 import math
 from collections import defaultdict
 from collections.abc import Iterator, Sequence
-from typing import Any
+from typing import Annotated
 
 import numpy as np
+from msgspec import structs
 
-from gxsim.model.base.table import SOONEST_S, Column, Table, TableSchema
+from gxsim.model.base.table import SOONEST_S, Row, Table, TableSchema
 from gxsim.model.spec.dependencies import PROJECTION
 from gxsim.model.spec.ledger import Ledger
 from gxsim.simulation.dependencies.channels import projection_dependencies
@@ -18,44 +19,48 @@ from gxsim.simulation.dependencies.propagation import FAILS, align_series
 from gxsim.simulation.dependencies.root_cause import CausalStep, RootCauseFinder
 
 WRITES, COMMITS, PROJECTS = "writes", "commits", "projector"
-CAUSE_COLUMNS = (
-    Column("stage", str, "Stalled stage of a projection: writes, commits or its projector; empty for other targets"),
-    Column("first_cause", str, "Root cause, if any, as namespace/Kind/name"),
-    Column("cut", str, "Partition or network policy that blocks the data, if any"),
-)
-_NO_CAUSE = {column.name: "" for column in CAUSE_COLUMNS}
-PROJECTIONS = TableSchema(
-    "projections",
-    "Longest time in which each channel's projector stored no event, according to the dependency graph",
-    (
-        Column("channel", str, "Name of the channel", "Channel"),
-        Column("oldest_s", float, "Maximum age of the projection; 0 if events arrived throughout", "Oldest"),
-        Column("from_s", float, "Time of the last event before the gap; negative if before the run", "From"),
-        Column("to_s", float, "Time of the next event; empty if not during the run", "To"),
-        *CAUSE_COLUMNS,
-    ),
-)
-LAGS = TableSchema(
-    "lags",
-    "Intervals in which pods lagged behind a source that their probe checks with olderThan",
-    (
-        Column("workload", str, "Namespace and name of the workload with the probe", "Workload"),
-        Column("probe", str, "ready or alive", "Probe"),
-        Column("target", str, "Source that the probe checks, as namespace/Kind/name", "Source"),
-        Column("from_s", float, "Start of the lag; negative if before the run", "From"),
-        Column("to_s", float, "End of the lag; empty if not during the run", "To"),
-        Column(
-            "limit_s", float, "Time when the probe starts failing if the lag persists; may be after the run", "Limit"
-        ),
-        Column("pods", int, "Number of lagging pods", "Pods"),
-        Column("replicas", int, "Replicas of the workload when the lag or the run ends"),
-        *CAUSE_COLUMNS,
-    ),
-    given_by=("gxsim run", "gxsim lose", "gxsim alerts"),
-)
+StalledStage = Annotated[
+    str, "Stalled stage of a projection: writes, commits or its projector; empty for other targets"
+]
+FirstCause = Annotated[str, "Root cause, if any, as namespace/Kind/name"]
+Cut = Annotated[str, "Partition or network policy that blocks the data, if any"]
 
 
-def projection_table(health: Health) -> Table:
+class ProjectionRow(Row, frozen=True):
+    """Longest time in which each channel's projector stored no event, according to the dependency graph."""
+
+    channel: Annotated[str, "Name of the channel", "Channel"]
+    oldest_s: Annotated[float, "Maximum age of the projection; 0 if events arrived throughout", "Oldest"]
+    from_s: Annotated[float | None, "Time of the last event before the gap; negative if before the run", "From"]
+    to_s: Annotated[float | None, "Time of the next event; empty if not during the run", "To"]
+    stage: StalledStage
+    first_cause: FirstCause
+    cut: Cut
+
+
+PROJECTIONS = TableSchema.of(ProjectionRow, "projections")
+
+
+class LagRow(Row, frozen=True):
+    """Intervals in which pods lagged behind a source that their probe checks with olderThan."""
+
+    workload: Annotated[str, "Namespace and name of the workload with the probe", "Workload"]
+    probe: Annotated[str, "ready or alive", "Probe"]
+    target: Annotated[str, "Source that the probe checks, as namespace/Kind/name", "Source"]
+    from_s: Annotated[float, "Start of the lag; negative if before the run", "From"]
+    to_s: Annotated[float | None, "End of the lag; empty if not during the run", "To"]
+    limit_s: Annotated[float, "Time when the probe starts failing if the lag persists; may be after the run", "Limit"]
+    pods: Annotated[int, "Number of lagging pods", "Pods"]
+    replicas: Annotated[int, "Replicas of the workload when the lag or the run ends"]
+    stage: StalledStage
+    first_cause: FirstCause
+    cut: Cut
+
+
+LAGS = TableSchema.of(LagRow, "lags", given_by=("gxsim run", "gxsim lose", "gxsim alerts"))
+
+
+def projection_table(health: Health) -> Table[ProjectionRow]:
     """Build the table ``projections``, with one row per channel in the input."""
     finder, horizon_s, rows = RootCauseFinder(health), health.timeline.horizon_s, []
     for ledger in (
@@ -65,16 +70,16 @@ def projection_table(health: Health) -> Table:
         longest = max(
             _pauses(ledger, dependencies, health), key=lambda pause: min(pause[1], horizon_s) - pause[0], default=None
         )
-        row: dict[str, Any] = {"channel": ledger.name, "oldest_s": 0.0, "from_s": None, "to_s": None, **_NO_CAUSE}
+        row = ProjectionRow(channel=ledger.name, oldest_s=0.0, from_s=None, to_s=None, stage="", first_cause="", cut="")
         if longest:
             from_s, to_s = longest
-            row |= {"oldest_s": min(to_s, horizon_s) - from_s, **_span(from_s, to_s)}
-            row |= _projection_cause_columns(finder, dependencies, from_s)
+            oldest_s, cause = min(to_s, horizon_s) - from_s, _explain_projection(finder, dependencies, from_s)
+            row = ProjectionRow(ledger.name, oldest_s, *_span(from_s, to_s), *cause)
         rows.append(row)
-    return PROJECTIONS.table(rows)
+    return PROJECTIONS.build(rows)
 
 
-def lag_table(health: Health) -> Table:
+def lag_table(health: Health) -> Table[LagRow]:
     """Build the table ``lags``, ordered by when each probe fails and then by the share of requests affected.
 
     A lag of all pods hides the lags of single pods that start at the same time.
@@ -86,10 +91,10 @@ def lag_table(health: Health) -> Table:
         pods_by_lag[lag._replace(pod=EVERY_POD)].append(lag.pod)
     rows = [_row(lag, pods, finder) for lag, pods in pods_by_lag.items()]
     shares = _request_shares(health)
-    distinct = dict[tuple[Any, ...], dict[str, Any]]()  # of several limits on one probe, the shortest decides
-    for row in sorted(rows, key=lambda row: (row["limit_s"], -shares[row["workload"]], row["workload"], row["target"])):
-        distinct.setdefault(tuple(value for column, value in row.items() if column != "limit_s"), row)
-    return LAGS.table(distinct.values())
+    distinct = dict[LagRow, LagRow]()  # of several limits on one probe, the shortest decides
+    for row in sorted(rows, key=lambda row: (row.limit_s, -shares[row.workload], row.workload, row.target)):
+        distinct.setdefault(structs.replace(row, limit_s=0.0), row)
+    return LAGS.build(distinct.values())
 
 
 def _request_shares(health: Health) -> defaultdict[str, float]:
@@ -103,31 +108,38 @@ def _request_shares(health: Health) -> defaultdict[str, float]:
     return shares
 
 
-def _row(lag: Lag, pods: Sequence[int], finder: RootCauseFinder) -> dict[str, Any]:
+def _row(lag: Lag, pods: Sequence[int], finder: RootCauseFinder) -> LagRow:
     """Build the ``lags`` row for *lag*, which affects *pods*. ``EVERY_POD`` among them means all replicas."""
     health, dependency = finder.health, lag.dependency
     last_s = float(np.nextafter(min(lag.until_s, health.timeline.horizon_s), 0.0))
     is_live = (health.timeline.at("pod_exists", last_s) > 0) & (health.timeline.at("pod_terminating", last_s) == 0)
     replicas = int(is_live[health.intrinsic.pods(dependency.source)].sum())
     if dependency.target.kind == PROJECTION:
-        cause = _projection_cause_columns(finder, health.graph.direct_dependencies(dependency.target), lag.since_s)
+        stage, first_cause, cut = _explain_projection(
+            finder, health.graph.direct_dependencies(dependency.target), lag.since_s
+        )
     else:
-        cause = _root_cause_columns(finder, finder.dependency_chain(dependency, max(lag.since_s, SOONEST_S)))
-    return {
-        "workload": dependency.source.key,
-        "probe": dependency.kind,
-        "target": dependency.target.qualified_name,
-        **_span(lag.since_s, lag.until_s),
-        "limit_s": lag.limit_s,
-        "pods": replicas if EVERY_POD in pods else len(pods),
-        "replicas": replicas,
-        **cause,
-    }
+        chain = finder.dependency_chain(dependency, max(lag.since_s, SOONEST_S))
+        stage, first_cause, cut = "", *_explain_chain(finder, chain)
+    from_s, to_s = _span(lag.since_s, lag.until_s)
+    return LagRow(
+        workload=dependency.source.key,
+        probe=dependency.kind,
+        target=dependency.target.qualified_name,
+        from_s=from_s,
+        to_s=to_s,
+        limit_s=lag.limit_s,
+        pods=replicas if EVERY_POD in pods else len(pods),
+        replicas=replicas,
+        stage=stage,
+        first_cause=first_cause,
+        cut=cut,
+    )
 
 
-def _span(from_s: float, to_s: float) -> dict[str, float | None]:
+def _span(from_s: float, to_s: float) -> tuple[float, float | None]:
     """Return the ``from_s`` and ``to_s`` cells of an interval. An infinite end becomes None."""
-    return {"from_s": 0.0 if abs(from_s) <= SOONEST_S else from_s, "to_s": to_s if math.isfinite(to_s) else None}
+    return 0.0 if abs(from_s) <= SOONEST_S else from_s, to_s if math.isfinite(to_s) else None
 
 
 def _pauses(ledger: Ledger, dependencies: Sequence[Dependency], health: Health) -> Iterator[tuple[float, float]]:
@@ -142,23 +154,21 @@ def _pauses(ledger: Ledger, dependencies: Sequence[Dependency], health: Health) 
         yield projection.saved_s, math.inf
 
 
-def _projection_cause_columns(
+def _explain_projection(
     finder: RootCauseFinder, dependencies: Sequence[Dependency], from_s: float
-) -> dict[str, str]:
-    """Return the cause columns for a projection with these *dependencies* that stalls at *from_s*."""
+) -> tuple[str, str, str]:
+    """Return the stage, root cause and cut of a projection with these *dependencies* that stalls at *from_s*."""
     time_s = max(from_s, SOONEST_S)
     failing = [
         dependency.target for dependency in dependencies if finder.states.overall(dependency.target).at(time_s) == FAILS
     ]
     if not failing:
-        return _NO_CAUSE | {"stage": WRITES}
+        return WRITES, "", ""
     first = min(failing, key=lambda vertex: (vertex.kind != CHANNEL, vertex.kind == PATH))
     stage = {CHANNEL: COMMITS, PATH: WRITES}.get(first.kind, PROJECTS)
-    return _root_cause_columns(finder, finder.chain(first, time_s)) | {"stage": stage}
+    return stage, *_explain_chain(finder, finder.chain(first, time_s))
 
 
-def _root_cause_columns(finder: RootCauseFinder, chain: Sequence[CausalStep]) -> dict[str, str]:
-    """Return the cause columns for a dependency *chain* that ends at the root cause; blank if it is empty."""
-    return _NO_CAUSE | (
-        {"first_cause": chain[-1].vertex.qualified_name, "cut": finder.describe_network_block(chain)} if chain else {}
-    )
+def _explain_chain(finder: RootCauseFinder, chain: Sequence[CausalStep]) -> tuple[str, str]:
+    """Return the root cause at the end of *chain*, and what blocks its connections; blank if it is empty."""
+    return (chain[-1].vertex.qualified_name, finder.describe_network_block(chain)) if chain else ("", "")

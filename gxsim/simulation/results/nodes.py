@@ -1,9 +1,9 @@
 """Node load over time: requests, limits and actual usage, compared with allocatable resources."""
 
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Mapping, Sequence
 from functools import partial
 from itertools import pairwise
-from typing import Any
+from typing import Annotated, NamedTuple
 
 import numpy as np
 from msgspec import Struct
@@ -15,54 +15,77 @@ from gxsim.kube.state.timeline import Timeline
 from gxsim.kube.state.usage import UsageCoverage, has_host_usage, host_usage
 from gxsim.kube.state.volume_nodes import disk_nodes
 from gxsim.loader.nodes.unknown_sizes import has_made_up_size
-from gxsim.model.base.table import Column, Table, TableSchema
+from gxsim.model.base.table import Row, Table, TableSchema
 from gxsim.model.spec.model import Model
 from gxsim.util.kernels.intervals import at, combine, count
 
 KINDS_OF_LOAD = ("requests", "limits", "usage")
 GIVE_DISK_SIZE = "set ephemeral-storage in the Node's status.allocatable"
-NODES = TableSchema(
-    "nodes",
-    "Requests, limits, usage and allocatable resources of each node before, during and after the faults",
-    (
-        Column("node", str, "Name of the node", "Node"),
-        Column(
-            "moment", str, "before (the start), during (just before the first failed node recovers) or after (the end)"
-        ),
-        Column("time_s", float, "Time of the sample"),
-        Column("pods", int, "Pods on the node"),
-        Column("requests_cpu_milli", int, "Total CPU requests"),
-        Column("requests_memory_bytes", int, "Total memory requests"),
-        Column("most_requests_cpu_milli", int, "Peak CPU requests so far"),
-        Column("most_requests_memory_bytes", int, "Peak memory requests so far"),
-        Column("limits_cpu_milli", int, "Total CPU limits"),
-        Column("limits_memory_bytes", int, "Total memory limits"),
-        Column("usage_cpu_milli", int, "Known CPU usage of the node and its running pods; empty if unknown"),
-        Column("usage_memory_bytes", int, "Known memory usage of the node and its running pods; empty if unknown"),
-        Column("volumes_bytes", int, "Total size of the node's local volumes"),
-        Column("allocatable_cpu_milli", int, "Allocatable CPU; empty if unknown"),
-        Column("allocatable_memory_bytes", int, "Allocatable memory; empty if unknown"),
-        Column("allocatable_disk_bytes", int, "Allocatable ephemeral storage; empty if unknown"),
-        Column("pods_running", int, "Running pods"),
-        Column("pods_with_usage", int, "Running pods with configured or measured usage; others count as 0"),
-    ),
-)
-DOCUMENTED_LOAD = TableSchema(
-    "documented_load",
-    "Documented load of each node, compared with the modelled usage and requests of its pods",
-    (
-        Column("node", str, "Name of the node", "Node"),
-        Column("documented_cpu_milli", int, "CPU usage from the Model's `nodeUsage`"),
-        Column("modelled_cpu_milli", int, "Modelled CPU usage of the node and its pods; empty if unknown"),
-        Column("requests_cpu_milli", int, "Total CPU requests"),
-        Column("allocatable_cpu_milli", int, "Allocatable CPU; empty if unknown"),
-        Column("documented_memory_bytes", int, "Memory usage from the Model's `nodeUsage`"),
-        Column("modelled_memory_bytes", int, "Modelled memory usage of the node and its pods; empty if unknown"),
-        Column("requests_memory_bytes", int, "Total memory requests"),
-        Column("allocatable_memory_bytes", int, "Allocatable memory; empty if unknown"),
-        Column("source", str, "Source of the documented load", "Source"),
-    ),
-)
+
+
+class ResourceLoad(NamedTuple):
+    """The load of a node in one resource, in millicores or bytes."""
+
+    requests: int
+    limits: int
+    usage: int | None
+    allocatable: int | None
+
+
+class NodeLoadRow(Row, frozen=True):
+    """Requests, limits, usage and allocatable resources of each node before, during and after the faults."""
+
+    node: Annotated[str, "Name of the node", "Node"]
+    moment: Annotated[str, "before (the start), during (just before the first failed node recovers) or after (the end)"]
+    time_s: Annotated[float, "Time of the sample"]
+    pods: Annotated[int, "Pods on the node"]
+    requests_cpu_milli: Annotated[int, "Total CPU requests"]
+    requests_memory_bytes: Annotated[int, "Total memory requests"]
+    most_requests_cpu_milli: Annotated[int, "Peak CPU requests so far"]
+    most_requests_memory_bytes: Annotated[int, "Peak memory requests so far"]
+    limits_cpu_milli: Annotated[int, "Total CPU limits"]
+    limits_memory_bytes: Annotated[int, "Total memory limits"]
+    usage_cpu_milli: Annotated[int | None, "Known CPU usage of the node and its running pods; empty if unknown"]
+    usage_memory_bytes: Annotated[int | None, "Known memory usage of the node and its running pods; empty if unknown"]
+    volumes_bytes: Annotated[int, "Total size of the node's local volumes"]
+    allocatable_cpu_milli: Annotated[int | None, "Allocatable CPU; empty if unknown"]
+    allocatable_memory_bytes: Annotated[int | None, "Allocatable memory; empty if unknown"]
+    allocatable_disk_bytes: Annotated[int | None, "Allocatable ephemeral storage; empty if unknown"]
+    pods_running: Annotated[int, "Running pods"]
+    pods_with_usage: Annotated[int, "Running pods with configured or measured usage; others count as 0"]
+
+    @property
+    def cpu(self) -> ResourceLoad:
+        return ResourceLoad(
+            self.requests_cpu_milli, self.limits_cpu_milli, self.usage_cpu_milli, self.allocatable_cpu_milli
+        )
+
+    @property
+    def memory(self) -> ResourceLoad:
+        return ResourceLoad(
+            self.requests_memory_bytes, self.limits_memory_bytes, self.usage_memory_bytes, self.allocatable_memory_bytes
+        )
+
+
+NODES = TableSchema.of(NodeLoadRow, "nodes")
+
+
+class DocumentedLoadRow(Row, frozen=True):
+    """Documented load of each node, compared with the modelled usage and requests of its pods."""
+
+    node: Annotated[str, "Name of the node", "Node"]
+    documented_cpu_milli: Annotated[int, "CPU usage from the Model's `nodeUsage`"]
+    modelled_cpu_milli: Annotated[int | None, "Modelled CPU usage of the node and its pods; empty if unknown"]
+    requests_cpu_milli: Annotated[int, "Total CPU requests"]
+    allocatable_cpu_milli: Annotated[int | None, "Allocatable CPU; empty if unknown"]
+    documented_memory_bytes: Annotated[int, "Memory usage from the Model's `nodeUsage`"]
+    modelled_memory_bytes: Annotated[int | None, "Modelled memory usage of the node and its pods; empty if unknown"]
+    requests_memory_bytes: Annotated[int, "Total memory requests"]
+    allocatable_memory_bytes: Annotated[int | None, "Allocatable memory; empty if unknown"]
+    source: Annotated[str, "Source of the documented load", "Source"]
+
+
+DOCUMENTED_LOAD = TableSchema.of(DocumentedLoadRow, "documented_load")
 
 
 class NodeLoad(Struct, frozen=True, kw_only=True):
@@ -170,12 +193,11 @@ def has_known_size(state: ClusterState) -> NDArray[np.bool_]:
     return np.array([not has_made_up_size(node) for node in state.nodes], bool)
 
 
-def list_allocatable_cells(state: ClusterState) -> list[dict[str, int | None]]:
-    """Return the allocatable CPU and memory of each node by column name. They are None if the size is made up."""
-    columns = ("allocatable_cpu_milli", "allocatable_memory_bytes")
+def list_allocatable(state: ClusterState) -> list[tuple[int | None, int | None]]:
+    """Return the allocatable CPU and memory of each node. They are None if the size is made up."""
     return [
-        dict.fromkeys(columns) if has_made_up_size(node) else dict(zip(columns, amounts, strict=True))
-        for node, amounts in zip(state.nodes, state.allocatable[:, [CPU, MEMORY]].tolist(), strict=True)
+        (None, None) if has_made_up_size(node) else (cpu, memory)
+        for node, (cpu, memory) in zip(state.nodes, state.allocatable[:, [CPU, MEMORY]].tolist(), strict=True)
     ]
 
 
@@ -184,37 +206,48 @@ def has_disk_size(state: ClusterState) -> NDArray[np.bool_]:
     return (state.allocatable[:, STORAGE] > 0) & has_known_size(state)
 
 
-def node_table(state: ClusterState, load: NodeLoad, moments: tuple[str, ...]) -> Table:
+def node_table(state: ClusterState, load: NodeLoad, moments: tuple[str, ...]) -> Table[NodeLoadRow]:
     """Build the table ``nodes``, with one row per node and time in *load*. *moments* labels those times."""
-    allocatable, has_size, peak_requests = list_allocatable_cells(state), has_disk_size(state), load.peak_requests()
+    allocatable, has_size, peak_requests = list_allocatable(state), has_disk_size(state), load.peak_requests()
     rows = []
     for node, node_object in enumerate(state.nodes):
         for moment, label in enumerate(moments):
-            row: dict[str, Any] = {"node": node_object.name, "moment": label, "time_s": float(load.times_s[moment])}
-            row["pods"] = int(load.pods[moment, node])
-            row["pods_running"] = int(load.running[moment, node])
-            row["pods_with_usage"] = int(load.with_usage[moment, node])
-            row["usage_cpu_milli"], row["usage_memory_bytes"] = load.usage(moment, node)
-            for kind in ("requests", "limits"):
-                row[f"{kind}_cpu_milli"], row[f"{kind}_memory_bytes"], _ = load.loads[kind][moment, node].tolist()
-            row["most_requests_cpu_milli"], row["most_requests_memory_bytes"] = peak_requests[moment, node].tolist()
-            row["volumes_bytes"] = int(load.loads["requests"][moment, node, 2])
-            row |= allocatable[node]
-            row["allocatable_disk_bytes"] = int(state.allocatable[node, STORAGE]) if has_size[node] else None
+            requests, limits = (load.loads[kind][moment, node].tolist() for kind in ("requests", "limits"))
+            peak, usage = peak_requests[moment, node].tolist(), load.usage(moment, node)
+            row = NodeLoadRow(
+                node=node_object.name,
+                moment=label,
+                time_s=float(load.times_s[moment]),
+                pods=int(load.pods[moment, node]),
+                requests_cpu_milli=requests[0],
+                requests_memory_bytes=requests[1],
+                most_requests_cpu_milli=peak[0],
+                most_requests_memory_bytes=peak[1],
+                limits_cpu_milli=limits[0],
+                limits_memory_bytes=limits[1],
+                usage_cpu_milli=usage[0],
+                usage_memory_bytes=usage[1],
+                volumes_bytes=requests[2],
+                allocatable_cpu_milli=allocatable[node][0],
+                allocatable_memory_bytes=allocatable[node][1],
+                allocatable_disk_bytes=int(state.allocatable[node, STORAGE]) if has_size[node] else None,
+                pods_running=int(load.running[moment, node]),
+                pods_with_usage=int(load.with_usage[moment, node]),
+            )
             rows.append(row)
-    return NODES.table(rows)
+    return NODES.build(rows)
 
 
-def initial_usage_coverage(nodes: Table) -> UsageCoverage:
-    """Return how many running pods have known usage at the first moment in the table *nodes*."""
-    rows = [row for row in nodes.rows() if row["moment"] == nodes.columns["moment"][0]]
-    known, pods = (sum(row[name] for row in rows) for name in ("pods_with_usage", "pods_running"))
-    return UsageCoverage(known, pods, any(used is not None for used in nodes.columns["usage_cpu_milli"]))
+def initial_usage_coverage(loads: Sequence[NodeLoadRow]) -> UsageCoverage:
+    """Return how many running pods have known usage at the first moment of *loads*."""
+    initial = [load for load in loads if load.moment == loads[0].moment]
+    known, pods = sum(load.pods_with_usage for load in initial), sum(load.pods_running for load in initial)
+    return UsageCoverage(known, pods, any(load.usage_cpu_milli is not None for load in loads))
 
 
-def documented_load_table(state: ClusterState, load: NodeLoad, model: Model) -> Table:
+def documented_load_table(state: ClusterState, load: NodeLoad, model: Model) -> Table[DocumentedLoadRow]:
     """Build the table ``documented_load``, which compares the Model's ``nodeUsage`` with the initial load."""
-    allocatable = list_allocatable_cells(state)
+    allocatable = list_allocatable(state)
     rows = []
     for entry in model.node_usage:
         node = state.node_index.get(entry.node)
@@ -223,16 +256,17 @@ def documented_load_table(state: ClusterState, load: NodeLoad, model: Model) -> 
         cpu, memory = load.usage(0, node)
         requests = [int(amount) for amount in load.loads["requests"][0, node, :2]]
         rows.append(
-            {
-                "node": entry.node,
-                "documented_cpu_milli": entry.cpu_milli,
-                "modelled_cpu_milli": cpu,
-                "requests_cpu_milli": requests[0],
-                "documented_memory_bytes": entry.memory_bytes,
-                "modelled_memory_bytes": memory,
-                "requests_memory_bytes": requests[1],
-                **allocatable[node],
-                "source": entry.source,
-            }
+            DocumentedLoadRow(
+                node=entry.node,
+                documented_cpu_milli=entry.cpu_milli,
+                modelled_cpu_milli=cpu,
+                requests_cpu_milli=requests[0],
+                documented_memory_bytes=entry.memory_bytes,
+                modelled_memory_bytes=memory,
+                requests_memory_bytes=requests[1],
+                allocatable_cpu_milli=allocatable[node][0],
+                allocatable_memory_bytes=allocatable[node][1],
+                source=entry.source,
+            )
         )
-    return DOCUMENTED_LOAD.table(rows)
+    return DOCUMENTED_LOAD.build(rows)

@@ -2,35 +2,34 @@
 
 from collections import Counter, defaultdict
 from collections.abc import Iterable, Mapping
+from typing import Annotated
 
 import numpy as np
 
 from gxsim.kube.state import ClusterState, pod_workload_key, pod_workload_kind
-from gxsim.model.base.table import Column, Table, TableSchema
+from gxsim.model.base.table import Row, Table, TableSchema
 from gxsim.model.k8s.node import HOSTNAME
 
-PLACEMENT = TableSchema(
-    "placement",
-    "Configured placement of each workload, compared with the scheduler's choice, and the rule that would enforce it",
-    (
-        Column("workload", str, "Namespace and name of the workload", "Workload"),
-        Column("kind", str, "Kind of the workload"),
-        Column("given", str, "Nodes in the configured Placement", "Configured"),
-        Column(
-            "scheduled", str, "Nodes that the scheduler would choose from the manifests alone", "Scheduler's choice"
-        ),
-        Column("same", bool, "Whether both placements are the same"),
-        Column(
-            "would_guarantee",
-            str,
-            "Scheduling rule that enforces the configured nodes, and its trade-off",
-            "Rule and trade-off",
-        ),
-    ),
-)
+
+class PlacementComparisonRow(Row, frozen=True):
+    """Configured placement of each workload, compared with the scheduler's choice, and the rule that would enforce
+    it.
+    """
+
+    workload: Annotated[str, "Namespace and name of the workload", "Workload"]
+    kind: Annotated[str, "Kind of the workload"]
+    given: Annotated[str, "Nodes in the configured Placement", "Configured"]
+    scheduled: Annotated[str, "Nodes that the scheduler would choose from the manifests alone", "Scheduler's choice"]
+    same: Annotated[bool, "Whether both placements are the same"]
+    would_guarantee: Annotated[
+        str, "Scheduling rule that enforces the configured nodes, and its trade-off", "Rule and trade-off"
+    ]
 
 
-def placement_table(given: ClusterState, scheduled: ClusterState) -> Table:
+PLACEMENT = TableSchema.of(PlacementComparisonRow, "placement")
+
+
+def placement_table(given: ClusterState, scheduled: ClusterState) -> Table[PlacementComparisonRow]:
     """Build the table ``placement`` from the *given* and the *scheduled* state, skipping DaemonSets.
 
     The manifests do not enforce a placement that merely happens to match, so every row names the rule that would.
@@ -47,16 +46,16 @@ def placement_table(given: ClusterState, scheduled: ClusterState) -> Table:
             chosen = [node for pod, node in other.items() if pod != "kind"]
             same = Counter(nodes.values()) == Counter(chosen)
         rows.append(
-            {
-                "workload": key,
-                "kind": kind,
-                "given": _listed(nodes.values()),
-                "scheduled": _listed(chosen),
-                "same": same,
-                "would_guarantee": _enforcing_rule(kind, list(nodes.values())),
-            }
+            PlacementComparisonRow(
+                workload=key,
+                kind=kind,
+                given=_listed(nodes.values()),
+                scheduled=_listed(chosen),
+                same=same,
+                would_guarantee=_enforcing_rule(kind, list(nodes.values())),
+            )
         )
-    return PLACEMENT.table(rows)
+    return PLACEMENT.build(rows)
 
 
 def _nodes_by_workload(state: ClusterState) -> Mapping[str, dict[str, str]]:

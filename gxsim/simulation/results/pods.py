@@ -2,7 +2,7 @@
 
 import math
 from collections.abc import Container, Iterator, Mapping
-from typing import Any
+from typing import Annotated
 
 import numpy as np
 from numpy.typing import NDArray
@@ -18,7 +18,7 @@ from gxsim.kube.state import (
 )
 from gxsim.kube.state.operators import find_recreated_pod
 from gxsim.kube.state.timeline import Changes, Timeline
-from gxsim.model.base.table import Column, Table, TableSchema
+from gxsim.model.base.table import Row, Table, TableSchema
 from gxsim.model.k8s.names import namespace_in
 from gxsim.simulation.reasons import Cause, Reason
 from gxsim.simulation.results.job_pods import JobPods
@@ -30,54 +30,61 @@ from gxsim.util.kernels.intervals import at, combine, count, steps
 FOLLOWS_WITHIN_S = 600.0  # after a pod's deletion; the default progressDeadlineSeconds of a Deployment
 REPLACED_WITHIN_S = 1.0  # after a pod's deletion, if its controller still wants it
 NO_LONGER_WANTED = "no longer wanted"  # a value of the column ``outcome``
-PODS = TableSchema(
-    "pods",
-    "Pods that stopped serving, and their replacements",
-    (
-        Column("workload", str, "Namespace and name of the workload", "Workload"),
-        Column("kind", str, "Kind of the workload"),
-        Column("pod", str, "Name of the pod", "Pod"),
-        Column("node", str, "Node that the pod ran on", "Node"),
-        Column("lost_s", float, "Time when the pod failed or its deletion began", "Failed"),
-        Column("noticed_s", float, "Time when it was marked not Ready; empty if it never was", "Not Ready"),
-        Column("undetected_s", float, "Time spent down while still marked Ready", "Undetected"),
-        Column("evicted_s", float, "Time when it was deleted; empty if it never was", "Deleted"),
-        Column("successor", str, "Replacement pod, or the same pod if it recovered", "Replacement"),
-        Column("successor_node", str, "Node of the replacement pod, if any", "New node"),
-        Column("created_s", float, "Time when the replacement was created, if any", "Created"),
-        Column("bound_s", float, "Time when the replacement was scheduled, if it was", "Scheduled"),
-        Column(
-            "serving_s",
-            float,
-            "Time when the pod or its replacement served again; empty if not during the run",
-            "Serving",
-        ),
-        Column("without_s", float, "Downtime of this replica, at most until its Job ended", "Downtime"),
-        Column(
-            "outcome",
-            str,
-            "moved, back in place, recreated in place, no longer wanted, not ready yet, Pending or stuck (no "
-            "replacement)",
-            "Outcome",
-        ),
-        Column("cause", str, "Category of what prevented rescheduling or recovery", "Cause"),
-        Column("why", str, "Explanation of the cause", "Why"),
-    ),
-    given_by=("gxsim run", "gxsim lose"),
-)
-POD_COUNTS = TableSchema(
-    "pod_counts",
-    "Number of existing, Ready and actually serving pods over time",
-    (
-        Column("time_s", float, "Time from which the counts apply"),
-        Column("existing", int, "Existing pods"),
-        Column("believed_ready", int, "Pods marked Ready"),
-        Column("answering", int, "Pods running on nodes that are up"),
-    ),
-)
+NOT_RECOVERED = ("stuck", "Pending", "not ready yet")  # the outcomes of pods without a serving replacement at the end
 
 
-def pod_table(timeline: Timeline, reasons: PodReasons, workloads: Container[str] | None = None) -> Table:
+class PodFateRow(Row, frozen=True):
+    """Pods that stopped serving, and their replacements."""
+
+    workload: Annotated[str, "Namespace and name of the workload", "Workload"]
+    kind: Annotated[str, "Kind of the workload"]
+    pod: Annotated[str, "Name of the pod", "Pod"]
+    node: Annotated[str, "Node that the pod ran on", "Node"]
+    lost_s: Annotated[float, "Time when the pod failed or its deletion began", "Failed"]
+    noticed_s: Annotated[float | None, "Time when it was marked not Ready; empty if it never was", "Not Ready"]
+    undetected_s: Annotated[float, "Time spent down while still marked Ready", "Undetected"]
+    evicted_s: Annotated[float | None, "Time when it was deleted; empty if it never was", "Deleted"]
+    successor: Annotated[str, "Replacement pod, or the same pod if it recovered", "Replacement"]
+    successor_node: Annotated[str, "Node of the replacement pod, if any", "New node"]
+    created_s: Annotated[float | None, "Time when the replacement was created, if any", "Created"]
+    bound_s: Annotated[float | None, "Time when the replacement was scheduled, if it was", "Scheduled"]
+    serving_s: Annotated[
+        float | None, "Time when the pod or its replacement served again; empty if not during the run", "Serving"
+    ]
+    without_s: Annotated[float, "Downtime of this replica, at most until its Job ended", "Downtime"]
+    outcome: Annotated[
+        str,
+        "moved, back in place, recreated in place, no longer wanted, not ready yet, Pending or stuck (no replacement)",
+        "Outcome",
+    ]
+    cause: Annotated[Cause, "Category of what prevented rescheduling or recovery", "Cause"]
+    why: Annotated[Reason | str, "Explanation of the cause", "Why"]
+
+    @property
+    def pod_key(self) -> str:
+        return f"{namespace_in(self.workload)}/{self.pod}"
+
+    @property
+    def successor_key(self) -> str:
+        return f"{namespace_in(self.workload)}/{self.successor}"
+
+
+PODS = TableSchema.of(PodFateRow, "pods", given_by=("gxsim run", "gxsim lose"))
+
+
+class PodCountRow(Row, frozen=True):
+    """Number of existing, Ready and actually serving pods over time."""
+
+    time_s: Annotated[float, "Time from which the counts apply"]
+    existing: Annotated[int, "Existing pods"]
+    believed_ready: Annotated[int, "Pods marked Ready"]
+    answering: Annotated[int, "Pods running on nodes that are up"]
+
+
+POD_COUNTS = TableSchema.of(PodCountRow, "pod_counts")
+
+
+def pod_table(timeline: Timeline, reasons: PodReasons, workloads: Container[str] | None = None) -> Table[PodFateRow]:
     """Build the table ``pods``, with one row for each time a pod stopped serving, and its replacement.
 
     Durations end at the horizon. A pod that an HPA removes is not listed. One that an operator scales away counts as
@@ -103,17 +110,12 @@ def pod_table(timeline: Timeline, reasons: PodReasons, workloads: Container[str]
     matcher.taken[list(added)] = True
     losses = [(lost_s, pod) for lost_s, pod in losses if pod not in removed or lost_s < deleted_s[pod]]
     fates = [_pod_row(timeline, reasons, pod, lost_s, matcher, ends) for lost_s, pod in sorted(losses)]
-    return PODS.table(fate for fate in fates if not _was_replaced_in_time(fate))
+    return PODS.build(fate for fate in fates if not _was_replaced_in_time(fate))
 
 
-def _was_replaced_in_time(fate: Mapping[str, Any]) -> bool:
+def _was_replaced_in_time(fate: PodFateRow) -> bool:
     """Return True if a rollout deleted the pod only after its replacement was serving, so nothing was lost."""
-    return bool(fate["created_s"] is not None and fate["created_s"] < fate["lost_s"] == fate["serving_s"])
-
-
-def pod_key_in_row(row: Mapping[str, Any], column: str = "pod") -> str:
-    """Return the ``namespace/name`` of the pod in *column* of a table *row* that has a ``workload`` column."""
-    return f"{namespace_in(row['workload'])}/{row[column]}"
+    return fate.created_s is not None and fate.created_s < fate.lost_s == fate.serving_s
 
 
 def _has_succeeded_at(timeline: Timeline, pod: int, time_s: float) -> bool:
@@ -130,7 +132,7 @@ def _pod_row(
     lost_s: float,
     matcher: ReplacementMatcher,
     ends: Mapping[int, tuple[float, bool]],
-) -> dict[str, Any]:
+) -> PodFateRow:
     """Build the ``pods`` row for *pod*, which stopped serving at *lost_s*. *ends* comes from ``job_ends``."""
     state = timeline.state
     noticed_s = _first_change_s(timeline.changes("pod_ready"), pod, 0, lost_s)
@@ -156,25 +158,25 @@ def _pod_row(
         outcome, reason = _outcome(state, reasons, pod, replacement, serving_s, node, new_node)
         until_s = serving_s if serving_s is not None else timeline.horizon_s
     known_s = min(s for s in (noticed_s, evicted_s, back_s, timeline.horizon_s) if s is not None)
-    return {
-        "workload": pod_workload_key(state, pod),
-        "kind": pod_workload_kind(state, pod),
-        "pod": state.pod_names[pod],
-        "node": state.node_name(node),
-        "lost_s": lost_s,
-        "noticed_s": noticed_s,
-        "undetected_s": known_s - lost_s,
-        "evicted_s": evicted_s,
-        "successor": state.pod_names[replacement] if replacement != PENDING else "",
-        "successor_node": state.node_name(new_node),
-        "created_s": float(state.pod_created_s[replacement]) if is_replaced else None,
-        "bound_s": _bound_s(timeline, replacement) if is_replaced else None,
-        "serving_s": serving_s,
-        "without_s": until_s - lost_s,
-        "outcome": outcome,
-        "cause": reason.cause if reason else Cause.NONE,
-        "why": reason or "",
-    }
+    return PodFateRow(
+        workload=pod_workload_key(state, pod),
+        kind=pod_workload_kind(state, pod),
+        pod=state.pod_names[pod],
+        node=state.node_name(node),
+        lost_s=lost_s,
+        noticed_s=noticed_s,
+        undetected_s=known_s - lost_s,
+        evicted_s=evicted_s,
+        successor=state.pod_names[replacement] if replacement != PENDING else "",
+        successor_node=state.node_name(new_node),
+        created_s=float(state.pod_created_s[replacement]) if is_replaced else None,
+        bound_s=_bound_s(timeline, replacement) if is_replaced else None,
+        serving_s=serving_s,
+        without_s=until_s - lost_s,
+        outcome=outcome,
+        cause=reason.cause if reason else Cause.NONE,
+        why=reason or "",
+    )
 
 
 def _outcome(
@@ -365,17 +367,13 @@ def _readiness(timeline: Timeline, row: int) -> Iterator[tuple[float, bool]]:
         yield time_s, bool(is_serving and is_ready)
 
 
-def pod_count_table(timeline: Timeline) -> Table:
+def pod_count_table(timeline: Timeline) -> Table[PodCountRow]:
     """Build the table ``pod_counts``: how many pods exist, are Ready and really serve, over time."""
-    changes = {
-        "existing": timeline.changes("pod_exists"),
-        "believed_ready": timeline.changes("pod_ready"),
-        "answering": timeline.changes("pod_serving"),
-    }
-    grid = np.unique(np.concatenate([[0.0], *(c.times_s for c in changes.values())]))
-    columns: dict[str, list] = {"time_s": grid.tolist()}
-    for name, change in changes.items():
+    changes = [timeline.changes(quantity) for quantity in ("pod_exists", "pod_ready", "pod_serving")]
+    grid = np.unique(np.concatenate([[0.0], *(change.times_s for change in changes)]))
+    counts = []
+    for change in changes:
         times, rows, values = combine([(change.times_s, change.rows, change.values)], [0])
         moments, _, step = steps(times, rows, values[:, 0] > 0)
-        columns[name] = at(*count(moments, step), grid).astype(np.int64).tolist()
-    return POD_COUNTS.table(dict(zip(columns, row, strict=True)) for row in zip(*columns.values(), strict=True))
+        counts.append(at(*count(moments, step), grid).astype(np.int64).tolist())
+    return POD_COUNTS.build(map(PodCountRow, grid.tolist(), *counts, strict=True))

@@ -1,36 +1,34 @@
 """The quorum of each consensus group over time, and how many further failures it tolerates."""
 
 from dataclasses import dataclass
+from typing import Annotated
 
 import numpy as np
 from numpy.typing import NDArray
 
 from gxsim.kube.state.timeline import Timeline
-from gxsim.model.base.table import Column, Table, TableSchema
+from gxsim.model.base.table import Row, Table, TableSchema
 from gxsim.model.spec.model import ConsensusGroup
 from gxsim.simulation.dependencies.voter_links import members_under_policies
 from gxsim.simulation.raft.members import Members
 from gxsim.util.kernels.quorum import majority, tolerated_members, tolerated_nodes
 
-QUORUM = TableSchema(
-    "quorum",
-    "Quorum and remaining fault tolerance of each consensus group over time",
-    (
-        Column("group", str, "Name of the consensus group", "Group"),
-        Column("from_s", float, "Start of the interval", "From"),
-        Column("to_s", float, "End of the interval, or of the run", "To"),
-        Column("up", int, "Members that are up", "Up"),
-        Column("voters", int, "Voting members"),
-        Column("needed", int, "Members required for quorum", "Needed"),
-        Column("quorum", bool, "Whether the group has quorum", "Quorum"),
-        Column(
-            "tolerates_members", int, "Additional member failures tolerated; -1 without quorum", "Tolerates members"
-        ),
-        Column(
-            "tolerates_nodes", int, "Additional failures of any nodes tolerated; -1 without quorum", "Tolerates nodes"
-        ),
-    ),
-)
+
+class QuorumIntervalRow(Row, frozen=True):
+    """Quorum and remaining fault tolerance of each consensus group over time."""
+
+    group: Annotated[str, "Name of the consensus group", "Group"]
+    from_s: Annotated[float, "Start of the interval", "From"]
+    to_s: Annotated[float, "End of the interval, or of the run", "To"]
+    up: Annotated[int, "Members that are up", "Up"]
+    voters: Annotated[int, "Voting members"]
+    needed: Annotated[int, "Members required for quorum", "Needed"]
+    quorum: Annotated[bool, "Whether the group has quorum", "Quorum"]
+    tolerates_members: Annotated[int, "Additional member failures tolerated; -1 without quorum", "Tolerates members"]
+    tolerates_nodes: Annotated[int, "Additional failures of any nodes tolerated; -1 without quorum", "Tolerates nodes"]
+
+
+QUORUM = TableSchema.of(QuorumIntervalRow, "quorum")
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -84,7 +82,7 @@ def _series(group_members: Members, nodes: int) -> QuorumSeries:
     )
 
 
-def quorum_table(series: list[QuorumSeries], horizon_s: float) -> Table:
+def quorum_table(series: list[QuorumSeries], horizon_s: float) -> Table[QuorumIntervalRow]:
     """Build the table ``quorum``, with one row per group and interval of constant fault tolerance."""
     rows = []
     for group in series:
@@ -97,16 +95,16 @@ def quorum_table(series: list[QuorumSeries], horizon_s: float) -> Table:
         ):
             needed = int(majority(group.voters))
             rows.append(
-                {
-                    "group": group.name,
-                    "from_s": float(start),
-                    "to_s": float(end),
-                    "up": int(up),
-                    "voters": group.voters,
-                    "needed": needed,
-                    "quorum": bool(up >= needed),
-                    "tolerates_members": int(member_tolerance),
-                    "tolerates_nodes": int(node_tolerance),
-                }
+                QuorumIntervalRow(
+                    group=group.name,
+                    from_s=float(start),
+                    to_s=float(end),
+                    up=int(up),
+                    voters=group.voters,
+                    needed=needed,
+                    quorum=bool(up >= needed),
+                    tolerates_members=int(member_tolerance),
+                    tolerates_nodes=int(node_tolerance),
+                )
             )
-    return QUORUM.table(rows)
+    return QUORUM.build(rows)

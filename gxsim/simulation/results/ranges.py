@@ -2,12 +2,22 @@
 
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from statistics import fmean, median_low
-from typing import Any, NamedTuple
+from typing import Annotated, Any, NamedTuple
 
-from gxsim.model.base.table import Column, Table, TableSchema
+from msgspec import structs
+
+from gxsim.model.base.table import Row, Table, TableSchema
 from gxsim.simulation.dependencies.graph import GROUP, NODE, SERVICE
-from gxsim.simulation.results.jobs import COMPLETE, has_failed
-from gxsim.simulation.results.uptime import UPTIME
+from gxsim.simulation.results.consensus import WRITE_GAPS
+from gxsim.simulation.results.cron_jobs import CRON_JOBS
+from gxsim.simulation.results.health import FAILING
+from gxsim.simulation.results.jobs import COMPLETE, JOBS
+from gxsim.simulation.results.pods import NOT_RECOVERED, PODS
+from gxsim.simulation.results.recovery_order import RETURNS
+from gxsim.simulation.results.services import SERVICES
+from gxsim.simulation.results.unrecovered import UNRECOVERED
+from gxsim.simulation.results.uptime import UPTIME, UptimeRow
+from gxsim.simulation.results.workloads import NODE_LOSSES, SKEWS
 
 WORKLOAD, EXPECTATION, JOB, CRON_JOB = "Workload", "Expectation", "Job", "CronJob"
 DETECTED, WITHOUT, NO_ENDPOINT, NO_POD, UNAVAILABLE = "detected", "without", "no_endpoint", "no_pod", "unavailable"
@@ -27,7 +37,7 @@ FLAGS = (
     *(NOT_BACK, PODS_DOWN, LOST_VOTER, OUT_OF_MEMORY, FAILS_PERMANENTLY, REFUSED, HANGS, DEGRADED, DATA_LEFT),
     *(DOWN, BLOCKED, OBSTACLE, STUCK_ROLLOUT),
 )
-NOT_RECOVERED = ("stuck", "Pending", "not ready yet")  # the outcomes of pods without a serving replacement at the end
+
 # A run without a row for one of these metrics had no such outage.
 ZERO_IF_ABSENT = (
     WITHOUT,
@@ -42,34 +52,38 @@ ZERO_IF_ABSENT = (
     REFUSED_FOR,
     *FLAGS,
 )
-RANGES = TableSchema(
+
+
+class RangeRow(Row, frozen=True):
+    """Range of each metric across runs with different seeds (--runs). All other tables describe the first run."""
+
+    kind: Annotated[str, "Kind of the object, or Expectation"]
+    object: Annotated[str, "Namespace and name of the object, or the text of the expectation"]
+    measure: Annotated[
+        str,
+        "Metric. Durations: detected (latest NotReady), without (longest pod downtime), no_endpoint, no_pod, "
+        "unavailable (total), skew, write_gap (longest), back (after the last node recovers), duration (of a "
+        "drain). Jobs and CronJobs: succeeded, failed, skipped, late, took, without_success. Users: "
+        "failed_requests. Phase: lasts, not_answered, p99. Channel: stall, outbox, projector_lag (each the "
+        "maximum), commit_p99 (from the command), lost. Others: may_fail, no_majority, refused_for, last_back "
+        "(of all objects of a kind). Flags, 1 if it occurred in the run: not_back, pods_away, lost_voter, "
+        "out_of_memory, fails_for_good, refused, hangs, degraded, data_left, down, blocked, obstacle, "
+        "stuck_rollout. For an expectation, its metric",
+    ]
+    unit: Annotated[str, "duration (seconds), percent, or a count"]
+    first: Annotated[float | None, "Value in the first run, if any"]
+    low: Annotated[float, "Minimum across runs"]
+    median: Annotated[float, "Median across runs"]
+    mean: Annotated[float, "Mean across runs"]
+    high: Annotated[float, "Maximum across runs"]
+    high_seed: Annotated[int, "Seed of the first run that reaches the maximum"]
+    runs: Annotated[int, "Runs with a value"]
+    runs_above_zero: Annotated[int, "Runs with a non-zero value"]
+
+
+RANGES = TableSchema.of(
+    RangeRow,
     "ranges",
-    "Range of each metric across runs with different seeds (--runs). All other tables describe the first run",
-    (
-        Column("kind", str, "Kind of the object, or Expectation"),
-        Column("object", str, "Namespace and name of the object, or the text of the expectation"),
-        Column(
-            "measure",
-            str,
-            "Metric. Durations: detected (latest NotReady), without (longest pod downtime), no_endpoint, no_pod, "
-            "unavailable (total), skew, write_gap (longest), back (after the last node recovers), duration (of a "
-            "drain). Jobs and CronJobs: succeeded, failed, skipped, late, took, without_success. Users: "
-            "failed_requests. Phase: lasts, not_answered, p99. Channel: stall, outbox, projector_lag (each the "
-            "maximum), commit_p99 (from the command), lost. Others: may_fail, no_majority, refused_for, last_back "
-            "(of all objects of a kind). Flags, 1 if it occurred in the run: not_back, pods_away, lost_voter, "
-            "out_of_memory, fails_for_good, refused, hangs, degraded, data_left, down, blocked, obstacle, "
-            "stuck_rollout. For an expectation, its metric",
-        ),
-        Column("unit", str, "duration (seconds), percent, or a count"),
-        Column("first", float, "Value in the first run, if any"),
-        Column("low", float, "Minimum across runs"),
-        Column("median", float, "Median across runs"),
-        Column("mean", float, "Mean across runs"),
-        Column("high", float, "Maximum across runs"),
-        Column("high_seed", int, "Seed of the first run that reaches the maximum"),
-        Column("runs", int, "Runs with a value"),
-        Column("runs_above_zero", int, "Runs with a non-zero value"),
-    ),
     given_by=("gxsim run", "gxsim lose", "gxsim drain", "gxsim drain --all", "gxsim paths", "gxsim ledger"),
 )
 
@@ -105,55 +119,56 @@ def _values(tables: Mapping[str, Table]) -> Iterator[tuple[MetricKey, float]]:
     def rows(name: str) -> Iterable[dict[str, Any]]:
         return tables[name].rows() if name in tables else ()
 
-    for row in rows("node_losses"):
-        if row["noticed_s"] is not None:
-            yield MetricKey(NODE, row["node"], DETECTED), row["noticed_s"] - row["lost_s"]
-    for row in rows("uptime" if "uptime" in tables else "failing"):
-        if row.get("state", "fails") == "fails":
-            yield MetricKey(row["kind"], row["object"], UNAVAILABLE), row["failing_s"]
-    for row in rows("failing"):
-        if row["may_fail_s"]:
-            yield MetricKey(row["kind"], row["object"], MAY_FAIL_FOR), row["may_fail_s"]
-        if row["state"] == "fails" and row["to_s"] is None:
-            yield flag_metric(row["kind"], row["object"], NOT_BACK), 1
+    for node in NODE_LOSSES.read(tables):
+        if node.noticed_s is not None:
+            yield MetricKey(NODE, node.node, DETECTED), node.noticed_s - node.lost_s
+    yield from ((MetricKey(item.kind, item.object, UNAVAILABLE), item.failing_s) for item in UPTIME.read(tables))
+    for outage in FAILING.read(tables):
+        if outage.state == "fails" and UPTIME.name not in tables:
+            yield MetricKey(outage.kind, outage.object, UNAVAILABLE), outage.failing_s
+        if outage.may_fail_s:
+            yield MetricKey(outage.kind, outage.object, MAY_FAIL_FOR), outage.may_fail_s
+        if outage.state == "fails" and outage.to_s is None:
+            yield flag_metric(outage.kind, outage.object, NOT_BACK), 1
+    for service in SERVICES.read(tables):
+        yield MetricKey(SERVICE, service.service, NO_ENDPOINT), service.none_s
+        if service.none_s and service.none_to_s is None:
+            yield flag_metric(SERVICE, service.service, NOT_BACK), 1
     yield from ((MetricKey(GROUP, row["group"], NO_MAJORITY), row["none_s"]) for row in rows("lost_majorities"))
     for table, kind, name in (
-        ("services", SERVICE, "service"),
         ("workloads_without_service", WORKLOAD, "workload"),
         ("lost_majorities", GROUP, "group"),
     ):
         permanent = (row for row in rows(table) if row["none_s"] and row["none_to_s"] is None)
         yield from ((flag_metric(kind, row[name], NOT_BACK), 1) for row in permanent)
-    yield from (
-        (flag_metric(WORKLOAD, row["workload"], PODS_DOWN), 1)
-        for row in rows("pods")
-        if row["outcome"] in NOT_RECOVERED
-    )
-    yield from ((flag_metric(WORKLOAD, row["workload"], PODS_DOWN), 1) for row in rows("unrecovered"))
-    yield from ((MetricKey(SERVICE, row["service"], NO_ENDPOINT), row["none_s"]) for row in rows("services"))
+
     yield from (
         (MetricKey(WORKLOAD, row["workload"], NO_POD), row["none_s"]) for row in rows("workloads_without_service")
     )
-    yield from ((MetricKey(WORKLOAD, row["workload"], WITHOUT), row["without_s"]) for row in rows("pods"))
-    yield from ((MetricKey(WORKLOAD, row["workload"], SKEW, "count"), row["skew"]) for row in rows("skews"))
-    yield from ((MetricKey(GROUP, row["group"], WRITE_GAP), row["gap_s"]) for row in rows("write_gaps"))
-    for row in rows("returns"):
-        if row["after_s"] is not None:
-            yield MetricKey(row["kind"], row["object"], BACK), row["after_s"]
+    for fate in PODS.read(tables):
+        yield MetricKey(WORKLOAD, fate.workload, WITHOUT), fate.without_s
+        if fate.outcome in NOT_RECOVERED:
+            yield flag_metric(WORKLOAD, fate.workload, PODS_DOWN), 1
+    yield from ((flag_metric(WORKLOAD, pods.workload, PODS_DOWN), 1) for pods in UNRECOVERED.read(tables))
+    yield from ((MetricKey(WORKLOAD, skew.workload, SKEW, "count"), skew.skew) for skew in SKEWS.read(tables))
+    yield from ((MetricKey(GROUP, gap.group, WRITE_GAP), gap.gap_s) for gap in WRITE_GAPS.read(tables))
+    for recovery in RETURNS.read(tables):
+        if recovery.after_s is not None:
+            yield MetricKey(recovery.kind, recovery.object, BACK), recovery.after_s
         else:
-            yield flag_metric(row["kind"], row["object"], NOT_BACK), 1
-    for row in rows("cron_jobs"):
-        yield MetricKey(CRON_JOB, row["cron_job"], NO_SUCCESS), row["without_success_s"]
-        for measure in (SUCCEEDED, FAILED, SKIPPED, LATE):
-            yield MetricKey(CRON_JOB, row["cron_job"], measure, "count"), row[measure]
-    for row in (row for row in rows("jobs") if not row["cron_job"]):
-        yield MetricKey(JOB, row["job"], SUCCEEDED, "count"), row["outcome"] == COMPLETE
-        yield MetricKey(JOB, row["job"], FAILED, "count"), has_failed(row)
-        if row["outcome"] == COMPLETE:
-            yield MetricKey(JOB, row["job"], TOOK), row["took_s"]
+            yield flag_metric(recovery.kind, recovery.object, NOT_BACK), 1
+    for cron in CRON_JOBS.read(tables):
+        yield MetricKey(CRON_JOB, cron.cron_job, NO_SUCCESS), cron.without_success_s
+        counts = {SUCCEEDED: cron.succeeded, FAILED: cron.failed, SKIPPED: cron.skipped, LATE: cron.late}
+        yield from ((MetricKey(CRON_JOB, cron.cron_job, measure, "count"), counts[measure]) for measure in counts)
+    for job in (job for job in JOBS.read(tables) if not job.cron_job):
+        yield MetricKey(JOB, job.job, SUCCEEDED, "count"), job.outcome == COMPLETE
+        yield MetricKey(JOB, job.job, FAILED, "count"), job.has_failed
+        if job.outcome == COMPLETE and job.took_s is not None:
+            yield MetricKey(JOB, job.job, TOOK), job.took_s
 
 
-def range_table(by_seed: Mapping[int, RunMetrics]) -> Table:
+def range_table(by_seed: Mapping[int, RunMetrics]) -> Table[RangeRow]:
     """Build the table ``ranges`` from the metrics of each seed, first run first. Omit outages that no run has."""
     rows, first = [], next(iter(by_seed.values()))
     for metric in sorted({metric for metrics in by_seed.values() for metric in metrics}):
@@ -166,32 +181,34 @@ def range_table(by_seed: Mapping[int, RunMetrics]) -> Table:
         if any(values.values()) or absent is None:
             high_seed = max(values, key=values.__getitem__)
             rows.append(
-                {
-                    **metric._asdict(),
-                    "first": first.get(metric, absent),
-                    "low": min(values.values()),
-                    "median": median_low(values.values()),
-                    "mean": fmean(values.values()),
-                    "high": values[high_seed],
-                    "high_seed": high_seed,
-                    "runs": len(values),
-                    "runs_above_zero": sum(value > 0 for value in values.values()),
-                }
+                RangeRow(
+                    *metric,
+                    first=first.get(metric, absent),
+                    low=min(values.values()),
+                    median=median_low(values.values()),
+                    mean=fmean(values.values()),
+                    high=values[high_seed],
+                    high_seed=high_seed,
+                    runs=len(values),
+                    runs_above_zero=sum(value > 0 for value in values.values()),
+                )
             )
-    return RANGES.table(rows)
+    return RANGES.build(rows)
 
 
-def index_ranges(ranges: Table | None) -> dict[Sequence[str], dict[str, Any]]:
+def index_ranges(ranges: Table[RangeRow] | None) -> dict[Sequence[str], RangeRow]:
     """Index the rows of *ranges* by (kind, object, measure); empty for a single run, which has no ranges."""
-    return {(row["kind"], row["object"], row["measure"]): row for row in ranges.rows()} if ranges else {}
+    return {(row.kind, row.object, row.measure): row for row in ranges.records()} if ranges else {}
 
 
-def add_uptime_ranges(uptime: Table, ranges: Table, horizon_s: float) -> Table:
+def add_uptime_ranges(uptime: Table[UptimeRow], ranges: Table[RangeRow], horizon_s: float) -> Table[UptimeRow]:
     """Return the first run's table *uptime* with the minimum, maximum and mean availability of all runs."""
     known, rows = index_ranges(ranges), []
-    for row in uptime.rows():
-        failing_s = known.get((row["kind"], row["object"], UNAVAILABLE), {})
-        for name, downtime_column in (("low", "high"), ("high", "low"), ("mean", "mean")):
-            row[f"available_{name}_percent"] = 100 * (1 - failing_s.get(downtime_column, 0.0) / horizon_s)
-        rows.append(row)
-    return UPTIME.table(rows)
+    for row in uptime.records():
+        downtime = known.get((row.kind, row.object, UNAVAILABLE))
+        times_s = (downtime.high, downtime.low, downtime.mean) if downtime else (0.0, 0.0, 0.0)
+        low, high, mean = (100 * (1 - time_s / horizon_s) for time_s in times_s)
+        rows.append(
+            structs.replace(row, available_low_percent=low, available_high_percent=high, available_mean_percent=mean)
+        )
+    return UPTIME.build(rows)

@@ -2,11 +2,11 @@
 
 import math
 from collections.abc import Iterator
-from typing import Any, NamedTuple
+from typing import Annotated, NamedTuple
 
 import numpy as np
 
-from gxsim.model.base.table import Column, Table, TableSchema
+from gxsim.model.base.table import Row, Table, TableSchema
 from gxsim.model.spec.fault import FaultEffect
 from gxsim.simulation.dependencies.graph import CHANNEL, CONTROL_PLANE, DNS, GROUP, NODE, PATH, SERVICE, Vertex
 from gxsim.simulation.dependencies.health import Health, HealthInterval
@@ -16,20 +16,20 @@ from gxsim.simulation.dependencies.workloads import BATCH_KINDS
 from gxsim.simulation.reasons import Reason, ReasonCode
 from gxsim.simulation.results.pod_reasons import PodReasons
 
-RETURNS = TableSchema(
-    "returns",
-    "Order of recovery after more than half of the nodes were down at once",
-    (
-        Column("object", str, "Namespace and name of the object", "Object"),
-        Column("kind", str, "Kind of the object; workloads appear only if no Service selects them", "Kind"),
-        Column("back_s", float, "Recovery time; empty if the run ends or other nodes fail first", "Recovered"),
-        Column("after_s", float, "Recovery time relative to the last node's; negative if earlier", "After"),
-        Column("may_fail_until_s", float, "Time until which an uncertain dependency may keep it down, if any"),
-        Column("waited_for", str, "Last dependency that it waited for, if any, as namespace/Kind/name"),
-        Column("why", str, "What it waited for last, or why it did not recover", "Waited for"),
-    ),
-    given_by=("gxsim run", "gxsim lose"),
-)
+
+class RecoveryOrderRow(Row, frozen=True):
+    """Order of recovery after more than half of the nodes were down at once."""
+
+    object: Annotated[str, "Namespace and name of the object", "Object"]
+    kind: Annotated[str, "Kind of the object; workloads appear only if no Service selects them", "Kind"]
+    back_s: Annotated[float | None, "Recovery time; empty if the run ends or other nodes fail first", "Recovered"]
+    after_s: Annotated[float | None, "Recovery time relative to the last node's; negative if earlier", "After"]
+    may_fail_until_s: Annotated[float | None, "Time until which an uncertain dependency may keep it down, if any"]
+    waited_for: Annotated[str, "Last dependency that it waited for, if any, as namespace/Kind/name"]
+    why: Annotated[Reason, "What it waited for last, or why it did not recover", "Waited for"]
+
+
+RETURNS = TableSchema.of(RecoveryOrderRow, "returns", given_by=("gxsim run", "gxsim lose"))
 KINDS = (NODE, GROUP, CONTROL_PLANE.kind, DNS.kind, SERVICE, CHANNEL, PATH)  # the order at equal times
 
 
@@ -45,13 +45,13 @@ class MassOutage(NamedTuple):
     next_s: float
 
 
-def returns_table(health: Health, reasons: PodReasons) -> Table:
+def returns_table(health: Health, reasons: PodReasons) -> Table[RecoveryOrderRow]:
     """Build the table ``returns``. It is empty unless most nodes were down at once and one of them recovered."""
     outage = find_widest_outage(health)
     if outage is None:
-        return RETURNS.table(())
+        return RETURNS.build(())
     rows = _RecoveryAnalysis(health, reasons, outage).rows()
-    return RETURNS.table(sorted(rows, key=_sort_key))
+    return RETURNS.build(sorted(rows, key=_sort_key))
 
 
 def find_widest_outage(health: Health) -> MassOutage | None:
@@ -87,7 +87,7 @@ class _RecoveryAnalysis:
         self.intrinsic, self.timeline, self.state = health.intrinsic, health.timeline, health.timeline.state
         self.root_causes = RootCauseFinder(health)
 
-    def rows(self) -> Iterator[dict[str, Any]]:
+    def rows(self) -> Iterator[RecoveryOrderRow]:
         """Yield a ``returns`` row for each object that was down. A Service stands for the workloads that it selects."""
         graph = self.health.graph
         selected = {workload for workloads in graph.backends.values() for workload in workloads}
@@ -113,20 +113,20 @@ class _RecoveryAnalysis:
         failed_before = failures[-1].from_s < outage.begin_s
         return None if failed_before and failures[-1].to_s >= outage.next_s else failures[-1]
 
-    def _row(self, vertex: Vertex, failure: HealthInterval) -> dict[str, Any]:
+    def _row(self, vertex: Vertex, failure: HealthInterval) -> RecoveryOrderRow:
         """Build the ``returns`` row that says when *vertex* recovered from *failure* and what it waited for."""
         back_s = failure.to_s if failure.to_s < self.outage.next_s else None
         waited_for, text = self._explain_no_recovery(vertex) if back_s is None else self._last_awaited(vertex, back_s)
         unsure = (interval for interval in self.health.intervals(vertex, failure.to_s) if interval.state == MAY_FAIL)
-        return {
-            "object": vertex.key,
-            "kind": vertex.kind,
-            "back_s": back_s,
-            "after_s": None if back_s is None else back_s - self.outage.end_s,
-            "may_fail_until_s": next((interval.to_s for interval in unsure if interval.from_s == back_s), None),
-            "waited_for": waited_for.qualified_name if waited_for else "",
-            "why": text,
-        }
+        return RecoveryOrderRow(
+            object=vertex.key,
+            kind=vertex.kind,
+            back_s=back_s,
+            after_s=None if back_s is None else back_s - self.outage.end_s,
+            may_fail_until_s=next((interval.to_s for interval in unsure if interval.from_s == back_s), None),
+            waited_for=waited_for.qualified_name if waited_for else "",
+            why=text,
+        )
 
     def _failed_dependency(self, vertex: Vertex, time_s: float) -> Vertex | None:
         """Return the dependency that keeps *vertex* down at *time_s*; None if it is down by itself."""
@@ -255,8 +255,8 @@ def _just_before(time_s: float) -> float:
     return float(np.nextafter(time_s, 0.0))
 
 
-def _sort_key(row: dict[str, Any]) -> tuple[float, bool, int, str]:
+def _sort_key(row: RecoveryOrderRow) -> tuple[float, bool, int, str]:
     """Return a sort key by recovery time. At equal times, an object follows the one that it waited for."""
-    kind = KINDS.index(row["kind"]) if row["kind"] in KINDS else len(KINDS)
-    has_waited = bool(row["waited_for"]) and not row["waited_for"].startswith(f"{NODE}/")
-    return math.inf if row["back_s"] is None else row["back_s"], has_waited, kind, row["object"]
+    kind = KINDS.index(row.kind) if row.kind in KINDS else len(KINDS)
+    has_waited = bool(row.waited_for) and not row.waited_for.startswith(f"{NODE}/")
+    return math.inf if row.back_s is None else row.back_s, has_waited, kind, row.object

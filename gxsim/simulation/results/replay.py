@@ -6,7 +6,7 @@ from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass
 from datetime import UTC, datetime
 from functools import cached_property
-from typing import Any
+from typing import Annotated, Any
 
 import numpy as np
 from numpy.typing import NDArray
@@ -22,7 +22,7 @@ from gxsim.kube.state.timeline import Timeline
 from gxsim.loader.nodes.prices import HOURS_PER_MONTH, checked_price, monthly_cost
 from gxsim.loader.usage_formats.series import LOOKBACK_S
 from gxsim.model.base.notes import UNKNOWN, NoGap, Note
-from gxsim.model.base.table import Column, Table, TableSchema
+from gxsim.model.base.table import Row, Table, TableSchema
 from gxsim.model.k8s.hpa import UTILIZATION, HorizontalPodAutoscaler
 from gxsim.model.spec.model import Model
 from gxsim.model.spec.request_paths import DAY_S
@@ -36,85 +36,96 @@ HPA_TOLERANCE = 1.1  # An HPA ignores smaller ratios by default.
 MAX_HISTORY_ROWS = 10_000
 LACK_OF_NODES = (ReasonCode.UNSCHEDULABLE, ReasonCode.NO_IDLE_CPU)  # What keeps a pod Pending explains these.
 GIVEN_BY = ("gxsim run --replay",)
-TIME = Column("time", str, "Date and time in UTC")
-TIME_S = Column("time_s", float, "Time since the first sample")
-WORKLOAD = Column("workload", str, "Namespace and name of the workload", "Workload")
-SUMMARY = TableSchema(
-    "summary",
-    "The totals of a replay, in one row",
-    (
-        Column("hours", float, "Length of the replay"),
-        Column("cost", float, "On-demand cost of all nodes; empty: a price is unknown, or currencies differ"),
-        Column("cost_per_month", float, "The same for a month of such periods; empty: under a day is replayed"),
-        Column("currency", str, "Currency of the cost"),
-        Column("node_hours", float, "Time from launch to removal, summed over all nodes"),
-        Column("min_nodes", int, "Fewest nodes at one time"),
-        Column("max_nodes", int, "Most nodes at one time"),
-        Column("overload_minutes", float, "Time in which any workload is overloaded"),
-        Column("pending_minutes", float, "Time in which any pod has no node"),
-        Column("evictions", int, "Pods evicted to remove nodes"),
-    ),
-    given_by=GIVEN_BY,
-)
-HISTORY = TableSchema(
-    "history",
-    "The cluster at each sample of a replay",
-    (
-        TIME,
-        TIME_S,
-        Column("load_cpu_milli", float, "CPU demand of the workloads that have a series"),
-        Column("replicas", int, "Replicas of those with an HPA"),
-        Column("nodes", int, "Nodes, including those that are starting"),
-        Column("pending", int, "Most pods without a node until the next sample"),
-        Column("cost_per_hour", float, "On-demand price of the nodes; empty: unknown"),
-        Column("requests_cpu_milli", int, "CPU requests of all pods, including Pending ones"),
-        Column("allocatable_cpu_milli", int, "Allocatable CPU of the nodes, including those that are starting"),
-    ),
-    given_by=GIVEN_BY,
-)
-REPLICAS = TableSchema(
-    "replicas",
-    "Simulated and recorded replicas of each workload with an HPA, at each sample of a replay",
-    (
-        TIME,
-        TIME_S,
-        WORKLOAD,
-        Column("load_cpu_milli", float, "Its CPU demand"),
-        Column("simulated", int, "Replicas that the simulated HPA has set"),
-        Column("recorded", int, "Pods in the series; empty: it has no row per pod"),
-    ),
-    given_by=GIVEN_BY,
-)
-REPLICA_ERRORS = TableSchema(
-    "replica_errors",
-    "How far simulated replicas are from recorded ones. Only for series with one row per pod",
-    (
-        WORKLOAD,
-        Column("recorded", float, "Mean recorded replicas", "Recorded"),
-        Column("simulated", float, "Mean simulated replicas", "Simulated"),
-        Column("mean_error", float, "Mean absolute difference", "Mean error"),
-        Column("max_error", int, "Largest absolute difference", "Max error"),
-    ),
-    given_by=GIVEN_BY,
-)
-LIMITS = TableSchema(
-    "limits",
-    "The workloads that were overloaded, had Pending pods or were evicted during a replay, worst first",
-    (
-        WORKLOAD,
-        Column("overload_minutes", float, "Time in which it is overloaded", "Overloaded for"),
-        Column("pending_minutes", float, "Time in which any of its pods has no node", "Pending for"),
-        Column("evictions", int, "Its pods evicted to remove nodes", "Pods evicted"),
-        Column("limited_by", str, "What limited it in its longest overload and its longest wait", "Limited by"),
-    ),
-    given_by=GIVEN_BY,
-)
-USAGE_GAPS = TableSchema(
-    "usage_gaps",
-    "Periods of a replay without samples. The load is held at the sample before, or else at the first",
-    (WORKLOAD, TIME, TIME_S, Column("duration_s", float, "Time until the next sample", "Length")),
-    given_by=GIVEN_BY,
-)
+Date = Annotated[str, "Date and time in UTC"]
+Offset = Annotated[float, "Time since the first sample"]
+WorkloadKey = Annotated[str, "Namespace and name of the workload", "Workload"]
+
+
+class ReplaySummaryRow(Row, frozen=True):
+    """The totals of a replay, in one row."""
+
+    hours: Annotated[float, "Length of the replay"]
+    cost: Annotated[float | None, "On-demand cost of all nodes; empty: a price is unknown, or currencies differ"]
+    cost_per_month: Annotated[float | None, "The same for a month of such periods; empty: under a day is replayed"]
+    currency: Annotated[str, "Currency of the cost"]
+    node_hours: Annotated[float, "Time from launch to removal, summed over all nodes"]
+    min_nodes: Annotated[int, "Fewest nodes at one time"]
+    max_nodes: Annotated[int, "Most nodes at one time"]
+    overload_minutes: Annotated[float, "Time in which any workload is overloaded"]
+    pending_minutes: Annotated[float, "Time in which any pod has no node"]
+    evictions: Annotated[int, "Pods evicted to remove nodes"]
+
+
+SUMMARY = TableSchema.of(ReplaySummaryRow, "summary", given_by=GIVEN_BY)
+
+
+class ReplaySampleRow(Row, frozen=True):
+    """The cluster at each sample of a replay."""
+
+    time: Date
+    time_s: Offset
+    load_cpu_milli: Annotated[float, "CPU demand of the workloads that have a series"]
+    replicas: Annotated[int, "Replicas of those with an HPA"]
+    nodes: Annotated[int, "Nodes, including those that are starting"]
+    pending: Annotated[int, "Most pods without a node until the next sample"]
+    cost_per_hour: Annotated[float | None, "On-demand price of the nodes; empty: unknown"]
+    requests_cpu_milli: Annotated[int, "CPU requests of all pods, including Pending ones"]
+    allocatable_cpu_milli: Annotated[int | None, "Allocatable CPU of the nodes, including those that are starting"]
+
+
+HISTORY = TableSchema.of(ReplaySampleRow, "history", given_by=GIVEN_BY)
+
+
+class ReplicaSampleRow(Row, frozen=True):
+    """Simulated and recorded replicas of each workload with an HPA, at each sample of a replay."""
+
+    time: Date
+    time_s: Offset
+    workload: WorkloadKey
+    load_cpu_milli: Annotated[float, "Its CPU demand"]
+    simulated: Annotated[int, "Replicas that the simulated HPA has set"]
+    recorded: Annotated[int | None, "Pods in the series; empty: it has no row per pod"]
+
+
+REPLICAS = TableSchema.of(ReplicaSampleRow, "replicas", given_by=GIVEN_BY)
+
+
+class ReplicaErrorRow(Row, frozen=True):
+    """How far simulated replicas are from recorded ones. Only for series with one row per pod."""
+
+    workload: WorkloadKey
+    recorded: Annotated[float, "Mean recorded replicas", "Recorded"]
+    simulated: Annotated[float, "Mean simulated replicas", "Simulated"]
+    mean_error: Annotated[float, "Mean absolute difference", "Mean error"]
+    max_error: Annotated[int, "Largest absolute difference", "Max error"]
+
+
+REPLICA_ERRORS = TableSchema.of(ReplicaErrorRow, "replica_errors", given_by=GIVEN_BY)
+
+
+class ReplayLimitRow(Row, frozen=True):
+    """The workloads that were overloaded, had Pending pods or were evicted during a replay, worst first."""
+
+    workload: WorkloadKey
+    overload_minutes: Annotated[float, "Time in which it is overloaded", "Overloaded for"]
+    pending_minutes: Annotated[float, "Time in which any of its pods has no node", "Pending for"]
+    evictions: Annotated[int, "Its pods evicted to remove nodes", "Pods evicted"]
+    limited_by: Annotated[str, "What limited it in its longest overload and its longest wait", "Limited by"]
+
+
+LIMITS = TableSchema.of(ReplayLimitRow, "limits", given_by=GIVEN_BY)
+
+
+class UsageGapRow(Row, frozen=True):
+    """Periods of a replay without samples. The load is held at the sample before, or else at the first."""
+
+    workload: WorkloadKey
+    time: Date
+    time_s: Offset
+    duration_s: Annotated[float, "Time until the next sample", "Length"]
+
+
+USAGE_GAPS = TableSchema.of(UsageGapRow, "usage_gaps", given_by=GIVEN_BY)
 Span = tuple[float, float]
 
 
@@ -148,12 +159,12 @@ class ReplayResults:
     @cached_property
     def tables(self) -> dict[str, Table]:
         tables = (
-            SUMMARY.table([self._summarise()]),
-            LIMITS.table(self._limit_rows()),
-            HISTORY.table(self._history_rows()),
-            REPLICAS.table(self._replica_rows()),
-            REPLICA_ERRORS.table(sorted(self._error_rows(), key=lambda row: -row["mean_error"])),
-            USAGE_GAPS.table(self._gap_rows()),
+            SUMMARY.build([self._summarise()]),
+            LIMITS.build(self._limit_rows()),
+            HISTORY.build(self._history_rows()),
+            REPLICAS.build(self._replica_rows()),
+            REPLICA_ERRORS.build(sorted(self._error_rows(), key=lambda row: -row.mean_error)),
+            USAGE_GAPS.build(self._gap_rows()),
         )
         return {table.name: table for table in tables}
 
@@ -203,7 +214,7 @@ class ReplayResults:
     def notes(self) -> tuple[Note, ...]:
         """The caveats on the totals, for answers that show only those."""
         subjects = {
-            "it has gaps, in which the load is held": {f"usage of {gap['workload']}" for gap in self._gap_rows()},
+            "it has gaps, in which the load is held": {f"usage of {gap.workload}" for gap in self._gap_rows()},
             "a CPU series is missing, or another metric is not replayed": {
                 f"HPA {key}" for key in self.unfollowed_hpas
             },
@@ -252,18 +263,18 @@ class ReplayResults:
     def _fit_errors(self) -> dict[str, Any]:
         return {event.name: event.fit_error for event in self.timeline.events if event.fit_error}
 
-    def _limit_rows(self) -> list[dict[str, Any]]:
-        rows: list[dict[str, Any]] = [
-            {
-                "workload": workload,
-                "overload_minutes": _minutes(self.overloads[workload].periods_s) if workload in self.overloads else 0.0,
-                "pending_minutes": _minutes([(wait.from_s, wait.to_s) for wait in self.waits.get(workload, ())]),
-                "evictions": self.evictions[workload],
-                "limited_by": self._describe_limit(workload),
-            }
+    def _limit_rows(self) -> list[ReplayLimitRow]:
+        rows = [
+            ReplayLimitRow(
+                workload=workload,
+                overload_minutes=_minutes(self.overloads[workload].periods_s) if workload in self.overloads else 0.0,
+                pending_minutes=_minutes([(wait.from_s, wait.to_s) for wait in self.waits.get(workload, ())]),
+                evictions=self.evictions[workload],
+                limited_by=self._describe_limit(workload),
+            )
             for workload in sorted({*self.overloads, *self.waits, *self.evictions})
         ]
-        return sorted(rows, key=lambda row: (-row["overload_minutes"], -row["pending_minutes"], -row["evictions"]))
+        return sorted(rows, key=lambda row: (-row.overload_minutes, -row.pending_minutes, -row.evictions))
 
     def _describe_limit(self, workload: str) -> str:
         overload = self.overloads.get(workload)
@@ -299,27 +310,27 @@ class ReplayResults:
         launched_s, ended_s = self._lifetimes_s
         return (launched_s <= times_s[:, None]) & (times_s[:, None] < ended_s)
 
-    def _summarise(self) -> dict[str, Any]:
+    def _summarise(self) -> ReplaySummaryRow:
         horizon_s, prices = self.timeline.horizon_s, self._prices_per_hour
         launched_s, ended_s = self._lifetimes_s
         hours = (np.minimum(ended_s, horizon_s) - launched_s) / 3600
         cost = None if prices is None else float(hours @ prices)
         counts = self._are_running(np.append(launched_s, ended_s[ended_s < horizon_s])).sum(axis=1)
         price = checked_price(self.state.nodes[0])
-        return {
-            "hours": horizon_s / 3600,
-            "cost": None if cost is None else round(cost, 4),
-            "cost_per_month": None
-            if cost is None or horizon_s < DAY_S
-            else round(cost * HOURS_PER_MONTH * 3600 / horizon_s, 2),
-            "currency": price.currency if price and cost is not None else "",
-            "node_hours": round(float(hours.sum()), 2),
-            "min_nodes": int(counts.min()),
-            "max_nodes": int(counts.max()),
-            "overload_minutes": _minutes([span for overload in self.overloads.values() for span in overload.periods_s]),
-            "pending_minutes": _minutes([(wait.from_s, wait.to_s) for waits in self.waits.values() for wait in waits]),
-            "evictions": self.evictions.total(),
-        }
+        return ReplaySummaryRow(
+            hours=horizon_s / 3600,
+            cost=None if cost is None else round(cost, 4),
+            cost_per_month=(
+                None if cost is None or horizon_s < DAY_S else round(cost * HOURS_PER_MONTH * 3600 / horizon_s, 2)
+            ),
+            currency=price.currency if price and cost is not None else "",
+            node_hours=round(float(hours.sum()), 2),
+            min_nodes=int(counts.min()),
+            max_nodes=int(counts.max()),
+            overload_minutes=_minutes([span for overload in self.overloads.values() for span in overload.periods_s]),
+            pending_minutes=_minutes([(wait.from_s, wait.to_s) for waits in self.waits.values() for wait in waits]),
+            evictions=self.evictions.total(),
+        )
 
     # ---- over time
 
@@ -331,8 +342,8 @@ class ReplayResults:
         return np.arange(0.0, horizon_s, max(step_s, horizon_s / MAX_HISTORY_ROWS))
 
     @cached_property
-    def _time_cells(self) -> list[dict[str, Any]]:
-        return [{"time": format_utc(self.start_unix_s + time_s), "time_s": time_s} for time_s in self._times_s.tolist()]
+    def _dates(self) -> list[str]:
+        return [format_utc(self.start_unix_s + time_s) for time_s in self._times_s.tolist()]
 
     def _load_milli(self, workload: str) -> NDArray[np.float64]:
         return self.demand.loaded_series(self.demand.rows[workload]).held_at(self.start_unix_s + self._times_s)
@@ -372,58 +383,62 @@ class ReplayResults:
         np.subtract.at(steps, np.searchsorted(self._times_s, np.maximum(created_s, ended_s)), requests)
         return steps.cumsum()[:-1]
 
-    def _history_rows(self) -> Iterator[dict[str, Any]]:
+    def _history_rows(self) -> Iterator[ReplaySampleRow]:
         are_running, prices, pending = self._are_running(self._times_s), self._prices_per_hour, self._count_pending()
         load_milli = np.sum([self._load_milli(workload) for workload in self.series], axis=0)
         replicas = sum(self._simulated.values(), np.zeros(len(self._times_s), np.int64))
         requests_milli, allocatable_milli = self._sum_cpu_requests(), are_running @ self.state.allocatable[:, CPU]
         has_sizes = has_known_size(self.state).all()
-        for step, cells in enumerate(self._time_cells):
-            yield cells | {
-                "load_cpu_milli": float(load_milli[step]),
-                "replicas": int(replicas[step]),
-                "nodes": int(are_running[step].sum()),
-                "pending": int(pending[step]),
-                "cost_per_hour": None if prices is None else float(prices[are_running[step]].sum()),
-                "requests_cpu_milli": int(requests_milli[step]),
-                "allocatable_cpu_milli": int(allocatable_milli[step]) if has_sizes else None,
-            }
+        for step, time_s in enumerate(self._times_s.tolist()):
+            yield ReplaySampleRow(
+                time=self._dates[step],
+                time_s=time_s,
+                load_cpu_milli=float(load_milli[step]),
+                replicas=int(replicas[step]),
+                nodes=int(are_running[step].sum()),
+                pending=int(pending[step]),
+                cost_per_hour=None if prices is None else float(prices[are_running[step]].sum()),
+                requests_cpu_milli=int(requests_milli[step]),
+                allocatable_cpu_milli=int(allocatable_milli[step]) if has_sizes else None,
+            )
 
-    def _replica_rows(self) -> Iterator[dict[str, Any]]:
+    def _replica_rows(self) -> Iterator[ReplicaSampleRow]:
         for workload, simulated in self._simulated.items():
             load_milli, recorded = self._load_milli(workload), self._recorded(workload)
-            for step, cells in enumerate(self._time_cells):
-                yield cells | {
-                    "workload": workload,
-                    "load_cpu_milli": float(load_milli[step]),
-                    "simulated": int(simulated[step]),
-                    "recorded": None if recorded is None else int(recorded[step]),
-                }
+            for step, time_s in enumerate(self._times_s.tolist()):
+                yield ReplicaSampleRow(
+                    time=self._dates[step],
+                    time_s=time_s,
+                    workload=workload,
+                    load_cpu_milli=float(load_milli[step]),
+                    simulated=int(simulated[step]),
+                    recorded=None if recorded is None else int(recorded[step]),
+                )
 
-    def _error_rows(self) -> Iterator[dict[str, Any]]:
+    def _error_rows(self) -> Iterator[ReplicaErrorRow]:
         for workload, simulated in self._simulated.items():
             if (recorded := self._recorded(workload)) is not None:
                 errors = np.abs(simulated - recorded)
-                yield {
-                    "workload": workload,
-                    "recorded": round(float(recorded.mean()), 2),
-                    "simulated": round(float(simulated.mean()), 2),
-                    "mean_error": round(float(errors.mean()), 2),
-                    "max_error": int(errors.max()),
-                }
+                yield ReplicaErrorRow(
+                    workload=workload,
+                    recorded=round(float(recorded.mean()), 2),
+                    simulated=round(float(simulated.mean()), 2),
+                    mean_error=round(float(errors.mean()), 2),
+                    max_error=int(errors.max()),
+                )
 
-    def _gap_rows(self) -> Iterator[dict[str, Any]]:
+    def _gap_rows(self) -> Iterator[UsageGapRow]:
         horizon_s = self.timeline.horizon_s
         for workload, series in sorted(self.series.items()):
             times_s = np.concatenate([[0.0], np.minimum(series.times_s - self.start_unix_s, horizon_s), [horizon_s]])
             lengths_s = np.diff(times_s)
             for gap in np.flatnonzero(lengths_s > max(GAP_STEPS * series.step_s, LOOKBACK_S)).tolist():
-                yield {
-                    "workload": workload,
-                    "time": format_utc(self.start_unix_s + times_s[gap]),
-                    "time_s": float(times_s[gap]),
-                    "duration_s": float(lengths_s[gap]),
-                }
+                yield UsageGapRow(
+                    workload=workload,
+                    time=format_utc(self.start_unix_s + times_s[gap]),
+                    time_s=float(times_s[gap]),
+                    duration_s=float(lengths_s[gap]),
+                )
 
 
 def _minutes(spans: Sequence[Span]) -> float:

@@ -2,6 +2,7 @@
 
 import math
 from collections.abc import Sequence
+from typing import Annotated
 
 import numpy as np
 
@@ -9,51 +10,49 @@ from gxsim.kube.state import ClusterState, pod_top_owners
 from gxsim.kube.state.autoscaling import HPAStatus, ScalingDecision
 from gxsim.kube.state.timeline import Timeline
 from gxsim.kube.state.workloads import Resize, Resized
-from gxsim.model.base.table import Column, Table, TableSchema
+from gxsim.model.base.table import Row, Table, TableSchema
 from gxsim.model.k8s.hpa import UTILIZATION
 from gxsim.simulation.reasons import Reason
 
 ACTS_WITHIN_S = 10.0  # pods that a ReplicaSet creates or deletes later are not attributed to the scaling
-SCALINGS = TableSchema(
-    "scalings",
-    "HPA scaling events, including each time that maxReplicas starts to limit scaling",
-    (
-        Column("time_s", float, "Time of the HPA sync", "At"),
-        Column("autoscaler", str, "Namespace and name of the HorizontalPodAutoscaler", "HPA"),
-        Column("workload", str, "Namespace and name of the scaled workload"),
-        Column("replicas_before", int, "Replicas before the sync"),
-        Column("replicas", int, "Replicas after the sync", "Replicas"),
-        Column(
-            "recommended", int, "Replicas recommended by the metrics; empty if only the limits apply", "Recommended"
-        ),
-        Column(
-            "limited_by",
-            str,
-            "Limiting factor, if any: maxReplicas, minReplicas, stabilization or policy",
-            "Limited by",
-        ),
-        Column("metric", str, "Metric with the highest recommendation", "Metric"),
-        Column("value", float, "Current value, across the pods that report it"),
-        Column("target", float, "Target value"),
-        Column("unit", str, "Unit of value and target: % of requests, m (millicores), Mi or /s"),
-        Column(
-            "visits_per_s", float, "Request rate across all pods of the workload, according to the Model", "Visits/s"
-        ),
-        Column("reason", str, "Reason in the SuccessfulRescale Event"),
-        Column("from_start", bool, "Whether the metrics have recommended this count since the start of the run"),
-        Column("pending", int, "New pods that were initially unschedulable", "Pending"),
-        Column("why_pending", str, "Scheduler message for the first of those pods"),
-    ),
-    given_by=("gxsim run", "gxsim lose"),
-)
 
 
-def scaling_table(timeline: Timeline) -> Table:
+class ScalingRow(Row, frozen=True):
+    """HPA scaling events, including each time that maxReplicas starts to limit scaling."""
+
+    time_s: Annotated[float, "Time of the HPA sync", "At"]
+    autoscaler: Annotated[str, "Namespace and name of the HorizontalPodAutoscaler", "HPA"]
+    workload: Annotated[str, "Namespace and name of the scaled workload"]
+    replicas_before: Annotated[int, "Replicas before the sync"]
+    replicas: Annotated[int, "Replicas after the sync", "Replicas"]
+    recommended: Annotated[
+        int | None, "Replicas recommended by the metrics; empty if only the limits apply", "Recommended"
+    ]
+    limited_by: Annotated[
+        str, "Limiting factor, if any: maxReplicas, minReplicas, stabilization or policy", "Limited by"
+    ]
+    metric: Annotated[str, "Metric with the highest recommendation", "Metric"]
+    value: Annotated[float | None, "Current value, across the pods that report it"]
+    target: Annotated[float | None, "Target value"]
+    unit: Annotated[str, "Unit of value and target: % of requests, m (millicores), Mi or /s"]
+    visits_per_s: Annotated[
+        float | None, "Request rate across all pods of the workload, according to the Model", "Visits/s"
+    ]
+    reason: Annotated[str, "Reason in the SuccessfulRescale Event"]
+    from_start: Annotated[bool, "Whether the metrics have recommended this count since the start of the run"]
+    pending: Annotated[int, "New pods that were initially unschedulable", "Pending"]
+    why_pending: Annotated[Reason | str, "Scheduler message for the first of those pods"]
+
+
+SCALINGS = TableSchema.of(ScalingRow, "scalings", given_by=("gxsim run", "gxsim lose"))
+
+
+def scaling_table(timeline: Timeline) -> Table[ScalingRow]:
     """Build the table ``scalings``, in time order."""
     state = timeline.state
     scalings = state.records.get_or_create(HPAStatus).scalings
     if not scalings:
-        return SCALINGS.table(())
+        return SCALINGS.build(())
     unscheduled = {event.name: event for event in timeline.events if event.reason == "FailedScheduling"}
     rows = []
     for scaling, pods in zip(scalings, _pods_by_scaling(state, scalings), strict=True):
@@ -62,24 +61,28 @@ def scaling_table(timeline: Timeline) -> Table:
         errors = [
             event.fit_error for event in events if event.fit_error and (event.last_s or event.time_s) >= scaling.time_s
         ]
+        value, target, unit = _read_metric(scaling)
         rows.append(
-            {
-                "time_s": scaling.time_s,
-                "autoscaler": scaling.autoscaler,
-                "workload": owner.key,
-                "replicas_before": scaling.before,
-                "replicas": scaling.after,
-                "recommended": scaling.recommended,
-                "limited_by": scaling.limited_by,
-                **_metric_columns(scaling),
-                "visits_per_s": scaling.rate,
-                "reason": scaling.reason,
-                "from_start": scaling.from_start,
-                "pending": len(errors),
-                "why_pending": Reason.unschedulable(errors[0]) if errors else "",
-            }
+            ScalingRow(
+                time_s=scaling.time_s,
+                autoscaler=scaling.autoscaler,
+                workload=owner.key,
+                replicas_before=scaling.before,
+                replicas=scaling.after,
+                recommended=scaling.recommended,
+                limited_by=scaling.limited_by,
+                metric=scaling.metric.name if scaling.metric else "",
+                value=value,
+                target=target,
+                unit=unit,
+                visits_per_s=scaling.rate,
+                reason=scaling.reason,
+                from_start=scaling.from_start,
+                pending=len(errors),
+                why_pending=Reason.unschedulable(errors[0]) if errors else "",
+            )
         )
-    return SCALINGS.table(rows)
+    return SCALINGS.build(rows)
 
 
 def hpa_scaled_pods(state: ClusterState) -> tuple[set[int], set[int]]:
@@ -122,11 +125,11 @@ def _pods_by_scaling(state: ClusterState, scalings: Sequence[ScalingDecision | R
     return by_scaling
 
 
-def _metric_columns(scaling: ScalingDecision) -> dict[str, object]:
-    """Return the ``scalings`` columns for the metric behind an HPA decision."""
+def _read_metric(scaling: ScalingDecision) -> tuple[float | None, float | None, str]:
+    """Return the value, target and unit of the metric behind an HPA decision."""
     metric = scaling.metric
     if metric is None:
-        return {"metric": "", "value": None, "target": None, "unit": ""}
+        return None, None, ""
     if metric.target_type == UTILIZATION:
         unit, parts = "%", 1
     elif metric.is_memory:
@@ -134,4 +137,4 @@ def _metric_columns(scaling: ScalingDecision) -> dict[str, object]:
     else:
         unit, parts = ("m", 1) if metric.is_cpu else ("/s", 1000)
     value = None if scaling.value is None else scaling.value / parts
-    return {"metric": metric.name, "value": value, "target": metric.target / parts, "unit": unit}
+    return value, metric.target / parts, unit

@@ -1,66 +1,68 @@
 """The Service tables: how long each Service was degraded or down, and when."""
 
-from operator import itemgetter
-from typing import Any
+from typing import Annotated
 
 import numpy as np
+from msgspec import structs
 from numpy.typing import NDArray
 
-from gxsim.model.base.table import Column, Table, TableSchema
+from gxsim.model.base.table import Row, Table, TableSchema
 from gxsim.simulation.dependencies.endpoints import DEGRADED, NONE, STATES, WHOLE, ServiceSeries, classify_endpoints
 from gxsim.simulation.dependencies.graph import service_vertex
 from gxsim.simulation.dependencies.health import Health
 from gxsim.util.kernels.intervals import durations, runs
 
-SERVICES = TableSchema(
-    "services",
-    "Downtime, degradation and undetected endpoint failures of each Service",
-    (
-        Column("service", str, "Namespace and name of the Service", "Service"),
-        Column("answering_at_start", int, "Working endpoints at the start; for lose, just before the failure"),
-        Column("fewest_answering", int, "Minimum number of working endpoints"),
-        Column("degraded_s", float, "Time with some working endpoints, but fewer than at the start", "Degraded"),
-        Column("none_s", float, "Time with no working endpoints", "Down"),
-        Column("none_from_s", float, "Start of the first such interval, if any", "Down from"),
-        Column("none_to_s", float, "End of the last such interval; empty if it lasts until the end of the run", "To"),
-        Column("believed_none_s", float, "Time with no ready endpoints in the EndpointSlices", "Reported down"),
-        Column("believed_none_from_s", float, "Start of the first such interval, if any", "Reported from"),
-        Column(
-            "believed_none_to_s",
-            float,
-            "End of the last such interval; empty if it lasts until the end of the run",
-            "To",
-        ),
-        Column("undetected_s", float, "Time in which failed endpoints still received traffic", "Undetected"),
-        Column("misdirected_percent", float, "Peak percentage of connections sent to failed endpoints", "Misdirected"),
-        Column("failing_s", float, "Total downtime, including that caused by dependencies"),
-        Column("availability_percent", float, "Percentage of the run in which the Service was up"),
-        Column("scaled_to_zero_s", float, "Part of `none_s` in which all its workloads were scaled to 0"),
-    ),
-)
-SERVICE_INTERVALS = TableSchema(
-    "service_intervals",
-    "Intervals in which a Service had fewer working endpoints than at the start",
-    (
-        Column("service", str, "Namespace and name of the Service"),
-        Column("from_s", float, "Start of the interval"),
-        Column("to_s", float, "End of the interval, or of the run"),
-        Column(
-            "state",
-            str,
-            "Actual state: degraded (fewer working endpoints than at the start) or none (no working endpoints)",
-        ),
-        Column("believed", str, "State according to the EndpointSlices: whole, degraded or none"),
-        Column("knowledge", str, "not yet detected (failed endpoints still receive traffic) or known"),
-        Column("answering", int, "Minimum number of working endpoints in the interval"),
-        Column("answering_at_start", int, "Working endpoints at the start"),
-    ),
-)
+
+class ServiceEndpointsRow(Row, frozen=True):
+    """Downtime, degradation and undetected endpoint failures of each Service."""
+
+    service: Annotated[str, "Namespace and name of the Service", "Service"]
+    answering_at_start: Annotated[int, "Working endpoints at the start; for lose, just before the failure"]
+    fewest_answering: Annotated[int, "Minimum number of working endpoints"]
+    degraded_s: Annotated[float, "Time with some working endpoints, but fewer than at the start", "Degraded"]
+    none_s: Annotated[float, "Time with no working endpoints", "Down"]
+    none_from_s: Annotated[float | None, "Start of the first such interval, if any", "Down from"]
+    none_to_s: Annotated[
+        float | None, "End of the last such interval; empty if it lasts until the end of the run", "To"
+    ]
+    believed_none_s: Annotated[float, "Time with no ready endpoints in the EndpointSlices", "Reported down"]
+    believed_none_from_s: Annotated[float | None, "Start of the first such interval, if any", "Reported from"]
+    believed_none_to_s: Annotated[
+        float | None, "End of the last such interval; empty if it lasts until the end of the run", "To"
+    ]
+    undetected_s: Annotated[float, "Time in which failed endpoints still received traffic", "Undetected"]
+    misdirected_percent: Annotated[float, "Peak percentage of connections sent to failed endpoints", "Misdirected"]
+    failing_s: Annotated[float, "Total downtime, including that caused by dependencies"]
+    availability_percent: Annotated[float, "Percentage of the run in which the Service was up"]
+    scaled_to_zero_s: Annotated[float, "Part of `none_s` in which all its workloads were scaled to 0"]
 
 
-def service_table(series: list[ServiceSeries], horizon_s: float, health: Health | None = None) -> Table:
+SERVICES = TableSchema.of(ServiceEndpointsRow, "services")
+
+
+class ServiceIntervalRow(Row, frozen=True):
+    """Intervals in which a Service had fewer working endpoints than at the start."""
+
+    service: Annotated[str, "Namespace and name of the Service"]
+    from_s: Annotated[float, "Start of the interval"]
+    to_s: Annotated[float, "End of the interval, or of the run"]
+    state: Annotated[
+        str, "Actual state: degraded (fewer working endpoints than at the start) or none (no working endpoints)"
+    ]
+    believed: Annotated[str, "State according to the EndpointSlices: whole, degraded or none"]
+    knowledge: Annotated[str, "not yet detected (failed endpoints still receive traffic) or known"]
+    answering: Annotated[int, "Minimum number of working endpoints in the interval"]
+    answering_at_start: Annotated[int, "Working endpoints at the start"]
+
+
+SERVICE_INTERVALS = TableSchema.of(ServiceIntervalRow, "service_intervals")
+
+
+def service_table(
+    series: list[ServiceSeries], horizon_s: float, health: Health | None = None
+) -> Table[ServiceEndpointsRow]:
     """Build the table ``services`` for a run that ends at *horizon_s*. Without *health*, ignore dependencies."""
-    rows, known = [], dict[tuple, dict[str, Any]]()
+    rows, known = [], dict[tuple, ServiceEndpointsRow]()
     for service in series:
         from_s = float(service.times_s[0])
         dependency_downtime_s = health.dependency_downtime_s(service_vertex(service.name), from_s) if health else 0.0
@@ -71,11 +73,11 @@ def service_table(series: list[ServiceSeries], horizon_s: float, health: Health 
         counts = service.answering_at_start, service.believed.item(), service.answering.item()
         if (key := (from_s, counts, service.added, dependency_downtime_s)) not in known:
             known[key] = _service_row(service, horizon_s, dependency_downtime_s)
-        rows.append(known[key] | {"service": service.name})
-    return SERVICES.table(rows)
+        rows.append(structs.replace(known[key], service=service.name))
+    return SERVICES.build(rows)
 
 
-def _service_row(service: ServiceSeries, horizon_s: float, dependency_downtime_s: float) -> dict[str, Any]:
+def _service_row(service: ServiceSeries, horizon_s: float, dependency_downtime_s: float) -> ServiceEndpointsRow:
     """Build the table row that sums up how long *service* was degraded or down until *horizon_s*.
 
     The ``believed_`` columns follow the endpoints that Kubernetes reports, not those that really answer. Downtime
@@ -93,23 +95,23 @@ def _service_row(service: ServiceSeries, horizon_s: float, dependency_downtime_s
     availability_percent = float("nan")
     if service.answering_at_start or (service.added and service.answering.any()):
         availability_percent = float(100 * (1 - (durations_s[is_down].sum() + dependency_downtime_s) / horizon_s))
-    return {
-        "service": service.name,
-        "answering_at_start": service.answering_at_start,
-        "fewest_answering": int(service.answering.min()),
-        "degraded_s": float(durations_s[actual == DEGRADED].sum()),
-        "none_s": none_s,
-        "none_from_s": none_from_s,
-        "none_to_s": none_to_s,
-        "believed_none_s": believed_none_s,
-        "believed_none_from_s": believed_none_from_s,
-        "believed_none_to_s": believed_none_to_s,
-        "undetected_s": float(durations_s[service.undetected > 0].sum()),
-        "misdirected_percent": float(100 * misdirected.max()),
-        "failing_s": none_s + dependency_downtime_s,
-        "availability_percent": availability_percent,
-        "scaled_to_zero_s": service.scaled_to_zero_s,
-    }
+    return ServiceEndpointsRow(
+        service=service.name,
+        answering_at_start=service.answering_at_start,
+        fewest_answering=int(service.answering.min()),
+        degraded_s=float(durations_s[actual == DEGRADED].sum()),
+        none_s=none_s,
+        none_from_s=none_from_s,
+        none_to_s=none_to_s,
+        believed_none_s=believed_none_s,
+        believed_none_from_s=believed_none_from_s,
+        believed_none_to_s=believed_none_to_s,
+        undetected_s=float(durations_s[service.undetected > 0].sum()),
+        misdirected_percent=float(100 * misdirected.max()),
+        failing_s=none_s + dependency_downtime_s,
+        availability_percent=availability_percent,
+        scaled_to_zero_s=service.scaled_to_zero_s,
+    )
 
 
 def time_in_condition(
@@ -129,9 +131,9 @@ def time_in_condition(
     return float(durations_s[holds].sum()), float(service.times_s[first[0]]), until_s if until_s < horizon_s else None
 
 
-def service_interval_table(series: list[ServiceSeries], horizon_s: float) -> Table:
+def service_interval_table(series: list[ServiceSeries], horizon_s: float) -> Table[ServiceIntervalRow]:
     """Build the table ``service_intervals``: when each Service lacked endpoints, and whether that was known."""
-    rows: list[dict[str, Any]] = []
+    rows = []
     for service in series:
         actual = classify_endpoints(service, service.answering)
         if (actual == WHOLE).all():
@@ -144,15 +146,15 @@ def service_interval_table(series: list[ServiceSeries], horizon_s: float) -> Tab
         for first, past in zip(edges.tolist(), [*edges[1:].tolist(), len(code)], strict=True):
             if code[first]:
                 rows.append(
-                    {
-                        "service": service.name,
-                        "from_s": float(service.times_s[first]),
-                        "to_s": float(ends[past - 1]),
-                        "state": STATES[actual[first]],
-                        "believed": STATES[believed[first]],
-                        "knowledge": "not yet detected" if is_undetected[first] else "known",
-                        "answering": int(service.answering[first:past].min()),
-                        "answering_at_start": service.answering_at_start,
-                    }
+                    ServiceIntervalRow(
+                        service=service.name,
+                        from_s=float(service.times_s[first]),
+                        to_s=float(ends[past - 1]),
+                        state=STATES[actual[first]],
+                        believed=STATES[believed[first]],
+                        knowledge="not yet detected" if is_undetected[first] else "known",
+                        answering=int(service.answering[first:past].min()),
+                        answering_at_start=service.answering_at_start,
+                    )
                 )
-    return SERVICE_INTERVALS.table(sorted(rows, key=itemgetter("from_s", "service", "to_s")))
+    return SERVICE_INTERVALS.build(sorted(rows, key=lambda row: (row.from_s, row.service, row.to_s)))

@@ -2,7 +2,7 @@
 
 from collections import Counter, defaultdict
 from collections.abc import Iterator
-from typing import Any, NamedTuple
+from typing import Annotated, NamedTuple
 
 import numpy as np
 
@@ -22,29 +22,34 @@ from gxsim.kube.state.ownership import children_of, desired_replicas, owners_of_
 from gxsim.kube.state.selection import one_off_pods
 from gxsim.kube.state.timeline import Timeline
 from gxsim.kube.state.workloads import Resized
-from gxsim.model.base.table import Column, Table, TableSchema
+from gxsim.model.base.table import Row, Table, TableSchema, TypedCell
+from gxsim.model.k8s.names import namespace_in
 from gxsim.simulation.reasons import Cause, Reason
 from gxsim.simulation.results.pod_reasons import PodReasons
-from gxsim.simulation.results.pods import NO_LONGER_WANTED, pod_table
-from gxsim.simulation.results.ranges import NOT_RECOVERED
+from gxsim.simulation.results.pods import NO_LONGER_WANTED, NOT_RECOVERED, PodFateRow, pod_table
 from gxsim.util.kernels.intervals import at, runs
 
-UNRECOVERED = TableSchema(
-    "unrecovered",
-    "Pods that are still down at the end of the run, with the cause and the fix",
-    (
-        Column("workload", str, "Namespace and name of the workload", "Workload"),
-        Column("kind", str, "Kind of the workload"),
-        Column("pod", str, "Name of the pod; empty for pods that were never created"),
-        Column("pods", int, "Number of pods: 1, or the number that were never created", "Pods"),
-        Column("node", str, "Node of the pod, if any"),
-        Column("since_s", float, "Start of the downtime; 0 if down from the start", "Since"),
-        Column("cause", str, "Category of the cause", "Cause"),
-        Column("why", str, "Explanation of the cause", "Why"),
-        Column("remedy", str, "Suggested fix", "Fix"),
-        Column("never_up", int, "Number of these replicas that never served during the run"),
-    ),
-)
+
+class UnrecoveredRow(Row, frozen=True):
+    """Pods that are still down at the end of the run, with the cause and the fix."""
+
+    workload: Annotated[str, "Namespace and name of the workload", "Workload"]
+    kind: Annotated[str, "Kind of the workload"]
+    pod: Annotated[str, "Name of the pod; empty for pods that were never created"]
+    pods: Annotated[int, "Number of pods: 1, or the number that were never created", "Pods"]
+    node: Annotated[str, "Node of the pod, if any"]
+    since_s: Annotated[float, "Start of the downtime; 0 if down from the start", "Since"]
+    cause: Annotated[Cause, "Category of the cause", "Cause"]
+    why: Annotated[Reason | str, "Explanation of the cause", "Why"]
+    remedy: Annotated[str | TypedCell, "Suggested fix", "Fix"]
+    never_up: Annotated[int, "Number of these replicas that never served during the run"]
+
+    @property
+    def pod_key(self) -> str:
+        return f"{namespace_in(self.workload)}/{self.pod}"
+
+
+UNRECOVERED = TableSchema.of(UnrecoveredRow, "unrecovered")
 BATCH_KINDS = ("Job", "CronJob")
 
 
@@ -62,49 +67,48 @@ class DownReplica(NamedTuple):
     has_answered: bool = False
 
 
-def unrecovered_table(timeline: Timeline, reasons: PodReasons, fates: Table | None = None) -> Table:
+def unrecovered_table(
+    timeline: Timeline, reasons: PodReasons, fates: Table[PodFateRow] | None = None
+) -> Table[UnrecoveredRow]:
     """Build the table ``unrecovered``: one row per pod that is down, and one per workload with missing pods.
 
     ``since_s`` is when the replica went down or, if it never served, when its workload was created or scaled up. It is
     at least 0. Pass the table ``pods`` as *fates* if it is at hand.
     """
     if not (replicas := list(_find_down_replicas(timeline, reasons))):
-        return UNRECOVERED.table(())
+        return UNRECOVERED.build(())
     if fates is None:
         fates = pod_table(timeline, reasons, {replica.workload for replica in replicas})
-    down_since_s = {
-        (row["workload"], row["successor"] or row["pod"]): row["lost_s"]
-        for row in fates.rows()
-        if row["serving_s"] is None
-    }
-    for row in sorted(fates.rows(), key=lambda row: row["lost_s"]):
-        if row["serving_s"] is None and not row["successor"] and row["outcome"] != NO_LONGER_WANTED:
-            down_since_s.setdefault((row["workload"], ""), row["lost_s"])  # the key for pods that were never created
-    order, rows = [*filter(None, Cause), Cause.NONE], list[dict[str, Any]]()
+    failed = fates.records()
+    down_since_s = {(row.workload, row.successor or row.pod): row.lost_s for row in failed if row.serving_s is None}
+    for row in sorted(failed, key=lambda row: row.lost_s):
+        if row.serving_s is None and not row.successor and row.outcome != NO_LONGER_WANTED:
+            down_since_s.setdefault((row.workload, ""), row.lost_s)  # the key for pods that were never created
+    order, rows = [*filter(None, Cause), Cause.NONE], list[UnrecoveredRow]()
     named = {(replica.workload, replica.pod) for replica in replicas if replica.pod}
     unreplaced = Counter(
-        row["workload"]
-        for row in fates.rows()
-        if row["outcome"] in NOT_RECOVERED and (row["workload"], row["successor"] or row["pod"]) not in named
+        row.workload
+        for row in failed
+        if row.outcome in NOT_RECOVERED and (row.workload, row.successor or row.pod) not in named
     )
     for workload, kind, pod, pods, node, since_s, reason, remedy, has_answered in replicas:
         were_up = int(has_answered or (workload, pod) in down_since_s) if pod else min(pods, unreplaced[workload])
         rows.append(
-            {
-                "workload": workload,
-                "kind": kind,
-                "pod": pod,
-                "pods": pods,
-                "node": node,
-                "since_s": down_since_s.get((workload, pod), since_s),
-                "cause": reason.cause if reason else Cause.NONE,
-                "why": reason or "",
-                "remedy": remedy,
-                "never_up": pods - were_up,
-            }
+            UnrecoveredRow(
+                workload=workload,
+                kind=kind,
+                pod=pod,
+                pods=pods,
+                node=node,
+                since_s=down_since_s.get((workload, pod), since_s),
+                cause=reason.cause if reason else Cause.NONE,
+                why=reason or "",
+                remedy=remedy,
+                never_up=pods - were_up,
+            )
         )
-    rows.sort(key=lambda row: (order.index(row["cause"]), row["workload"], row["pod"]))
-    return UNRECOVERED.table(rows)
+    rows.sort(key=lambda row: (order.index(row.cause), row.workload, row.pod))
+    return UNRECOVERED.build(rows)
 
 
 def _find_down_replicas(timeline: Timeline, reasons: PodReasons) -> Iterator[DownReplica]:

@@ -3,18 +3,21 @@
 from collections import Counter, defaultdict
 from collections.abc import Mapping, Sequence
 from dataclasses import replace
-from typing import NamedTuple
+from typing import Annotated, NamedTuple
 
 import numpy as np
 from numpy.typing import NDArray
 
-from gxsim.kube.state import NO_OWNER, PENDING, UNKNOWN, ClusterState, pod_top_owners, pod_workload_key
+from gxsim.kube.scheduler.skews import measure_skews
+from gxsim.kube.state import NO_OWNER, PENDING, UNKNOWN, ClusterState, pod_top_owner, pod_top_owners, pod_workload_key
 from gxsim.kube.state.timeline import Timeline
 from gxsim.kube.state.workloads import Resize, Resized
-from gxsim.model.base.table import Column, Table, TableSchema
+from gxsim.model.base.table import Row, Table, TableSchema
 from gxsim.simulation.dependencies.endpoints import ServiceSeries, ready_series
+from gxsim.simulation.reasons import Cause, Reason
 from gxsim.simulation.results.rollouts import stuck_rollouts
 from gxsim.simulation.results.services import time_in_condition
+from gxsim.simulation.results.unrecovered import UnrecoveredRow
 from gxsim.util.kernels.intervals import at
 
 
@@ -71,51 +74,53 @@ KINDS_WITHOUT_REPLICAS = (
     "CronJob",
 )  # these have no replica count, so their active pods count as desired
 
-WORKLOADS = TableSchema(
-    "workloads",
-    "Desired, serving, Pending and missing pods of each workload",
-    (
-        Column("workload", str, "Namespace and name of the workload", "Workload"),
-        Column("kind", str, "Kind of the workload; Pod for a bare pod that is Pending at the end", "Kind"),
-        Column("desired", int, "Desired replicas; for DaemonSets and Jobs, the number of pods at the end", "Desired"),
-        Column("answering_start", int, "Pods that were Ready and serving at the start", "At start"),
-        Column("answering_end", int, "Pods that were Ready and serving at the end", "At end"),
-        Column("pending", int, "Unscheduled pods at the end", "Pending"),
-        Column("missing", int, "Desired pods that do not exist at the end", "Missing"),
-        Column("cause", str, "Most common cause among the pods that did not recover", "Cause"),
-        Column("why", str, "Explanation of the cause"),
-        Column("restarts", int, "Highest restart count of any of its pods during the run"),
-        Column("stuck_rollout", str, "Why its rollout is stuck at the end, if it is"),
-    ),
-)
-NODE_LOSSES = TableSchema(
-    "node_losses",
-    "Node failures, with the actual and detected times of failure and recovery",
-    (
-        Column("node", str, "Name of the node", "Node"),
-        Column("lost_s", float, "Time when the node failed or became unreachable", "Failed"),
-        Column("noticed_s", float, "Time when it was marked NotReady; empty if it never was", "Marked NotReady"),
-        Column("back_s", float, "Time when it recovered; empty if not during the run", "Recovered"),
-        Column(
-            "believed_back_s", float, "Time when it was marked Ready again; empty if not during the run", "Marked Ready"
-        ),
-    ),
-    given_by=("gxsim run", "gxsim lose"),
-)
+
+class WorkloadStatusRow(Row, frozen=True):
+    """Desired, serving, Pending and missing pods of each workload."""
+
+    workload: Annotated[str, "Namespace and name of the workload", "Workload"]
+    kind: Annotated[str, "Kind of the workload; Pod for a bare pod that is Pending at the end", "Kind"]
+    desired: Annotated[int, "Desired replicas; for DaemonSets and Jobs, the number of pods at the end", "Desired"]
+    answering_start: Annotated[int, "Pods that were Ready and serving at the start", "At start"]
+    answering_end: Annotated[int, "Pods that were Ready and serving at the end", "At end"]
+    pending: Annotated[int, "Unscheduled pods at the end", "Pending"]
+    missing: Annotated[int, "Desired pods that do not exist at the end", "Missing"]
+    cause: Annotated[Cause, "Most common cause among the pods that did not recover", "Cause"]
+    why: Annotated[Reason | str, "Explanation of the cause"]
+    restarts: Annotated[int, "Highest restart count of any of its pods during the run"]
+    stuck_rollout: Annotated[str, "Why its rollout is stuck at the end, if it is"]
 
 
-def workload_table(timeline: Timeline, unrecovered: Table) -> Table:
+WORKLOADS = TableSchema.of(WorkloadStatusRow, "workloads")
+
+
+class NodeLossRow(Row, frozen=True):
+    """Node failures, with the actual and detected times of failure and recovery."""
+
+    node: Annotated[str, "Name of the node", "Node"]
+    lost_s: Annotated[float, "Time when the node failed or became unreachable", "Failed"]
+    noticed_s: Annotated[float | None, "Time when it was marked NotReady; empty if it never was", "Marked NotReady"]
+    back_s: Annotated[float | None, "Time when it recovered; empty if not during the run", "Recovered"]
+    believed_back_s: Annotated[
+        float | None, "Time when it was marked Ready again; empty if not during the run", "Marked Ready"
+    ]
+
+
+NODE_LOSSES = TableSchema.of(NodeLossRow, "node_losses", given_by=("gxsim run", "gxsim lose"))
+
+
+def workload_table(timeline: Timeline, unrecovered: Table[UnrecoveredRow]) -> Table[WorkloadStatusRow]:
     """Build the table ``workloads``: each workload's desired, serving, Pending and missing pods.
 
     The cause is the most common one among its pods in *unrecovered*. A bare pod has a row only if it is Pending.
     """
     state = timeline.state
-    causes: dict[tuple[str, str], list[tuple[str, str]]] = defaultdict(list)
+    causes = defaultdict[tuple[str, str], list[tuple[Cause, Reason | str]]](list)
     uncreated: Counter[tuple[str, str]] = Counter()
-    for row in unrecovered.rows():
-        key = row["workload"], row["kind"]
-        causes[key] += [(row["cause"], row["why"])] * row["pods"]
-        uncreated[key] += 0 if row["pod"] else row["pods"]
+    for row in unrecovered.records():
+        key = row.workload, row.kind
+        causes[key] += [(row.cause, row.why)] * row.pods
+        uncreated[key] += 0 if row.pod else row.pods
     at_start, at_end = count_serving_by_owner(timeline)
     active, pending = _count_by_owner(state, state.pod_active, state.pod_active & (state.pod_node == PENDING))
     restarts, stuck = _max_restarts(timeline), stuck_rollouts(timeline)
@@ -128,27 +133,39 @@ def workload_table(timeline: Timeline, unrecovered: Table) -> Table:
         cause, why = _most_common_cause(causes[key])
         desired = active[index] if kind in KINDS_WITHOUT_REPLICAS else owner.replicas
         rows.append(
-            {
-                "workload": workload,
-                "kind": kind,
-                "desired": desired,
-                "answering_start": at_start[index],
-                "answering_end": at_end[index],
-                "pending": pending[index],
-                "missing": uncreated[key],
-                "cause": cause,
-                "why": why,
-                "restarts": restarts[index],
-                "stuck_rollout": stuck.get(index, ""),
-            }
+            WorkloadStatusRow(
+                workload=workload,
+                kind=kind,
+                desired=desired,
+                answering_start=at_start[index],
+                answering_end=at_end[index],
+                pending=pending[index],
+                missing=uncreated[key],
+                cause=cause,
+                why=why,
+                restarts=restarts[index],
+                stuck_rollout=stuck.get(index, ""),
+            )
         )
     for pod in np.flatnonzero(state.pod_active & (state.pod_node == PENDING) & (state.pod_owner == NO_OWNER)).tolist():
         workload = pod_workload_key(state, pod)
         cause, why = _most_common_cause(causes[workload, "Pod"])
-        counts = {"desired": 1, "answering_start": 0, "answering_end": 0, "pending": 1, "missing": 0}
-        reasons = {"cause": cause, "why": why, "stuck_rollout": ""}
-        rows.append({"workload": workload, "kind": "Pod", **counts, **reasons, "restarts": 0})
-    return WORKLOADS.table(rows)
+        rows.append(
+            WorkloadStatusRow(
+                workload=workload,
+                kind="Pod",
+                desired=1,
+                answering_start=0,
+                answering_end=0,
+                pending=1,
+                missing=0,
+                cause=cause,
+                why=why,
+                restarts=0,
+                stuck_rollout="",
+            )
+        )
+    return WORKLOADS.build(rows)
 
 
 def count_serving_by_owner(timeline: Timeline) -> list[list[int]]:
@@ -174,13 +191,13 @@ def _count_by_owner(state: ClusterState, *masks: NDArray[np.bool_]) -> list[list
     return [np.bincount(root[mask & (root != NO_OWNER)], minlength=len(state.owners)).tolist() for mask in masks]
 
 
-def _most_common_cause(causes: list[tuple[str, str]]) -> tuple[str, str]:
+def _most_common_cause(causes: list[tuple[Cause, Reason | str]]) -> tuple[Cause, Reason | str]:
     """Return the first (cause, explanation) pair with the most common cause; empty strings if there are none."""
     counts = Counter(category for category, _ in causes)
-    return max(causes, key=lambda cause: counts[cause[0]], default=("", ""))
+    return max(causes, key=lambda cause: counts[cause[0]], default=(Cause.NONE, ""))
 
 
-def node_failure_table(timeline: Timeline) -> Table:
+def node_failure_table(timeline: Timeline) -> Table[NodeLossRow]:
     """Build the table ``node_losses``, with the actual and detected failure and recovery times of each node failure."""
     state = timeline.state
     rows = []
@@ -198,12 +215,50 @@ def node_failure_table(timeline: Timeline) -> Table:
             ready_again_s = believed_s[(believed_s >= (back_s or np.inf)) & (believed != UNKNOWN)]
             believed_back_s = float(ready_again_s[0]) if len(ready_again_s) and noticed_s is not None else back_s
             rows.append(
-                {
-                    "node": state.nodes[index].name,
-                    "lost_s": float(lost_s),
-                    "noticed_s": noticed_s,
-                    "back_s": back_s,
-                    "believed_back_s": believed_back_s,
-                }
+                NodeLossRow(
+                    node=state.nodes[index].name,
+                    lost_s=float(lost_s),
+                    noticed_s=noticed_s,
+                    back_s=back_s,
+                    believed_back_s=believed_back_s,
+                )
             )
-    return NODE_LOSSES.table(rows)
+    return NODE_LOSSES.build(rows)
+
+
+class SkewRow(Row, frozen=True):
+    """Final skew of the topology spread constraints of workloads that rolled out during the run."""
+
+    workload: Annotated[str, "Namespace and name of the workload"]
+    topology_key: Annotated[str, "The node label that its pods are spread across"]
+    skew: Annotated[int, "Pods in the fullest domain minus those in the emptiest"]
+    max_skew: Annotated[int, "The maxSkew of the constraint"]
+
+
+SKEWS = TableSchema.of(SkewRow, "skews")
+
+
+def skew_table(timeline: Timeline) -> Table[SkewRow]:
+    """Tabulate the final topology spread skew of workloads that rolled out during the run.
+
+    Old pods count towards the skew while new ones are placed, so a rollout can leave a constraint violated.
+    """
+    state = timeline.state
+    initial_templates = set(state.pod_template[timeline.at("pod_exists", 0.0) > 0].tolist())
+    updated_pods = {
+        pod
+        for pod, template in enumerate(state.pod_template.tolist())
+        if template not in initial_templates
+        and (root := pod_top_owner(state, pod)) != NO_OWNER
+        and state.owners[root].revision > 1
+    }
+    return SKEWS.build(
+        SkewRow(
+            workload=pod_workload_key(state, pod),
+            topology_key=constraint.topology_key,
+            skew=int(skew),
+            max_skew=constraint.max_skew,
+        )
+        for pod, constraint, skew in (measure_skews(state) if updated_pods else ())
+        if pod in updated_pods
+    )

@@ -4,6 +4,7 @@ import math
 from collections import defaultdict
 from collections.abc import Iterable, Iterator
 from dataclasses import dataclass, replace
+from typing import Annotated
 
 import numpy as np
 
@@ -17,29 +18,33 @@ from gxsim.kube.kubelet.node_local_data import (
 )
 from gxsim.kube.state.lost_disks import DIRECTORY_LOST, LostDisks, Restore
 from gxsim.kube.state.timeline import Timeline
-from gxsim.model.base.table import Column, Table, TableSchema
+from gxsim.model.base.table import Row, Table, TableSchema
 from gxsim.model.catalogue.lookup import find_software
 from gxsim.model.catalogue.software import Category
 from gxsim.model.spec.model import Model
 from gxsim.simulation.storage.rpo_rto import Copy
 from gxsim.simulation.storage.surviving_copies import DataHolders, Member, Recovery
 
-DATA_RECOVERY = TableSchema(
-    "data_recovery",
-    "Each store that loses data in the run, or in lose if the failed nodes lose their disks. Times are the worst case",
-    (
-        Column("workload", str, "Namespace and name of the workload"),
-        Column("claims", str, "Its PVCs that lose their data"),
-        Column("copy", str, f"The copy that survives: {', '.join(Copy)}"),
-        Column("backup", str, "Name of the backup that is restored, or that is lost with the disk"),
-        Column("writes_lost_s", float, "RPO; inf if all data is lost, empty if unknown"),
-        Column("restore_s", float, "Time to copy the data onto a new disk; inf without a copy, empty if unknown"),
-        Column("outage_s", float, "RTO: a failover, or else the repair of the disk and the restore; empty if unknown"),
-        Column("lost_s", float, "When the data is lost; empty if that is only assumed"),
-        Column("restored_s", float, "When the data is back; empty: not within the run"),
-    ),
-    given_by=("gxsim run", "gxsim lose"),
-)
+
+class DataRecoveryRow(Row, frozen=True):
+    """Each store that loses data in the run, or in lose if the failed nodes lose their disks. Times are the worst
+    case.
+    """
+
+    workload: Annotated[str, "Namespace and name of the workload"]
+    claims: Annotated[str, "Its PVCs that lose their data"]
+    copy: Annotated[str, f"The copy that survives: {', '.join(Copy)}"]
+    backup: Annotated[str, "Name of the backup that is restored, or that is lost with the disk"]
+    writes_lost_s: Annotated[float | None, "RPO; inf if all data is lost, empty if unknown"]
+    restore_s: Annotated[float | None, "Time to copy the data onto a new disk; inf without a copy, empty if unknown"]
+    outage_s: Annotated[
+        float | None, "RTO: a failover, or else the repair of the disk and the restore; empty if unknown"
+    ]
+    lost_s: Annotated[float | None, "When the data is lost; empty if that is only assumed"]
+    restored_s: Annotated[float | None, "When the data is back; empty: not within the run"]
+
+
+DATA_RECOVERY = TableSchema.of(DataRecoveryRow, "data_recovery", given_by=("gxsim run", "gxsim lose"))
 
 
 @dataclass(frozen=True, slots=True)
@@ -131,20 +136,20 @@ def _find_cleared_s(timeline: Timeline, holders: DataHolders, member: Member, po
     return cleared_s
 
 
-def data_recovery_table(losses: Iterable[DataLoss]) -> Table:
+def data_recovery_table(losses: Iterable[DataLoss]) -> Table[DataRecoveryRow]:
     """Build the table ``data_recovery``."""
-    return DATA_RECOVERY.table(
-        {
-            "workload": loss.recovery.workload,
-            "claims": ", ".join(claim for member in loss.recovery.members for claim in member.claims),
-            "copy": str(loss.recovery.copy),
-            "backup": loss.recovery.backup,
-            "writes_lost_s": loss.recovery.lost_s,
-            "restore_s": loss.recovery.restore_s,
-            "outage_s": loss.recovery.outage_s,
-            "lost_s": loss.from_s if loss.from_s < math.inf else None,
-            "restored_s": loss.to_s if loss.to_s < math.inf else None,
-        }
+    return DATA_RECOVERY.build(
+        DataRecoveryRow(
+            workload=loss.recovery.workload,
+            claims=", ".join(claim for member in loss.recovery.members for claim in member.claims),
+            copy=str(loss.recovery.copy),
+            backup=loss.recovery.backup,
+            writes_lost_s=loss.recovery.lost_s,
+            restore_s=loss.recovery.restore_s,
+            outage_s=loss.recovery.outage_s,
+            lost_s=loss.from_s if loss.from_s < math.inf else None,
+            restored_s=loss.to_s if loss.to_s < math.inf else None,
+        )
         for loss in losses
     )
 

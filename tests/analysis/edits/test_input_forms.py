@@ -260,7 +260,7 @@ def test_an_operator_adds_the_same_instances_to_an_anonymised_snapshot(tmp_path)
     for path, rename in ((dump, str), (tmp_path / "shared.json", lambda name: find_pseudonym(name, words))):
         case = apply_changes(gxsim.load(path), {"changes": f"remedy=instances:{rename('pg')}/{rename('main')}"})
         lost = gxsim.lose(case, rename("a"), advise=False).lost
-        results.append((len(case.cluster.pods), [row["none_s"] for row in lost]))
+        results.append((len(case.cluster.pods), [row.none_s for row in lost]))
     (pods, downtimes_s), (anonymised_pods, anonymised_downtimes_s) = results
     assert anonymised_pods == pods == len(gxsim.load(dump).cluster.pods) + 2
     assert 30 < max(downtimes_s) < 120

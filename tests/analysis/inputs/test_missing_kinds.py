@@ -256,8 +256,8 @@ def test_a_local_volume_that_the_input_lacks_keeps_its_pod_on_the_node(tmp_path:
     path.write_text(path.read_text().replace('"rancher.io/local-path"', '"kubernetes.io/no-provisioner"'))
     known, answer = lose(TRUTH, NODE, advise=False), lose(path, NODE, advise=False)
     assert missing_kinds(answer.beginning) == {"PersistentVolume"}
-    assert [(row["service"], row["why"]) for row in answer.lost] == [(row["service"], row["why"]) for row in known.lost]
-    assert any(row["why"] == f"its only volume is on {NODE}" for row in answer.lost)
+    assert [(row.service, str(row.why)) for row in answer.lost] == [(row.service, str(row.why)) for row in known.lost]
+    assert any(str(row.why) == f"its only volume is on {NODE}" for row in answer.lost)
 
 
 LATER = {"type": "Seen", "status": "True", "lastTransitionTime": "2030-01-01T00:00:00Z"}

@@ -347,7 +347,7 @@ def test_a_manifest_that_replaces_all_pods_of_a_namespace_leaves_its_services_kn
     files[0].write_text(json.dumps({"apiVersion": "v1", "kind": "List", "items": items}))
     files[1].write_text(json.dumps(web_deployment(NEW, replicas=1)))
     (on,) = [row["node"] for row in gxsim.place(files).pods().rows() if row["pod"].startswith("shop/")]
-    assert [row["service"] for row in gxsim.lose(files, on, duration_s=600).lost] == ["shop/web"]
+    assert [row.service for row in gxsim.lose(files, on, duration_s=600).lost] == ["shop/web"]
 
 
 def stored(kind: str, name: str, **fields: object) -> dict:

@@ -70,7 +70,7 @@ def test_what_keeps_its_majority_or_needs_none_is_no_outage(tmp_path: Path, stor
 
 def test_a_store_without_a_member_is_named_once(tmp_path: Path) -> None:
     answer = gxsim.lose(write(tmp_path, store(ETCD, [1, 1, 1])), "node-1")
-    assert [row["service"] for row in answer.lost] == ["shop/db"]
+    assert [row.service for row in answer.lost] == ["shop/db"]
     assert not any(answer.lost_majorities.columns["fewest_ready"])
 
 

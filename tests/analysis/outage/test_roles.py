@@ -51,15 +51,15 @@ def test_a_drained_primary_is_labelled_again_where_it_starts(tmp_path: Path, kin
 def test_a_primary_is_back_with_its_node_or_where_its_pod_is_made_anew(tmp_path: Path, kind: str) -> None:
     path = written(tmp_path, *WORKLOADS[kind])
     [lost] = gxsim.lose(path, "node-0", duration_s=3600).lost
-    assert lost["none_s"] == pytest.approx(335 if kind == "Deployment" else 3600, abs=60)
-    assert lost["none_to_s"] is not None
-    assert lost["why"].startswith("its only pod runs on node-0")  # the workload has another replica
-    assert lost["why"].endswith(f"; {HINT}")
+    assert lost.none_s == pytest.approx(335 if kind == "Deployment" else 3600, abs=60)
+    assert lost.none_to_s is not None
+    assert str(lost.why).startswith("its only pod runs on node-0")  # the workload has another replica
+    assert str(lost.why).endswith(f"; {HINT}")
 
 
 def test_only_a_pod_that_is_left_may_take_the_role(tmp_path: Path) -> None:
     [lost] = gxsim.lose(written(tmp_path, stateful_database(2)), ["node-0", "node-1"], duration_s=3600).lost
-    assert HINT not in lost["why"]
+    assert HINT not in str(lost.why)
 
 
 @pytest.mark.parametrize(
@@ -81,15 +81,15 @@ def test_a_service_of_one_pod_by_its_name_has_no_role(tmp_path: Path) -> None:
     objects[1]["metadata"]["labels"] |= name
     objects[-1]["spec"]["selector"] = name
     [lost] = gxsim.lose(written(tmp_path, objects), "node-0", duration_s=3600).lost
-    assert HINT not in lost["why"]
+    assert HINT not in str(lost.why)
 
 
 def test_a_label_whose_value_was_overwritten_is_a_role(tmp_path: Path) -> None:
     objects = stateful_database(2)
     objects[0]["spec"]["template"]["metadata"] = {"labels": STATEFUL | {"db-role": "candidate"}}
     [lost] = gxsim.lose(written(tmp_path, objects), "node-0", duration_s=3600, advise=False).lost
-    assert lost["why"].endswith(f"; {HINT}")
-    assert lost["none_to_s"] is not None  # the recreated pod gets its role back
+    assert str(lost.why).endswith(f"; {HINT}")
+    assert lost.none_to_s is not None  # the recreated pod gets its role back
 
 
 @pytest.mark.slow
@@ -101,4 +101,4 @@ def test_the_label_of_an_older_revision_is_no_role(tmp_path: Path) -> None:
     for pod in (obj for obj in objects if obj["kind"] == "Pod"):
         pod["metadata"]["labels"]["controller-revision-hash"] = "db-old"
     [lost] = gxsim.lose(written(tmp_path, objects), "node-0", duration_s=3600, advise=False).lost
-    assert HINT not in lost["why"]
+    assert HINT not in str(lost.why)

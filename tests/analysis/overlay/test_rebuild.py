@@ -103,7 +103,7 @@ def left_out(case: Case) -> list[tuple[str, str]]:
 def test_a_claim_stays_on_its_volume(snapshot: Path) -> None:
     alone, applied = (gxsim.lose(files, "a", duration_s=7200).lost for files in ([snapshot], beside(snapshot, CLAIM)))
     (row,) = applied
-    assert "volume" in row["why"]
+    assert "volume" in str(row.why)
     assert [row] == list(alone)
 
 

@@ -45,10 +45,10 @@ def write_scenario(folder, **spec):
 def test_square_wave_gives_the_node_hours_of_arithmetic(tmp_path, objects, extra_minutes):
     result = replay(write_input(tmp_path, objects, square_wave()))
     totals = result.totals
-    assert totals["node_hours"] == peak_node_hours(extra_minutes)
-    assert totals["cost"] == pytest.approx(totals["node_hours"] * PRICE_PER_HOUR, abs=0.01)
-    assert totals["cost_per_month"] == pytest.approx(totals["cost"] * 730 / 24, rel=0.001)
-    assert (totals["min_nodes"], totals["max_nodes"], totals["overload_minutes"]) == (2, 4, 0)
+    assert totals.node_hours == peak_node_hours(extra_minutes)
+    assert totals.cost == pytest.approx(totals.node_hours * PRICE_PER_HOUR, abs=0.01)
+    assert totals.cost_per_month == pytest.approx(totals.cost * 730 / 24, rel=0.001)
+    assert (totals.min_nodes, totals.max_nodes, totals.overload_minutes) == (2, 4, 0)
     assert len(result.tables["fixes"]) == 0
     assert result.verdict is Verdict.OK
 
@@ -59,7 +59,7 @@ def test_square_wave_gives_the_node_hours_of_arithmetic(tmp_path, objects, extra
 )
 def test_node_budgets_keep_nodes(tmp_path, budget, peak_hours):
     result = replay(write_input(tmp_path, karpenter_cluster(disruption={"budgets": [budget]}), square_wave()))
-    assert result.totals["node_hours"] == pytest.approx(48 + 2 * peak_hours, abs=0.2)
+    assert result.totals.node_hours == pytest.approx(48 + 2 * peak_hours, abs=0.2)
 
 
 @pytest.mark.slow
@@ -75,7 +75,7 @@ def test_pool_limit_is_named(tmp_path):
 @pytest.mark.slow
 def test_max_replicas_is_named_although_the_peak_is_over(tmp_path):
     result = replay(write_input(tmp_path, karpenter_cluster(max_replicas=3), square_wave(high=15)))
-    assert result.totals["overload_minutes"] == 120
+    assert result.totals.overload_minutes == 120
     assert result.impacts[0].payload.overload.cause.bottleneck == "maxReplicas"
 
 
@@ -87,7 +87,7 @@ def half_empty_cluster(*extra, types=("m5.xlarge",)):
 
 def test_eviction_of_a_single_replica_is_an_outage(tmp_path):
     result = replay(write_input(tmp_path, half_empty_cluster(), square_wave(low=0.2, hours=1)))
-    assert (result.totals["evictions"], result.totals["min_nodes"]) == (1, 1)
+    assert (result.totals.evictions, result.totals.min_nodes) == (1, 1)
     assert {impact.effect for impact in result.impacts} == {Effect.DOWN, Effect.EVICTED}
     assert result.verdict is Verdict.OUTAGE
 
@@ -95,15 +95,15 @@ def test_eviction_of_a_single_replica_is_an_outage(tmp_path):
 def test_pdb_keeps_nodes(tmp_path):
     pdb = resource("PodDisruptionBudget", "shop/all", "policy/v1", spec={"maxUnavailable": 0, "selector": {}})
     result = replay(write_input(tmp_path, half_empty_cluster(pdb), square_wave(low=0.2, hours=1)))
-    assert (result.totals["evictions"], result.totals["node_hours"]) == (0, 2)
-    assert result.totals["cost_per_month"] is None  # An hour says nothing about a month.
+    assert (result.totals.evictions, result.totals.node_hours) == (0, 2)
+    assert result.totals.cost_per_month is None  # An hour says nothing about a month.
 
 
 def test_karpenter_replaces_a_node_with_a_cheaper_one(tmp_path):
     objects = half_empty_cluster(types=("m5.large", "m5.xlarge"))
     result = replay(write_input(tmp_path, objects, square_wave(low=0.2, hours=1)))
     assert result.tables["history"].columns["cost_per_hour"][-1] == pytest.approx(PRICE_PER_HOUR / 2)
-    assert result.totals["pending_minutes"] == 0
+    assert result.totals.pending_minutes == 0
 
 
 @pytest.mark.slow
@@ -112,14 +112,14 @@ def test_gap_holds_the_load_and_is_reported(tmp_path):
     result = replay(write_input(tmp_path, node_group_cluster(), usage))
     (gap,) = result.tables["usage_gaps"].rows()
     assert (gap["time"], gap["duration_s"]) == ("2026-01-05 10:30:00", 3600)
-    assert result.totals["node_hours"] == peak_node_hours(10)
+    assert result.totals.node_hours == peak_node_hours(10)
     assert result.verdict is Verdict.UNKNOWN
 
 
 @pytest.mark.slow
 def test_series_that_starts_at_zero_can_overload(tmp_path):
     result = replay(write_input(tmp_path, karpenter_cluster(max_replicas=2), square_wave(low=0, high=9)))
-    assert result.totals["overload_minutes"] == 120
+    assert result.totals.overload_minutes == 120
 
 
 def test_single_sample_is_an_error(tmp_path):
@@ -131,7 +131,7 @@ def test_scenario_adds_faults_and_expectations(tmp_path):
     fault = {"kind": "NodeChaos", "action": "node-stop", "selector": {"nodes": ["n1"]}, "at": "1h"}
     scenario = write_scenario(tmp_path, horizon="3h", faults=[fault], expect=["node_hours < 1", "cost < 100"])
     result = replay([*write_input(tmp_path, karpenter_cluster(max_replicas=2), square_wave(low=4.5)), scenario])
-    assert (result.totals["hours"], result.verdict) == (3, Verdict.DEGRADED)
+    assert (result.totals.hours, result.verdict) == (3, Verdict.DEGRADED)
     assert [verdict.holds for verdict in result.verdicts] == [False, True]
 
 

@@ -101,7 +101,7 @@ def test_replay_equals_one_without_shortcuts(tmp_path, monkeypatch, seed):
     monkeypatch.setattr(hpa.HorizontalAutoscaler, "keep_for_new_nodes", lambda *_: None)
     monkeypatch.setattr(hpa.HorizontalAutoscaler, "due", lambda self, _, now: self._find_next_sync_s(now))
     plain = replay(inputs, seed=seed)
-    assert quick.totals["evictions"] > 0
-    assert quick.totals["max_nodes"] > 8
+    assert quick.totals.evictions > 0
+    assert quick.totals.max_nodes > 8
     for name, table in plain.tables.items():
         assert quick.tables[name].columns == table.columns

@@ -41,18 +41,18 @@ def declared(driver: str, **spec: Any) -> Object:
 )
 def test_a_lost_node_keeps_the_volumes_that_are_attached_to_it(tmp_path: Path, source: Object, none_s: float) -> None:
     """Its pod stays Terminating, so its volume is still wanted there: DetermineVolumeAction."""
-    assert [row["none_s"] for row in lose(tmp_path, snapshot(source)).lost] == [none_s]
+    assert [row.none_s for row in lose(tmp_path, snapshot(source)).lost] == [none_s]
 
 
 @pytest.mark.parametrize(("spec", "none_s"), [({}, AWAY_S), ({"attachRequired": False}, MOVED_S)])
 def test_the_csi_driver_object_says_whether_a_driver_attaches(tmp_path: Path, spec: Object, none_s: float) -> None:
     answer = lose(tmp_path, snapshot(csi("csi.example.com"), declared("csi.example.com", **spec)))
-    assert [row["none_s"] for row in answer.lost] == [none_s]
+    assert [row.none_s for row in answer.lost] == [none_s]
 
 
 def test_the_reason_of_the_outage_is_the_attached_volume(tmp_path: Path) -> None:
     (row,) = lose(tmp_path, snapshot(csi("ebs.csi.aws.com"))).lost
-    assert row["why"] == Like("... on a; its volume stays attached...")
+    assert str(row.why) == Like("... on a; its volume stays attached...")
 
 
 def test_pods_that_stay_away_for_several_reasons_have_each_its_own(tmp_path: Path) -> None:
@@ -66,7 +66,7 @@ def test_pods_that_stay_away_for_several_reasons_have_each_its_own(tmp_path: Pat
     path = tmp_path / "cluster.json"
     path.write_text(json.dumps({**objects, "items": [*objects["items"], bare]}))
     (row,) = gxsim.lose(path, ["a", "b"], duration_s=HOURS_S).lost
-    assert row["why"] == Like("...db: its volume stays attached...; extra: no controller...")
+    assert str(row.why) == Like("...db: its volume stays attached...; extra: no controller...")
 
 
 @pytest.mark.slow
@@ -74,7 +74,7 @@ def test_an_answer_that_rests_on_an_unknown_driver_says_so(tmp_path: Path) -> No
     def assumed(objects: Object, lost: str = "a") -> tuple[bool, bool]:
         answer = lose(tmp_path, objects, lost)
         notes = [note for note in answer.beginning.notes if note.subject == "CSIDriver csi.example.com"]
-        return any("assumed" in row["why"] for row in answer.lost), bool(notes)
+        return any("assumed" in str(row.why) for row in answer.lost), bool(notes)
 
     unknown = csi("csi.example.com")
     assert assumed(snapshot(unknown)) == (True, True)
@@ -86,7 +86,7 @@ def test_an_answer_that_rests_on_an_unknown_driver_says_so(tmp_path: Path) -> No
 @pytest.mark.parametrize(("mode", "none_s"), [("ReadWriteOnce", AWAY_S), ("ReadWriteMany", MOVED_S)])
 def test_only_a_volume_for_one_node_is_refused_to_another(tmp_path: Path, mode: str, none_s: float) -> None:
     answer = lose(tmp_path, snapshot(csi("driver.longhorn.io"), pods=("a", "a"), mode=mode))
-    assert [row["none_s"] for row in answer.lost] == [none_s]
+    assert [row.none_s for row in answer.lost] == [none_s]
 
 
 def test_a_volume_for_many_nodes_is_attached_to_each_and_leaves_them_one_by_one(tmp_path: Path) -> None:
@@ -111,7 +111,7 @@ def test_a_pod_that_waits_for_the_volume_of_another_starts_when_it_is_free(tmp_p
     path = tmp_path / "cluster.json"
     path.write_text(json.dumps(objects))
     (row,) = gxsim.lose(path, "a", duration_s=600).lost
-    assert row["none_s"] == pytest.approx(600, abs=60)
+    assert row.none_s == pytest.approx(600, abs=60)
 
 
 def test_a_disk_that_the_input_lacks_stays_in_the_zone_of_its_pod(tmp_path: Path) -> None:

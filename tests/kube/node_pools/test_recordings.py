@@ -40,7 +40,7 @@ def price(types):
 def predict(kind, action):
     if kind == "replay":
         totals = replay(["before.json", "usage.csv"]).totals
-        return totals["min_nodes"], totals["cost"], totals["evictions"]
+        return totals.min_nodes, totals.cost, totals.evictions
     if kind == "down":
         *_, settled = gxsim.whatif("before.json").cost.rows()
         return settled["nodes"], settled["cost_per_month"] / 730

@@ -48,8 +48,8 @@ def snapshot(tmp_path: Path) -> Path:
 @pytest.mark.slow
 def test_such_a_pod_waits_for_its_node(snapshot: Path) -> None:
     (row,) = gxsim.lose(snapshot, "node-1", duration_s=3600.0).lost
-    assert row["none_s"] == pytest.approx(3600.0, abs=10.0)
-    assert row["why"] == Like("...node-1...nodeName...")
+    assert row.none_s == pytest.approx(3600.0, abs=10.0)
+    assert str(row.why) == Like("...node-1...nodeName...")
 
 
 def test_a_drain_starts_it_on_the_same_node_again(snapshot: Path) -> None:

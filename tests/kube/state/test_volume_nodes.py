@@ -58,7 +58,7 @@ def test_a_network_disk_is_in_its_zone_also_where_that_has_one_node(
     case = cluster(tmp_path, source, key, value)
     answer = gxsim.lose(case, "a", duration_s=3600)
     (obstacle,) = drained(case, "a").obstacles.rows()
-    assert (answer.lost[0]["why"], obstacle["cause"]) == expected
+    assert (str(answer.lost[0].why), obstacle["cause"]) == expected
     assert answer.volumes.columns["claim"] == (["shop/data"] if expected is ON_NODE else [])
 
 

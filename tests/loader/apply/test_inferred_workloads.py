@@ -242,7 +242,7 @@ def test_claims_tell_of_the_provisioner_where_volumes_and_classes_lack(tmp_path:
     file = tmp_path / "cluster.json"
     file.write_text(json.dumps([node("a"), node("b"), one, claim, service]))
     (row,) = gxsim.lose(file, "a", duration_s=7200).lost
-    assert row["why"] == Like("... on a; its volume stays attached...")
+    assert str(row.why) == Like("... on a; its volume stays attached...")
 
 
 def test_what_admission_adds_to_pods_is_no_change(snapshot: Path) -> None:

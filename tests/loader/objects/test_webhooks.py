@@ -43,14 +43,14 @@ def refused(answer: LossAnswer) -> dict[str, float | None]:
 def test_a_webhook_that_matches_its_own_pods_locks_itself_out(tmp_path: Path, kind: str) -> None:
     answer = gxsim.lose(written(tmp_path, configuration(kind)), "node-1")
     assert refused(answer) == {"shop/cart": None, "shop/gate": None, "shop/web": None}
-    assert {row["service"]: row["none_to_s"] for row in answer.lost} == {"shop/cart": None, "shop/gate": None}
-    assert all(row["why"] == REFUSES for row in answer.lost)
+    assert {row.service: row.none_to_s for row in answer.lost} == {"shop/cart": None, "shop/gate": None}
+    assert all(str(row.why) == REFUSES for row in answer.lost)
     assert answer.not_restartable.columns["workload"] == ["shop/gate"]
 
 
 def test_controllers_try_again_once_the_webhook_is_back(tmp_path: Path) -> None:
     answer = gxsim.lose(written(tmp_path, configuration(objectSelector=NOT_ITSELF)), "node-1")
-    back_s = {row["service"]: row["none_to_s"] for row in answer.lost}
+    back_s = {row.service: row.none_to_s for row in answer.lost}
     assert refused(answer).keys() == {"shop/cart", "shop/web"}
     assert back_s["shop/gate"] <= refused(answer)["shop/cart"] < back_s["shop/cart"] < back_s["shop/gate"] + 60
 

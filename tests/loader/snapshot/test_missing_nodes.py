@@ -28,7 +28,7 @@ def test_deleted_nodes_do_not_hide_node_failures(tmp_path: Path, missing: str, s
     paths = export(tmp_path, missing, separate=separate)
     assert "a" in gxsim.check(paths).single_points.columns["object"]
     loss = gxsim.lose(paths, "a", advise=False)
-    assert [row["service"] for row in loss.lost] == ["shop/cart"]
+    assert [row.service for row in loss.lost] == ["shop/cart"]
     assert any("pods on x" in note.subject for note in loss.notes)
     assert {"debug", "agent-3"}.isdisjoint(loss.state.pod_names)
 

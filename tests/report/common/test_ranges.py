@@ -6,6 +6,7 @@ import pytest
 
 from gxsim.report.common.ranges import format_uptime, span
 from gxsim.simulation.results import ranges as metrics
+from tests.support.range_rows import range_row
 
 
 @pytest.mark.parametrize(
@@ -19,11 +20,11 @@ from gxsim.simulation.results import ranges as metrics
     ],
 )
 def test_a_range_has_the_unit_of_its_metric(measure, unit, low, high, text):
-    assert span({"measure": measure, "unit": unit, "low": low, "high": high}) == text
+    assert span(range_row(measure, unit, low, high)) == text
 
 
 def test_only_downtime_is_called_permanent():
-    assert "permanent" not in span({"measure": metrics.BACK, "unit": "duration", "low": 30.0, "high": inf})
+    assert "permanent" not in span(range_row(metrics.BACK, "duration", 30.0, inf))
 
 
 @pytest.mark.parametrize(

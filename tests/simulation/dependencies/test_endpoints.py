@@ -150,7 +150,7 @@ def test_a_service_is_known_to_have_no_endpoints_where_others_are_in_the_input()
 def test_the_only_endpoint_is_away_until_its_pod_is_back(tmp_path: Path) -> None:
     answer = lose(tmp_path, "node-0", endpoints({"ip": "10.1.0.0", "targetRef": pod("db-0")}))
     assert none_s(answer) == {"shop/db": pytest.approx(3600, abs=60)}
-    assert answer.lost[0]["why"] == Like("...endpoints ... another pod...")
+    assert str(answer.lost[0].why) == Like("...endpoints ... another pod...")
     assert not answer.lost_workloads
     assert not none_s(lose(tmp_path, "node-1", endpoints({"ip": "10.1.0.0", "targetRef": pod("db-0")})))
 
@@ -171,7 +171,7 @@ def test_a_written_endpoint_answers_when_its_program_has_started_up(tmp_path: Pa
 
 def test_no_pod_that_fails_as_well_could_take_over(tmp_path: Path) -> None:
     answer = lose(tmp_path, "sts/db", endpoints({"ip": "10.1.0.0"}))
-    assert [row["why"] for row in answer.lost] == ["all its pods fail"]
+    assert [str(row.why) for row in answer.lost] == ["all its pods fail"]
 
 
 def test_the_leader_of_a_deployment_is_back_with_the_pod_that_takes_its_place(tmp_path: Path) -> None:

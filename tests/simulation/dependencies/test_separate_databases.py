@@ -18,7 +18,7 @@ ONE_POD = "selector: {statefulset.kubernetes.io/pod-name: db-0}"
 def test_the_loss_of_one_of_them_is_an_outage(tmp_path):
     answer = gxsim.lose(files(tmp_path), "b", duration_s="1h")
     assert answer.is_outage
-    assert "default/db" in {outage.name for outage in answer.outages} - {row["service"] for row in answer.lost}
+    assert "default/db" in {outage.name for outage in answer.outages} - {row.service for row in answer.lost}
     assert [(split.service, len(split.pods)) for split in answer.beginning.separate_databases] == [("default/db", 3)]
     service = next(row for row in answer.failing_objects.rows() if row["kind"] == "Service")
     assert (service["object"], service["state"], service["first_cause"]) == ("default/db", "fails", "Node/b")

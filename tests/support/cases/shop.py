@@ -96,7 +96,7 @@ SHOP = (
 
 
 def none_s(answer: LossAnswer) -> dict[str, float]:
-    return {row["service"]: row["none_s"] for row in answer.lost}
+    return {row.service: row.none_s for row in answer.lost}
 
 
 TYPED = ", node.kubernetes.io/instance-type: m5.xlarge}"

@@ -22,8 +22,8 @@ def test_the_ranges_are_those_of_single_runs_with_their_seeds(tmp_path: Path, mo
     case = small_world(tmp_path, loss=("two", "100s", "200s"))
     answer = paths(case, seed=1, runs=2)
     ranges, singles = index_ranges(answer.tables["ranges"]), [path_metrics(paths(case, seed=n).tables) for n in (1, 2)]
-    assert ranges["Phase", "undetected", "lasts"]["low"] < ranges["Phase", "undetected", "lasts"]["high"]
+    assert ranges["Phase", "undetected", "lasts"].low < ranges["Phase", "undetected", "lasts"].high
     for figure in singles[0].keys() & singles[1].keys():
-        assert [ranges[figure[:3]][end] for end in ("low", "high")] == sorted(one[figure] for one in singles)
+        assert [ranges[figure[:3]].low, ranges[figure[:3]].high] == sorted(one[figure] for one in singles)
     assert answer.beginning is not None
     assert answer.beginning.one_run is None

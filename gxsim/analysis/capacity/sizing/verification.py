@@ -39,6 +39,7 @@ from gxsim.model.base.object_ref import ObjectRef
 from gxsim.model.base.table import Column, Table, TableSchema
 from gxsim.model.spec.suite import Disruption
 from gxsim.simulation.results.overloads import Bottleneck, Shortage
+from gxsim.simulation.results.replay import USAGE_GAPS
 from gxsim.util.units import counted, human_duration, listed
 lazy from gxsim.analysis.targets.assessment import judge_disks, needs_run
 
@@ -294,7 +295,7 @@ class CheckedCluster:
         case = replace(self.case, scenario=replace(self.case.scenario, faults=(), expect=()))
         result = replay(prepare_replay(case, self._period))
         check = Check(Situation.REPLAY, [*_find_violations(Situation.REPLAY, self.judge.judge(result.impacts, None))])
-        if workloads := sorted({gap["workload"] for gap in result.tables["usage_gaps"].rows()}):
+        if workloads := sorted({gap.workload for gap in USAGE_GAPS.read(result.tables)}):
             return check._replace(doubt=CheckDoubt.USAGE_GAPS, doubted=workloads)
         replicas = {workload.full_key: workload.replicas for workload in case.cluster.workloads}
         growable = {hpa.key for hpa in case.cluster.autoscalers if replicas.get(hpa.target, 0) < hpa.max_replicas}

@@ -35,7 +35,7 @@ from gxsim.model.base.table import Column, Table, TableSchema
 from gxsim.model.k8s.pod import BACK_OFF
 from gxsim.simulation.bootstrap.snapshot import has_no_status, is_crash_looping
 from gxsim.simulation.reasons import Reason
-from gxsim.simulation.results.node_pools import NEW_NODES, new_node_rows, refusal_table
+from gxsim.simulation.results.node_pools import NEW_NODES, NewNodeRow, PoolRefusalRow, new_node_rows, refusal_table
 
 NOT_READY = "NotReady"  # the status gives no reason
 EXPLAIN = TableSchema(
@@ -71,8 +71,8 @@ class Explained(CommandResult):
     message: str
     nodes: Table
     beginning: InputSummary
-    new_nodes: Table | None = None
-    pool_refusals: Table | None = None
+    new_nodes: Table[NewNodeRow] | None = None
+    pool_refusals: Table[PoolRefusalRow] | None = None
     fix: Proposal | None = None  # if no node fits
     unready_reason: str = ""
     unready_cause: Reason | None = None  # what lies behind that status, if the snapshot shows it
@@ -199,7 +199,9 @@ def _find_unready_reasons(state: ClusterState, pods: Sequence[int]) -> dict[int,
     return reasons
 
 
-def _ask_pools(placed: Placed, pod: int, named_pods: Sequence[int]) -> tuple[Table | None, Table | None]:
+def _ask_pools(
+    placed: Placed, pod: int, named_pods: Sequence[int]
+) -> tuple[Table[NewNodeRow] | None, Table[PoolRefusalRow] | None]:
     """Return the table ``new_nodes`` for *pod*, and ``pool_refusals`` for the *named_pods*, which include it.
 
     They compete with the other Pending pods.
@@ -215,7 +217,7 @@ def _ask_pools(placed: Placed, pod: int, named_pods: Sequence[int]) -> tuple[Tab
         if pod in node.pods
     ]
     refusals = {named: plan.refusals[named] for named in named_pods if named in plan.refusals}
-    return NEW_NODES.table(new_node_rows(state)), refusal_table(state, refusals)
+    return NEW_NODES.build(new_node_rows(state)), refusal_table(state, refusals)
 
 
 def _build_explain_table(state: ClusterState, framework: Framework, pod: int, only_node: int | None) -> Table:

@@ -1,6 +1,6 @@
 """Trace the failure of a Service, workload, request path or channel at one moment to its root cause."""
 
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 from itertools import zip_longest
 from typing import Any
@@ -39,8 +39,8 @@ from gxsim.simulation.dependencies.propagation import STATES
 from gxsim.simulation.dependencies.quorum_stores import removed_member_notes
 from gxsim.simulation.dependencies.root_cause import CausalStep, RootCauseFinder
 from gxsim.simulation.reasons import Reason, ReasonCode
-from gxsim.simulation.results.health import health_table
-from gxsim.simulation.results.unrecovered import UNRECOVERED
+from gxsim.simulation.results.health import HealthRow, health_table
+from gxsim.simulation.results.unrecovered import UnrecoveredRow
 from gxsim.util.units import human_duration, parse_time_of_day_s
 
 DAY_S = 86_400.0
@@ -80,8 +80,8 @@ class ExplainedFailure(CommandResult):
     at_s: float
     clock_s: float
     causes: Table
-    intervals: Table
-    pods: Table
+    intervals: Table[HealthRow]
+    pods: Table[UnrecoveredRow]
     fixes: Table
     beginning: InputSummary
     unknown: tuple[str, ...] = ()
@@ -135,7 +135,7 @@ def explain_failure(case: Case, name: str, at: str | float = "") -> ExplainedFai
         simulate_failures(start, (), [RunSpec(faults=scenario.faults, horizon_s=at_s + JUST_AFTER_S)], every_job=True)
     ).timeline
     unrecovered = unrecovered_with_fixes(RunTables(case, timeline_until)["unrecovered"], timeline_until.state, case)
-    pods = [row for row in unrecovered.typed_rows() if row["workload"] in workloads]
+    pods = unrecovered.keep(lambda row: row.workload in workloads)
     assumed = removed_member_notes(timeline.state, case.model)
     beginning = summarise_input(case, start.state).with_notes(assumed).with_dependencies(health.graph)
     needed = health.graph.serving_closure(vertex)
@@ -146,17 +146,17 @@ def explain_failure(case: Case, name: str, at: str | float = "") -> ExplainedFai
         state=STATES[int(health.status(vertex).at(at_s))],
         at_s=at_s,
         clock_s=scenario.clock_s,
-        causes=CAUSES.table(_build_cause_rows(health, chain, at_s, pods)),
+        causes=CAUSES.table(_build_cause_rows(health, chain, at_s, pods.records())),
         intervals=health_table(health, [vertex]),
-        pods=UNRECOVERED.table(pods),
-        fixes=tabulate_fixes([*advise_on_unavailable(UNRECOVERED.table(pods)), *list_gap_needs(beginning)]),
+        pods=pods,
+        fixes=tabulate_fixes([*advise_on_unavailable(pods), *list_gap_needs(beginning)]),
         beginning=beginning,
         unknown=tuple(other.key for other in needed if health.graph.known.get(other) == UNKNOWN),
     )
 
 
 def _build_cause_rows(
-    health: Health, chain: Sequence[CausalStep], at_s: float, pods: Sequence[Mapping[str, Any]]
+    health: Health, chain: Sequence[CausalStep], at_s: float, pods: Sequence[UnrecoveredRow]
 ) -> Iterator[dict[str, Any]]:
     """Yield a ``CAUSES`` row for each step of *chain*, as of *at_s*. *pods* are the pods that are not serving then.
 
@@ -168,7 +168,7 @@ def _build_cause_rows(
         if end_s is None and next_end_s is not None:
             workloads = {health.intrinsic.pod_workloads[pod].key for pod in health.intrinsic.pods(step.vertex)}
             reason = _with_current_cause(
-                reason, summarise_unready_pods(row for row in pods if row["workload"] in workloads)
+                reason, summarise_unready_pods(row for row in pods if row.workload in workloads)
             )
         why, state = reason.text(past=end_s is not None), STATES[step.state]
         yield {

@@ -2,6 +2,7 @@
 
 from collections import defaultdict
 from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import replace
 from typing import Any
 
 from gxsim.analysis.base.fix_table import list_finding_fixes, list_fixes, select_fixes
@@ -19,8 +20,8 @@ from gxsim.report.failures.mechanisms import describe_reason
 from gxsim.report.sections.node_pools import describe_pool_response, describe_refusal, pool_grids
 from gxsim.report.text.formatting import counted, time_of_day
 from gxsim.report.text.grid import Cell, Grid, Heading, headings, row
+from gxsim.report.text.table_drawing import draw_table
 from gxsim.simulation.reasons.causes import format_cause
-from gxsim.simulation.results.health import HEALTH
 from gxsim.util.sentences import join_sentences
 
 Row = Mapping[str, Any]
@@ -70,7 +71,7 @@ def _scheduling_headline(result: Explained, nodes: Sequence[Row]) -> str:
     if result.unready_reason == NOT_SCHEDULED:
         return f"{result.pod} is Pending: the scheduler is down."
     if result.new_nodes and not result.runs_on:
-        return f"{result.pod} is Pending until pool {result.new_nodes.columns['pool'][0]} adds a node."
+        return f"{result.pod} is Pending until pool {result.new_nodes.records()[0].pool} adds a node."
     if not result.runs_on:
         return f"{result.pod} is Pending{', but would fit now' if result.chosen else ': no node fits'}."
     verb = "is placed" if result.beginning.lacks_pods or not result.beginning.running else "runs"
@@ -102,11 +103,11 @@ def _list_refusals(result: Explained) -> Iterator[str]:
     """Yield the scheduler's message if no node fits, and why pools add no node for the pod or for other replicas."""
     if not result.chosen:
         yield f"The scheduler reports: {result.message}"
-    if refusals := result.pool_refusals:
-        first = next(refusals.rows())
-        subject = f"{counted(first['pods'], 'other pod' if result.new_nodes else 'pod')} of {first['workload']}"
-        reasons = "; ".join([*dict.fromkeys(refusals.columns["why"])][: 1 if result.new_nodes else MAX_POOLS])
-        yield describe_refusal(subject, first["pods"], reasons, is_unknown=first["is_unknown"])
+    if result.pool_refusals:
+        first, *_ = refusals = result.pool_refusals.records()
+        subject = f"{counted(first.pods, 'other pod' if result.new_nodes else 'pod')} of {first.workload}"
+        reasons = "; ".join([*dict.fromkeys(str(row.why) for row in refusals)][: 1 if result.new_nodes else MAX_POOLS])
+        yield describe_refusal(subject, first.pods, reasons, is_unknown=first.is_unknown)
 
 
 def _score_differences(node: Row, other: Row, plugins: Sequence[str]) -> str:
@@ -199,9 +200,9 @@ def _root_cause(result: ExplainedFailure) -> Iterator[str]:
 def _build_outage_blocks(result: ExplainedFailure) -> Iterator[Block]:
     """Yield a block for each fix, on the unavailable pods that need it."""
     for fix in list_finding_fixes(result.fixes):
-        pod = next(pod for pod in result.pods.rows() if pod["workload"] in fix.subjects and pod["remedy"])
-        title = f"{join_names(fix.subjects, 44)}: pods are unavailable ({format_cause(pod['cause'])})"
-        yield Block(title=title, why=f"{pod['pod'] or pod['workload']}: {pod['why'].rstrip('.')}.", fixes=[fix])
+        pod = next(pod for pod in result.pods.records() if pod.workload in fix.subjects and pod.remedy)
+        title = f"{join_names(fix.subjects, 44)}: pods are unavailable ({format_cause(pod.cause)})"
+        yield Block(title=title, why=f"{pod.pod or pod.workload}: {str(pod.why).rstrip('.')}.", fixes=[fix])
 
 
 def _causes_grid(result: ExplainedFailure) -> Grid:
@@ -216,25 +217,25 @@ def _causes_grid(result: ExplainedFailure) -> Grid:
 
 
 def _unready_pods_grid(result: ExplainedFailure) -> Grid:
-    rows = tuple(
-        row(pod["pod"] or pod["workload"], format_cause(pod["cause"]), pod["why"]) for pod in result.pods.rows()
+    grid = draw_table(
+        result.pods,
+        "Unavailable pods",
+        (Heading("Pod"), lambda pod: pod.pod or pod.workload),
+        (Heading("Cause"), lambda pod: format_cause(pod.cause)),
+        (Heading("Detail"), lambda pod: str(pod.why)),
     )
-    columns = (Heading("Pod"), Heading("Cause"), Heading("Detail"))
-    return Grid(name="pods", title="Unavailable pods", columns=columns, rows=rows)
+    return replace(grid, name="pods")
 
 
 def _history_grid(result: ExplainedFailure) -> Grid:
-    rows = tuple(
-        row(
-            time_of_day(interval["from_s"], result.clock_s),
-            time_of_day(interval["to_s"], result.clock_s),
-            _state_cell(interval["state"]),
-            interval["first_cause"],
-        )
-        for interval in result.intervals.rows()
+    return draw_table(
+        result.intervals,
+        "History",
+        ("from_s", lambda interval: time_of_day(interval.from_s, result.clock_s)),
+        ("to_s", lambda interval: time_of_day(interval.to_s, result.clock_s)),
+        ("state", lambda interval: _state_cell(interval.state)),
+        "first_cause",
     )
-    columns = headings(HEALTH, "from_s", "to_s", "state", "first_cause")
-    return Grid(name=HEALTH.name, title="History", columns=columns, rows=rows)
 
 
 def _state_cell(state: str) -> Cell:

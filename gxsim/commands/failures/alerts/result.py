@@ -14,6 +14,8 @@ from gxsim.loader.case import Case
 from gxsim.model.base.table import Table
 from gxsim.model.prometheus.alert_verdicts import WITHOUT_NEED
 from gxsim.monitoring.diagnosis.alert_tables import AlertFailureRow, AlertRow, AlertRuleRow, ReceiverRow, SilentRuleRow
+from gxsim.simulation.results.denied_connections import DeniedConnectionRow
+from gxsim.simulation.results.lags import LagRow
 
 
 class AlertConcern(Enum):
@@ -56,8 +58,8 @@ class Alerting(CommandResult):
     beginning: InputSummary
     case: Case = field(repr=False)
     horizon_s: float
-    refused_connections: Table | None = None
-    lags: Table | None = None
+    refused_connections: Table[DeniedConnectionRow] | None = None
+    lags: Table[LagRow] | None = None
     fixes: Table = field(default_factory=lambda: tabulate_fixes(()))
     verdicts: tuple[ExpectationResult, ...] = ()
     kinds: Mapping[str, str] = field(default_factory=dict, repr=False)
@@ -77,7 +79,7 @@ class Alerting(CommandResult):
     def concerns(self) -> dict[AlertConcern, Verdict]:
         """The verdict on each subject."""
         denials, rules = self.refused_connections, self.alert_rules.records()
-        is_denied = denials is not None and any(denials.columns["is_certain"])
+        is_denied = denials is not None and any(denial.is_certain for denial in denials.records())
         return {
             AlertConcern.EXPECTATIONS: derive_verdict(is_blocked=not self.passed),
             AlertConcern.ABSENT_PROMETHEUS: Verdict.OUTAGE if self.absent else Verdict.OK,

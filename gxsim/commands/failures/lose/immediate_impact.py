@@ -6,6 +6,8 @@ No controller reacts, because recovery depends on the capacity, labels and taint
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field, replace
 
+from msgspec import structs
+
 from gxsim.analysis.advice.lazy_fixes import LazyFixes
 from gxsim.analysis.advice.needs import with_needs
 from gxsim.analysis.base.arguments import check_namespace
@@ -136,13 +138,13 @@ def _services_table(health: Health, namespace: str) -> Table:
     unknown = dict.fromkeys(column.name for column in SERVICES_AFTER_LOSS.columns)
     known = ("service", "answering_at_start", "fewest_answering", "none_from_s")
     rows = []
-    for row in service_table(series, health.timeline.horizon_s).rows():
-        downtime = {"none_s": None, "why": "recovery is unknown"} if row["none_s"] else {"none_s": 0.0, "why": ""}
-        rows.append(unknown | {name: row[name] for name in known} | downtime)
+    for row in service_table(series, health.timeline.horizon_s).records():
+        downtime = {"none_s": None, "why": "recovery is unknown"} if row.none_s else {"none_s": 0.0, "why": ""}
+        rows.append(unknown | {name: getattr(row, name) for name in known} | downtime)
     return SERVICES_AFTER_LOSS.table(rows)
 
 
 def _failing_table(health: Health, outages: Sequence[Outage]) -> Table:
     """Build the table ``failing`` without durations, which depend on recovery."""
-    unknown = {"failing_s": None, "may_fail_s": None}
-    return FAILING.table(row | unknown for row in outage_table(health, outages, BEGIN_S).typed_rows())
+    rows = outage_table(health, outages, BEGIN_S).records()
+    return FAILING.build(structs.replace(row, failing_s=None, may_fail_s=None) for row in rows)

@@ -1,9 +1,8 @@
 """Impacts that only ``lose`` reports: those of other seeds and scheduling orders, and flaws of the input."""
 
 import math
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace
-from typing import Any
 
 from gxsim.analysis.base.verdict import Verdict
 from gxsim.analysis.outage.effects import Effect
@@ -23,6 +22,7 @@ from gxsim.model.base.object_ref import CLUSTER, ObjectRef
 from gxsim.simulation.dependencies.graph import CONTROL_PLANE, SERVICE
 from gxsim.simulation.dependencies.outages import OutageKind
 from gxsim.simulation.results import ranges
+from gxsim.simulation.results.ranges import RangeRow
 
 DOWNTIME_MEASURES = (ranges.UNAVAILABLE, ranges.NO_POD, ranges.NO_MAJORITY)
 
@@ -47,7 +47,7 @@ def _with_incident(impact: Impact, classifier: ImpactClassifier, lost_s: float) 
     return impact
 
 
-def _refine_outage(impact: Impact, metrics: Mapping[Any, Any]) -> Impact:
+def _refine_outage(impact: Impact, metrics: Mapping[Sequence[str], RangeRow]) -> Impact:
     """Add to an outage its downtime in other runs, according to *metrics*."""
     outage = impact.outage
     if impact.is_preexisting:
@@ -57,9 +57,9 @@ def _refine_outage(impact: Impact, metrics: Mapping[Any, Any]) -> Impact:
     kind = ranges.WORKLOAD if outage.kind is OutageKind.WORKLOAD and outage.is_direct else impact.object.kind
     downtime = next(filter(None, (metrics.get((kind, impact.name, measure)) for measure in DOWNTIME_MEASURES)), None)
     permanent = metrics.get((kind, impact.name, ranges.NOT_BACK))
-    if downtime is None or (permanent and permanent["low"]):
+    if downtime is None or (permanent and permanent.low):
         return impact
-    return replace(impact, downtime_range_s=(downtime["low"], math.inf if permanent else downtime["high"]))
+    return replace(impact, downtime_range_s=(downtime.low, math.inf if permanent else downtime.high))
 
 
 def _service_or_workload(result: LossAnswer, key: str) -> ObjectRef:
@@ -78,8 +78,8 @@ def _broken_input(result: LossAnswer) -> Iterator[Impact]:
 def _unconfirmed(result: LossAnswer) -> Iterator[Impact]:
     """Yield what depends on where pods run that the snapshot lacks, and what occurs only with other seeds."""
     for service in result.outages_as_placed:
-        downtime_s = math.inf if service["none_to_s"] is None else service["none_s"]
-        subject = _service_or_workload(result, service["service"])
+        downtime_s = math.inf if service.none_to_s is None else service.none_s
+        subject = _service_or_workload(result, service.service)
         yield Impact(subject, Effect.DOWN_AS_PLACED, downtime_s=downtime_s)
     for name in result.on_unknown_nodes:
         if name not in result.down_as_placed:

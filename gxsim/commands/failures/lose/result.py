@@ -3,7 +3,7 @@
 from collections import ChainMap
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
-from typing import Any
+from typing import Annotated, Any
 
 from gxsim.analysis.advice.lazy_fixes import LazyFixes
 from gxsim.analysis.advice.needs import with_needs
@@ -36,8 +36,15 @@ from gxsim.simulation.dependencies.error_series import ErrorSeries
 from gxsim.simulation.dependencies.graph import CONTROL_PLANE, GROUP, NODE, SERVICE
 from gxsim.simulation.dependencies.health import Health
 from gxsim.simulation.dependencies.outages import Outage
+from gxsim.simulation.reasons import Reason
 from gxsim.simulation.results.connection_errors import connection_error_table
-from gxsim.simulation.results.node_pools import uncertain_workloads
+from gxsim.simulation.results.cron_jobs import CronJobRow
+from gxsim.simulation.results.denied_connections import DeniedConnectionRow
+from gxsim.simulation.results.health import FailingRow
+from gxsim.simulation.results.jobs import JobOutcomeRow
+from gxsim.simulation.results.lags import LagRow
+from gxsim.simulation.results.node_pools import NewNodeRow, PoolRefusalRow, uncertain_workloads
+from gxsim.simulation.results.pods import PodFateRow
 from gxsim.simulation.results.ranges import (
     ALL,
     DATA_LEFT,
@@ -54,18 +61,30 @@ from gxsim.simulation.results.ranges import (
     REFUSED_FOR,
     WORKLOAD,
     MetricKey,
+    RangeRow,
     RunMetrics,
     extract_metrics,
     flag_metric,
 )
-from gxsim.simulation.results.services import SERVICES
+from gxsim.simulation.results.recovery_order import RecoveryOrderRow
+from gxsim.simulation.results.scalings import ScalingRow
+from gxsim.simulation.results.services import SERVICES, ServiceEndpointsRow
+from gxsim.simulation.results.workloads import NodeLossRow
 from gxsim.simulation.storage.data_losses import DataLoss, data_recovery_table
 from gxsim.simulation.storage.replica_disks import UnrestoredVolume
 from gxsim.util.units import human_duration, listed
 
 WHY = Column("why", str, "Cause of the downtime; empty if there is none")
 AREA_KINDS = ("Zone", "Region", DOMAIN, POOL)
-SERVICES_AFTER_LOSS = replace(SERVICES, columns=(*SERVICES.columns, WHY), given_by=("gxsim lose",))
+
+
+class ServiceAfterLossRow(ServiceEndpointsRow, frozen=True):
+    """Downtime, degradation and undetected endpoint failures of each Service."""
+
+    why: Annotated[Reason | str, "Cause of the downtime; empty if there is none"]
+
+
+SERVICES_AFTER_LOSS = TableSchema.of(ServiceAfterLossRow, SERVICES.name, given_by=("gxsim lose",))
 WORKLOADS_WITHOUT_SERVICE = TableSchema(
     "workloads_without_service",
     "Ready pods and downtime of the workloads that no Service selects",
@@ -243,32 +262,32 @@ class LossAnswer(CommandResult):
     duration_s: float | None
     impacts: tuple[Impact, ...] = ()
     outages: tuple[Outage, ...]
-    services: Table
+    services: Table[ServiceAfterLossRow]
     workloads: Table
-    failing_objects: Table
+    failing_objects: Table[FailingRow]
     callers_of_groups: frozenset[str]
     afterwards: Mapping[str, str]
     outlasting: Mapping[str, str]
-    returns: Table
-    lags: Table
+    returns: Table[RecoveryOrderRow]
+    lags: Table[LagRow]
     degraded: Mapping[str, str]
     lost_majorities: Table
     lost_voters: Table
     hanging: tuple[str, ...]
     failed_jobs: Table
     failed_pods: Table
-    jobs: Table
-    cron_jobs: Table
-    scalings: Table
+    jobs: Table[JobOutcomeRow]
+    cron_jobs: Table[CronJobRow]
+    scalings: Table[ScalingRow]
     hurt_jobs: frozenset[str]
     played_s: float
     out_of_memory: Table
     refused_by_webhooks: Table
     missing_pods: Table
     not_restartable: Table
-    refused_connections: Table | None
-    node_losses: Table
-    pods: Table
+    refused_connections: Table[DeniedConnectionRow] | None
+    node_losses: Table[NodeLossRow]
+    pods: Table[PodFateRow]
     volumes: Table
     disk_losses: tuple[Impact, ...] = ()
     unrestored_volumes: tuple[UnrestoredVolume, ...] = ()
@@ -289,8 +308,8 @@ class LossAnswer(CommandResult):
     contending: tuple[str, ...] = ()
     partly_evicted: bool
     on_new_nodes: frozenset[str]
-    new_nodes: Table | None = None
-    pool_refusals: Table | None = None
+    new_nodes: Table[NewNodeRow] | None = None
+    pool_refusals: Table[PoolRefusalRow] | None = None
     on_unknown_pools: frozenset[str] = frozenset()
     beginning: InputSummary
     health: Health
@@ -298,11 +317,11 @@ class LossAnswer(CommandResult):
     starting: frozenset[str]
     on_unknown_nodes: tuple[str, ...]
     down_as_placed: tuple[str, ...]
-    outages_as_placed: tuple[Mapping[str, Any], ...] = ()
+    outages_as_placed: tuple[ServiceEndpointsRow, ...] = ()
     at: str = ""
     selector: LabelSelector | None = field(default=None, repr=False)
     runs: int = 1
-    ranges: Table | None = None
+    ranges: Table[RangeRow] | None = None
     outage_runs: int = 0
     assessment: Assessment | None = field(default=None, repr=False, compare=False)
     judged: Assessment | None = field(default=None, repr=False, compare=False)
@@ -390,7 +409,7 @@ class LossAnswer(CommandResult):
         """The Services without a ready endpoint just before the failure, whenever it begins."""
         if self.lost_s == BEGIN_S:
             return self.unready_before
-        endpoints = {row["service"]: row["answering_at_start"] for row in self.services.rows()}
+        endpoints = {row.service: row.answering_at_start for row in self.services.records()}
         names = dict.fromkeys((*self.beginning.unready_services, *endpoints))
         return tuple(name for name in names if not endpoints.get(name))
 
@@ -405,9 +424,11 @@ class LossAnswer(CommandResult):
         return is_in_namespace(name, self.namespace)
 
     @property
-    def lost(self) -> list[dict[str, Any]]:
+    def lost(self) -> list[ServiceAfterLossRow]:
         """The rows of the Services that lose their last ready endpoint, longest downtime first."""
-        return _rows_with_downtime(self.services, (*self.anyway, *self.unready_before))
+        excluded = {*self.anyway, *self.unready_before}
+        rows = (row for row in self.services.records() if row.none_s > 0 and row.service not in excluded)
+        return sorted(rows, key=lambda row: (row.none_to_s is not None, -round(row.none_s / 60), row.service))
 
     @property
     def lost_workloads(self) -> list[dict[str, Any]]:
@@ -454,7 +475,7 @@ class LossAnswer(CommandResult):
         return not (self.case.cluster.pods or self.case.cluster.workloads) and self.beginning.has_uncounted_demand
 
     def __repr__(self) -> str:
-        names = listed([row["service"] for row in self.lost])
+        names = listed([row.service for row in self.lost])
         return f"<Loss of {listed([target.name for target in self.targets])}; without a ready endpoint: {names}>"
 
 
@@ -471,10 +492,10 @@ def extract_failure_metrics(result: LossAnswer) -> RunMetrics:
     for row in result.refused_by_webhooks.rows():
         if row["created_s"] is not None:
             metrics[MetricKey(WORKLOAD, row["workload"], REFUSED_FOR)] = row["created_s"] - row["refused_from_s"]
-    for row in result.returns.rows():
-        if row["after_s"] is not None and row["kind"] != NODE:
-            last_recovery = MetricKey(row["kind"], ALL, LAST_BACK)
-            metrics[last_recovery] = max(row["after_s"], metrics.get(last_recovery, row["after_s"]))
+    for recovery in result.returns.records():
+        if recovery.after_s is not None and recovery.kind != NODE:
+            last_recovery = MetricKey(recovery.kind, ALL, LAST_BACK)
+            metrics[last_recovery] = max(recovery.after_s, metrics.get(last_recovery, recovery.after_s))
     return metrics
 
 

@@ -9,6 +9,7 @@ from functools import cached_property
 from typing import Any
 
 import numpy as np
+from msgspec import structs
 
 from gxsim.analysis.inputs.input_summary import InputSummary, get_summary
 from gxsim.analysis.inputs.missing_kinds import add_missing_kind_notes, has_preempted
@@ -43,7 +44,12 @@ from gxsim.analysis.outage.webhook_rejections import webhook_rejections_table
 from gxsim.analysis.placement.restart_tables import build_not_restartable_table
 from gxsim.analysis.runs.failures import BEGIN_S
 from gxsim.commands.failures.lose.impacts import with_impacts
-from gxsim.commands.failures.lose.result import SERVICES_AFTER_LOSS, WORKLOADS_WITHOUT_SERVICE, LossAnswer
+from gxsim.commands.failures.lose.result import (
+    SERVICES_AFTER_LOSS,
+    WORKLOADS_WITHOUT_SERVICE,
+    LossAnswer,
+    ServiceAfterLossRow,
+)
 from gxsim.kube.datastores.resolution import find_stores
 from gxsim.kube.datastores.store import QUOTA_REACHED
 from gxsim.kube.state import NO_OWNER, ClusterState, pod_top_owners, pod_workload_kind
@@ -84,14 +90,14 @@ from gxsim.simulation.dependencies.graph import (
 from gxsim.simulation.dependencies.outages import Outage, OutageKind, called_or_dependent
 from gxsim.simulation.dependencies.root_cause import RootCauseFinder
 from gxsim.simulation.reasons import Reason, brief_text
-from gxsim.simulation.results.health import outage_table
+from gxsim.simulation.results.health import FailingRow, outage_table
 from gxsim.simulation.results.lags import lag_table
 from gxsim.simulation.results.node_pools import pool_tables
 from gxsim.simulation.results.pod_reasons import PodReasons
-from gxsim.simulation.results.recovery_order import RETURNS, returns_table
-from gxsim.simulation.results.scalings import SCALINGS, scaling_table
+from gxsim.simulation.results.recovery_order import RETURNS, RecoveryOrderRow, returns_table
+from gxsim.simulation.results.scalings import scaling_table
 from gxsim.simulation.results.scope import is_in_scope
-from gxsim.simulation.results.services import service_table
+from gxsim.simulation.results.services import ServiceEndpointsRow, service_table
 from gxsim.simulation.results.workloads import node_failure_table
 from gxsim.simulation.storage.replica_disks import ReplicaDisks
 from gxsim.util.units import human_duration
@@ -143,9 +149,9 @@ class ResultBuilder:
         preexisting = outage_impacts((outage for outage in failure.outages if outage.is_preexisting), failure.health)
         return [*self._detected, *self._errors.find_impacts(), *preexisting]
 
-    def _explain(self, vertex: Vertex, pods: Sequence[int], row: Mapping[str, Any]) -> Reason | str:
+    def _explain(self, vertex: Vertex, pods: Sequence[int], row: ServiceEndpointsRow) -> Reason | str:
         """Return the cause of the downtime in *row*, even if it is no outage."""
-        if not row["none_s"]:
+        if not row.none_s:
             return ""
         loss = self.failure.derive(find_endpoint_losses).get(vertex)
         return loss.why if loss else self.reasons.explain(pods, row) or ""
@@ -189,7 +195,7 @@ class ResultBuilder:
             service.key for service in state.cluster.services if service.selector is None or service.headless
         }
         new_nodes, refusals = pool_tables(state) or (None, None)
-        refusals = refusals and refusals.where(lambda row: self._is_in_scope(row["workload"]))
+        refusals = refusals and refusals.keep(lambda row: self._is_in_scope(row.workload))
         return LossAnswer(
             new_nodes=new_nodes,
             pool_refusals=refusals,
@@ -197,7 +203,7 @@ class ResultBuilder:
             health=self.failure.health,
             outages=tuple(outage for outage in outages if outage.is_certain),
             on_unknown_nodes=unknown,
-            down_as_placed=tuple(row["service"] for row in as_placed),
+            down_as_placed=tuple(row.service for row in as_placed),
             outages_as_placed=as_placed,
             case=case,
             state=self.failure.start.state,
@@ -218,10 +224,8 @@ class ResultBuilder:
             ),
             jobs=jobs,
             cron_jobs=cron_jobs,
-            scalings=SCALINGS.table(
-                row
-                for row in scaling_table(self.timeline).typed_rows()
-                if row["time_s"] >= self.failure.lost_s and self._is_in_scope(row["workload"])
+            scalings=scaling_table(self.timeline).keep(
+                lambda row: row.time_s >= lost_s and self._is_in_scope(row.workload)
             ),
             hurt_jobs=find_affected_jobs(self.failure, jobs, cron_jobs),
             played_s=self.timeline.horizon_s,
@@ -231,7 +235,7 @@ class ResultBuilder:
             not_restartable=build_not_restartable_table(case, self.failure.start.state, self.failure.restart_checks),
             refused_connections=self.failure.derive(find_new_denials),
             node_losses=node_failure_table(self.timeline),
-            pods=self.failure.pods.where(lambda row: self._is_in_scope(row["workload"])),
+            pods=self.failure.pods.keep(lambda row: self._is_in_scope(row.workload)),
             disk_losses=self._find_disk_losses(),
             **self._check_replica_disks(),
             volumes=self.data_loss.local_volumes_table(),
@@ -255,7 +259,7 @@ class ResultBuilder:
             afterwards=self._reasons_after_repair(failing, workloads, workload_pods),
             outlasting=self._reasons_after_endpoint_recovery(failing, services),
             returns=self._recovery_order_table(),
-            lags=lag_table(self.failure.health).where(lambda row: self._is_in_scope(row["workload"])),
+            lags=lag_table(self.failure.health).keep(lambda row: self._is_in_scope(row.workload)),
             degraded={
                 impact.name: str(impact.dependency)
                 for impact in self._observed
@@ -272,50 +276,54 @@ class ResultBuilder:
             starting=frozenset(starting),
         )
 
-    def _services_table(self, series: list[ServiceSeries], service_pods: Mapping[str, list[int]]) -> Table:
+    def _services_table(
+        self, series: list[ServiceSeries], service_pods: Mapping[str, list[int]]
+    ) -> Table[ServiceAfterLossRow]:
         """Tabulate the endpoints and downtime of each Service, with the cause of the downtime."""
-        explained = (
-            {**row, "why": self._explain(service_vertex(row["service"]), service_pods[row["service"]], row)}
-            for row in service_table(series, self.timeline.horizon_s, self.failure.health).rows()
-        )
-        return SERVICES_AFTER_LOSS.table(explained)
+        rows = []
+        for row in service_table(series, self.timeline.horizon_s, self.failure.health).records():
+            why = self._explain(service_vertex(row.service), service_pods[row.service], row)
+            rows.append(ServiceAfterLossRow(**structs.asdict(row), why=why))
+        return SERVICES_AFTER_LOSS.build(rows)
 
     def _reasons_after_repair(
-        self, failing: Table, workloads: Table, workload_pods: Mapping[str, list[int]]
+        self, failing: Table[FailingRow], workloads: Table, workload_pods: Mapping[str, list[int]]
     ) -> dict[str, str]:
         """Explain, by name, why dependent objects and workloads without a Service stay down after the repair."""
         reasons = {
-            row["object"]: brief_text(
-                self.reasons.root_cause_after_repair(Vertex(row["kind"], *split_key(row["object"])), row)
-            )
-            for row in failing.rows()
-            if not row["by_itself"] and row["kind"] not in CLUSTER_SCOPED_KINDS
+            row.object: brief_text(self.reasons.root_cause_after_repair(Vertex(row.kind, *split_key(row.object)), row))
+            for row in failing.records()
+            if not row.by_itself and row.kind not in CLUSTER_SCOPED_KINDS
         }
         down = (row for row in workloads.rows() if row["none_s"])
         reasons |= {
-            row["workload"]: brief_text(self.reasons.explain_after_repair(workload_pods[row["workload"]], row))
+            row["workload"]: brief_text(
+                self.reasons.explain_after_repair(workload_pods[row["workload"]], row["none_to_s"])
+            )
             for row in down
         }
         return {name: reason for name, reason in reasons.items() if reason}
 
-    def _reasons_after_endpoint_recovery(self, failing: Table, services: Table) -> dict[str, str]:
+    def _reasons_after_endpoint_recovery(
+        self, failing: Table[FailingRow], services: Table[ServiceAfterLossRow]
+    ) -> dict[str, str]:
         """Explain, by name, why Services stay down after they have regained a ready endpoint."""
-        recovered_s = {row["service"]: row["none_to_s"] for row in services.rows() if row["none_to_s"] is not None}
+        recovered_s = {row.service: row.none_to_s for row in services.records() if row.none_to_s is not None}
         reasons = {
-            row["object"]: brief_text(
-                self.reasons.root_cause_despite_endpoint(service_vertex(row["object"]), recovered_s[row["object"]])
+            row.object: brief_text(
+                self.reasons.root_cause_despite_endpoint(service_vertex(row.object), recovered_s[row.object])
             )
-            for row in failing.rows()
-            if row["kind"] == SERVICE and row["by_itself"] and row["object"] in recovered_s
+            for row in failing.records()
+            if row.kind == SERVICE and row.by_itself and row.object in recovered_s
         }
         return {name: reason for name, reason in reasons.items() if reason}
 
-    def _recovery_order_table(self) -> Table:
+    def _recovery_order_table(self) -> Table[RecoveryOrderRow]:
         """Tabulate the order of recovery. Objects with pods are left out if it is unknown which pods were affected."""
-        rows = list(returns_table(self.failure.health, PodReasons(self.timeline, self.failure.health)).typed_rows())
+        rows = returns_table(self.failure.health, PodReasons(self.timeline, self.failure.health)).records()
         if self.failure.on_unknown_node.any() and len(self.failure.nodes) < len(self.state.nodes):
-            rows = [row for row in rows if row["kind"] in (NODE, CONTROL_PLANE.kind)]
-        return RETURNS.table(row for row in rows if "/" not in row["object"] or self._is_in_scope(row["object"]))
+            rows = [row for row in rows if row.kind in (NODE, CONTROL_PLANE.kind)]
+        return RETURNS.build(row for row in rows if "/" not in row.object or self._is_in_scope(row.object))
 
     def _reported_outages(self) -> list[Outage]:
         """Return the ``_known_outages`` in the requested namespace."""
@@ -399,7 +407,7 @@ class ResultBuilder:
         ready_pods = np.flatnonzero(self.failure.ready).tolist()
         proven = {(int(root[pod]), platforms[state.pod_node[pod]]) for pod in ready_pods}
         for pod, fate in self.failure.rescheduled.items():
-            old, new = platforms[state.pod_node[pod]], platforms[state.node_index[fate["successor_node"]]]
+            old, new = platforms[state.pod_node[pod]], platforms[state.node_index[fate.successor_node]]
             if old and new and (int(root[pod]), new) not in proven:
                 reason = f"its image runs on {new} as well as on {old}"
                 yield Note(category=ASSUMED, subject=state.owners[root[pod]].subject, reason=reason)
@@ -418,7 +426,7 @@ class ResultBuilder:
             )
         return self.failure.filter_by_namespace(services), self.failure.filter_by_namespace(workloads)
 
-    def _find_on_unknown_nodes(self, known: Collection[str]) -> tuple[tuple[str, ...], tuple[dict[str, Any], ...]]:
+    def _find_on_unknown_nodes(self, known: Collection[str]) -> tuple[tuple[str, ...], tuple[ServiceEndpointsRow, ...]]:
         """Return the Services and workloads that are not among the *known* ones because their nodes are unknown.
 
         Also return the downtime rows of those that go down if their pods run where gxsim places them.
@@ -437,7 +445,7 @@ class ResultBuilder:
             if series.name in self.directly_down and not series.answering.all()
         }
         table = service_table([down[name] for name in sorted(down)], self.timeline.horizon_s, self.failure.health)
-        return (*sorted(down), *sorted(pods_by_name.keys() - down)), tuple(table.rows())
+        return (*sorted(down), *sorted(pods_by_name.keys() - down)), tuple(table.records())
 
     def _find_scaled_to_zero(self) -> Iterator[str]:
         """Yield the workloads without a Service that had a ready pod until a manifest scaled them to 0."""
@@ -487,7 +495,7 @@ class ResultBuilder:
     ) -> Table:
         """Tabulate the ready pods and downtime of each workload that no Service selects."""
         rows = []
-        downtimes = service_table(list(workload_series), self.timeline.horizon_s).rows()
+        downtimes = service_table(list(workload_series), self.timeline.horizon_s).records()
         for series, row in zip(workload_series, downtimes, strict=True):
             kind = pod_workload_kind(self.state, workload_pods[series.name][0])
             rows.append(
@@ -495,10 +503,10 @@ class ResultBuilder:
                     "workload": series.name,
                     "kind": kind,
                     "ready_before": series.answering_at_start,
-                    "fewest_ready": row["fewest_answering"],
-                    "none_s": row["none_s"],
-                    "none_from_s": row["none_from_s"],
-                    "none_to_s": row["none_to_s"],
+                    "fewest_ready": row.fewest_answering,
+                    "none_s": row.none_s,
+                    "none_from_s": row.none_from_s,
+                    "none_to_s": row.none_to_s,
                     "why": self._explain(Vertex(kind, *split_key(series.name)), workload_pods[series.name], row),
                 }
             )

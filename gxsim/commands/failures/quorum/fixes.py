@@ -1,13 +1,12 @@
 """The advice of ``gxsim quorum``."""
 
 import math
-from collections.abc import Iterator, Mapping
-from typing import Any
+from collections.abc import Iterator
 
 from gxsim.analysis.advice.adviser import propose_for_impact
 from gxsim.analysis.base.fix_table import Fix, Label
 from gxsim.analysis.outage.effects import Effect
-from gxsim.analysis.scenario.quorum_tables import QUORUM_DOMAINS
+from gxsim.analysis.scenario.quorum_tables import CONSENSUS_GROUPS, QUORUM_DOMAINS, ConsensusGroupRow
 from gxsim.commands.failures.quorum.result import QuorumAnswer
 from gxsim.util.units import counted, listed, plural
 
@@ -20,27 +19,27 @@ def find_fixes(result: QuorumAnswer) -> Iterator[Fix]:
     is_denied = bool(result.select_impacts(Effect.DENIED))
     if is_denied:
         yield Fix(Label.TO_DO, "Allow traffic between the members in the NetworkPolicies.", (DENIED_LINKS,))
-    for group in result.tables["consensus_groups"].rows():
-        name = group["group"]
+    for group in CONSENSUS_GROUPS.read(result.tables):
+        name = group.group
         down = result.list_down_members(name)
         if down and not is_denied:  # a member that is cut off counts as down, but needs no repair
             members = f"{plural(len(down), 'member', 'members')} {listed(down, 3)}"
             yield Fix(Label.TO_DO, f"Bring back {members} of {name}.", (name,))
-        elif group["up"] == group["members"] and (action := _add_tolerance(result, group)):
+        elif group.up == group.members and (action := _add_tolerance(result, group)):
             yield Fix(Label.TO_DO, action, (name,))
     for slow in result.select_impacts(Effect.SLOW_WRITES):
         yield Fix(Label.TO_DO, f"{propose_for_impact(slow)}.", (SLOW_WRITES,))
 
 
-def _add_tolerance(result: QuorumAnswer, group: Mapping[str, Any]) -> str:
+def _add_tolerance(result: QuorumAnswer, group: ConsensusGroupRow) -> str:
     """Say how *group* can survive the failure of any one domain, or return "" if it does."""
-    name, spare = group["group"], group["tolerates_members"]
-    if group["members"] < MIN_REDUNDANT_MEMBERS:
+    name, spare = group.group, group.tolerates_members
+    if group.members < MIN_REDUNDANT_MEMBERS:
         return f"Grow {name} to {MIN_REDUNDANT_MEMBERS} members on separate nodes."
     if not spare:
         return f"Add a member to {name}, which needs all that it has."
-    smallest = next((domain for domain in result.tables[QUORUM_DOMAINS.name].rows() if domain["group"] == name), None)
+    smallest = next((domain for domain in QUORUM_DOMAINS.read(result.tables) if domain.group == name), None)
     if smallest is None:
         return ""
-    domains = counted(math.ceil(group["members"] / spare), smallest["domain_kind"])
+    domains = counted(math.ceil(group.members / spare), smallest.domain_kind)
     return f"Spread the members of {name} over {domains}, with at most {spare} in each."

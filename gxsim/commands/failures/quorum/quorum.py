@@ -137,7 +137,7 @@ def quorum(case: Input, *, seed: int | None = None, namespace: str = "", autosca
         tables |= tables_by_name(denied_connection_table({CONSENSUS: denied}, math.inf, case.file_names))
         summary = summary.with_notes(note for group, links in voter_links.items() for note in links.notes(group.key))
         denials = scope.filter_table(tables["refused_connections"])
-        impacts += (denial_impact(link, namespace) for link in denials.typed_rows() if link["is_certain"])
+        impacts += (denial_impact(link, namespace) for link in denials.records() if link.is_certain)
     result = QuorumAnswer(
         case=case,
         tables=scope.filter_tables(tables),

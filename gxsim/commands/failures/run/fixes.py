@@ -27,6 +27,7 @@ from gxsim.analysis.targets.root_causes import JudgedFailure
 from gxsim.analysis.targets.suite import Suite
 from gxsim.model.spec.fault import FaultEffect
 from gxsim.simulation.results.unrecovered import UNRECOVERED
+from gxsim.simulation.results.workloads import NODE_LOSSES
 
 MEASUREMENTS = (Effect.REQUESTS_FAIL, Effect.SOME_REQUESTS_FAIL, Effect.SLOW_REQUESTS, Effect.DELAYED)
 
@@ -114,5 +115,5 @@ def _run_cluster(namespace: str, start: SimulationStart) -> EventOutcome:
 def _find_failed_nodes(result: Result, judge: Judge) -> Unavailability | None:
     """Return the nodes of the cluster of *judge* that fail in *result*, or None if none does."""
     rows = judge.classifier.state.node_index
-    nodes = sorted({rows[name] for name in result.tables["node_losses"].columns["node"] if name in rows})
+    nodes = sorted({rows[failure.node] for failure in NODE_LOSSES.read(result.tables) if failure.node in rows})
     return Unavailability(tuple(nodes)) if nodes else None

@@ -8,6 +8,8 @@ from functools import cached_property, partial
 from itertools import chain
 from typing import Any, NamedTuple
 
+from msgspec import structs
+
 from gxsim.analysis.advice.lazy_fixes import LazyFixes
 from gxsim.analysis.base.arguments import check_namespace, unknown_label_error
 from gxsim.analysis.base.owner_labels import owners_by_label
@@ -505,10 +507,10 @@ def _pool_tables_by_loss(damages: Sequence[Damage]) -> list[Table]:
     """Build the tables ``new_nodes_by_loss`` and ``pool_refusals_by_loss``."""
     return [
         schema.table(
-            {"loss": damage.kind, "lost": damage.label, **row}
+            {"loss": damage.kind, "lost": damage.label, **structs.asdict(row)}
             for damage in damages
             if damage.pool_tables
-            for row in damage.pool_tables[position].typed_rows()
+            for row in damage.pool_tables[position].records()
         )
         for position, schema in enumerate((NEW_NODES_BY_LOSS, POOL_REFUSALS_BY_LOSS))
     ]

@@ -36,7 +36,7 @@ def measure_failure(failure: SimulatedFailure) -> dict[str, Any]:
         **_endpoint_metrics(failure, caused),
         **_pod_metrics(failure),
         **_node_metrics(failure),
-        "failing": tuple(outage_table(failure.health, explained, failure.lost_s).rows()),
+        "failing": tuple(outage_table(failure.health, explained, failure.lost_s).records()),
         "pool_tables": pool_tables(failure.state),
         "service_impact": ServiceImpact.from_outages(failure.outages),
     }
@@ -62,13 +62,13 @@ def _endpoint_metrics(failure: SimulatedFailure, caused: Sequence[Outage]) -> di
     state, health, namespace = failure.start.state, failure.health, failure.namespace
     unsteady = (series for series in health.services if not series.is_steady)
     changed = (series for series in unsteady if len(series.times_s) > 1 or series.undetected[0])
-    rows = list(
-        service_table([series_since(series, failure.lost_s) for series in changed], health.timeline.horizon_s).rows()
-    )
-    without_endpoint = [row["service"] for row in rows if row["none_s"] > 0]
+    rows = service_table(
+        [series_since(series, failure.lost_s) for series in changed], health.timeline.horizon_s
+    ).records()
+    without_endpoint = [row.service for row in rows if row.none_s > 0]
     down = {outage.name for outage in caused if outage.kind == OutageKind.SERVICE}
     surviving = state.pod_active & state.pod_ready & ~np.isin(state.pod_node, failure.nodes)
-    undetected_s = (row["undetected_s"] for row in rows if is_in_namespace(row["service"], namespace))
+    undetected_s = (row.undetected_s for row in rows if is_in_namespace(row.service, namespace))
     return {
         "back_earlier": tuple(failover_remarks(state, [name for name in without_endpoint if name in down], surviving)),
         "lost_webhooks": tuple(
@@ -77,9 +77,9 @@ def _endpoint_metrics(failure: SimulatedFailure, caused: Sequence[Outage]) -> di
         "undetected_s": max(undetected_s, default=0.0),
         "detection_s": max((item.noticed_s - item.failed_s for item in list_detections(health.timeline)), default=0.0),
         "misdirected_percent": {
-            row["service"]: row["misdirected_percent"]
+            row.service: row.misdirected_percent
             for row in rows
-            if row["undetected_s"] and not row["none_s"] and _is_balanced(health, row["service"], namespace)
+            if row.undetected_s and not row.none_s and _is_balanced(health, row.service, namespace)
         },
     }
 
@@ -95,8 +95,8 @@ def _pod_metrics(failure: SimulatedFailure) -> dict[str, Any]:
     """Count the pods that never recover, by cause. DaemonSet pods and pods that were Pending before do not count."""
     by_cause, begin_s, namespace = Counter[str](), failure.lost_s, failure.namespace
     for row in failure.unrecovered:
-        if row["kind"] in SCALABLE_KINDS and row["since_s"] >= begin_s and is_in_namespace(row["workload"], namespace):
-            by_cause[str(row["cause"])] += row["pods"]
+        if row.kind in SCALABLE_KINDS and row.since_s >= begin_s and is_in_namespace(row.workload, namespace):
+            by_cause[str(row.cause)] += row.pods
     return {
         "pods_pending": by_cause[Cause.UNSCHEDULABLE] + by_cause[Cause.MISSING_PVC],
         "pods_waiting": by_cause[Cause.VOLUME] + by_cause[Cause.VOLUME_ZONE],

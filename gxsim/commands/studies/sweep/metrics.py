@@ -24,6 +24,7 @@ from gxsim.model.spec.expectation import MEASURES, Expectation
 from gxsim.model.spec.scenario import Scenario
 from gxsim.simulation.dependencies.build import get_graph
 from gxsim.simulation.dependencies.graph import SERVICE
+from gxsim.simulation.results.uptime import UPTIME
 from gxsim.util.units import listed
 lazy from gxsim.traffic.results.tables import PATHS, PathRow
 
@@ -149,16 +150,16 @@ def _without_queued(phase: PathRow) -> PathRow:
 
 def _downtime_s(tables: Mapping[str, Table], pattern: str, excluded: Collection[str]) -> tuple[float, str]:
     """Return the total downtime of the Services that match *pattern*, and a remark. Raises LookupError if none do."""
-    rows = {row["object"]: row for row in tables["uptime"].rows() if row["kind"] == SERVICE}
+    rows = {row.object: row for row in UPTIME.read(tables) if row.kind == SERVICE}
     names = [name for name in rows if name == pattern or (fnmatchcase(name, pattern) and name not in excluded)]
     if not names:
         raise LookupError(f"no matching Service is up at the start; {suggest_name(pattern, sorted(rows))}")
     unrecovered, remark = set(ONGOING_AT_END["unavailable"](tables)), ""
-    if down := [name for name in names if name in unrecovered or not rows[name]["available_percent"]]:
+    if down := [name for name in names if name in unrecovered or not rows[name].available_percent]:
         remark = f"{listed(down, 3)} {'are' if down[1:] else 'is'} still down at the end of the run"
-    elif unsure := [name for name in names if rows[name]["may_fail_s"]]:
+    elif unsure := [name for name in names if rows[name].may_fail_s]:
         remark = at_risk_remark(unsure)
-    return float(sum(rows[name]["failing_s"] for name in names)), remark
+    return float(sum(rows[name].failing_s for name in names)), remark
 
 
 def down_at_start(start: InputSummary) -> frozenset[str]:

@@ -62,7 +62,9 @@ from gxsim.simulation.results.ranges import (
     extract_metrics,
     flag_metric,
 )
-from gxsim.simulation.results.uptime import services_without_pods
+from gxsim.simulation.results.services import SERVICES
+from gxsim.simulation.results.uptime import UPTIME, services_without_pods
+from gxsim.simulation.results.workloads import WORKLOADS
 from gxsim.traffic.results.request_ranges import channel_metrics, path_metrics
 from gxsim.util.progress import SIMULATE, step
 
@@ -291,8 +293,8 @@ def _collect_metrics(
         metrics |= _metrics_with_permanent_failures(run)
     observed = {_metric_key(measure): observation for measure, observation in observations.items()}
     metrics |= {metric: observation.value for metric, observation in observed.items() if observation.value is not None}
-    objects = {(row["kind"], row["object"]) for row in run["uptime"].rows()}
-    objects |= {(WORKLOAD, name) for name in run["workloads"].columns["workload"]}
+    objects = {(row.kind, row.object) for row in UPTIME.read(run)}
+    objects |= {(WORKLOAD, row.workload) for row in WORKLOADS.read(run)}
     return _SideResult(
         metrics,
         {metric: observation.remark for metric, observation in observed.items() if observation.remark},
@@ -307,12 +309,12 @@ def _metrics_with_permanent_failures(run: LazyRun) -> RunMetrics:
     The time for which an object is at risk includes the time for which it is down.
     """
     metrics: RunMetrics = {}
-    for row in run["uptime"].rows():
-        metrics[MetricKey(row["kind"], row["object"], UNAVAILABLE)] = row["failing_s"]
-        metrics[MetricKey(row["kind"], row["object"], MAY_FAIL_FOR)] = row["failing_s"] + row["may_fail_s"]
-        if not row["available_percent"]:
-            metrics[flag_metric(row["kind"], row["object"], NOT_BACK)] = 1
-    never_ready = (row["service"] for row in run["services"].rows() if math.isnan(row["availability_percent"]))
+    for row in UPTIME.read(run):
+        metrics[MetricKey(row.kind, row.object, UNAVAILABLE)] = row.failing_s
+        metrics[MetricKey(row.kind, row.object, MAY_FAIL_FOR)] = row.failing_s + row.may_fail_s
+        if not row.available_percent:
+            metrics[flag_metric(row.kind, row.object, NOT_BACK)] = 1
+    never_ready = (row.service for row in SERVICES.read(run) if math.isnan(row.availability_percent))
     for service in (*services_without_pods(run), *never_ready):
         metrics[MetricKey(SERVICE, service, NO_ENDPOINT)] = run.case.scenario.horizon_s
     for workload in set(ONGOING_AT_END[WITHOUT](run)):

@@ -1,19 +1,19 @@
 """The advice of ``gxsim ledger``. It follows from rules, and is not simulated."""
 
 from collections import defaultdict
-from collections.abc import Iterator, Mapping, Sequence
-from typing import Any
+from collections.abc import Iterator, Sequence
 
 from gxsim.analysis.advice.adviser import propose_for_impact
 from gxsim.analysis.base.fix_table import Fix, Label
 from gxsim.analysis.outage.effects import Effect, WriteLoad
 from gxsim.analysis.outage.impact import Impact
-from gxsim.analysis.scenario.channel_impacts import channel_row
 from gxsim.analysis.scenario.result import Result
 from gxsim.fabric.caliper_fit import CaliperFit
 from gxsim.fabric.capacity_tables import LEDGER_LIMIT
 from gxsim.model.spec.ledger import Ledger
 from gxsim.simulation.dependencies.graph import CHANNEL, DISK, NODE
+from gxsim.simulation.results.health import FAILING, FailingRow
+from gxsim.simulation.results.lags import PROJECTIONS, ProjectionRow
 from gxsim.util.sentences import NamedNode, Sentence, gxsim_command, set_in_model
 
 RECONNECT = "Restore the connection that is cut or denied."
@@ -41,9 +41,9 @@ def identify_impact(impact: Impact) -> str:
     return f"{impact.name} {impact.effect.name}"
 
 
-def find_channel_failure(run: Result, channel: str) -> Mapping[str, Any] | None:
+def find_channel_failure(run: Result, channel: str) -> FailingRow | None:
     """Return the row of the table ``failing`` for *channel*, unless it stays up or is down from the start."""
-    failures = (row for row in run.tables["failing"].rows() if (row["kind"], row["object"]) == (CHANNEL, channel))
+    failures = (row for row in FAILING.read(run.tables) if (row.kind, row.object) == (CHANNEL, channel))
     return next(failures, None)
 
 
@@ -60,6 +60,11 @@ def _keep_calibration(fit: CaliperFit) -> Iterator[Fix]:
         yield Fix(Label.NEEDS, "Benchmark a send rate above capacity to narrow the range.", (CALIBRATION,))
 
 
+def find_projection(run: Result, channel: str) -> ProjectionRow:
+    """Return the row of the table ``projections`` for *channel*."""
+    return next(row for row in PROJECTIONS.read(run.tables) if row.channel == channel)
+
+
 def _choose_action(impact: Impact, run: Result) -> str:
     """Return the action against *impact*, which is on one of the channels of *run*, or "" if there is none."""
     ledger = next(series.ledger for series in run.ledgers if series.name == impact.name)
@@ -67,7 +72,7 @@ def _choose_action(impact: Impact, run: Result) -> str:
         return _fix_stall(impact, run, ledger)
     if impact.effect in (Effect.DOWN, Effect.AT_RISK):
         failure = find_channel_failure(run, impact.name)
-        return RECONNECT if failure and failure["cut"] else _fix_outage(impact, ledger)
+        return RECONNECT if failure and failure.cut else _fix_outage(impact, ledger)
     if impact.effect is Effect.PROJECTION_LAGS:
         return _fix_lag(run, ledger)
     if impact.effect is Effect.SATURATED:
@@ -107,9 +112,9 @@ def _fix_stall(impact: Impact, run: Result, ledger: Ledger) -> str:
 
 
 def _fix_lag(run: Result, ledger: Ledger) -> str:
-    projection, projector = channel_row(run, "projections", ledger.name), ledger.projector or "the projector"
-    if projection["cut"]:
+    projection, projector = find_projection(run, ledger.name), ledger.projector or "the projector"
+    if projection.cut:
         return RECONNECT
-    if projection["first_cause"]:
+    if projection.first_cause:
         return f"Restore {projector}, and alert on its lag."
     return f"Speed up {projector} or {ledger.event_peer}, or lower the write rate."

@@ -35,6 +35,7 @@ from gxsim.model.spec.expectation import Expectation
 from gxsim.model.spec.rates import has_changing_rate
 from gxsim.model.spec.suite import is_objective, select_paths
 from gxsim.simulation.dependencies.graph import DNS, GROUP, PATH
+from gxsim.simulation.results.health import HEALTH
 from gxsim.traffic.results.request_failures import REQUEST_FAILURES
 from gxsim.util.units import listed
 
@@ -269,9 +270,9 @@ def _find_harmless(result: PathsAnswer) -> set[str]:
     paths = {failure.path for failure in failures}
     if any(failure.cause == "no_lookup" for failure in failures):
         harmful |= {dependency.target.key for dependency in result.health.graph.direct_dependencies(DNS)}
-    for row in result.tables["health"].typed_rows():
-        if row["kind"] == PATH and row["object"] in paths:
-            harmful |= {f"{name.partition('/')[0]}/{name.rpartition('/')[2]}" for name in row["chain"].items}
+    for row in HEALTH.read(result.tables):
+        if row.kind == PATH and row.object in paths:
+            harmful |= {f"{name.partition('/')[0]}/{name.rpartition('/')[2]}" for name in row.chain.items}
     groups = {group.name for group in result.case.model.consensus_groups if not result.scope.has(group.name, GROUP)}
     names = {service.key for service in cluster.services} | {workload.key for workload in cluster.workloads}
     return groups | (names - harmful)

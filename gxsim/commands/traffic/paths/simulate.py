@@ -9,7 +9,7 @@ from collections.abc import Callable, Collection, Mapping, Sequence
 from dataclasses import dataclass, field
 from enum import Enum, auto
 from functools import partial
-from typing import TYPE_CHECKING, Annotated, Any, NamedTuple
+from typing import TYPE_CHECKING, Annotated, NamedTuple
 
 import numpy as np
 
@@ -26,7 +26,7 @@ from gxsim.analysis.latency.trace_comparison import (
 from gxsim.analysis.remediation.request_remedies import remedy_table
 from gxsim.analysis.runs.seeds import simulate_with_ranges
 from gxsim.analysis.scenario.simulate import simulate
-from gxsim.analysis.scenario.traffic_problems import Problem, ProblemKind, all_users, find_problems, table_rows
+from gxsim.analysis.scenario.traffic_problems import Problem, ProblemKind, all_users, find_problems
 from gxsim.analysis.state.service_status import ServiceStatus, find_planned_paths
 from gxsim.analysis.utilisation.extrapolation import CapacityRange
 from gxsim.commands.traffic.paths.bottleneck import find_rate_range, may_have_more_processes
@@ -39,7 +39,8 @@ from gxsim.model.spec.suite import is_objective
 from gxsim.simulation.dependencies.graph import PATH
 from gxsim.simulation.dependencies.health import Health
 from gxsim.simulation.dependencies.propagation import MAY_FAIL, STATES
-from gxsim.simulation.results.ranges import FAILED_REQUESTS, RunMetrics
+from gxsim.simulation.results.health import HEALTH
+from gxsim.simulation.results.ranges import FAILED_REQUESTS, RANGES, RangeRow, RunMetrics
 from gxsim.simulation.results.scope import NamespaceScope, resolve_scope
 from gxsim.traffic.capacity import CPU
 from gxsim.traffic.results.placeholders import find_untimed_paths, hide_assumed_latency
@@ -344,18 +345,18 @@ class PathsAnswer(CommandResult):
             path.name for path in self.case.model.paths if path.share and not (path.inferred and path.name in failing)
         }
         at_risk_s = defaultdict[str, float](float)
-        for interval in self.tables["health"].rows():
-            if (interval["kind"], interval["state"]) == (PATH, STATES[MAY_FAIL]) and interval["object"] in paths:
-                at_risk_s[interval["object"]] += interval["to_s"] - interval["from_s"]
+        for interval in HEALTH.read(self.tables):
+            if (interval.kind, interval.state) == (PATH, STATES[MAY_FAIL]) and interval.object in paths:
+                at_risk_s[interval.object] += interval.to_s - interval.from_s
         return at_risk_s
 
     @property
-    def failures_in_other_runs(self) -> Mapping[str, Any] | None:
+    def failures_in_other_runs(self) -> RangeRow | None:
         """The row of ``ranges`` on failed requests, if they fail only in runs with other seeds."""
         if len(self.tables["request_failures"]):
             return None
-        figures = (figure for figure in table_rows(self.tables, "ranges") if figure["measure"] == FAILED_REQUESTS)
-        return next((figure for figure in figures if figure["high"] > (figure["first"] or 0)), None)
+        figures = (figure for figure in RANGES.read(self.tables) if figure.measure == FAILED_REQUESTS)
+        return next((figure for figure in figures if figure.high > (figure.first or 0)), None)
 
     @property
     def down_paths(self) -> int:

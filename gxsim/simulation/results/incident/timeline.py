@@ -5,10 +5,10 @@ Equal events in one burst form one entry with a count. The affected objects go i
 
 from collections.abc import Iterable, Sequence
 from dataclasses import replace
-from typing import Any
+from typing import Annotated
 
 from gxsim.kube.state.timeline import Timeline
-from gxsim.model.base.table import Column, Table, TableSchema
+from gxsim.model.base.table import Row, Table, TableSchema
 from gxsim.simulation.dependencies.endpoints import NONE, ServiceSeries, classify_endpoints
 from gxsim.simulation.dependencies.health import Health
 from gxsim.simulation.reasons.causes import format_cause
@@ -18,8 +18,8 @@ from gxsim.simulation.results.incident.dependencies import FAILING, WORKING_AGAI
 from gxsim.simulation.results.incident.faults import blocked_drain_entries, fault_entries, undetected_failure_entries
 from gxsim.simulation.results.incident.pods import pod_entries
 from gxsim.simulation.results.incident.services import service_entries
-from gxsim.simulation.results.pods import pod_key_in_row
 from gxsim.simulation.results.quorum import QuorumSeries
+from gxsim.simulation.results.unrecovered import UnrecoveredRow
 from gxsim.util.units import counted, human_duration, listed
 
 # The order of entry types at the same time.
@@ -32,38 +32,42 @@ FAULT_EVENTS = ("struck", "ended")
 WITHOUT_DURATION = ("refused", "unplaced", "quorum")  # their sentences give the duration, or do not need one
 MAX_INLINE_REASON = 100  # characters; a longer explanation, or several, appear only with the pods
 REPEAT_WINDOW_S = 310.0  # just above a crash loop's longest back-off
-INCIDENT = TableSchema(
-    "incident",
-    "Timeline of the incident: what failed, how the control plane reacted and how Services were affected",
-    (
-        Column("entry", int, "Entry number"),
-        Column("time_s", float, "Time of the first occurrence", "Time"),
-        Column("until_s", float, "Time of the last occurrence"),
-        Column("what", str, "Layer: truth (the actual state), control plane, service or people (operator actions)"),
-        Column("event", str, "Event type"),
-        Column("object", str, "Affected object, if there is only one"),
-        Column("count", int, "Number of affected objects"),
-        Column("sentence", str, "Description of the event", "Event"),
-    ),
-)
-INCIDENT_OBJECTS = TableSchema(
-    "incident_objects",
-    "Pods, Services and other objects affected by each entry of the incident timeline",
-    (
-        Column("entry", int, "Entry number in the incident table"),
-        Column("kind", str, "Kind of the object"),
-        Column("object", str, "Namespace and name of the object"),
-        Column("node", str, "Node of the pod"),
-        Column("detail", str, "Additional detail"),
-    ),
-)
+
+
+class IncidentRow(Row, frozen=True):
+    """Timeline of the incident: what failed, how the control plane reacted and how Services were affected."""
+
+    entry: Annotated[int, "Entry number"]
+    time_s: Annotated[float, "Time of the first occurrence", "Time"]
+    until_s: Annotated[float, "Time of the last occurrence"]
+    what: Annotated[str, "Layer: truth (the actual state), control plane, service or people (operator actions)"]
+    event: Annotated[str, "Event type"]
+    object: Annotated[str, "Affected object, if there is only one"]
+    count: Annotated[int, "Number of affected objects"]
+    sentence: Annotated[str, "Description of the event", "Event"]
+
+
+INCIDENT = TableSchema.of(IncidentRow, "incident")
+
+
+class IncidentObjectRow(Row, frozen=True):
+    """Pods, Services and other objects affected by each entry of the incident timeline."""
+
+    entry: Annotated[int, "Entry number in the incident table"]
+    kind: Annotated[str, "Kind of the object"]
+    object: Annotated[str, "Namespace and name of the object"]
+    node: Annotated[str, "Node of the pod"]
+    detail: Annotated[str, "Additional detail"]
+
+
+INCIDENT_OBJECTS = TableSchema.of(IncidentObjectRow, "incident_objects")
 
 
 def incident_tables(
     timeline: Timeline,
     series: Sequence[ServiceSeries],
     groups: Sequence[QuorumSeries],
-    unrecovered: Table,
+    unrecovered: Table[UnrecoveredRow],
     health: Health | None = None,
 ) -> list[Table]:
     """Build the tables ``incident`` and ``incident_objects``. With *health*, include dependency failures."""
@@ -120,32 +124,27 @@ def _merge_entries(same: Sequence[IncidentEntry]) -> IncidentEntry:
 
 
 def _final_entries(
-    context: IncidentContext, unrecovered: Table, series: Sequence[ServiceSeries]
+    context: IncidentContext, unrecovered: Table[UnrecoveredRow], series: Sequence[ServiceSeries]
 ) -> list[IncidentEntry]:
     """Return the final entries: unrecovered pods by cause, blocked drains, and Services that are still down."""
     horizon_s = context.timeline.horizon_s
-    rows = list(unrecovered.rows())
+    rows = unrecovered.records()
     entries = []
-    for cause in dict.fromkeys(row["cause"] for row in rows):
-        same_cause = [row for row in rows if row["cause"] == cause]
-        pods = sum(row["pods"] for row in same_cause)
-        names = [pod_key_in_row(row) if row["pod"] else row["workload"] for row in same_cause]
-        workloads = list(dict.fromkeys(row["workload"] for row in same_cause))
+    for cause in dict.fromkeys(row.cause for row in rows):
+        same_cause = [row for row in rows if row.cause == cause]
+        pods = sum(row.pods for row in same_cause)
+        names = [row.pod_key if row.pod else row.workload for row in same_cause]
+        workloads = list(dict.fromkeys(row.workload for row in same_cause))
         subject = names[0] if pods == 1 else f"{counted(pods, 'pod')} of {listed(workloads, 3)}"
-        why = (
-            f": {same_cause[0]['why']}"
-            if len(same_cause[0]["why"]) <= MAX_INLINE_REASON and len({row["why"] for row in same_cause}) == 1
-            else ""
-        )
-        fate = "never started" if pods == sum(row["never_up"] for row in same_cause) else "not recovered"
+        whys = [str(row.why) for row in same_cause]
+        why = f": {whys[0]}" if len(whys[0]) <= MAX_INLINE_REASON and len(set(whys)) == 1 else ""
+        fate = "never started" if pods == sum(row.never_up for row in same_cause) else "not recovered"
         sentence = f"{fate} by the end: {subject} ({format_cause(cause)}{why})"
-        kinds = ["Pod" if row["pod"] else row["kind"] for row in same_cause]
-        affected = zip(
-            kinds, names, (row["node"] for row in same_cause), (row["why"] for row in same_cause), strict=True
-        )
+        kinds = ["Pod" if row.pod else row.kind for row in same_cause]
+        affected = zip(kinds, names, (row.node for row in same_cause), whys, strict=True)
         entries.append(
             IncidentEntry(
-                horizon_s, "control plane", "unrecovered", cause, sentence, count=pods, objects=tuple(affected)
+                horizon_s, "control plane", "unrecovered", str(cause), sentence, count=pods, objects=tuple(affected)
             )
         )
     entries += blocked_drain_entries(context)
@@ -160,21 +159,20 @@ def _final_entries(
 
 def _tables(entries: Iterable[IncidentEntry]) -> list[Table]:
     """Build the tables ``incident``, with one row per entry, and ``incident_objects``, with what each affects."""
-    rows: list[dict[str, Any]] = []
-    objects: list[dict[str, Any]] = []
+    rows, objects = [], []
     for number, entry in enumerate(entries):
         rows.append(
-            {
-                "entry": number,
-                "time_s": entry.time_s,
-                "until_s": max(entry.until_s, entry.time_s),
-                "what": entry.what,
-                "event": entry.event,
-                "object": entry.object,
-                "count": entry.count,
-                "sentence": entry.sentence,
-            }
+            IncidentRow(
+                entry=number,
+                time_s=entry.time_s,
+                until_s=max(entry.until_s, entry.time_s),
+                what=entry.what,
+                event=entry.event,
+                object=entry.object,
+                count=entry.count,
+                sentence=entry.sentence,
+            )
         )
         for kind, name, node, detail in (*entry.objects, *(("Service", name, "", "") for name in entry.services)):
-            objects.append({"entry": number, "kind": kind, "object": name, "node": node, "detail": detail})
-    return [INCIDENT.table(rows), INCIDENT_OBJECTS.table(objects)]
+            objects.append(IncidentObjectRow(entry=number, kind=kind, object=name, node=node, detail=detail))
+    return [INCIDENT.build(rows), INCIDENT_OBJECTS.build(objects)]

@@ -67,7 +67,7 @@ def test_a_volume_of_an_unknown_driver_stays_attached_whatever_its_name(tmp_path
     disk = api_object("storage.k8s.io/v1", "StorageClass", provisioner=provisioner) | {"metadata": {"name": "disk"}}
     web = with_volume({"persistentVolumeClaim": {"claimName": "web"}})
     answer = gxsim.lose(saved(tmp_path, "c.json", node("a"), node("b"), disk, claim("1Gi"), web, service()), "a")
-    assert "stay attached" in answer.lost[0]["why"]
+    assert "stay attached" in str(answer.lost[0].why)
 
 
 def pinned(replicas: int = 1, container: dict | None = None, **spec) -> dict:

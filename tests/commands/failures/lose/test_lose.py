@@ -86,17 +86,17 @@ def lose(shop: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixt
 @pytest.mark.slow
 def test_a_service_whose_replicas_share_the_node_is_away_until_they_run_elsewhere(shop: Path) -> None:
     answer = gxsim.lose(shop, "node-1", duration_s=3600)
-    row = next(row for row in answer.lost if row["service"] == "shop/cart")
-    assert 330 < row["none_s"] < 370
-    assert row["none_from_s"] == answer.node_losses.columns["lost_s"][0]
+    row = next(row for row in answer.lost if row.service == "shop/cart")
+    assert 330 < row.none_s < 370
+    assert row.none_from_s == answer.node_losses.columns["lost_s"][0]
     assert list(outage_reasons(answer, "shop/cart")) == ["BOTH_PODS_AFFECTED"]
 
 
 @pytest.mark.slow
 def test_a_service_that_no_other_node_may_run_is_away_as_long_as_its_node(shop: Path) -> None:
     answer = gxsim.lose(shop, "node-1", duration_s=3600)
-    row = next(row for row in answer.lost if row["service"] == "shop/pinned")
-    assert 3600 <= row["none_s"] < 3660
+    row = next(row for row in answer.lost if row.service == "shop/pinned")
+    assert 3600 <= row.none_s < 3660
     assert "SELECTOR_MATCHES_NO_NODE" in outage_reasons(answer, "shop/pinned")
 
 
@@ -280,8 +280,8 @@ def why_cart(shop: Path, text: str, duration_s: float | None = None, lost: str =
     """Return the downtime of the Service cart in the cluster *text*, and its reasons."""
     shop.write_text(text)
     answer = gxsim.lose(shop, lost, duration_s=duration_s)
-    (row,) = [row for row in answer.lost if row["service"] == "shop/cart"]
-    return row["none_s"], outage_reasons(answer, "shop/cart")
+    (row,) = [row for row in answer.lost if row.service == "shop/cart"]
+    return row.none_s, outage_reasons(answer, "shop/cart")
 
 
 @pytest.mark.slow
@@ -436,7 +436,7 @@ status: {phase: Running, conditions: [{type: Ready, status: "True", lastTransiti
 def test_a_terminating_pod_on_another_node_is_no_replica(shop: Path, node: str, service: bool) -> None:
     shop.write_text(NODES + deployment("cart", [1], service=service) + TERMINATING % node)
     answer = gxsim.lose(shop, "node-1")
-    (row,) = answer.lost if service else answer.lost_workloads
+    (row,) = (row for row in (answer.services if service else answer.workloads).rows() if row["none_s"])
     assert (list(outage_reasons(answer, "shop/cart")), row["none_s"] > 30) == (["ONLY_POD_AFFECTED"], True)
     assert row["answering_at_start" if service else "ready_before"] == 1
     listed = [note.subject for note in answer.beginning.notes if note.subject.startswith("Pod shop/")]
@@ -451,7 +451,7 @@ def test_a_workload_without_a_service_counts_like_one(shop: Path) -> None:
 def test_without_a_duration_the_node_stays_away(shop: Path) -> None:
     answer = gxsim.lose(shop, "node-1")
     assert answer.node_losses.columns["back_s"] == [None]
-    assert next(row for row in answer.lost if row["service"] == "shop/pinned")["none_to_s"] is None
+    assert next(row for row in answer.lost if row.service == "shop/pinned").none_to_s is None
 
 
 @pytest.mark.slow
@@ -991,7 +991,7 @@ def test_a_pod_with_a_local_volume_has_a_known_node_in_a_snapshot_without_pods(t
 
     documents = store([1], volumes="local").split("---\n")
     (tmp_path / "c.yaml").write_text(NODES + "---\n".join(text for text in documents if "\nkind: Pod\n" not in text))
-    assert [row["service"] for row in gxsim.lose(tmp_path / "c.yaml", "node-1").lost] == ["shop/db"]
+    assert [row.service for row in gxsim.lose(tmp_path / "c.yaml", "node-1").lost] == ["shop/db"]
 
 
 @pytest.mark.slow

@@ -45,7 +45,7 @@ def test_the_loss_of_a_node_says_nothing_of_services_whose_pods_were_not_exporte
 
 def test_the_loss_of_the_workload_itself_is_known(case: Case) -> None:
     answer = gxsim.lose(case, "pay/sts/db", duration_s=3600)
-    assert [row["service"] for row in answer.lost] == ["pay/db"]
+    assert [row.service for row in answer.lost] == ["pay/db"]
 
 
 def snapshot(folder: Path, objects: list[Object], **origin: object) -> Path:

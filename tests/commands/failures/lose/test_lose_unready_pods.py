@@ -145,7 +145,7 @@ def test_a_loss_takes_what_was_about_to_be_ready(tmp_path: Path, on: str, lost: 
     deployment = {"apiVersion": "apps/v1", "kind": "Deployment", "metadata": metadata, "spec": spec}
     file.write_text(builders.dump_yaml([node("w-1"), node("w-2"), service, deployment, pod]))
     found = lose(resolve_case(file), "w-1", duration_s=HOUR_S)
-    assert [row["service"] for row in found.lost] == lost
+    assert [row.service for row in found.lost] == lost
     assert all("ONLY_POD_AFFECTED" in outage_reasons(found, name) for name in lost)
 
 

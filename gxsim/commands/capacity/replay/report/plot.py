@@ -10,6 +10,7 @@ from numpy.typing import ArrayLike, NDArray
 from gxsim.analysis.outage.effects import Overloaded
 from gxsim.analysis.scenario.replay import Replay
 from gxsim.report.charts.canvas import Canvas, get_colour, use_dates
+from gxsim.simulation.results.replay import HISTORY, REPLICAS, USAGE_GAPS
 
 CPU_LINES, PANEL_LINES = 11, 6  # heights in lines of text
 
@@ -23,10 +24,10 @@ class _Series(NamedTuple):
 
 def draw_replay(result: Replay, canvas: Canvas) -> None:
     """Draw the history of *result*. Bands on the first panel mark overloads and gaps in the usage."""
-    history, panels = result.tables["history"].columns, _drop_constant(_build_panels(result), canvas)
+    history, panels = HISTORY.read(result.tables), _drop_constant(_build_panels(result), canvas)
 
     def to_dates(times_s: Sequence[float]) -> NDArray[np.datetime64]:
-        return np.datetime64(history["time"][0]) + np.array(times_s).astype("timedelta64[s]")
+        return np.datetime64(history[0].time) + np.array(times_s).astype("timedelta64[s]")
 
     axes = canvas.add_panels([CPU_LINES] + [PANEL_LINES] * (len(panels) - 1), sharex=True)
     for label, colour, periods_s in _find_bands(result):
@@ -34,7 +35,7 @@ def draw_replay(result: Replay, canvas: Canvas) -> None:
         if bands:
             full_height = axes[0].get_xaxis_transform()
             axes[0].broken_barh(bands, (0, 1), transform=full_height, color=get_colour(colour), alpha=0.3, label=label)
-    dates = to_dates(history["time_s"])
+    dates = to_dates([sample.time_s for sample in history])
     for ax, (ylabel, series) in zip(axes, panels.items(), strict=False):
         for label, values, colour, dashes in series:
             ax.step(dates, values, dashes, where="post", color=get_colour(colour), label=label)
@@ -67,38 +68,39 @@ def _drop_constant(panels: dict[str, list[_Series]], canvas: Canvas) -> dict[str
 def _find_bands(result: Replay) -> list[tuple[str, str, set[tuple[float, float]]]]:
     """Return the label, colour and periods of the overloads and of the gaps in the usage."""
     overloads = [impact.payload_as(Overloaded).overload for impact in result.impacts if impact.is_overload]
-    gaps = result.tables["usage_gaps"].rows()
+    gaps = USAGE_GAPS.read(result.tables)
     return [
         ("overload", "bad", {period for overload in overloads for period in overload.periods_s}),
-        ("no samples", "down", {(gap["time_s"], gap["time_s"] + gap["duration_s"]) for gap in gaps}),
+        ("no samples", "down", {(gap.time_s, gap.time_s + gap.duration_s) for gap in gaps}),
     ]
 
 
 def _build_panels(result: Replay) -> dict[str, list[_Series]]:
-    history = result.tables["history"].columns
+    history = HISTORY.read(result.tables)
     panels = {
         "CPU (cores)": [
-            _Series("capacity", np.array(history["allocatable_cpu_milli"], float) / 1000, "ink"),
-            _Series("requests", np.array(history["requests_cpu_milli"]) / 1000, "warn", "--"),
-            _Series("usage", np.array(history["load_cpu_milli"]) / 1000),
+            _Series("capacity", np.array([sample.allocatable_cpu_milli for sample in history], float) / 1000, "ink"),
+            _Series("requests", np.array([sample.requests_cpu_milli for sample in history]) / 1000, "warn", "--"),
+            _Series("usage", np.array([sample.load_cpu_milli for sample in history]) / 1000),
         ]
     }
     if len(result.tables["replicas"]):
-        panels["Replicas"] = [_Series("replicas under HPAs", history["replicas"])]
+        panels["Replicas"] = [_Series("replicas under HPAs", [sample.replicas for sample in history])]
         if recorded := _sum_recorded(result):
             panels["Replicas"].append(_Series("recorded", recorded, "ink", ":"))
-    panels["Nodes"] = [_Series("nodes", history["nodes"])]
-    panels["Pods"] = [_Series("Pending pods", history["pending"], "waiting")]
-    if result.totals["cost"] is not None:
-        panels["Cost"] = [_Series(f"{result.totals['currency'] or 'price'} an hour", history["cost_per_hour"])]
+    panels["Nodes"] = [_Series("nodes", [sample.nodes for sample in history])]
+    panels["Pods"] = [_Series("Pending pods", [sample.pending for sample in history], "waiting")]
+    if result.totals.cost is not None:
+        costs = [sample.cost_per_hour or 0.0 for sample in history]
+        panels["Cost"] = [_Series(f"{result.totals.currency or 'price'} an hour", costs)]
     return panels
 
 
 def _sum_recorded(result: Replay) -> list[float]:
     """Return the recorded replicas of all workloads with an HPA, or nothing unless each has a record."""
-    replicas, totals = result.tables["replicas"].columns, defaultdict[float, float](float)
-    if None in replicas["recorded"]:
-        return []
-    for time_s, recorded in zip(replicas["time_s"], replicas["recorded"], strict=True):
-        totals[time_s] += recorded
+    totals = defaultdict[float, float](float)
+    for sample in REPLICAS.read(result.tables):
+        if sample.recorded is None:
+            return []
+        totals[sample.time_s] += sample.recorded
     return [*totals.values()]

@@ -11,16 +11,17 @@ from gxsim.analysis.scenario.replay_fixes import impact_key
 from gxsim.loader.nodes.prices import PRICE, format_money
 from gxsim.model.base.input_limits import LIMIT_FACTOR, OPTION
 from gxsim.model.base.notes import ABOUT_SERVICES
+from gxsim.model.base.table import Table
 from gxsim.model.k8s.node_pool import Scaler
-from gxsim.report.capacity.result_grid import result_grid
 from gxsim.report.common.answer import Answer
 from gxsim.report.common.block import Block, Foot
 from gxsim.report.common.cost import SPOT_ON_DEMAND
 from gxsim.report.common.document import tables_document
 from gxsim.report.failures.impacts import full_title
-from gxsim.report.text.formatting import listed
-from gxsim.report.text.grid import Grid, Heading, headings, row
-from gxsim.simulation.results.replay import LIMITS
+from gxsim.report.text.formatting import approximate_duration, listed
+from gxsim.report.text.grid import Grid, Heading, heading, row
+from gxsim.report.text.table_drawing import draw_table
+from gxsim.simulation.results.replay import LIMITS, REPLICA_ERRORS, USAGE_GAPS, ReplayLimitRow, UsageGapRow
 from gxsim.util.sentences import Code, Option, Sentence, as_sentence
 from gxsim.util.units import counted, human_duration, plural
 
@@ -28,18 +29,14 @@ from gxsim.util.units import counted, human_duration, plural
 def replay_answer(result: Replay) -> Answer:
     """Report whether the cluster held, and what it cost."""
     unknowns, limits = list(_describe_unknowns(result)), _limits_grid(result)
-    caveats, errors = _price_foot(result).sentences, result.tables["replica_errors"]
+    caveats = _price_foot(result).sentences
     return Answer(
         verdict=result.verdict,
         headline=f"{_describe_outcome(result)} {_describe_cost(result)}",
         table=limits if limits.rows else None,
         blocks=list(_build_blocks(result)),
         foot=Foot(not_checked=unknowns) + _describe_totals(result) + _price_foot(result),
-        details=lambda: [
-            _impacts_grid(result),
-            result_grid(errors, "Recorded and simulated replicas", *errors.columns),
-            result_grid(result.tables["usage_gaps"], "Gaps in the usage", "workload", "time", "duration_s"),
-        ],
+        details=lambda: [_impacts_grid(result), *_draw_accuracy(result)],
         list_tables=lambda: result.tables,
         document=lambda: tables_document(
             "ReplayResult", result.tables.values(), passed=result.passed, caveats=[*unknowns, *caveats]
@@ -59,13 +56,27 @@ def _describe_outcome(result: Replay) -> str:
     return f"{full_title(worst)}: {_describe_effect(worst)}."
 
 
+def _draw_accuracy(result: Replay) -> Iterator[Grid]:
+    """Yield the tables on how far the replay can be trusted."""
+    errors = (heading(column)._replace(keep_if_constant=True) for column in REPLICA_ERRORS.columns)
+    yield draw_table(result.tables[REPLICA_ERRORS.name], "Recorded and simulated replicas", *errors)
+    gaps: Table[UsageGapRow] = result.tables[USAGE_GAPS.name]
+    yield draw_table(
+        gaps,
+        "Gaps in the usage",
+        Heading("Workload", keep_if_constant=True, column="workload"),
+        Heading("Time", keep_if_constant=True, column="time"),
+        (Heading("Length", numeric=True, keep_if_constant=True), lambda gap: approximate_duration(gap.duration_s)),
+    )
+
+
 def _describe_cost(result: Replay) -> str:
     totals = result.totals
-    usage = f"In {human_duration(totals['hours'] * 3600)}, the cluster uses {totals['node_hours']:,.1f} node-hours"
-    if totals["cost"] is None:
+    usage = f"In {human_duration(totals.hours * 3600)}, the cluster uses {totals.node_hours:,.1f} node-hours"
+    if totals.cost is None:
         return f"{usage}."
-    cost, monthly = (format_money(totals[name], totals["currency"]) for name in ("cost", "cost_per_month"))
-    if totals["cost_per_month"] is None:
+    cost, monthly = (format_money(amount, totals.currency) for amount in (totals.cost, totals.cost_per_month))
+    if totals.cost_per_month is None:
         return f"{usage} and costs {cost}."
     return f"{usage} and costs {cost} ({monthly} a month)."
 
@@ -110,13 +121,13 @@ def _explain_impact(impact: Impact, result: Replay) -> str:
 def _describe_totals(result: Replay) -> Foot:
     totals = result.totals
     failed = [verdict for verdict in result.verdicts if not verdict.holds]
-    nodes = counted(totals["max_nodes"], "node")
-    if totals["min_nodes"] < totals["max_nodes"]:
-        nodes = f"{totals['min_nodes']} to {nodes}"
-    evictions = f", and its autoscalers evict {counted(totals['evictions'], 'pod')}" if totals["evictions"] else ""
+    nodes = counted(totals.max_nodes, "node")
+    if totals.min_nodes < totals.max_nodes:
+        nodes = f"{totals.min_nodes} to {nodes}"
+    evictions = f", and its autoscalers evict {counted(totals.evictions, 'pod')}" if totals.evictions else ""
     checked = [f"The cluster has {nodes}{evictions}."]
-    if errors := list(result.tables["replica_errors"].rows()):
-        mean_error, recorded = (sum(error[name] for error in errors) for name in ("mean_error", "recorded"))
+    if errors := REPLICA_ERRORS.read(result.tables):
+        mean_error, recorded = sum(error.mean_error for error in errors), sum(error.recorded for error in errors)
         checked.append(
             f"The simulation differs by {mean_error:.1f} from the {recorded:.1f} recorded replicas on average."
         )
@@ -127,9 +138,9 @@ def _describe_totals(result: Replay) -> Foot:
 
 
 def _describe_unknowns(result: Replay) -> Iterator[str]:
-    if gaps := list(result.tables["usage_gaps"].rows()):
-        longest = max(gaps, key=lambda gap: gap["duration_s"])
-        where = f"{human_duration(longest['duration_s'])} of {longest['workload']} from {longest['time']} UTC"
+    if gaps := USAGE_GAPS.read(result.tables):
+        longest = max(gaps, key=lambda gap: gap.duration_s)
+        where = f"{human_duration(longest.duration_s)} of {longest.workload} from {longest.time} UTC"
         yield f"The usage has {counted(len(gaps), 'gap')}, in which the load is held. The longest is {where}."
     if hpas := result.unfollowed_hpas:
         subject = f"{plural(len(hpas), 'HPA', 'HPAs')} {listed(hpas, 2)}"
@@ -147,7 +158,7 @@ def _describe_unknowns(result: Replay) -> Iterator[str]:
 
 
 def _price_foot(result: Replay) -> Foot:
-    if result.totals["cost"] is None:
+    if result.totals.cost is None:
         option = Option("--set", f"node/*:metadata.annotations[{PRICE}]=0.20USD")
         return Foot(not_checked=[Sentence("Costs are unknown. To give all nodes one hourly price, add ", option)])
     return Foot(assumed=[SPOT_ON_DEMAND] if result.has_spot_nodes else [])
@@ -158,18 +169,16 @@ def _minutes(minutes: float) -> str:
 
 
 def _limits_grid(result: Replay) -> Grid:
-    rows = tuple(
-        row(
-            limit["workload"],
-            _minutes(limit["overload_minutes"]),
-            _minutes(limit["pending_minutes"]),
-            str(limit["evictions"]),
-            limit["limited_by"],
-        )
-        for limit in result.tables["limits"].rows()
+    limits: Table[ReplayLimitRow] = result.tables[LIMITS.name]
+    return draw_table(
+        limits,
+        "Limits",
+        "workload",
+        ("overload_minutes", lambda limit: _minutes(limit.overload_minutes)),
+        ("pending_minutes", lambda limit: _minutes(limit.pending_minutes)),
+        "evictions",
+        "limited_by",
     )
-    columns = headings(LIMITS, "workload", "overload_minutes", "pending_minutes", "evictions", "limited_by")
-    return Grid(name="limits", title="Limits", columns=columns, rows=rows)
 
 
 def _impacts_grid(result: Replay) -> Grid:

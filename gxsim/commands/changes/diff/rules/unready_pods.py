@@ -160,7 +160,7 @@ def _old_stall_finding(change: ReviewedChange, key: Key, why: Reason | str) -> F
 
 def _may_get_node(change: ReviewedChange, name: str) -> bool:
     """Return True if a node pool that is not fully known may add a node for the workload *name*."""
-    return any(refusal["is_unknown"] and str(refusal["workload"]) == name for refusal in change.rollout.pool_refusals)
+    return any(refusal.is_unknown and refusal.workload == name for refusal in change.rollout.pool_refusals)
 
 
 def _is_crowded_out(change: ReviewedChange, key: Key, why: Reason | str) -> bool:

@@ -58,7 +58,7 @@ def measure_causes(run: SimulatedFailure) -> dict[str, Any]:
         if outage.is_direct and _is_cut_off(health, outage):
             entry = entry._replace(is_cut_off=True)
         elif not outage.is_direct or _outlasts(outage, health, [outage.vertex]):
-            why = outage_table(health, [outage], run.from_s).columns["why"][0]
+            why = str(outage_table(health, [outage], run.from_s).records()[0].why)
             entry = entry._replace(why=why, down_workloads=down)
         causes[outage.vertex] = entry
     return {METRIC: causes}

@@ -312,7 +312,7 @@ def _name_first(risks: Iterable[ChangeRisk]) -> str:
 def _is_pending_uncertain(difference: Difference) -> bool:
     """Return True if every Pending pod may get a node from a pool that is not fully known."""
     refusals = difference.pool_refusals
-    return bool(refusals and uncertain_workloads(refusals).issuperset(refusals.columns["workload"]))
+    return bool(refusals and uncertain_workloads(refusals).issuperset(row.workload for row in refusals.records()))
 
 
 def _services_phrase(services: Sequence[str]) -> str:

@@ -94,7 +94,9 @@ def alerts_answer(result: Alerting) -> Answer:
 def _is_delivery_unknown(result: Alerting) -> bool:
     """Return True if the verdict is UNKNOWN only because NetworkPolicies may deny a monitoring connection."""
     reasons = {gap.reason for gap in result.gaps}
-    is_uncertain = result.refused_connections is not None and not all(result.refused_connections.columns["is_certain"])
+    is_uncertain = result.refused_connections is not None and not all(
+        denial.is_certain for denial in result.refused_connections.records()
+    )
     return result.verdict is Verdict.UNKNOWN and is_uncertain and reasons == {GapReason.UNCERTAIN_CONNECTION}
 
 
@@ -203,7 +205,7 @@ def _lags(result: Alerting) -> Iterator[Statement]:
     """
     if result.lags is None:
         return
-    workloads = list(dict.fromkeys(result.lags.columns["workload"]))
+    workloads = list(dict.fromkeys(lag.workload for lag in result.lags.records()))
     stale = f"{listed(workloads, 2)} {plural(len(workloads), 'gets', 'get')} stale data"
     concern, title = AlertConcern.STALE_DATA, f"{listed(workloads, 2)}: stale data"
     if sent := next((alert for alert in result.relevant_alerts if alert.notified_after_s is not None), None):
@@ -224,7 +226,8 @@ def _no_failures(result: Alerting) -> Statement:
 
 def _side_findings(result: Alerting) -> Iterator[Statement]:
     """Yield statements on denied connections, faulty alerts and rules, and passed expectations."""
-    if result.refused_connections is not None and (denied := sum(result.refused_connections.columns["is_certain"])):
+    denials = result.refused_connections.records() if result.refused_connections else []
+    if denied := sum(denial.is_certain for denial in denials):
         text = f"NetworkPolicies deny {counted(denied, 'monitoring connection')}."
         yield Statement(AlertConcern.DENIED_CONNECTIONS, text, "Monitoring: cannot scrape or notify everywhere")
     if noisy := _rules_with(result, WITHOUT_NEED):

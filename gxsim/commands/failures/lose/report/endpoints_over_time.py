@@ -53,11 +53,13 @@ def course_of_loss(answer: LossAnswer) -> Course:
     """Collect the endpoint counts over time of the Services and workloads that the failure affects, for a chart."""
     health = answer.health
     alone = workloads_without_service(health.timeline.state)
-    names = {*answer.services.columns["service"], *answer.workloads.columns["workload"]} - {*answer.anyway}
+    names = {*(row.service for row in answer.services.records()), *answer.workloads.columns["workload"]} - {
+        *answer.anyway
+    }
     series = [series_since(item, answer.lost_s) for item in (*health.services, *ready_series(health.timeline, alone))]
-    moments = {
-        "detected": answer.node_losses.columns["noticed_s"],
-        "evicted": answer.pods.columns["evicted_s"],
+    moments: dict[str, list[float | None]] = {
+        "detected": [node.noticed_s for node in answer.node_losses.records()],
+        "evicted": [fate.evicted_s for fate in answer.pods.records()],
         "repaired": [answer.lost_s + answer.duration_s] if answer.duration_s else [],
     }
     known = {

@@ -3,7 +3,6 @@
 from typing import TYPE_CHECKING
 
 from gxsim.report.capacity.node_contents import BACK, LOST, Contents, collect_contents
-from gxsim.simulation.results.pods import pod_key_in_row
 
 if TYPE_CHECKING:
     from gxsim.commands.failures.lose.result import LossAnswer
@@ -11,9 +10,7 @@ if TYPE_CHECKING:
 
 def contents_after(answer: LossAnswer) -> Contents:
     """Collect the nodes at the end of the simulated failure."""
-    moved = {
-        pod_key_in_row(row, "successor") for row in answer.pods.rows() if row["successor_node"] not in ("", row["node"])
-    }
+    moved = {row.successor_key for row in answer.pods.records() if row.successor_node not in ("", row.node)}
     lost = (answer.state.nodes[node].name for target in answer.targets for node in target.nodes)
     conditions = dict.fromkeys(lost, LOST if answer.duration_s is None else BACK)
     return collect_contents(answer.final_state.after.state, arrived=moved, conditions=conditions)

@@ -362,7 +362,7 @@ def _list_findings(result: LossAnswer) -> Iterator[str]:
         )
     yield from _data_facts(result)
     yield from describe_pool_response(None, result.pool_refusals)
-    down = {service["service"] for service in result.lost}
+    down = {service.service for service in result.lost}
     unanswered = (webhook.name for webhook in result.state.cluster.webhooks_calling(down))
     if webhooks := list(dict.fromkeys([*result.refused_by_webhooks.columns["webhook"], *unanswered])):
         subject = f"Webhook {webhooks[0]} is down and rejects" if len(webhooks) == 1 else ""
@@ -379,10 +379,10 @@ def _list_findings(result: LossAnswer) -> Iterator[str]:
         pause = approximate_duration(max(impact.downtime_s or 0.0 for impact in stores))
         names = sorted({str(impact.payload_as(Pauses).store) for impact in stores})
         yield f"{listed(names, 2)} may pause for {pause} to elect a new leader."
-    coming = (lag for lag in result.lags.rows() if lag["to_s"] is None and lag["limit_s"] > result.played_s)
-    for lag in islice(sorted(coming, key=lambda lag: lag["limit_s"]), 1):
-        after = approximate_duration(lag["limit_s"] - result.lost_s)
-        yield f"{lag['workload']} falls behind and fails its probe after {after}."
+    coming = (lag for lag in result.lags.records() if lag.to_s is None and lag.limit_s > result.played_s)
+    for lag in islice(sorted(coming, key=lambda lag: lag.limit_s), 1):
+        after = approximate_duration(lag.limit_s - result.lost_s)
+        yield f"{lag.workload} falls behind and fails its probe after {after}."
     if not has_outage:
         yield from _connection_facts(result)
 
@@ -427,8 +427,8 @@ def _connection_facts(result: LossAnswer) -> Iterator[str]:
     if not shares:
         return
     names = sorted(shares, key=shares.__getitem__, reverse=True)
-    failures = result.node_losses.rows()
-    delays_s = [node["noticed_s"] - node["lost_s"] for node in failures if node["noticed_s"] is not None]
+    failures = result.node_losses.records()
+    delays_s = [node.noticed_s - node.lost_s for node in failures if node.noticed_s is not None]
     when = (
         f"Until the failure is detected ({approximate_duration(max(delays_s))})" if delays_s else "During the failure"
     )
@@ -513,8 +513,8 @@ def _detail_grids(result: LossAnswer) -> list[Grid]:
             "Recovery order",
             ("Object", "Back after", "Waited for"),
             (
-                (item["object"], "never" if item["after_s"] is None else duration(item["after_s"]), item["why"])
-                for item in result.returns.rows()
+                (item.object, "never" if item.after_s is None else duration(item.after_s), str(item.why))
+                for item in result.returns.records()
             ),
             "Times count from the return of the last node.",
         ),
@@ -529,8 +529,8 @@ def _detail_grids(result: LossAnswer) -> list[Grid]:
 
 def _list_moves(result: LossAnswer) -> Iterator[dict[str, Any]]:
     """Yield the pods whose replacement runs on another node, by workload and nodes."""
-    moved = (pod for pod in result.pods.rows() if pod["successor_node"] not in ("", pod["node"]))
-    counts = Counter((pod["workload"], pod["node"], pod["successor_node"]) for pod in moved)
+    moved = (pod for pod in result.pods.records() if pod.successor_node not in ("", pod.node))
+    counts = Counter((pod.workload, pod.node, pod.successor_node) for pod in moved)
     names = shorten_node_names(node.name for node in result.health.timeline.state.nodes)
     for (workload, old, new), pods in sorted(counts.items()):
         yield {"workload": workload, "pod": "", "pods": pods, "old": names.get(old, old), "new": names.get(new, new)}
@@ -549,8 +549,8 @@ def _describe_new_places(result: LossAnswer) -> Iterator[Detail]:
 def _reduced_rows(result: LossAnswer) -> list[tuple[str, ...]]:
     """Return (name, ready before, fewest ready) for each degraded Service and workload, worst first."""
     is_autoscaled = len(result.scalings) > 0  # pods that an HPA removes are not missing
-    services = (service for service in result.services.rows() if service["degraded_s"] or not is_autoscaled)
-    counts = [(service["service"], service["answering_at_start"], service["fewest_answering"]) for service in services]
+    services = (service for service in result.services.records() if service.degraded_s or not is_autoscaled)
+    counts = [(service.service, service.answering_at_start, service.fewest_answering) for service in services]
     counts += [(row["workload"], row["ready_before"], row["fewest_ready"]) for row in result.workloads.rows()]
     degraded = sorted((row for row in counts if 0 < row[2] < row[1]), key=lambda row: row[2] / row[1])
     return [tuple(map(str, row)) for row in degraded]
@@ -582,23 +582,26 @@ def _data_rows(result: LossAnswer) -> Iterator[tuple[str, str, str]]:
 
 def _timeline_rows(result: LossAnswer) -> list[tuple[str, str]]:
     """Return (time since the failure, event) for the main events from the failure onwards, in order."""
-    events = [(node["noticed_s"], f"{node['node']} is marked NotReady") for node in result.node_losses.rows()]
-    for column, event in (("evicted_s", "the first pod is evicted"), ("serving_s", "the first pod serves again")):
-        events.append((min(filter(None, result.pods.columns[column]), default=None), event))
-    for node in result.new_nodes.rows() if result.new_nodes else ():
-        purpose = f" to replace {node['replaces']}" if node["replaces"] else ""
-        events.append((node["requested_s"], f"pool {node['pool']} requests {node['node']}{purpose}"))
-        events.append((node["requested_s"] + node["wait_s"], f"{node['node']} is Ready"))
-    for scaling in (scaling for scaling in result.scalings.rows() if scaling["replicas"] != scaling["replicas_before"]):
-        replicas = f"from {scaling['replicas_before']} to {scaling['replicas']} replicas"
-        events.append((scaling["time_s"], f"its HPA scales {scaling['workload']} {replicas}"))
+    events = [(node.noticed_s, f"{node.node} is marked NotReady") for node in result.node_losses.records()]
+    fates = result.pods.records()
+    events.append((min((fate.evicted_s for fate in fates if fate.evicted_s), default=None), "the first pod is evicted"))
+    events.append(
+        (min((fate.serving_s for fate in fates if fate.serving_s), default=None), "the first pod serves again")
+    )
+    for node in result.new_nodes.records() if result.new_nodes else ():
+        purpose = f" to replace {node.replaces}" if node.replaces else ""
+        events.append((node.requested_s, f"pool {node.pool} requests {node.node}{purpose}"))
+        events.append((node.requested_s + node.wait_s, f"{node.node} is Ready"))
+    for scaling in (scaling for scaling in result.scalings.records() if scaling.replicas != scaling.replicas_before):
+        replicas = f"from {scaling.replicas_before} to {scaling.replicas} replicas"
+        events.append((scaling.time_s, f"its HPA scales {scaling.workload} {replicas}"))
     for rejected in result.refused_by_webhooks.rows():
         event = f"webhook {rejected['webhook']} rejects the pods of {rejected['workload']}"
         events.append((rejected["refused_from_s"], f"{event}, its own backend" if rejected["runs_webhook"] else event))
         events.append((rejected["created_s"], f"a pod of {rejected['workload']} is admitted"))
-    for lag in result.lags.rows():
-        if lag["to_s"] is None or lag["limit_s"] < lag["to_s"]:
-            events.append((lag["limit_s"], f"{lag['workload']} fails its probe: {lag['target']} is stale"))
+    for lag in result.lags.records():
+        if lag.to_s is None or lag.limit_s < lag.to_s:
+            events.append((lag.limit_s, f"{lag.workload} fails its probe: {lag.target} is stale"))
     if result.duration_s is not None:
         events.append((result.lost_s + result.duration_s, "the failure ends"))
     timed = sorted((time_s, event) for time_s, event in events if time_s is not None and time_s >= result.lost_s)
@@ -607,12 +610,17 @@ def _timeline_rows(result: LossAnswer) -> list[tuple[str, str]]:
 
 def _job_rows(result: LossAnswer) -> Iterator[tuple[str, str]]:
     """Yield (name, outcome) for each CronJob and Job that the failure affects."""
-    for cron_job in (item for item in result.cron_jobs.rows() if item["cron_job"] in result.hurt_jobs):
-        outcomes = (outcome for outcome in ("succeeded", "failed", "skipped", "late") if cron_job[outcome])
-        counts = ", ".join(f"{cron_job[outcome]} {outcome}" for outcome in outcomes) or "no run finished"
-        yield cron_job["cron_job"], f"{counts}; up to {duration(cron_job['without_success_s'])} without a success"
-    for job in (item for item in result.jobs.rows() if (item["cron_job"] or item["job"]) in result.hurt_jobs):
-        yield job["job"], "; ".join(filter(None, [job["outcome"], brief_text(job["why"])]))
+    for cron_job in (item for item in result.cron_jobs.records() if item.cron_job in result.hurt_jobs):
+        outcomes = {
+            "succeeded": cron_job.succeeded,
+            "failed": cron_job.failed,
+            "skipped": cron_job.skipped,
+            "late": cron_job.late,
+        }
+        counts = ", ".join(f"{count} {outcome}" for outcome, count in outcomes.items() if count) or "no run finished"
+        yield cron_job.cron_job, f"{counts}; up to {duration(cron_job.without_success_s)} without a success"
+    for job in (item for item in result.jobs.records() if (item.cron_job or item.job) in result.hurt_jobs):
+        yield job.job, "; ".join(filter(None, [job.outcome, brief_text(job.why)]))
 
 
 def _job_legend(result: LossAnswer) -> str:
@@ -621,8 +629,8 @@ def _job_legend(result: LossAnswer) -> str:
 
 def _range_rows(result: LossAnswer) -> Iterator[tuple[str, ...]]:
     """Yield (object, metric, range over the runs, runs above zero, seed of the highest value) for each metric."""
-    for figure in result.ranges.rows() if result.ranges else ():
-        bounds = (figure["low"], figure["high"])
-        texts = [duration(value) if figure["unit"] == DURATION else f"{value:g}" for value in bounds]
-        runs = f"{figure['runs_above_zero']} of {figure['runs']}"
-        yield figure["object"], figure["measure"], " to ".join(dict.fromkeys(texts)), runs, str(figure["high_seed"])
+    for figure in result.ranges.records() if result.ranges else ():
+        bounds = (figure.low, figure.high)
+        texts = [duration(value) if figure.unit == DURATION else f"{value:g}" for value in bounds]
+        runs = f"{figure.runs_above_zero} of {figure.runs}"
+        yield figure.object, figure.measure, " to ".join(dict.fromkeys(texts)), runs, str(figure.high_seed)

@@ -2,14 +2,20 @@
 
 from collections import defaultdict
 from collections.abc import Iterator, Mapping, Sequence
-from typing import Any
 
 from gxsim.analysis.base.fix_table import list_fixes, select_fixes
 from gxsim.analysis.outage.effects import CriticalDomain, Effect
 from gxsim.analysis.outage.impact import Impact
 from gxsim.analysis.outage.quorum_domains import Voters
 from gxsim.analysis.runs.failures import FailureKind
-from gxsim.analysis.scenario.quorum_tables import QUORUM_DOMAINS, WORST_MOMENT
+from gxsim.analysis.scenario.quorum_tables import (
+    CONSENSUS_GROUPS,
+    QUORUM_DOMAINS,
+    WORST_MOMENT,
+    ConsensusGroupRow,
+    QuorumDomainRow,
+    WorstMomentRow,
+)
 from gxsim.commands.failures.quorum.fixes import DENIED_LINKS, SLOW_WRITES
 from gxsim.commands.failures.quorum.report import tables as quorum
 from gxsim.commands.failures.quorum.result import QuorumAnswer
@@ -26,11 +32,12 @@ from gxsim.report.failures.quorum_risks import describe_quorum_risks, name_domai
 from gxsim.report.sections.refused_connections import refusals_grid
 from gxsim.report.text.formatting import approximate_duration, counted, listed, plural
 from gxsim.report.text.grid import Cell, Grid, Heading, RowNote, row
+from gxsim.report.text.table_drawing import draw_table
 from gxsim.simulation.dependencies.graph import GROUP
 from gxsim.util.sentences import NamedNode, Sentence, as_sentence, gxsim_command
 from gxsim.util.units import time_of_day
 
-Group = Mapping[str, Any]
+Group = ConsensusGroupRow | WorstMomentRow
 
 
 def quorum_answer(result: QuorumAnswer, *, members: bool = False) -> Answer:
@@ -39,8 +46,8 @@ def quorum_answer(result: QuorumAnswer, *, members: bool = False) -> Answer:
     After a change or with a Placement, each row says where its members run.
     """
     tables, nodes = result.tables, result.case.cluster.nodes
-    initial = _sort_weakest_first(tables["consensus_groups"])
-    groups = _sort_weakest_first(tables[WORST_MOMENT.name]) if WORST_MOMENT.name in tables else initial
+    rows: Sequence[Group] = WORST_MOMENT.read(tables) if WORST_MOMENT.name in tables else CONSENSUS_GROUPS.read(tables)
+    groups = sorted(rows, key=lambda group: (group.tolerates_nodes, group.tolerates_members))
     by_member = quorum.subsets_grid(tables, "members")
     located = result.initial_voters if result.beginning.changes or result.beginning.given else ()
     places = {voters.group: _describe_places(voters, nodes) for voters in located}
@@ -49,7 +56,7 @@ def quorum_answer(result: QuorumAnswer, *, members: bool = False) -> Answer:
         headline=_describe_worst(result, groups),
         blocks=list(_list_blocks(result, groups)),
         table=by_member if members and by_member.rows else _summary_grid(result, groups, places),
-        foot=_build_foot(result, groups, initial),
+        foot=_build_foot(result, groups),
         about=(ABOUT_DELAYS,),
         details=lambda: [
             quorum.groups_grid(tables),
@@ -69,8 +76,14 @@ def quorum_answer(result: QuorumAnswer, *, members: bool = False) -> Answer:
     )
 
 
-def _sort_weakest_first(table: Table) -> list[Group]:
-    return sorted(table.rows(), key=lambda group: (group["tolerates_nodes"], group["tolerates_members"]))
+def _get_time_s(group: Group) -> float:
+    """Return when *group* is in this state, which is 0 unless a fault weakens it."""
+    return group.time_s if isinstance(group, WorstMomentRow) else 0.0
+
+
+def _list_downed_members(group: Group) -> tuple[str, ...]:
+    """Return the members that are down when a fault has weakened *group*."""
+    return group.down if isinstance(group, WorstMomentRow) and group.time_s else ()
 
 
 def _describe_worst(result: QuorumAnswer, groups: Sequence[Group]) -> str:
@@ -80,7 +93,7 @@ def _describe_worst(result: QuorumAnswer, groups: Sequence[Group]) -> str:
     if outages := result.select_impacts(Effect.DOWN):
         return _describe_outages(outages, len(groups))
     if result.verdict.is_error or not result.impacts:
-        if WORST_MOMENT.name in result.tables and groups[0]["tolerates_nodes"] >= 0:
+        if WORST_MOMENT.name in result.tables and groups[0].tolerates_nodes >= 0:
             return f"{_describe_kept_quorum(groups)} {_describe_tolerance(groups)}"
         return _describe_tolerance(groups)
     if denied := result.select_impacts(Effect.DENIED):
@@ -93,7 +106,7 @@ def _describe_worst(result: QuorumAnswer, groups: Sequence[Group]) -> str:
 
 
 def _describe_kept_quorum(groups: Sequence[Group]) -> str:
-    subject = groups[0]["group"] if len(groups) == 1 else "Every consensus group"
+    subject = groups[0].group if len(groups) == 1 else "Every consensus group"
     return f"{subject} keeps quorum during the Scenario."
 
 
@@ -115,16 +128,16 @@ def _describe_outages(outages: Sequence[Impact], group_count: int) -> str:
 
 def _describe_tolerance(groups: Sequence[Group]) -> str:
     """Say how many node failures the *groups* survive. They must be sorted weakest first."""
-    missing = sum(group["members"] - group["up"] for group in groups)
+    missing = sum(group.members - group.up for group in groups)
     already = f"; {counted(missing, 'member')} {plural(missing, 'is', 'are')} down" if missing else ""
-    if any(group.get("time_s") for group in groups):
+    if any(_get_time_s(group) for group in groups):
         already += " at the worst moment"
-    if fragile := [group for group in groups if group["tolerates_nodes"] <= 0]:
-        subject = fragile[0]["group"] if len(fragile) == 1 else f"{len(fragile)} of {len(groups)} consensus groups"
+    if fragile := [group for group in groups if group.tolerates_nodes <= 0]:
+        subject = fragile[0].group if len(fragile) == 1 else f"{len(fragile)} of {len(groups)} consensus groups"
         return f"One node failure can stop {subject}{already}."
-    count = groups[0]["tolerates_nodes"]
+    count = groups[0].tolerates_nodes
     failure = "any one node fails" if count == 1 else f"any {count} nodes fail"
-    keeps = f"{groups[0]['group'] if len(groups) == 1 else 'Every consensus group'} keeps quorum"
+    keeps = f"{groups[0].group if len(groups) == 1 else 'Every consensus group'} keeps quorum"
     return f"{keeps} if {failure}{already}."
 
 
@@ -139,17 +152,18 @@ def _describe_places(voters: Voters, nodes: Sequence[Node]) -> str:
 
 def _summary_grid(result: QuorumAnswer, groups: Sequence[Group], places: Mapping[str, str]) -> Grid:
     """Tabulate *groups* with their timings, or with the time of their worst moment if a fault weakens any."""
-    initial = {group["group"]: group for group in result.tables["consensus_groups"].rows()}
-    is_weakened = any(group.get("time_s") or group["group"] not in initial for group in groups)
+    initial = {group.group: group for group in CONSENSUS_GROUPS.read(result.tables)}
+    is_weakened = any(_get_time_s(group) or group.group not in initial for group in groups)
     rows = []
     for group in groups:
-        cells: list[Cell | str] = [quorum.members_cell(group), quorum.tolerance_cell(group["tolerates_members"])]
+        cells: list[Cell | str] = [quorum.members_cell(group), quorum.tolerance_cell(group.tolerates_members)]
         if is_weakened:
-            cells.append(time_of_day(group["time_s"], result.case.scenario.clock_s) if group["time_s"] else "start")
+            time_s = _get_time_s(group)
+            cells.append(time_of_day(time_s, result.case.scenario.clock_s) if time_s else "start")
         else:
-            timings = initial[group["group"]]
-            cells += quorum.commit_range(timings), quorum.failover_cell(timings["mean_gap_s"])
-        rows.append(row(group["group"], *cells, _weakness_cell(result, group)))
+            timings = initial[group.group]
+            cells += quorum.commit_range(timings), quorum.failover_cell(timings.mean_gap_s)
+        rows.append(row(group.group, *cells, _weakness_cell(result, group)))
     columns = [
         Heading("Group"),
         Heading("Members up", numeric=True),
@@ -168,25 +182,22 @@ def _summary_grid(result: QuorumAnswer, groups: Sequence[Group], places: Mapping
 
 def _weakness_cell(result: QuorumAnswer, group: Group) -> Cell:
     """Name the smallest failure that breaks the quorum of *group*."""
-    if group["tolerates_nodes"] < 0:
+    if group.tolerates_nodes < 0:
         return Cell("has no quorum", "bad")
-    if risks := [risk for risk in result.select_impacts(Effect.QUORUM_AT_RISK) if risk.name == group["group"]]:
+    if risks := [risk for risk in result.select_impacts(Effect.QUORUM_AT_RISK) if risk.name == group.group]:
         return Cell(name_domains(risks), "bad" if risks[0].verdict.is_error else "warn")
-    return Cell(f"{counted(group['tolerates_nodes'] + 1, 'node')} at once")
+    return Cell(f"{counted(group.tolerates_nodes + 1, 'node')} at once")
 
 
-def _domain_grid(domains: Table) -> Grid:
-    columns = (
-        Heading("Group"),
-        Heading("Failure"),
-        Heading("Members left", numeric=True),
-        Heading("Members needed", numeric=True),
+def _domain_grid(domains: Table[QuorumDomainRow]) -> Grid:
+    return draw_table(
+        domains,
+        "Single failures that break a quorum",
+        "group",
+        (Heading("Failure"), lambda domain: f"{domain.domain_kind} {domain.domain}"),
+        Heading("Members left", numeric=True, column="up"),
+        Heading("Members needed", numeric=True, column="needed"),
     )
-    rows = tuple(
-        row(domain["group"], f"{domain['domain_kind']} {domain['domain']}", str(domain["up"]), str(domain["needed"]))
-        for domain in domains.rows()
-    )
-    return Grid(name=domains.name, title="Single failures that break a quorum", columns=columns, rows=rows)
 
 
 def _find_next_step(result: QuorumAnswer) -> NextStep | None:
@@ -206,9 +217,9 @@ def _find_next_step(result: QuorumAnswer) -> NextStep | None:
     return NextStep("See what that failure stops", gxsim_command("lose", target))
 
 
-def _build_foot(result: QuorumAnswer, groups: Sequence[Group], initial: Sequence[Group]) -> Foot:
+def _build_foot(result: QuorumAnswer, groups: Sequence[Group]) -> Foot:
     findings, assumed = [], []
-    if down := [name for group in groups if group.get("time_s") for name in group["down"]]:
+    if down := [name for group in groups for name in _list_downed_members(group)]:
         findings.append(f"Down at the worst moment of the Scenario: {join_names(down, 70)}.")
     if result.assumed_groups:
         names = listed(result.assumed_groups, 2)
@@ -216,7 +227,8 @@ def _build_foot(result: QuorumAnswer, groups: Sequence[Group], initial: Sequence
     if timing := quorum.timing_assumptions(result.tables):
         assumed.append(timing)
     not_checked = [Sentence("gxsim may not recognise every consensus group. To add one: ", ADD_GROUP)]
-    if any(group["least_commit_s"] is None and group["members"] > 1 and group["heartbeat_s"] for group in initial):
+    initial = CONSENSUS_GROUPS.read(result.tables)
+    if any(group.least_commit_s is None and group.members > 1 and group.heartbeat_s for group in initial):
         not_checked.append(Detail("Commit latency is unknown because the Model has no network."))
     return Foot(findings=findings, assumed=assumed, not_checked=not_checked, next_step=_find_next_step(result))
 
@@ -232,7 +244,7 @@ def _list_blocks(result: QuorumAnswer, groups: Sequence[Group]) -> Iterator[Bloc
             tone="bad",
         )
     for group in groups:
-        name = group["group"]
+        name = group.group
         group_fixes = select_fixes(fixes, [name])
         impacts = [impact for impact in result.impacts if impact.name == name]
         if group_fixes or any(impact.verdict.is_error for impact in impacts if impact.effect is not Effect.SLOW_WRITES):
@@ -246,23 +258,23 @@ def _list_blocks(result: QuorumAnswer, groups: Sequence[Group]) -> Iterator[Bloc
 
 def _describe_weakness(result: QuorumAnswer, group: Group) -> tuple[str, str]:
     """Return what happens to *group*, and why."""
-    name, members, is_by_fault = group["group"], group["members"], bool(group.get("time_s"))
-    if missing := members - group["up"]:
-        down = list(group["down"]) if is_by_fault else result.list_down_members(name)
+    name, members, is_by_fault = group.group, group.members, bool(_get_time_s(group))
+    if missing := members - group.up:
+        down = _list_downed_members(group) if is_by_fault else result.list_down_members(name)
         when = " at the worst moment" if is_by_fault else ""
         why = f"{listed(down, 3) if down else counted(missing, 'member')} {plural(missing, 'is', 'are')} down{when}."
-        if group["tolerates_nodes"] < 0:
-            return "has no quorum", f"{why} That leaves {group['up']} of {counted(members, 'member')}."
-        if group["tolerates_nodes"] == 0:
+        if group.tolerates_nodes < 0:
+            return "has no quorum", f"{why} That leaves {group.up} of {counted(members, 'member')}."
+        if group.tolerates_nodes == 0:
             why += " One more node failure can stop the group."
         return f"{missing} of {counted(members, 'member')} {plural(missing, 'is', 'are')} down", why
     if any(impact.name == name for impact in result.select_impacts(Effect.DOWN)):
         return "has no quorum", "Its members run, but they have no stable leader that reaches a majority."
     risks = [risk for risk in result.select_impacts(Effect.QUORUM_AT_RISK) if risk.name == name]
     outcome = f"loses quorum if {name_domains(risks) if risks else 'one member'} fails"
-    domain = next((domain for domain in result.tables[QUORUM_DOMAINS.name].rows() if domain["group"] == name), None)
-    if domain is None or not group["tolerates_members"]:
+    domain = next((domain for domain in QUORUM_DOMAINS.read(result.tables) if domain.group == name), None)
+    if domain is None or not group.tolerates_members:
         return outcome, as_sentence(f"it has {counted(members, 'member')}, and none to spare")
-    place = NamedNode(domain["domain"]) if domain["domain_kind"] == "node" else domain["domain"]
-    share = f"{members - domain['up']} of its {members} members depend on {domain['domain_kind']} "
-    return outcome, Sentence(share, place, f", and it needs {domain['needed']} to be up.")
+    place = NamedNode(domain.domain) if domain.domain_kind == "node" else domain.domain
+    share = f"{members - domain.up} of its {members} members depend on {domain.domain_kind} "
+    return outcome, Sentence(share, place, f", and it needs {domain.needed} to be up.")

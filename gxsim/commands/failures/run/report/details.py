@@ -2,16 +2,18 @@
 
 import math
 from collections import Counter
-from collections.abc import Iterator, Mapping, Sequence
-from typing import Any
+from collections.abc import Iterator, Sequence
+
+from msgspec import structs
 
 from gxsim.analysis.scenario.result import Result
 from gxsim.commands.failures.quorum.report.tables import groups_grid
+from gxsim.commands.failures.run.report.cells import NO_VALUE, time_cell, time_column
 from gxsim.commands.failures.run.report.expectations import expectations_grid
 from gxsim.commands.failures.run.report.node_grids import node_grids
 from gxsim.commands.failures.run.report.storage_grids import storage_grids
-from gxsim.commands.failures.run.report.table_grid import NO_VALUE, Columns, Row, table_grid, table_rows
 from gxsim.commands.failures.run.report.workload_grids import workload_grids
+from gxsim.model.base.table import Table
 from gxsim.report.common.advice import recovery_grids
 from gxsim.report.common.faults import describe_fault
 from gxsim.report.common.ranges import grid_of_ranges, of_first_run, uptime_grid
@@ -20,11 +22,15 @@ from gxsim.report.sections.connections import connections_grid
 from gxsim.report.sections.node_pools import find_pool_tables, pool_grids
 from gxsim.report.sections.refused_connections import refusals_grid
 from gxsim.report.sections.scalings import scalings_grid
-from gxsim.report.text.formatting import duration, latency, listed, percent, time_of_day
-from gxsim.report.text.grid import Cell, Grid, Heading, Tone, headings, row
-from gxsim.simulation.results.consensus import LEADERS, WRITE_GAPS
+from gxsim.report.text.formatting import duration, latency, listed, percent
+from gxsim.report.text.grid import Cell, Grid, Heading, Tone, row
+from gxsim.report.text.table_drawing import draw_table
+from gxsim.simulation.results.consensus import LEADERS, WRITE_GAPS, LeaderRow, WriteGapRow
+from gxsim.simulation.results.degradations import DEGRADATIONS, DegradationRow
 from gxsim.simulation.results.incident.context import CONTROL_PLANE, PEOPLE, SERVICE, TRUTH
 from gxsim.simulation.results.incident.dependencies import FAILING, WORKING_AGAIN
+from gxsim.simulation.results.incident.timeline import INCIDENT, IncidentRow
+from gxsim.simulation.results.recovery_order import RETURNS, RecoveryOrderRow
 from gxsim.util.units import human_bytes, human_cpu
 
 EVENT_SOURCES = {TRUTH: "actual state", CONTROL_PLANE: "control plane", SERVICE: "clients", PEOPLE: "operator"}
@@ -95,53 +101,58 @@ def _list_grid(name: str, title: str, heading: str, texts: Sequence[str]) -> Gri
 
 
 def _timeline(result: Result) -> Grid:
-    columns: Columns = {
-        "Time": "@time_s",
-        "Seen by": lambda event: EVENT_SOURCES[event["what"]],
-        "Event": lambda event: Cell(event["sentence"], EVENT_TONES.get(event["event"], "")),
-    }
-    return table_grid(result, "incident", "Timeline", columns)
+    entries: Table[IncidentRow] = result.tables[INCIDENT.name]
+    return draw_table(
+        entries,
+        "Timeline",
+        ("time_s", lambda entry: time_cell(entry.time_s, result)),
+        (Heading("Seen by"), lambda entry: EVENT_SOURCES[entry.what]),
+        ("sentence", lambda entry: Cell(entry.sentence, EVENT_TONES.get(entry.event, ""))),
+    )
 
 
 def _recovery_order(result: Result) -> Grid:
     """Tabulate when objects recover and what they waited for. Similar recoveries share a row."""
-    groups, latest = list[list[Row]](), dict[tuple[str, str, bool], list[Row]]()
-    for item in table_rows(result, "returns"):
-        key = item["kind"], item["why"], item["back_s"] is None
-        if key not in latest or (item["back_s"] or 0.0) - (latest[key][0]["back_s"] or 0.0) > SAME_RECOVERY_S:
+    groups, latest = list[list[RecoveryOrderRow]](), dict[tuple[str, str, bool], list[RecoveryOrderRow]]()
+    for item in RETURNS.read(result.tables):
+        key = item.kind, str(item.why), item.back_s is None
+        if key not in latest or (item.back_s or 0.0) - (latest[key][0].back_s or 0.0) > SAME_RECOVERY_S:
             latest[key] = []
             groups.append(latest[key])
         latest[key].append(item)
-    groups.sort(key=lambda group: group[0]["back_s"] is not None)
-    rows = ({**group[-1], "object": listed([item["object"] for item in group], MAX_NAMES)} for group in groups)
-    columns: Columns = {
-        "Recovered": "@back_s",
-        "Delay": _recovery_delay,
-        "Kind": "kind",
-        "Object": "object",
-        "Waited for": "why",
-    }
-    legend = "The delay counts from when the last node has booted."
-    return table_grid(result, "returns", "Order of recovery", columns, rows=rows, legend=legend)
+    groups.sort(key=lambda group: group[0].back_s is not None)
+    rows = [structs.replace(group[-1], object=listed([item.object for item in group], MAX_NAMES)) for group in groups]
+    return draw_table(
+        RETURNS.build(rows),
+        "Order of recovery",
+        time_column("Recovered", rows, lambda item: item.back_s, result),
+        (Heading("Delay"), _recovery_delay),
+        "kind",
+        "object",
+        "why",
+        legend="The delay counts from when the last node has booted.",
+    )
 
 
-def _recovery_delay(item: Row) -> Cell:
-    if item["back_s"] is None:
+def _recovery_delay(item: RecoveryOrderRow) -> Cell:
+    if item.after_s is None:
         return Cell("still down", "bad")
-    delay_s = math.floor(round(item["after_s"], 3))
+    delay_s = math.floor(round(item.after_s, 3))
     return Cell(f"{'-' if delay_s < 0 else '+'}{duration(abs(delay_s))}")
 
 
 def _network_faults(result: Result) -> Grid:
-    columns: Columns = {
-        "Fault": lambda fault: f"{fault['action']} {_format_amount(fault['amount'], fault['unit'])}".strip(),
-        "At": "at",
-        "Direction": lambda fault: fault["direction"] or NO_VALUE,
-        "Peers": lambda fault: fault["towards"] or NO_VALUE,
-        "From": "@from_s",
-        "To": "@to_s",
-    }
-    return table_grid(result, "degradations", "Partitions and slowdowns", columns)
+    faults: Table[DegradationRow] = result.tables[DEGRADATIONS.name]
+    return draw_table(
+        faults,
+        "Partitions and slowdowns",
+        (Heading("Fault"), lambda fault: f"{fault.action} {_format_amount(fault.amount, fault.unit)}".strip()),
+        "at",
+        (Heading("Direction"), lambda fault: fault.direction or NO_VALUE),
+        (Heading("Peers"), lambda fault: fault.towards or NO_VALUE),
+        ("from_s", lambda fault: time_cell(fault.from_s, result)),
+        ("to_s", lambda fault: time_cell(fault.to_s, result)),
+    )
 
 
 def _format_amount(amount: float | None, unit: str) -> str:
@@ -164,51 +175,42 @@ def consensus_grids(result: Result) -> list[Grid]:
 
 def leaders(result: Result) -> Grid:
     """Tabulate the terms of the groups whose leader changed or slowed down."""
-    terms, gaps = list(result.tables["leaders"].rows()) if "leaders" in result.tables else [], _gaps(result)
-    term_counts = Counter(term["group"] for term in terms)
-    slowed = {
-        term["group"] for term in terms if (term["slowest_commit_s"] or 0) > MIN_SLOWDOWN * (term["commit_s"] or 0)
-    }
-    commits = ("commit_s", "slowest_commit_s")
-    rows = tuple(
-        row(
-            term["group"],
-            time_of_day(term["from_s"], result.case.scenario.clock_s),
-            Cell(term["leader"]) if term["leader"] else Cell("none", "bad"),
-            str(term["term"]),
-            *(latency(term[name]) if term[name] or _can_commit(term, gaps) else "–" for name in commits),
-            f"{term['rival']} for {duration(term['rival_s'])}" if term["rival"] else "–",
-        )
-        for term in terms
-        if term_counts[term["group"]] > 1 or term["group"] in slowed
+    terms, gaps = LEADERS.read(result.tables), WRITE_GAPS.read(result.tables)
+    term_counts = Counter(term.group for term in terms)
+    slowed = {term.group for term in terms if (term.slowest_commit_s or 0) > MIN_SLOWDOWN * (term.commit_s or 0)}
+
+    def format_commit(term: LeaderRow, commit_s: float | None) -> str:
+        return latency(commit_s) if commit_s or _can_commit(term, gaps) else "–"
+
+    return draw_table(
+        LEADERS.build(term for term in terms if term_counts[term.group] > 1 or term.group in slowed),
+        "Leader changes",
+        "group",
+        ("from_s", lambda term: time_cell(term.from_s, result)),
+        ("leader", lambda term: term.leader or Cell("none", "bad")),
+        "term",
+        ("commit_s", lambda term: format_commit(term, term.commit_s)),
+        ("slowest_commit_s", lambda term: format_commit(term, term.slowest_commit_s)),
+        ("rival", lambda term: f"{term.rival} for {duration(term.rival_s)}" if term.rival else "–"),
     )
-    columns = headings(LEADERS, "group", "from_s", "leader", "term", *commits, "rival")
-    return Grid(name="leaders", title="Leader changes", columns=columns, rows=rows)
 
 
 def write_gaps(result: Result) -> Grid:
     """Tabulate the intervals in which a group committed no write."""
-    rows = tuple(
-        row(
-            gap["group"],
-            time_of_day(gap["from_s"], result.case.scenario.clock_s),
-            Cell(duration(gap["gap_s"]), "bad" if gap["gap_s"] > gap["patience_s"] else "warn"),
-            gap["led"] or "–",
-            gap["leads"] or "none yet",
-            duration(gap["patience_s"]),
-        )
-        for gap in _gaps(result)
+    return draw_table(
+        WRITE_GAPS.build(WRITE_GAPS.read(result.tables)),
+        "Write gaps",
+        "group",
+        ("from_s", lambda gap: time_cell(gap.from_s, result)),
+        ("gap_s", lambda gap: Cell(duration(gap.gap_s), "bad" if gap.gap_s > gap.patience_s else "warn")),
+        ("led", lambda gap: gap.led or "–"),
+        ("leads", lambda gap: gap.leads or "none yet"),
+        "patience_s",
     )
-    columns = headings(WRITE_GAPS, "group", "from_s", "gap_s", "led", "leads", "patience_s")
-    return Grid(name="write_gaps", title="Write gaps", columns=columns, rows=rows)
 
 
-def _gaps(result: Result) -> list[dict[str, Any]]:
-    return list(result.tables["write_gaps"].rows()) if "write_gaps" in result.tables else []
-
-
-def _can_commit(term: Mapping[str, Any], gaps: Sequence[Mapping[str, Any]]) -> bool:
+def _can_commit(term: LeaderRow, gaps: Sequence[WriteGapRow]) -> bool:
     """Return True if *term* has a leader and does not lie entirely within a write gap."""
-    group_gaps = (gap for gap in gaps if gap["group"] == term["group"])
-    is_in_gap = any(gap["from_s"] <= term["from_s"] and term["to_s"] <= gap["to_s"] for gap in group_gaps)
-    return bool(term["leader"]) and not is_in_gap
+    group_gaps = (gap for gap in gaps if gap.group == term.group)
+    is_in_gap = any(gap.from_s <= term.from_s and term.to_s <= gap.to_s for gap in group_gaps)
+    return bool(term.leader) and not is_in_gap

@@ -4,24 +4,22 @@ from collections import defaultdict
 from collections.abc import Iterator, Sequence
 from typing import NamedTuple
 
+from gxsim.analysis.scenario.failure_headroom import HEADROOM, FailureHeadroomRow
 from gxsim.analysis.scenario.result import Result
-from gxsim.commands.failures.run.report.table_grid import NO_VALUE, Columns, Row, table_grid, table_rows
+from gxsim.commands.failures.run.report.cells import NO_VALUE, percent_cell, time_cell, time_column
 from gxsim.kube.state import READY
 from gxsim.model.base.table import Table
 from gxsim.report.common.unknown import AT_LEAST, UNKNOWN_CELL, disk_cell, groups_note, usage_note
 from gxsim.report.text.formatting import duration, time_of_day
 from gxsim.report.text.grid import Cell, Grid, Heading, Tone, row
-from gxsim.simulation.results.nodes import initial_usage_coverage
+from gxsim.report.text.table_drawing import draw_table
+from gxsim.simulation.results.nodes import NODES, NodeLoadRow, initial_usage_coverage
+from gxsim.simulation.results.quorum import QUORUM, QuorumIntervalRow
+from gxsim.simulation.results.workloads import NODE_LOSSES, NodeLossRow
 from gxsim.util.units import human_bytes, human_cpu
 
 MAX_NODES = 10  # in a chart
 HIGH_PERCENT, FULL_PERCENT = 80.0, 100.0
-RESOURCES = ("cpu_milli", "memory_bytes")
-LOAD_COLUMNS = (
-    "pods_running",
-    "volumes_bytes",
-    *(f"{kind}_{resource}" for kind in ("requests", "limits") for resource in RESOURCES),
-)
 
 
 class RankedNodes(NamedTuple):
@@ -36,31 +34,36 @@ class RankedNodes(NamedTuple):
         return self.names if len(self.names) <= MAX_NODES else self.names[: min(self.changed or MAX_NODES, MAX_NODES)]
 
 
-def rank_nodes(nodes: Table) -> RankedNodes:
+def rank_nodes(nodes: Sequence[NodeLoadRow]) -> RankedNodes:
     """Rank the nodes of the table ``nodes``: those whose load changes first, then the fullest first."""
     loads = _loads_by_node(nodes)
-    changed = {node for node in loads if len({tuple(map(load.get, LOAD_COLUMNS)) for load in loads[node]}) > 1}
+    changed = {node for node in loads if len(set(map(_reserved_amounts, loads[node]))) > 1}
     names = sorted(loads, key=lambda node: (node not in changed, -max(map(_requested_share, loads[node]))))
     return RankedNodes(names, len(changed))
 
 
-def _loads_by_node(nodes: Table) -> dict[str, list[Row]]:
-    loads = defaultdict[str, list[Row]](list)
-    for load in nodes.rows():
-        loads[load["node"]].append(load)
+def _loads_by_node(nodes: Sequence[NodeLoadRow]) -> dict[str, list[NodeLoadRow]]:
+    loads = defaultdict[str, list[NodeLoadRow]](list)
+    for load in nodes:
+        loads[load.node].append(load)
     return loads
 
 
-def _requested_share(load: Row) -> float:
-    if load["allocatable_cpu_milli"] is None:
+def _reserved_amounts(load: NodeLoadRow) -> tuple[int, ...]:
+    cpu, memory = load.cpu, load.memory
+    return load.pods_running, load.volumes_bytes, cpu.requests, cpu.limits, memory.requests, memory.limits
+
+
+def _requested_share(load: NodeLoadRow) -> float:
+    if load.allocatable_cpu_milli is None:
         return 0.0
-    return max(load[f"requests_{resource}"] / max(load[f"allocatable_{resource}"], 1) for resource in RESOURCES)
+    return max(resource.requests / (resource.allocatable or 1) for resource in (load.cpu, load.memory))
 
 
-def is_down_from_start(result: Result, failure: Row) -> bool:
+def is_down_from_start(result: Result, failure: NodeLossRow) -> bool:
     """Return True if a row of ``node_losses`` is about a node that was already NotReady."""
-    node = result.state.node_index[failure["node"]]
-    return bool(failure["lost_s"] <= 0 and result.timeline.at("node_ready", 0.0)[node] != READY)
+    node = result.state.node_index[failure.node]
+    return bool(failure.lost_s <= 0 and result.timeline.at("node_ready", 0.0)[node] != READY)
 
 
 def node_grids(result: Result) -> Iterator[Grid]:
@@ -72,22 +75,24 @@ def node_grids(result: Result) -> Iterator[Grid]:
 def _failures(result: Result) -> Grid:
     """Tabulate when each node fails, is marked NotReady and recovers."""
 
-    def detection(failure: Row) -> Cell:
+    def detection(failure: NodeLossRow) -> Cell:
         if is_down_from_start(result, failure):
             return Cell("already NotReady", "quiet")
-        if failure["noticed_s"] is None:
+        if failure.noticed_s is None:
             return Cell("never", "bad")
-        return Cell(duration(failure["noticed_s"] - failure["lost_s"]))
+        return Cell(duration(failure.noticed_s - failure.lost_s))
 
-    columns: Columns = {
-        "Node": "node",
-        "Failed": "@lost_s",
-        "Detected after": detection,
-        "NotReady": "@noticed_s",
-        "Recovered": "@back_s",
-        "Ready": "@believed_back_s",
-    }
-    return table_grid(result, "node_losses", "Failed nodes", columns)
+    failures = NODE_LOSSES.read(result.tables)
+    return draw_table(
+        NODE_LOSSES.build(failures),
+        "Failed nodes",
+        "node",
+        ("lost_s", lambda failure: time_cell(failure.lost_s, result)),
+        (Heading("Detected after"), detection),
+        time_column("NotReady", failures, lambda failure: failure.noticed_s, result),
+        time_column("Recovered", failures, lambda failure: failure.back_s, result),
+        time_column("Ready", failures, lambda failure: failure.believed_back_s, result),
+    )
 
 
 def _quorum(result: Result) -> Grid:
@@ -96,35 +101,40 @@ def _quorum(result: Result) -> Grid:
     def tolerance(count: int) -> Cell:
         return NO_VALUE if count < 0 else Cell(str(count), "" if count else "warn")
 
-    columns: Columns = {
-        "Group": "group",
-        "From": "@from_s",
-        "To": "@to_s",
-        "Up": lambda group: f"{group['up']} of {group['voters']}",
-        "Quorum": lambda group: Cell("kept", "good") if group["quorum"] else Cell("lost", "bad"),
-        "Spare members": lambda group: tolerance(group["tolerates_members"]),
-        "Spare nodes": lambda group: tolerance(group["tolerates_nodes"]),
-    }
-    return table_grid(result, "quorum", "Quorum", columns, legend=groups_note(result.tables["quorum"].columns["group"]))
+    groups: Table[QuorumIntervalRow] = result.tables[QUORUM.name]
+    return draw_table(
+        groups,
+        "Quorum",
+        "group",
+        ("from_s", lambda group: time_cell(group.from_s, result)),
+        ("to_s", lambda group: time_cell(group.to_s, result)),
+        (Heading("Up"), lambda group: f"{group.up} of {group.voters}"),
+        ("quorum", lambda group: Cell("kept", "good") if group.quorum else Cell("lost", "bad")),
+        (Heading("Spare members"), lambda group: tolerance(group.tolerates_members)),
+        (Heading("Spare nodes"), lambda group: tolerance(group.tolerates_nodes)),
+        legend=groups_note([group.group for group in groups.records()]),
+    )
 
 
 def _load(result: Result) -> Grid:
     """Tabulate the requests, limits and usage of each node as percentages of allocatable."""
-    nodes = result.tables["nodes"]
+    nodes = NODES.read(result.tables)
     loads, rows = _loads_by_node(nodes), []
     for node in rank_nodes(nodes).names:
         moments = loads[node]
-        for label, title, resource, to_text in (
-            (node, "cpu", "cpu_milli", human_cpu),
-            ("", "memory", "memory_bytes", human_bytes),
+        is_partial = any(load.pods_with_usage < load.pods_running for load in moments)
+        for label, title, resources, to_text in (
+            (node, "cpu", [load.cpu for load in moments], human_cpu),
+            ("", "memory", [load.memory for load in moments], human_bytes),
         ):
-            allocatable = f"allocatable_{resource}"
-            shares = (_shares(moments, f"{kind}_{resource}", allocatable) for kind in ("requests", "limits", "usage"))
-            size = moments[0][allocatable]
-            rows.append(row(label, title, UNKNOWN_CELL if size is None else to_text(size), *shares))
-        volumes = _shares(moments, "volumes_bytes", "allocatable_disk_bytes")
-        rows.append(row("", "volumes", disk_cell(moments[0]["allocatable_disk_bytes"]), volumes, "", ""))
-    times_s = dict(zip(nodes.columns["moment"], nodes.columns["time_s"], strict=True))
+            requests = _shares([_percent(load.requests, load.allocatable) for load in resources])
+            limits = _shares([_percent(load.limits, load.allocatable) for load in resources], may_exceed=True)
+            usage = _shares([_percent(load.usage, load.allocatable) for load in resources], is_partial=is_partial)
+            size = resources[0].allocatable
+            rows.append(row(label, title, UNKNOWN_CELL if size is None else to_text(size), requests, limits, usage))
+        volumes = _shares([_percent(load.volumes_bytes, load.allocatable_disk_bytes) for load in moments])
+        rows.append(row("", "volumes", disk_cell(moments[0].allocatable_disk_bytes), volumes, "", ""))
+    times_s = {load.moment: load.time_s for load in nodes}
     times = ", ".join(time_of_day(time_s, result.case.scenario.clock_s) for time_s in times_s.values())
     amounts = (Heading(title, numeric=True) for title in ("Allocatable", "Requests", "Limits", "Usage"))
     return Grid(
@@ -136,22 +146,17 @@ def _load(result: Result) -> Grid:
     )
 
 
-def _shares(moments: Sequence[Row], amount: str, allocatable: str) -> Cell:
-    """Format the column *amount* as a percentage of the column *allocatable* at each of *moments*: ``45→0→45%``.
-
-    Limits get a milder tone, because they may exceed 100%.
-    """
-    shares = [_percent(load[amount], load[allocatable]) for load in moments]
+def _shares(shares: Sequence[float | None], *, may_exceed: bool = False, is_partial: bool = False) -> Cell:
+    """Format percentages at several moments: ``45→0→45%``. Limits get a milder tone, as they *may_exceed* 100%."""
     highest = max((share for share in shares if share is not None), default=None)
     if highest is None:
         return UNKNOWN_CELL
     tone: Tone = ""
     if highest > FULL_PERCENT:
-        tone = "warn" if amount.startswith("limits") else "bad"
-    elif highest >= HIGH_PERCENT and not amount.startswith("limits"):
+        tone = "warn" if may_exceed else "bad"
+    elif highest >= HIGH_PERCENT and not may_exceed:
         tone = "warn"
     text = "→".join(UNKNOWN_CELL.text if share is None else f"{share:.0f}" for share in shares)
-    is_partial = amount.startswith("usage") and any(load["pods_with_usage"] < load["pods_running"] for load in moments)
     return Cell(f"{AT_LEAST if is_partial else ''}{text}{'' if shares[-1] is None else '%'}", tone)
 
 
@@ -164,18 +169,20 @@ def _percent(amount: int | None, total: int | None) -> float | None:
 def _headroom(result: Result) -> Grid:
     """Tabulate whether the pods of each node could be rescheduled if it failed at the start of the run."""
 
-    def worst_first(failure: Row) -> tuple[float, ...]:
-        fullest = max(failure["largest_cpu_percent"] or 0.0, failure["largest_memory_percent"] or 0.0)
-        return -failure["pending"], not failure["first_refusal"], -fullest
+    def worst_first(failure: FailureHeadroomRow) -> tuple[float, ...]:
+        fullest = max(failure.largest_cpu_percent or 0.0, failure.largest_memory_percent or 0.0)
+        return -failure.pending, not failure.first_refusal, -fullest
 
-    columns: Columns = {
-        "Failed node": "node_lost",
-        "Pods": "pods",
-        "Rescheduled": lambda failure: f"{failure['placed']} of {failure['to_move']}",
-        "Pending": lambda failure: Cell(str(failure["pending"]), "bad" if failure["pending"] else ""),
-        "Max CPU": "largest_cpu_percent",
-        "Max memory": "largest_memory_percent",
-        "Why": "first_refusal",
-    }
-    rows = sorted(table_rows(result, "headroom"), key=worst_first)
-    return table_grid(result, "headroom", "N-1 headroom at the start", columns, rows=rows)
+    failures = sorted(HEADROOM.read(result.tables), key=worst_first)
+    has_sizes = any(failure.largest_cpu_percent is not None for failure in failures)
+    return draw_table(
+        HEADROOM.build(failures),
+        "N-1 headroom at the start",
+        (Heading("Failed node"), lambda failure: failure.node_lost),
+        "pods",
+        (Heading("Rescheduled"), lambda failure: f"{failure.placed} of {failure.to_move}"),
+        (Heading("Pending"), lambda failure: Cell(str(failure.pending), "bad" if failure.pending else "")),
+        (Heading("Max CPU", numeric=has_sizes), lambda failure: percent_cell(failure.largest_cpu_percent)),
+        (Heading("Max memory", numeric=has_sizes), lambda failure: percent_cell(failure.largest_memory_percent)),
+        Heading("Why", column="first_refusal"),
+    )

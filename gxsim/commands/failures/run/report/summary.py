@@ -30,6 +30,7 @@ from gxsim.report.failures.user_harms import find_share_assumption, word_harm
 from gxsim.report.text.formatting import approximate_duration, counted, listed, plural
 from gxsim.simulation.dependencies import graph
 from gxsim.simulation.results.scope import resolve_scope
+from gxsim.simulation.results.services import SERVICES
 from gxsim.util.sentences import as_sentence
 
 MAX_HEADLINE_LENGTH = 88
@@ -119,7 +120,7 @@ class RunSummary:
     @property
     def service_count(self) -> int:
         """The number of Services that have pods or go down."""
-        names = {*self.result.tables["services"].columns["service"], *(down.name for down in self.services_down)}
+        names = {row.service for row in SERVICES.read(self.result.tables)} | {down.name for down in self.services_down}
         return sum(map(self.scope.has, names))
 
     def _outages_of(self, kind: str) -> list[Impact]:

@@ -211,12 +211,12 @@ def _causes_grid(result: Survival) -> Grid:
     for number, damage in enumerate(result.harmful()):
         details = _explain_outages(result, damage) if number < MAX_EXPLAINED else {}
         for failing in damage.causes:
-            why = details.get((failing["kind"], failing["object"])) or failing["why"]
-            is_certain = failing["state"] == STATES[FAILS]
-            downtime = approximate_duration(failing["failing_s"]) if is_certain else "may go down"
-            kind = f"{failing['kind'].lower()} " if failing["kind"] in (PATH, CHANNEL) else ""
-            owner = str(result.owners.get((failing["kind"], failing["object"]), ""))
-            rows.append(row(damage.label, f"{kind}{failing['object']}", downtime, why, owner))
+            why = details.get((failing.kind, failing.object)) or str(failing.why)
+            is_certain = failing.state == STATES[FAILS]
+            downtime = approximate_duration(failing.failing_s) if is_certain else "may go down"
+            kind = f"{failing.kind.lower()} " if failing.kind in (PATH, CHANNEL) else ""
+            owner = str(result.owners.get((failing.kind, failing.object), ""))
+            rows.append(row(damage.label, f"{kind}{failing.object}", downtime, why, owner))
     columns = (
         Heading("Node"),
         *(Heading(title, keep_if_constant=True) for title in ("Affected", "Downtime", "Cause", "Owner")),

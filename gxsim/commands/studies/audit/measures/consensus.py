@@ -1,8 +1,8 @@
 """Measures of healthy consensus groups: their quorum, fault tolerance and heartbeat."""
 
 from functools import partial
-from typing import Any
 
+from gxsim.analysis.scenario.quorum_tables import CONSENSUS_GROUPS, ConsensusGroupRow
 from gxsim.commands.failures.quorum.quorum import quorum
 from gxsim.commands.studies.audit.measure import Measurement, MeasureSpec, not_measured
 from gxsim.commands.studies.audit.quantities import DURATION, NUMBER
@@ -14,11 +14,11 @@ from gxsim.util.units import human_duration
 _WITHOUT_GROUPS = not_measured("The input has no consensus group.", lacking="the consensusGroups of a Model")
 
 
-def _group_rows(subject: AuditSubject) -> dict[str, dict[str, Any]]:
-    return {row["group"]: row for row in quorum(subject.case).tables["consensus_groups"].rows()}
+def _group_rows(subject: AuditSubject) -> dict[str, ConsensusGroupRow]:
+    return {row.group: row for row in CONSENSUS_GROUPS.read(quorum(subject.case).tables)}
 
 
-def _group_row(subject: AuditSubject, name: str) -> dict[str, Any]:
+def _group_row(subject: AuditSubject, name: str) -> ConsensusGroupRow:
     """Return the row of the group *name* in the table ``consensus_groups``. Raises ValueError."""
     groups = subject.cached(_group_rows)
     if name not in groups:
@@ -34,10 +34,10 @@ def _measure_column(column: str, subject: AuditSubject, name: str) -> Measuremen
     if not subject.case.model.consensus_groups:
         return _WITHOUT_GROUPS
     row = _group_row(subject, name)
-    members, nodes = max(row["tolerates_members"], 0), max(row["tolerates_nodes"], 0)
-    evidence = f"Quorum is {row['needed']} of {row['members']} and {row['up']} are up, so any {members} can fail"
-    evidence += f"; {'only ' if nodes < members else ''}{nodes} of their {row['nodes']} nodes can."
-    return Measurement(value=row[column], evidence=evidence, command=subject.command("quorum"))
+    members, nodes = max(row.tolerates_members, 0), max(row.tolerates_nodes, 0)
+    evidence = f"Quorum is {row.needed} of {row.members} and {row.up} are up, so any {members} can fail"
+    evidence += f"; {'only ' if nodes < members else ''}{nodes} of their {row.nodes} nodes can."
+    return Measurement(value=getattr(row, column), evidence=evidence, command=subject.command("quorum"))
 
 
 def _measure_heartbeat(subject: AuditSubject, name: str) -> Measurement:
@@ -45,10 +45,10 @@ def _measure_heartbeat(subject: AuditSubject, name: str) -> Measurement:
     if not subject.case.model.consensus_groups:
         return _WITHOUT_GROUPS
     row = _group_row(subject, name)
-    if row["heartbeat_s"] is None:
+    if row.heartbeat_s is None:
         return not_measured(f"The timers of {name} are unknown.", lacking="the consensusGroups of a Model")
-    heartbeat_s, default_s = row["heartbeat_s"], PROFILES[row["protocol"]].tick_s
-    default_text = f"default of {row['protocol']} is {human_duration(default_s)}."
+    heartbeat_s, default_s = row.heartbeat_s, PROFILES[row.protocol].tick_s
+    default_text = f"default of {row.protocol} is {human_duration(default_s)}."
     return Measurement(
         value=heartbeat_s,
         evidence=f"The Model sets {human_duration(heartbeat_s)}; the {default_text}"

@@ -3,7 +3,7 @@
 import math
 from collections.abc import Iterator
 from fnmatch import fnmatchcase
-from typing import Any, NamedTuple
+from typing import NamedTuple
 
 from gxsim.analysis.scenario.expectations import ONGOING_AT_END
 from gxsim.analysis.scenario.result import Result
@@ -25,9 +25,13 @@ from gxsim.kube.controllers.disruption.pdb import compute_pdb_status, pdbs_for_l
 from gxsim.kube.controllers.workloads.deployment import resolve_fenceposts, resolve_int_or_percent
 from gxsim.loader.files.fields import suggest_name
 from gxsim.model.k8s.cluster import Workload
-from gxsim.model.k8s.names import namespace_in
 from gxsim.model.spec.model import FailureRate
 from gxsim.simulation.dependencies.graph import SERVICE
+from gxsim.simulation.results.events import EVENTS
+from gxsim.simulation.results.pods import PODS, PodFateRow
+from gxsim.simulation.results.services import SERVICES
+from gxsim.simulation.results.uptime import UPTIME, UptimeRow
+from gxsim.simulation.results.workloads import NODE_LOSSES
 from gxsim.simulation.storage.growth_drivers import DAY_S, MONTH_DAYS
 from gxsim.util.units import counted, human_duration, listed
 
@@ -46,25 +50,25 @@ class MinAvailable(NamedTuple):
     read_from: SourceLines
 
 
-def _failed_pod_rows(result: Result, workloads: set[str]) -> list[dict[str, Any]]:
+def _failed_pod_rows(result: Result, workloads: set[str]) -> list[PodFateRow]:
     """Return the rows of the ``pods`` table for the pods of *workloads* that went down in the run."""
-    return [row for row in result.tables["pods"].rows() if row["workload"] in workloads]
+    return [row for row in PODS.read(result.tables) if row.workload in workloads]
 
 
 def _format_time_range(times_s: list[float]) -> str:
     return format_range(DURATION, min(times_s), max(times_s))
 
 
-def _restart_times(result: Result, workloads: set[str]) -> Iterator[tuple[float, dict[str, Any]]]:
+def _restart_times(result: Result, workloads: set[str]) -> Iterator[tuple[float, PodFateRow]]:
     """Yield (time until its containers started again, row) for each failed pod. The time is inf if they never did."""
-    starts = {row["object"]: row for row in result.tables["events"].rows() if row["reason"] == "Started"}
+    starts = {event.object: event for event in EVENTS.read(result.tables) if event.reason == "Started"}
     for row in _failed_pod_rows(result, workloads):
-        event = starts.get(f"{namespace_in(row['workload'])}/{row['pod']}", {})
-        times_s = (event.get("first_s", -math.inf), event.get("last_s", -math.inf), math.inf)
-        start_s = min(time_s for time_s in times_s if time_s >= row["lost_s"])
+        event = starts.get(row.pod_key)
+        times_s = (event.first_s, event.last_s, math.inf) if event else (math.inf,)
+        start_s = min(time_s for time_s in times_s if time_s >= row.lost_s)
         # an Event keeps only the first and last of many starts
-        upper_s = row["without_s"] if math.isfinite(start_s) else math.inf
-        yield min(start_s - row["lost_s"], upper_s), row
+        upper_s = row.without_s if math.isfinite(start_s) else math.inf
+        yield min(start_s - row.lost_s, upper_s), row
 
 
 def _measure_restart_time(subject: AuditSubject, patterns: str) -> Measurement:
@@ -76,7 +80,7 @@ def _measure_restart_time(subject: AuditSubject, patterns: str) -> Measurement:
     slowest = [max(restarts, key=lambda restart: restart[0]) for restarts in by_run]
     times_s, rows = [time_s for time_s, _ in slowest], [row for _, row in slowest]
     evidence = f"The containers restart after {_format_time_range(times_s)}, and the pod serves again after "
-    evidence += f"{_format_time_range([row['without_s'] for row in rows])} ({counted(len(by_run), 'run')})."
+    evidence += f"{_format_time_range([row.without_s for row in rows])} ({counted(len(by_run), 'run')})."
     return Measurement(
         value=(min(times_s), max(times_s)),
         evidence=evidence if math.isfinite(max(times_s)) else f"Nothing restarts a pod of {patterns} in the run.",
@@ -89,28 +93,26 @@ def _measure_reschedule_time(subject: AuditSubject, patterns: str) -> Measuremen
     workloads, results = require_pvc_owners(subject, patterns), subject.cached(simulate_with_seeds)
     by_run = []
     for result in results:
-        nodes = set(result.tables["node_losses"].columns["node"])
+        nodes = {failure.node for failure in NODE_LOSSES.read(result.tables)}
         by_run.append(
-            [row for row in _failed_pod_rows(result, workloads) if row["node"] in nodes and row["kind"] != "DaemonSet"]
+            [row for row in _failed_pod_rows(result, workloads) if row.node in nodes and row.kind != "DaemonSet"]
         )
     if not (by_run := [*filter(None, by_run)]):  # seeds also break scheduler ties, so some runs may hit no such pod
         return not_measured(
             f"No node with a pod of {patterns} fails in the run.", lacking="a scenario in which one fails"
         )
     rows = [row for run_rows in by_run for row in run_rows]
-    moved_s = [row["without_s"] for row in rows if row["outcome"] == "moved"]
-    not_moved = [row for row in by_run[0] if row["outcome"] != "moved"]
-    pinned = [row for row in not_moved if row["cause"] == "volume"]
+    moved_s = [row.without_s for row in rows if row.outcome == "moved"]
+    not_moved = [row for row in by_run[0] if row.outcome != "moved"]
+    pinned = [row for row in not_moved if row.cause == "volume"]
     parts = [f"{len(by_run[0]) - len(not_moved)} rescheduled within {_format_time_range(moved_s)}"] if moved_s else []
     if pinned:
-        waits = _format_time_range([row["without_s"] for row in pinned])
+        waits = _format_time_range([row.without_s for row in pinned])
         parts.append(f"{len(pinned)} waited {waits} for the node with their volumes")
     if others := len(not_moved) - len(pinned):
         parts.append(f"{others} not rescheduled before the node recovered or the run ended")
-    least_s = math.inf if pinned else min(max(row["without_s"] for row in run_rows) for run_rows in by_run)
-    moves_s = [
-        max(row["without_s"] if row["outcome"] == "moved" else math.inf for row in run_rows) for run_rows in by_run
-    ]
+    least_s = math.inf if pinned else min(max(row.without_s for row in run_rows) for run_rows in by_run)
+    moves_s = [max(row.without_s if row.outcome == "moved" else math.inf for row in run_rows) for run_rows in by_run]
     is_inconclusive = not pinned and len(moved_s) < len(rows)
     measured = Measurement(
         value=(math.inf, math.inf) if pinned else (min(moves_s), max(moves_s)),
@@ -120,7 +122,7 @@ def _measure_reschedule_time(subject: AuditSubject, patterns: str) -> Measuremen
         holding_depends_on=describe_assumed_placement(subject),
         command=run_command(subject, results),
     )
-    return qualify_by_startup_time(subject, (row["workload"] for row in rows), measured)
+    return qualify_by_startup_time(subject, (row.workload for row in rows), measured)
 
 
 def _min_available(subject: AuditSubject, workload: Workload) -> MinAvailable:
@@ -196,13 +198,13 @@ def _measure_daily_failures(subject: AuditSubject, target: str) -> Measurement:
     return Measurement(value=DAY_S / rate.mtbf_s, evidence=evidence, depends_on=lacking, read_from=lines)
 
 
-def _worst_uptime_row(result: Result, pattern: str) -> dict[str, Any]:
+def _worst_uptime_row(result: Result, pattern: str) -> UptimeRow:
     """Return the ``uptime`` row of the matching Service with the most downtime. Raises ValueError if none matches."""
-    with_pods = set(result.tables["services"].columns["service"])
-    rows = [row for row in result.tables["uptime"].rows() if row["kind"] == SERVICE and row["object"] in with_pods]
-    if not (matching := [row for row in rows if fnmatchcase(row["object"], pattern)]):
+    with_pods = {row.service for row in SERVICES.read(result.tables)}
+    rows = [row for row in UPTIME.read(result.tables) if row.kind == SERVICE and row.object in with_pods]
+    if not (matching := [row for row in rows if fnmatchcase(row.object, pattern)]):
         raise ValueError(f"no Service with pods matches {pattern!r}; {suggest_name(pattern, sorted(with_pods))}")
-    return max(matching, key=lambda row: row["failing_s"])
+    return max(matching, key=lambda row: row.failing_s)
 
 
 def _measure_availability(subject: AuditSubject, pattern: str) -> Measurement:
@@ -220,12 +222,12 @@ def _measure_availability(subject: AuditSubject, pattern: str) -> Measurement:
         )
     results = subject.cached(simulate_with_seeds)
     rows = [_worst_uptime_row(result, pattern) for result in results]
-    shares, fewest = [row["available_percent"] / 100 for row in rows], min(row["outages"] for row in rows)
+    shares, fewest = [row.available_percent / 100 for row in rows], min(row.outages for row in rows)
     horizon = human_duration(subject.case.scenario.horizon_s)
-    caveat = "inferred dependencies, which may add downtime" if any(row["may_fail_s"] for row in rows) else ""
+    caveat = "inferred dependencies, which may add downtime" if any(row.may_fail_s for row in rows) else ""
     return Measurement(
         value=(min(shares), max(shares)),
-        evidence=f"At the scenario's rates, {rows[0]['object']} has {counted(fewest, 'outage')} in {horizon} "
+        evidence=f"At the scenario's rates, {rows[0].object} has {counted(fewest, 'outage')} in {horizon} "
         f"(minimum over {counted(len(rows), 'run')}); other failures are not counted.",
         depends_on=caveat if fewest >= MIN_OUTAGES else f"random variation, until a run has {MIN_OUTAGES} outages",
         bounds=(0.0, max(shares)) if fewest >= MIN_OUTAGES else None,
@@ -238,15 +240,15 @@ def _explain_single_failure(subject: AuditSubject, pattern: str) -> Measurement:
     """Return an unknown result whose evidence gives the availability if the Scenario recurred yearly or monthly."""
     result = subject.cached(simulate_once)
     tables, worst = result.tables, _worst_uptime_row(result, pattern)
-    name, down_s = worst["object"].split("/")[-1], (worst["failing_s"],) * 2
-    if not worst["failing_s"]:
+    name, down_s = worst.object.split("/")[-1], (worst.failing_s,) * 2
+    if not worst.failing_s:
         return not_measured(f"{pattern} has no confirmed outage in this run.", lacking=_RATES)
     cause = f"The scenario takes {name} down for {human_duration(down_s[0])}"
-    losses, repair = list(tables["node_losses"].rows()), _failure_rate(subject, "node")
-    if repair and len(losses) == 1 and (back_s := losses[0]["back_s"]) and down_s[0] >= back_s - losses[0]["lost_s"]:
+    losses, repair = NODE_LOSSES.read(tables), _failure_rate(subject, "node")
+    if repair and len(losses) == 1 and (back_s := losses[0].back_s) and down_s[0] >= back_s - losses[0].lost_s:
         down_s = repair.mttr_s
-        cause = f"If {losses[0]['node']} fails, {name} is down until repair ({format_range(DURATION, *down_s)})"
-    elif worst["object"] in ONGOING_AT_END["unavailable"](tables):
+        cause = f"If {losses[0].node} fails, {name} is down until repair ({format_range(DURATION, *down_s)})"
+    elif worst.object in ONGOING_AT_END["unavailable"](tables):
         return not_measured(f"{name} is still down when the run ends.", lacking=_RATES)
     year, month = (
         "–".join(dict.fromkeys(f"{100 * max(1 - time_s / (days * DAY_S), 0):.2f}" for time_s in reversed(down_s)))

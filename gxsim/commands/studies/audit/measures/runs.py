@@ -21,6 +21,7 @@ from gxsim.commands.studies.audit.quantities import DURATION, NUMBER, SHARE, TEX
 from gxsim.commands.studies.audit.subject import AuditSubject
 from gxsim.errors import ExpectationError
 from gxsim.model.spec import expectation
+from gxsim.simulation.results.pods import PODS
 from gxsim.util.units import human_duration
 
 _KINDS = {"word": TEXT, "duration": DURATION, "delay": DURATION, "count": NUMBER, "percent": SHARE}
@@ -145,7 +146,7 @@ def _measure_over_runs(name: str, subject: AuditSubject, argument: str) -> Measu
 
 def _failed_workloads(name: str, argument: str, results: Sequence[Result]) -> list[str]:
     """Return the workloads whose failed pods may decide the metric *name*."""
-    failed = (workload for result in results for workload in result.tables["pods"].columns["workload"])
+    failed = (fate.workload for result in results for fate in PODS.read(result.tables))
     return [workload for workload in failed if name != "without" or fnmatchcase(workload, argument)]
 
 
@@ -153,12 +154,12 @@ def _describe_runs(name: str, argument: str, results: Sequence[Result]) -> str:
     """Describe what the metric *name* measures in *results*."""
     scenario = results[0].case.scenario
     where = f"In {len(results)} runs of {scenario.name}" if results[1:] else f"In the run of {scenario.name}"
-    rows = (row for result in results for row in result.tables["pods"].rows()) if name == "without" else ()
-    if failed := [row for row in rows if fnmatchcase(row["workload"], argument)]:
-        worst = max(failed, key=lambda row: row["without_s"])
-        end = ", ".join(filter(None, (worst["outcome"], worst["cause"] and f"cause: {worst['cause']}")))
-        downtime = f"{human_duration(worst['without_s'])} ({end})"
-        return f"{where}, a pod of {worst['workload']} is down for up to {downtime}, including startup."
+    rows = (row for result in results for row in PODS.read(result.tables)) if name == "without" else ()
+    if failed := [row for row in rows if fnmatchcase(row.workload, argument)]:
+        worst = max(failed, key=lambda row: row.without_s)
+        end = ", ".join(filter(None, (worst.outcome, worst.cause and f"cause: {worst.cause}")))
+        downtime = f"{human_duration(worst.without_s)} ({end})"
+        return f"{where}, a pod of {worst.workload} is down for up to {downtime}, including startup."
     meaning = expectation.MEASURES[name][2].split(";")[0]
     for article in ("a matching", "the"):
         for noun in ("consensus group", "group", "Service", "CronJob", "channel", "alert", "receiver", "node"):

@@ -8,7 +8,7 @@ from gxsim.analysis.outage.impact import Impact
 from gxsim.analysis.scenario.channel_impacts import channel_row
 from gxsim.analysis.scenario.result import Result
 from gxsim.analysis.scenario.traffic_problems import format_rate
-from gxsim.commands.traffic.ledger.fixes import find_channel_failure
+from gxsim.commands.traffic.ledger.fixes import find_channel_failure, find_projection
 from gxsim.fabric.backlog import Pause
 from gxsim.fabric.capacity_tables import LEDGER_LIMIT
 from gxsim.fabric.interruptions import Stage, find_interruptions
@@ -63,10 +63,10 @@ def _describe_outage(impact: Impact, run: Result, series: LedgerSeries) -> Chann
     failure = find_channel_failure(run, series.name)
     if failure is None:  # it is down from the start
         return ChannelText(outcome, statement, f"Root cause: {impact.origin} is down." if impact.origin else "")
-    if failure["cut"]:
-        return ChannelText(outcome, statement, f"Root cause: {failure['cut']}.")
-    root = failure["first_cause"]
-    consequence = "" if failure["needs"] in ("", root) else f", which takes down {failure['needs']}"
+    if failure.cut:
+        return ChannelText(outcome, statement, f"Root cause: {failure.cut}.")
+    root = failure.first_cause
+    consequence = "" if failure.needs in ("", root) else f", which takes down {failure.needs}"
     return ChannelText(outcome, statement, root and f"Root cause: {root}{consequence}.")
 
 
@@ -89,8 +89,8 @@ def _state_outage(impact: Impact, series: LedgerSeries, clock_s: float) -> str:
 def _describe_lag(impact: Impact, run: Result, series: LedgerSeries) -> ChannelText:
     lag = approximate_duration(impact.payload_as(Elapsed).took_s or 0.0)
     statement = f"Channel {series.name} still commits writes, but reads are stale: its projector falls {lag} behind."
-    projection = channel_row(run, "projections", series.name)
-    cause = projection["cut"] or projection["first_cause"]
+    projection = find_projection(run, series.name)
+    cause = projection.cut or projection.first_cause
     return ChannelText("reads are stale", statement, cause and f"Root cause: {cause}.")
 
 

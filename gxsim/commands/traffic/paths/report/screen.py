@@ -202,8 +202,8 @@ def _list_findings(result: PathsAnswer, failures: Sequence[FailureGroup], proble
         text = f"Inferred dependencies may take down {listed(list(at_risk_s), 2)} for {longest}."
         findings.append((concerns[PathConcern.INFERRED_DEPENDENCIES], text))
     if figure := result.failures_in_other_runs:
-        runs = f"Requests fail in {figure['runs_above_zero']} of {result.runs} runs"
-        text = Sentence(runs, " (worst: ", Option("--seed", str(figure["high_seed"])), ").")
+        runs = f"Requests fail in {figure.runs_above_zero} of {result.runs} runs"
+        text = Sentence(runs, " (worst: ", Option("--seed", str(figure.high_seed)), ").")
         findings.append((concerns[PathConcern.OTHER_RUNS], text))
     if steps := result.assumed_steps_with_more_load:
         text = f"The capacity of {listed(steps, 2)} is unknown, so the added load may be too much."

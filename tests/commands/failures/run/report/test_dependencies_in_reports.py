@@ -175,7 +175,7 @@ def test_a_service_that_fails_and_then_loses_its_endpoints_counts_once(tmp_path:
     needs = need("web", "db"), need("web", "db", "alive"), need("api", "web")
     files = shop(tmp_path, *needs, livenessProbe=PROBE)
     failure = gxsim.lose(files, "b", duration_s="10m")
-    whys = {row["service"]: str(row["why"]) for row in failure.lost}
+    whys = {row.service: str(row.why) for row in failure.lost}
     assert set(whys) == {"shop/db", "shop/web"}
     assert "liveness probe" in whys["shop/web"]
     run = RunSummary(gxsim.run(scenario(files, stop("b")), advise=False))

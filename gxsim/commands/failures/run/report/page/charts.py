@@ -23,7 +23,9 @@ from gxsim.report.charts.shapes import Area, Line, Picture, Point, RowTooltip, T
 from gxsim.report.charts.time_axis import TimeSpan, ticks, visible_marks
 from gxsim.report.failures.user_rows import UserRow
 from gxsim.report.text.formatting import counted
+from gxsim.simulation.results.nodes import NODES, NodeLoadRow
 from gxsim.simulation.results.quorum import QuorumSeries
+from gxsim.simulation.results.services import SERVICE_INTERVALS, ServiceIntervalRow
 from gxsim.util.kernels.quorum import majority
 
 if TYPE_CHECKING:
@@ -86,32 +88,30 @@ def node_picture(result: Result, span: TimeSpan, shown: Sequence[NodePods]) -> P
 
 def service_picture(result: Result, span: TimeSpan, shown: Sequence[str]) -> Picture:
     """Draw two bars per Service: its actual state, hatched until detected, and that of its EndpointSlices."""
-    intervals: dict[str, list[dict[str, Any]]] = defaultdict(list)
-    for row in result.tables["service_intervals"].rows():
-        intervals[row["service"]].append(row)
+    intervals: dict[str, list[ServiceIntervalRow]] = defaultdict(list)
+    for row in SERVICE_INTERVALS.read(result.tables):
+        intervals[row.service].append(row)
     bars = _Bars(span)
     for base, name in zip(bases(shown), shown, strict=True):
         for part in (ACTUAL, REPORTED):
             bars.add(base, span.from_s, span.to_s, "whole", part=part)
         for row in intervals[name]:
-            undetected = row["knowledge"] == "not yet detected"
-            bars.add(base, row["from_s"], row["to_s"], SERVICE_STATES[row["state"]], hatched=undetected, part=ACTUAL)
-            bars.add(base, row["from_s"], row["to_s"], SERVICE_STATES[row["believed"]], part=REPORTED)
+            undetected = row.knowledge == "not yet detected"
+            bars.add(base, row.from_s, row.to_s, SERVICE_STATES[row.state], hatched=undetected, part=ACTUAL)
+            bars.add(base, row.from_s, row.to_s, SERVICE_STATES[row.believed], part=REPORTED)
     worst_last = sorted(bars.areas(), key=lambda area: (area.colour != "whole", area.colour == "bad"))
     areas = [area._replace(outlined=area.colour != "whole") for area in worst_last]
     return over_time(result, span, shown, areas, tooltips=[_endpoints(intervals[name]) for name in shown])
 
 
-def _endpoints(intervals: Sequence[dict[str, Any]]) -> Steps:
+def _endpoints(intervals: Sequence[ServiceIntervalRow]) -> Steps:
     """Return (time, tooltip) for each change in a Service's endpoints, given its degraded or down *intervals*."""
     whole = "all endpoints are up"
     steps = [(0.0, whole)]
     for row in intervals:
-        undetected = ", not yet detected" if row["knowledge"] == "not yet detected" else ""
-        steps.append(
-            (row["from_s"], f"{row['answering']} of {counted(row['answering_at_start'], 'endpoint')} up{undetected}")
-        )
-        steps.append((row["to_s"], whole))
+        undetected = ", not yet detected" if row.knowledge == "not yet detected" else ""
+        steps.append((row.from_s, f"{row.answering} of {counted(row.answering_at_start, 'endpoint')} up{undetected}"))
+        steps.append((row.to_s, whole))
     return steps
 
 
@@ -152,9 +152,9 @@ def replica_picture(result: Result, span: TimeSpan, shown: Sequence[Replica]) ->
         tooltips.append([(0.0, CONDITION_WORDS[ANSWERING])])
         bars.add(base, 0.0, result.timeline.horizon_s, "answering")
         for fate in replica.fates:
-            lost_s, back_s = fate["lost_s"], fate["serving_s"]
+            lost_s, back_s = fate.lost_s, fate.serving_s
             end_s = result.timeline.horizon_s if back_s is None else back_s
-            known_s = end_s if fate["noticed_s"] is None else min(fate["noticed_s"], end_s)
+            known_s = end_s if fate.noticed_s is None else min(fate.noticed_s, end_s)
             bars.add(base, end_s, result.timeline.horizon_s, "arrived" if replica.moved else "answering")
             bars.add(base, lost_s, known_s, "bad", hatched=True)
             bars.add(base, known_s, end_s, "down")
@@ -196,25 +196,24 @@ def ledger_picture(result: Result, span: TimeSpan, shown: Sequence[tuple[LedgerS
 
 def load_picture(result: Result, resource: str, shown: Sequence[str]) -> Picture:
     """Draw requests, usage and limits of each node before, during and after the faults, in percent."""
-    amount, allocatable = {
-        "cpu": ("cpu_milli", "allocatable_cpu_milli"),
-        "memory": ("memory_bytes", "allocatable_memory_bytes"),
-    }[resource]
-    rows = [row for row in result.tables["nodes"].rows() if row["node"] in shown]
+    rows = [row for row in NODES.read(result.tables) if row.node in shown]
     requests, usages, lines, texts, highest = [], [], [], [], 100.0
     for row in rows:
-        kinds = [kind for kind in ("requests", "usage", "limits") if row[f"{kind}_{amount}"] is not None]
-        share = {kind: 100.0 * row[f"{kind}_{amount}"] / max(row[allocatable], 1) for kind in kinds}
+        load = row.cpu if resource == "cpu" else row.memory
+        amounts = {"requests": load.requests, "usage": load.usage, "limits": load.limits}
+        share = {
+            kind: 100.0 * amount / (load.allocatable or 1) for kind, amount in amounts.items() if amount is not None
+        }
         y = _row_of(row, rows, shown)
         requests.append(rectangle(0, share["requests"], y - 0.12, y + 0.12))
         if "usage" in share:
             usages.append(rectangle(0, share["usage"], y - 0.05, y + 0.05))
         if share["limits"]:
             lines.append(Line((share["limits"], y - 0.13), (share["limits"], y + 0.13), "bad", 2.4))
-        texts.append(Text((-1.5, y), row["moment"], "faint", 11.5, "right", centred=True))
+        texts.append(Text((-1.5, y), row.moment, "faint", 11.5, "right", centred=True))
         highest = max(highest, *share.values())
     for base, node in zip(bases(shown), shown, strict=True):
-        is_unknown = usages and any(row[f"usage_{amount}"] is None for row in rows if row["node"] == node)
+        is_unknown = usages and any(row.usage_cpu_milli is None for row in rows if row.node == node)
         label = f"{node} (usage unknown)" if is_unknown else node
         texts.append(Text((0, base + 0.93), label, centred=True, backed=True))
     top = len(shown) + 0.1
@@ -234,10 +233,10 @@ def bases(shown: Sequence[Any]) -> range:
     return range(len(shown) - 1, -1, -1)
 
 
-def _row_of(row: dict[str, Any], rows: list[dict[str, Any]], shown: Sequence[str]) -> float:
+def _row_of(row: NodeLoadRow, rows: list[NodeLoadRow], shown: Sequence[str]) -> float:
     """Return the y coordinate of the bar for *row*, which is the load of one node at one moment."""
-    moments = list(dict.fromkeys(load["moment"] for load in rows))
-    return len(shown) - 1 - shown.index(row["node"]) + 0.7 - 0.27 * moments.index(row["moment"])
+    moments = list(dict.fromkeys(load.moment for load in rows))
+    return len(shown) - 1 - shown.index(row.node) + 0.7 - 0.27 * moments.index(row.moment)
 
 
 def _clipped(times_s: NDArray, values: NDArray, span: TimeSpan) -> tuple[NDArray, NDArray]:

@@ -2,14 +2,23 @@
 
 from collections import defaultdict
 
+from msgspec import structs
+
 from gxsim.analysis.scenario.result import Result
 from gxsim.commands.failures.quorum.report import tables as quorum
-from gxsim.commands.failures.run.report.table_grid import NO_VALUE, Columns, Row, table_grid, table_rows
+from gxsim.commands.failures.run.report.cells import NO_VALUE, duration_cell, time_cell, time_column
 from gxsim.commands.failures.run.report.workload_grids import POD_TONES
+from gxsim.model.base.table import Table
 from gxsim.report.common.ranges import of_first_run
 from gxsim.report.common.unknown import UNKNOWN_CELL
 from gxsim.report.text.formatting import percent
 from gxsim.report.text.grid import Cell, Grid, Heading, row
+from gxsim.report.text.table_drawing import draw_table
+from gxsim.simulation.results.events import EVENTS, EventRow
+from gxsim.simulation.results.incident.timeline import INCIDENT, INCIDENT_OBJECTS, IncidentObjectRow
+from gxsim.simulation.results.nodes import DOCUMENTED_LOAD
+from gxsim.simulation.results.placement import PLACEMENT
+from gxsim.simulation.results.pods import PODS
 
 
 def page_details(result: Result) -> list[Grid]:
@@ -28,80 +37,90 @@ def page_details(result: Result) -> list[Grid]:
 
 def _each_pod(result: Result) -> Grid:
     """Tabulate when each failed pod was detected, deleted and replaced."""
-    columns: Columns = {
-        "Pod": "pod",
-        "Node": "node",
-        "Failed": "@lost_s",
-        "Not Ready": "@noticed_s",
-        "Deleted": "@evicted_s",
-        "Replacement": lambda fate: fate["successor"] if fate["successor"] != fate["pod"] else "same name",
-        "New node": lambda fate: fate["successor_node"] or NO_VALUE,
-        "Scheduled": "@bound_s",
-        "Serving": "@serving_s",
-        "Downtime": "without_s",
-        "Outcome": lambda fate: Cell(fate["outcome"], POD_TONES.get(fate["outcome"], "")),
-    }
-    return table_grid(result, "pods", "Each failed pod", columns)
+    fates = PODS.read(result.tables)
+    return draw_table(
+        PODS.build(fates),
+        "Each failed pod",
+        "pod",
+        "node",
+        ("lost_s", lambda fate: time_cell(fate.lost_s, result)),
+        time_column("Not Ready", fates, lambda fate: fate.noticed_s, result),
+        time_column("Deleted", fates, lambda fate: fate.evicted_s, result),
+        ("successor", lambda fate: fate.successor if fate.successor != fate.pod else "same name"),
+        ("successor_node", lambda fate: fate.successor_node or NO_VALUE),
+        time_column("Scheduled", fates, lambda fate: fate.bound_s, result),
+        time_column("Serving", fates, lambda fate: fate.serving_s, result),
+        ("without_s", lambda fate: duration_cell(fate.without_s)),
+        ("outcome", lambda fate: Cell(fate.outcome, POD_TONES.get(fate.outcome, ""))),
+    )
 
 
 def _timeline_objects(result: Result) -> Grid:
     """Tabulate the timeline with one row per affected object."""
-    entries = {entry["entry"]: entry for entry in table_rows(result, "incident")}
-    rows = ({**entries[item["entry"]], **item} for item in table_rows(result, "incident_objects"))
-    columns: Columns = {"Time": "@time_s", "Event": "event", "Kind": "kind", "Object": "object", "Node": "node"}
-    return table_grid(result, "incident_objects", "Timeline by object", columns | {"Detail": "detail"}, rows=rows)
+    entries = {entry.entry: entry for entry in INCIDENT.read(result.tables)}
+    objects: Table[IncidentObjectRow] = result.tables[INCIDENT_OBJECTS.name]
+    return draw_table(
+        objects,
+        "Timeline by object",
+        (Heading("Time", numeric=True), lambda item: time_cell(entries[item.entry].time_s, result)),
+        (Heading("Event"), lambda item: entries[item.entry].event),
+        *(Heading(name.capitalize(), column=name) for name in ("kind", "object", "node", "detail")),
+    )
 
 
 def _events(result: Result) -> Grid:
     """Tabulate the Kubernetes events, grouped by reason and object kind."""
-    groups = defaultdict[tuple[str, str], list[Row]](list)
-    for event in table_rows(result, "events"):
-        groups[event["reason"], event["kind"]].append(event)
+    groups = defaultdict[tuple[str, str], list[EventRow]](list)
+    for event in EVENTS.read(result.tables):
+        groups[event.reason, event.kind].append(event)
     rows = (
-        {
-            **max(events, key=lambda event: event["count"]),
-            "count": sum(event["count"] for event in events),
-            "first_s": min(event["first_s"] for event in events),
-            "last_s": max(event["last_s"] for event in events),
-        }
+        structs.replace(
+            max(events, key=lambda event: event.count),
+            count=sum(event.count for event in events),
+            first_s=min(event.first_s for event in events),
+            last_s=max(event.last_s for event in events),
+        )
         for events in groups.values()
     )
-    columns: Columns = {
-        "Reason": "reason",
-        "Kind": "kind",
-        "Count": "count",
-        "First": "@first_s",
-        "Last": "@last_s",
-        "Example": lambda event: f"{event['object']}: {event['message']}",
-    }
-    return table_grid(result, "events", "Kubernetes events", columns, rows=rows)
+    return draw_table(
+        EVENTS.build(rows),
+        "Kubernetes events",
+        "reason",
+        "kind",
+        "count",
+        ("first_s", lambda event: time_cell(event.first_s, result)),
+        ("last_s", lambda event: time_cell(event.last_s, result)),
+        (Heading("Example"), lambda event: f"{event.object}: {event.message}"),
+    )
 
 
 def _placement(result: Result) -> Grid:
     """Compare the given initial placement of each workload with the scheduler's choice."""
-    columns: Columns = {
-        "Workload": "workload",
-        "Given": "given",
-        "Scheduler's choice": lambda item: Cell(item["scheduled"], "" if item["same"] else "warn"),
-        "Rule that would force it": "would_guarantee",
-    }
-    rows = sorted(table_rows(result, "placement"), key=lambda item: item["same"])
-    legend = "The rules are not advice, because forcing a placement prevents failover."
-    return table_grid(result, "placement", "Initial placement", columns, rows=rows, legend=legend)
+    return draw_table(
+        PLACEMENT.build(sorted(PLACEMENT.read(result.tables), key=lambda item: item.same)),
+        "Initial placement",
+        "workload",
+        Heading("Given", column="given"),
+        ("scheduled", lambda item: Cell(item.scheduled, "" if item.same else "warn")),
+        Heading("Rule that would force it", column="would_guarantee"),
+        legend="The rules are not advice, because forcing a placement prevents failover.",
+    )
 
 
 def _documented_load(result: Result) -> Grid:
     """Compare the documented load of each node with the usage and requests of its pods."""
 
-    def share(amount: int | None, allocatable: int) -> str | Cell:
+    def share(amount: int | None, allocatable: int | None) -> str | Cell:
         return UNKNOWN_CELL if amount is None or not allocatable else percent(100.0 * amount / allocatable)
 
     rows = []
-    for load in table_rows(result, "documented_load"):
-        for label, resource, column in ((load["node"], "cpu", "cpu_milli"), ("", "memory", "memory_bytes")):
-            amounts = (load[f"{kind}_{column}"] for kind in ("documented", "modelled", "requests"))
-            shares = [share(amount, load[f"allocatable_{column}"]) for amount in amounts]
-            rows.append(row(label, resource, *shares, load["source"]))
+    for load in DOCUMENTED_LOAD.read(result.tables):
+        cpu = load.documented_cpu_milli, load.modelled_cpu_milli, load.requests_cpu_milli
+        memory = load.documented_memory_bytes, load.modelled_memory_bytes, load.requests_memory_bytes
+        rows.append(row(load.node, "cpu", *(share(amount, load.allocatable_cpu_milli) for amount in cpu), load.source))
+        rows.append(
+            row("", "memory", *(share(amount, load.allocatable_memory_bytes) for amount in memory), load.source)
+        )
     totals = (Heading(title, numeric=True) for title in ("Documented", "Pod usage", "Pod requests"))
     columns = (Heading("Node"), Heading("Resource"), *totals, Heading("Source"))
     legend = "Percent of allocatable."

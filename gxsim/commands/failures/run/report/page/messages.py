@@ -1,12 +1,14 @@
 """The titles of a run's charts. Each states what its chart shows."""
 
-from collections.abc import Mapping, Sequence
-from typing import Any
+from collections.abc import Sequence
 
 from gxsim.analysis.scenario.result import Result
 from gxsim.report.failures.user_rows import UserRow
 from gxsim.report.text.formatting import listed, percent
+from gxsim.simulation.results.nodes import NODES
 from gxsim.simulation.results.quorum import QuorumSeries
+from gxsim.simulation.results.services import ServiceEndpointsRow
+from gxsim.simulation.results.workloads import NODE_LOSSES
 from gxsim.util.kernels.quorum import majority
 from gxsim.util.units import counted, plural, time_of_day
 
@@ -30,9 +32,9 @@ def describe_users(result: Result, rows: Sequence[UserRow], *, has_ledger: bool)
     return f"{subject} {verb} between {time_of_day(first_s, clock_s)} and {end}"
 
 
-def describe_services(services: Sequence[Mapping[str, Any]]) -> str:
+def describe_services(services: Sequence[ServiceEndpointsRow]) -> str:
     """Count the *services*, which are rows of the table ``services``, that lose all or some of their endpoints."""
-    down = sum(1 for service in services if service["none_s"])
+    down = sum(1 for service in services if service.none_s)
     degraded = len(services) - down
     if not down:
         return f"{counted(degraded, 'Service')} {plural(degraded, 'loses', 'lose')} some endpoints"
@@ -49,7 +51,7 @@ def describe_errors(rows: Sequence[UserRow]) -> str:
 
 def describe_nodes(result: Result) -> str:
     """Say which nodes and how many pods fail."""
-    nodes = list(dict.fromkeys(result.tables["node_losses"].columns["node"]))
+    nodes = list(dict.fromkeys(failure.node for failure in NODE_LOSSES.read(result.tables)))
     if nodes:
         return f"{listed(nodes, MAX_NAMES)} {plural(len(nodes), 'goes', 'go')} down"
     return "No node goes down"
@@ -77,10 +79,10 @@ def describe_ledgers(result: Result) -> str:
 def describe_node_load(result: Result) -> str:
     """Name the node and the resource of which the highest share is requested."""
     shares = []
-    for row in result.tables["nodes"].rows():
-        for resource, amount in (("CPU", "cpu_milli"), ("memory", "memory_bytes")):
-            if allocatable := row[f"allocatable_{amount}"]:
-                shares.append((100 * row[f"requests_{amount}"] / allocatable, resource, row["node"]))
+    for row in NODES.read(result.tables):
+        for resource, load in (("CPU", row.cpu), ("memory", row.memory)):
+            if load.allocatable:
+                shares.append((100 * load.requests / load.allocatable, resource, row.node))
     if not shares:
         return "No node has allocatable CPU or memory"
     share, resource, node = max(shares)

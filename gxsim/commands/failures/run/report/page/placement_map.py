@@ -11,6 +11,7 @@ from gxsim.kube.state import PENDING
 from gxsim.report.charts.short_labels import shorten_labels
 from gxsim.report.text.formatting import time_of_day
 from gxsim.report.text.grid import Grid, Heading, row
+from gxsim.simulation.results.nodes import NODES
 
 MAX_NODES, MAX_POINTS = 60, 4000  # keep the page small
 MAX_LABELS_LENGTH = 400  # of all node labels together
@@ -45,7 +46,7 @@ def placement(result: Result, scale: float = 1.0) -> dict[str, Any]:
             last[pod] = now
             changes.append((float(times[point]), pod, *now))
 
-    moments = dict(zip(*(result.tables["nodes"].columns[name] for name in ("moment", "time_s")), strict=True))
+    moments = {load.moment: load.time_s for load in NODES.read(result.tables)}
     grid = _grid(changes, names, moments, result.case.scenario.clock_s)
     notes = []
     if len(chosen) < len(state.nodes):

@@ -29,8 +29,10 @@ from gxsim.report.charts.time_axis import TimeSpan, first_failure_s, spans
 from gxsim.report.failures.user_rows import USER_KINDS, UserRow, list_user_rows
 from gxsim.report.text.formatting import time_of_day
 from gxsim.simulation.dependencies.graph import CHANNEL, service_vertex
-from gxsim.simulation.results.health import dependent_counts
-from gxsim.simulation.results.nodes import initial_usage_coverage
+from gxsim.simulation.results.health import FAILING, dependent_counts
+from gxsim.simulation.results.nodes import NODES, initial_usage_coverage
+from gxsim.simulation.results.pods import PODS
+from gxsim.simulation.results.services import SERVICES
 
 if TYPE_CHECKING:
     from matplotlib.figure import Figure
@@ -204,18 +206,18 @@ def _services(result: Result, extent: Extent, max_rows: int = MAX_SERVICES) -> C
         ("down", "bad", False),
         ("not yet detected", "down", True),
     )
-    touched = [row for row in result.tables["services"].rows() if row["degraded_s"] or row["none_s"]]
-    dependants = dependent_counts(result.tables["failing"].typed_rows())
+    touched = [row for row in SERVICES.read(result.tables) if row.degraded_s or row.none_s]
+    dependants = dependent_counts(FAILING.read(result.tables))
     touched.sort(
         key=lambda row: (
-            not row["none_s"],
-            -dependants[service_vertex(row["service"]).qualified_name],
-            -row["none_s"],
-            -row["degraded_s"],
-            row["service"],
+            not row.none_s,
+            -dependants[service_vertex(row.service).qualified_name],
+            -row.none_s,
+            -row.degraded_s,
+            row.service,
         )
     )
-    shown = [row["service"] for row in touched[: extent.limit(max_rows)]]
+    shown = [row.service for row in touched[: extent.limit(max_rows)]]
     caption = "The upper bar is the actual state. The lower bar is the EndpointSlices, which route the traffic."
     panels = _over_time(result, service_picture, shown, 42, extent)
     left_out = _left_out(len(shown), len(touched), "Services that lose endpoints")
@@ -258,7 +260,7 @@ def _failed_pods(result: Result, extent: Extent, max_rows: int = MAX_PODS) -> Ch
         (CONDITION_WORDS[DEAD], "bad", True),
         ("missing", "down", False),
     )
-    replicas = failed_replicas(result.tables["pods"])
+    replicas = failed_replicas(PODS.read(result.tables))
     shown = replicas[: extent.limit(max_rows)]
     caption = "Each row follows a failed pod and its replacements."
     panels = _over_time(result, replica_picture, shown, 42, extent)
@@ -292,14 +294,14 @@ def _ledger(result: Result, extent: Extent) -> Chart:
 
 def _load(result: Result, extent: Extent) -> Chart:
     """Build the chart of the CPU and memory requests, usage and limits of each node."""
-    nodes = result.tables["nodes"]
+    nodes = NODES.read(result.tables)
     legend = [("requests", "arrived", False)]
     if not initial_usage_coverage(nodes).is_unknown:
         legend.append(("usage", "answering", False))
-    if any(nodes.columns["limits_cpu_milli"]) or any(nodes.columns["limits_memory_bytes"]):
+    if any(load.limits_cpu_milli or load.limits_memory_bytes for load in nodes):
         legend.append(("limits", "bad", False))
     ranked = rank_nodes(nodes)
-    sized = {row["node"] for row in nodes.rows() if row["allocatable_cpu_milli"] is not None}
+    sized = {row.node for row in nodes if row.allocatable_cpu_milli is not None}
     shown = [name for name in ranked.shown if name in sized]
 
     def panel(title: str, resource: str) -> Panel:

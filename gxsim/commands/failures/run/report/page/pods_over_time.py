@@ -1,15 +1,14 @@
 """Pod conditions over time for the charts: counted per node, and followed per failed replica."""
 
-from collections.abc import Mapping
+from collections.abc import Iterable
 from dataclasses import dataclass
-from typing import Any
 
 import numpy as np
 from numpy.typing import NDArray
 
 from gxsim.kube.state import PENDING, PHASE_RUNNING, ClusterState
 from gxsim.kube.state.timeline import BLANKS, Timeline
-from gxsim.model.base.table import Table
+from gxsim.simulation.results.pods import PodFateRow
 from gxsim.util.kernels.intervals import at, combine, count, steps
 
 ANSWERING, ARRIVED, STARTING, DEAD, DOWN, WAITING = range(6)
@@ -105,32 +104,32 @@ class Replica:
 
     name: str
     moved: bool
-    fates: tuple[Mapping[str, Any], ...]
+    fates: tuple[PodFateRow, ...]
 
 
-def failed_replicas(fates: Table) -> list[Replica]:
+def failed_replicas(fates: Iterable[PodFateRow]) -> list[Replica]:
     """Return the failed replicas in the order of their first failure."""
-    chains: list[list[Mapping[str, Any]]] = []
-    chain_of: dict[tuple[str, str], list[Mapping[str, Any]]] = {}
-    for fate in fates.rows():
-        chain = chain_of.pop((fate["workload"], fate["pod"]), None)
+    chains: list[list[PodFateRow]] = []
+    chain_of: dict[tuple[str, str], list[PodFateRow]] = {}
+    for fate in fates:
+        chain = chain_of.pop((fate.workload, fate.pod), None)
         if chain is None:
             chains.append(chain := [])
         chain.append(fate)
-        if fate["successor"]:
-            chain_of[fate["workload"], fate["successor"]] = chain
+        if fate.successor:
+            chain_of[fate.workload, fate.successor] = chain
     return [_replica(chain) for chain in chains]
 
 
-def _replica(chain: list[Mapping[str, Any]]) -> Replica:
+def _replica(chain: list[PodFateRow]) -> Replica:
     """Build a Replica from the *chain* of a failed pod and its replacements, labelled with their nodes."""
-    nodes = [chain[0]["node"]]
+    nodes = [chain[0].node]
     for fate in chain:
-        if fate["successor_node"] not in ("", nodes[-1]):
-            nodes.append(fate["successor_node"])
+        if fate.successor_node not in ("", nodes[-1]):
+            nodes.append(fate.successor_node)
     first = chain[0]
-    interchangeable = first["kind"] not in ("StatefulSet", "Pod")
-    name = first["workload"].rpartition("/")[2] if interchangeable else first["pod"]
+    interchangeable = first.kind not in ("StatefulSet", "Pod")
+    name = first.workload.rpartition("/")[2] if interchangeable else first.pod
     route = " → ".join(nodes)
     if len(nodes) > MAX_NODES_IN_NAME:
         route = f"{nodes[0]} → … → {nodes[-1]}, {len(nodes) - 1} moves"

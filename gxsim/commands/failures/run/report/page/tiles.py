@@ -17,6 +17,9 @@ from gxsim.report.page.templating import Tile
 from gxsim.report.text.formatting import approximate_duration, counted, plural
 from gxsim.report.text.short_names import list_whole_names
 from gxsim.simulation.dependencies.graph import SERVICE
+from gxsim.simulation.results.pods import PODS
+from gxsim.simulation.results.volumes import VOLUMES
+from gxsim.simulation.results.workloads import NODE_LOSSES, WORKLOADS
 from gxsim.util.kernels.intervals import combine
 
 NOTE_WIDTH = 48  # characters in the two lines of a tile
@@ -75,13 +78,13 @@ def _longest_outage(summary: RunSummary, *, is_until_repair: bool) -> Tile:
 def _detection(summary: RunSummary) -> Tile:
     """Build the tile with the longest time to detect a failed node, or else a dead pod."""
     title, result = "Detected after", summary.result
-    failures = [item for item in result.tables["node_losses"].rows() if not is_down_from_start(result, item)]
-    if undetected := [item["node"] for item in failures if item["noticed_s"] is None]:
+    failures = [item for item in NODE_LOSSES.read(result.tables) if not is_down_from_start(result, item)]
+    if undetected := [item.node for item in failures if item.noticed_s is None]:
         return Tile(title, "not detected", f"failure of {list_whole_names(undetected, NOTE_WIDTH)}", "warn")
-    if failures:
-        delay_s, node = max((item["noticed_s"] - item["lost_s"], item["node"]) for item in failures)
+    if detected := [(item.noticed_s - item.lost_s, item.node) for item in failures if item.noticed_s is not None]:
+        delay_s, node = max(detected)
         return Tile(title, approximate_duration(delay_s), f"{node} is marked NotReady")
-    delays = [(pod["undetected_s"], pod["workload"]) for pod in result.tables["pods"].rows() if pod["undetected_s"]]
+    delays = [(pod.undetected_s, pod.workload) for pod in PODS.read(result.tables) if pod.undetected_s]
     if not delays:
         return Tile(title, "–", "no failure goes undetected")
     delay_s, workload = max(delays)
@@ -90,8 +93,8 @@ def _detection(summary: RunSummary) -> Tile:
 
 def _pending(summary: RunSummary) -> Tile:
     """Build the tile that counts the pods that are Pending at the end of the run."""
-    title, workloads = "Pods Pending at the end", summary.result.tables["workloads"].rows()
-    if pending := {summary.short_name(item["workload"]): item["pending"] for item in workloads if item["pending"]}:
+    title, workloads = "Pods Pending at the end", WORKLOADS.read(summary.result.tables)
+    if pending := {summary.short_name(item.workload): item.pending for item in workloads if item.pending}:
         return Tile(title, str(sum(pending.values())), list_whole_names(list(pending), NOTE_WIDTH), "bad")
     if peak := _peak_pending(summary.result):
         return Tile(title, "0", f"up to {peak} earlier, for over a minute", "warn")
@@ -126,6 +129,6 @@ def _data_loss(summary: RunSummary) -> Tile:
     claims = find_pvcs_without_pv(result.state, result.case.cluster, sorted(find_pods_on_failed_nodes(result)))
     if why := why_data_is_unknown(result.state, len(claims)):
         return Tile(title, UNKNOWN, why, "warn")
-    if unreachable := sum(volume["unreachable_s"] > 0 for volume in summary.result.tables["volumes"].rows()):
+    if unreachable := sum(volume.unreachable_s > 0 for volume in VOLUMES.read(summary.result.tables)):
         return Tile(title, "none", f"if the disks survive; {counted(unreachable, 'volume')} unreachable", "warn")
     return Tile(title, "none", "no volume is lost", "good")

@@ -253,7 +253,7 @@ def test_a_chart_that_is_too_large_gets_fewer_rows_and_then_ends_earlier(forty: 
 
 @pytest.mark.slow
 def test_the_load_of_forty_nodes_shows_what_changes_fullest_first(forty: Result) -> None:
-    ranked, load = rank_nodes(forty.tables["nodes"]), forty.table("nodes")
+    ranked, load = rank_nodes(forty.tables["nodes"].records()), forty.table("nodes")
     pod_counts = load.groupby("node")["pods_running"].nunique()
     assert set(ranked.shown) == set(pod_counts[pod_counts > 1].index)
     assert len(ranked.names) == 40
@@ -269,7 +269,7 @@ def test_a_pod_that_moves_again_and_again_is_named_by_its_first_and_last_node(fo
     moves = [
         dict(first, pod=f"p{i}", successor=f"p{i + 1}", node=f"n{i}", successor_node=f"n{i + 1}") for i in range(9)
     ]
-    (place,) = failed_replicas(fates.schema.table(moves))
+    (place,) = failed_replicas(fates.schema.table(moves).records())
     assert place.name.endswith(": n0 → … → n9, 9 moves")
 
 
