@@ -1,7 +1,6 @@
 """The impacts on a Fabric channel that only its simulated writes show. ``impacts.py`` adds the stalls."""
 
 from collections.abc import Iterator
-from typing import Any
 
 from gxsim.analysis.base.verdict import Verdict
 from gxsim.analysis.outage.effects import Count, Effect, Elapsed, ReadConflicts, WriteLoad
@@ -18,11 +17,6 @@ from gxsim.simulation.dependencies.graph import CHANNEL
 
 MAX_CONFLICT_SHARE = 0.01  # assumed: fewer read conflicts are only a warning
 MAX_PROJECTOR_LAG_S = 60.0  # assumed: users notice if a read does not show their write after this long
-
-
-def channel_row(result: Result, table: str, channel: str) -> dict[str, Any]:
-    """Return the first row about *channel* in the result table named *table*."""
-    return next(values for values in result.tables[table].rows() if values["channel"] == channel)
 
 
 def find_write_impacts(result: Result, series: LedgerSeries) -> Iterator[Impact]:

@@ -372,15 +372,6 @@ def _require_disk_sizes(nodes: Iterable[NodeLoadRow]) -> None:
         raise NotMeasurable(f"the disk size of {listed(names, 3)} is unknown; {GIVE_DISK_SIZE}")
 
 
-def _matching_rows(table: Table, column: str, expectation: Expectation, *, noun: str = "") -> list[dict[str, Any]]:
-    """Return the rows whose *column* matches the expectation's pattern. Raise LookupError if there is none."""
-    rows = [row for row in table.rows() if fnmatchcase(str(row[column]), expectation.argument)]
-    if not rows:
-        names = sorted({str(value) for value in table.columns[column]})
-        raise LookupError(f"no {noun or column} matches; {suggest_name(expectation.argument, names)}")
-    return rows
-
-
 def _match_records[R](records: Sequence[R], column: str, expectation: Expectation, noun: str = "") -> list[R]:
     """Return the *records* whose *column* matches the argument of *expectation*. Raise LookupError if none does."""
     names = [str(getattr(record, column)) for record in records]

@@ -3,7 +3,6 @@
 import math
 from collections import defaultdict
 from collections.abc import Collection, Iterator
-from typing import Any
 
 from msgspec import structs
 
@@ -56,7 +55,6 @@ from gxsim.traffic.results.connections import CONNECTIONS
 lazy from gxsim.monitoring.diagnosis.target_table import SCRAPE_TARGETS
 lazy from gxsim.traffic.results.tables import ALL, FAILURES, PATHS, PathRow
 
-Row = dict[str, Any]
 SOON_S = 3 * 86400.0  # a probe that fails later than a weekend after the run is no immediate risk
 MIN_FAILED_SHARE = 0.01  # of the requests of a phase; a normal rollout loses fewer
 OUTAGE_SHARE = 0.5
@@ -82,11 +80,6 @@ def find_side_effects(
     ):
         yield from find(result)
     yield from other_run_impacts(result.tables.get("ranges"), result.runs)
-
-
-def optional_rows(result: Result, table: str) -> Iterator[Row]:
-    """Iterate over the typed rows of a *table* that not every run has."""
-    return iter(result.tables[table].typed_rows() if table in result.tables else ())
 
 
 def _expectations(result: Result) -> Iterator[Impact]:

@@ -3,7 +3,7 @@
 import math
 from collections.abc import Iterator, Mapping
 from enum import StrEnum
-from typing import Any, NamedTuple
+from typing import NamedTuple
 
 from gxsim.analysis.base.verdict import Verdict
 from gxsim.analysis.remediation.safety import check_scale_up
@@ -78,11 +78,6 @@ def find_problems(tables: Tables, clock_s: float = 0.0, state: ClusterState | No
         *_amplified_calls(tables),
     ]
     return sorted(dict.fromkeys(problems), key=lambda problem: -problem.verdict)
-
-
-def table_rows(tables: Tables, name: str) -> list[dict[str, Any]]:
-    """Return the rows of an optional table."""
-    return list(tables[name].rows()) if name in tables else []
 
 
 def all_users(table: Table[PathRow] | Table[WaterfallRow] | Table[TrafficIntervalRow]) -> set[str]:

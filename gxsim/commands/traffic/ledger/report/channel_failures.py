@@ -5,7 +5,6 @@ from typing import NamedTuple
 from gxsim.analysis.base.verdict import Verdict
 from gxsim.analysis.outage.effects import Effect, Elapsed, WriteLoad
 from gxsim.analysis.outage.impact import Impact
-from gxsim.analysis.scenario.channel_impacts import channel_row
 from gxsim.analysis.scenario.result import Result
 from gxsim.analysis.scenario.traffic_problems import format_rate
 from gxsim.commands.traffic.ledger.fixes import find_channel_failure, find_projection
