@@ -3,6 +3,7 @@
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import replace
 from functools import partial
+from typing import NamedTuple
 
 import numpy as np
 from msgspec import structs
@@ -60,11 +61,12 @@ from gxsim.analysis.inputs.input_summary import SingleRun, get_summary
 from gxsim.analysis.inputs.load_options import LoadOptions
 from gxsim.analysis.inputs.missing_kinds import add_missing_kind_notes
 from gxsim.analysis.outage.impact_classes import get_classifier
+from gxsim.analysis.outage.observed_run import ObservedRun
 from gxsim.analysis.outage.quorum_loss import has_pending_voter
 from gxsim.analysis.outage.races import OrderRuns, pending_at_end_table, try_orders
 from gxsim.analysis.remediation.proposal import Proposal
 from gxsim.analysis.runs.parallel import map_failures
-from gxsim.analysis.runs.runner import SimulationStart, reuse_start
+from gxsim.analysis.runs.runner import CompletedRun, SimulationStart, reuse_start
 from gxsim.analysis.runs.seeds import check_runs, start_extra_runs
 from gxsim.analysis.runs.work_budget import FIX_WORK, WorkBudget, count_work
 from gxsim.analysis.targets.scheduling_orders import choose_worst_order
@@ -72,9 +74,11 @@ from gxsim.analysis.targets.suite import SuiteInput, resolve_suite
 from gxsim.errors import ScenarioError
 from gxsim.loader.case import Case
 from gxsim.loader.files.fields import as_list
+from gxsim.model.base.table import Table
+from gxsim.simulation.dependencies.graph import Vertex
 from gxsim.simulation.dependencies.health import Health
 from gxsim.simulation.dependencies.propagation import MAY_FAIL
-from gxsim.simulation.results.health import FAILING, find_permanent_policy_outages
+from gxsim.simulation.results.health import FAILING, FailingRow, HealthCause, find_permanent_policy_outages
 from gxsim.simulation.results.node_pools import pool_tables
 from gxsim.simulation.results.ranges import MetricKey
 from gxsim.simulation.upgrade import TIMEOUT_S
@@ -202,6 +206,14 @@ def drain(
     return with_drain_fixes(plan, drain_again, fixed.pod_order, is_brief=brief)
 
 
+def find_drain_obstacles(case: Case, nodes: Sequence[str]) -> Sequence[Obstacle]:
+    """Return the obstacles that ``drain`` finds for the named *nodes* in one run, without the rest of its plan."""
+    start = SimulationStart(with_settled_hpas(case))
+    predicted = _predict_all_obstacles(start, nodes)
+    order, drains = _order_nodes(start, predicted, TIMEOUT_S)
+    return _examine_drains(start, order, drains, predicted, TIMEOUT_S).obstacles
+
+
 def _collect_metrics(plan: DrainPlan) -> dict[MetricKey, float | None]:
     return collect_run_metrics(
         plan.duration_s,
@@ -231,8 +243,7 @@ def _simulate_plan(
     on *namespace*, other timings are simulated only within the budget. For *given*, see ``reuse_start``.
     """
     start = reuse_start(case.with_seed(seed), given)
-    drained_nodes = [start.state.node_index[name] for name in nodes]
-    predicted = {node: predict_obstacles(start, node, tuple(drained_nodes)) for node in drained_nodes}
+    predicted = _predict_all_obstacles(start, nodes)
     order, drains = _order_nodes(start, predicted, timeout_s)
     replay, orders = partial(rerun_drains, order, timeout_s), OrderRuns()
     if with_range and build_advice:
@@ -242,7 +253,7 @@ def _simulate_plan(
             lambda other: replay(other).timeline,
             from_s=BEGIN_S,
             draining=nodes,
-            unavailable=[tuple(drained_nodes)],
+            unavailable=[tuple(predicted)],
             decides_verdict=None not in drains.ends,  # whatever else goes wrong, a blocked drain sets the exit code
         )
         orders = choose_worst_order(orders, start, namespace)
@@ -250,31 +261,10 @@ def _simulate_plan(
         start = start.in_order(orders.shown)
         drains = simulate_drains(start, order, timeout_s)
     case, state = start.case, start.state
-    pods, unrecovered = build_eviction_table(drains.run, BEGIN_S), list[Obstacle]()
-    health, uncordoned = Health(drains.run.timeline, case.model), None
-    observed = observe_drain_run(start, drains.run, health, pods_on_nodes(state, order))
-    failing = FAILING.build(build_failing_rows(health, observed.new_outages))
-    denied = find_permanent_policy_outages(health, failing)
-    if NOT_ON_UNCORDON in pods.columns["until"] or has_pending_voter(health) or denied:
-        uncordoned = simulate_uncordon(start, order, drains, timeout_s)
-    if uncordoned and NOT_ON_UNCORDON in pods.columns["until"]:
-        pods = build_eviction_table(drains.run, BEGIN_S, uncordoned)
-        unrecovered = list(find_unrecovered_pods(pods, uncordoned, case.profile))
-    blocked_evictions = find_blocked_evictions(state, order, drains.run, case)
-    predicted_obstacles = [obstacle for node in order for obstacle in predicted[node]]
-    obstacles = [
-        *confirm_obstacles(predicted_obstacles, pods),
-        *find_unpredicted_pods(predicted_obstacles, pods, drains.run),
-        *find_lost_file_obstacles(observed),
-        *unrecovered,
-        *blocked_evictions,
-        *find_control_plane_blockers(drains.timed_out_s(order, timeout_s), health),
-        *find_terminating_pods(state, drains.timed_out_s(order, timeout_s), drains.run),
-        *find_side_effects(start, order, drains.run, health, pods, uncordoned),
-    ]
-    obstacles = with_pool_causes(obstacles, state, order, drains.run.state)
-    obstacles = with_scheduling_fixes(obstacles, start, [order], drains.run.state)
-    blocking = [obstacle.remedy for obstacle in blocked_evictions if isinstance(obstacle.remedy, Proposal)]
+    pods, observed, failing, denied, uncordoned, obstacles, blocking = _examine_drains(
+        start, order, drains, predicted, timeout_s
+    )
+    health = observed.health
     moved = {row["pod"] for row in pods.rows() if row["successor_node"]}
     placed = [pod for pod in np.flatnonzero(np.isin(state.pod_node, order)).tolist() if state.pod_key(pod) in moved]
     evicts = len(pods) > 0
@@ -336,6 +326,64 @@ def _simulate_plan(
         affected_pods=find_affected_pods(state, drains.run.state, plan.away.columns["service"], obstacles),
         beginning=initial.with_run(health, has_outage=len(failing) + len(plan.away) > 0),
     )
+
+
+class _ExaminedDrains(NamedTuple):
+    """The evicted *pods* of an *observed* run, what is *failing* in it, and what policies have *denied* for good.
+
+    *uncordoned* continues the run, if that may change anything. *blocking* has the remedies for blocked evictions.
+    """
+
+    pods: Table
+    observed: ObservedRun
+    failing: Table[FailingRow]
+    denied: Mapping[Vertex, HealthCause]
+    uncordoned: CompletedRun | None
+    obstacles: Sequence[Obstacle]
+    blocking: Sequence[Proposal]
+
+
+def _examine_drains(
+    start: SimulationStart,
+    order: Sequence[int],
+    drains: DrainSequence,
+    predicted: Mapping[int, Sequence[Obstacle]],
+    timeout_s: float,
+) -> _ExaminedDrains:
+    """Confirm the *predicted* obstacles in the *drains* of the nodes in *order*, and add those that only runs show."""
+    case, state = start.case, start.state
+    pods, unrecovered = build_eviction_table(drains.run, BEGIN_S), list[Obstacle]()
+    health, uncordoned = Health(drains.run.timeline, case.model), None
+    observed = observe_drain_run(start, drains.run, health, pods_on_nodes(state, order))
+    failing = FAILING.build(build_failing_rows(health, observed.new_outages))
+    denied = find_permanent_policy_outages(health, failing)
+    if NOT_ON_UNCORDON in pods.columns["until"] or has_pending_voter(health) or denied:
+        uncordoned = simulate_uncordon(start, order, drains, timeout_s)
+    if uncordoned and NOT_ON_UNCORDON in pods.columns["until"]:
+        pods = build_eviction_table(drains.run, BEGIN_S, uncordoned)
+        unrecovered = list(find_unrecovered_pods(pods, uncordoned, case.profile))
+    blocked_evictions = find_blocked_evictions(state, order, drains.run, case)
+    predicted_obstacles = [obstacle for node in order for obstacle in predicted[node]]
+    obstacles = [
+        *confirm_obstacles(predicted_obstacles, pods),
+        *find_unpredicted_pods(predicted_obstacles, pods, drains.run),
+        *find_lost_file_obstacles(observed),
+        *unrecovered,
+        *blocked_evictions,
+        *find_control_plane_blockers(drains.timed_out_s(order, timeout_s), health),
+        *find_terminating_pods(state, drains.timed_out_s(order, timeout_s), drains.run),
+        *find_side_effects(start, order, drains.run, health, pods, uncordoned),
+    ]
+    obstacles = with_pool_causes(obstacles, state, order, drains.run.state)
+    obstacles = with_scheduling_fixes(obstacles, start, [order], drains.run.state)
+    blocking = [obstacle.remedy for obstacle in blocked_evictions if isinstance(obstacle.remedy, Proposal)]
+    return _ExaminedDrains(pods, observed, failing, denied, uncordoned, obstacles, blocking)
+
+
+def _predict_all_obstacles(start: SimulationStart, nodes: Sequence[str]) -> dict[int, Sequence[Obstacle]]:
+    """Return the obstacles of each of the named *nodes*, by its row, if all are drained."""
+    rows = tuple(start.state.node_index[name] for name in nodes)
+    return {row: predict_obstacles(start, row, rows) for row in rows}
 
 
 def _order_nodes(

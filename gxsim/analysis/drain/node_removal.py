@@ -38,7 +38,7 @@ from gxsim.simulation.results.pod_reasons import volume_blocker
 from gxsim.simulation.upgrade import TIMEOUT_S, NodeUpgrade
 from gxsim.util.rng import Streams
 from gxsim.util.units import listed
-lazy from gxsim.analysis.drain.drain import drain
+lazy from gxsim.analysis.drain.drain import find_drain_obstacles
 lazy from gxsim.analysis.drain.impacts import find_obstacle_impact, obstacle_verdict
 lazy from gxsim.analysis.drain.outages import is_unreplicated_database
 
@@ -80,8 +80,7 @@ def _judge_obstacles(removal: NodeRemoval) -> dict[Obstacle, Verdict]:
     if len(names) > MAX_SIMULATED_DRAINS:
         verdicts |= {obstacle: obstacle_verdict(state, obstacle) for obstacle in _find_blockers(removal)}
     elif not _is_uneventful(removal):
-        for row in drain(start.case, names, with_range=False).obstacles.typed_rows():
-            obstacle = Obstacle(**row)
+        for obstacle in find_drain_obstacles(start.case, names):
             verdicts[obstacle] = obstacle_verdict(state, obstacle)
     verdicts |= dict.fromkeys(_find_lost_databases(state, names), Verdict.DATA_LOSS)
     verdicts |= {obstacle: Verdict.DATA_LOSS for obstacle in verdicts if _is_severe_loss(state, obstacle)}
@@ -197,9 +196,9 @@ def _find_lost_databases(state: ClusterState, names: Collection[str]) -> Iterato
 def _find_failing_jobs(start: SimulationStart, names: Collection[str]) -> Iterator[Obstacle]:
     """Yield the Jobs that fail when the nodes *names* are drained, assuming that no Job finishes first."""
     if nodes := sorted(find_running_jobs(start.state, names))[:MAX_SIMULATED_DRAINS]:
-        for row in drain(start.with_endless_jobs().case, nodes, with_range=False).obstacles.typed_rows():
-            if row["cause"] == Cause.FAILED_JOB:
-                yield Obstacle(**row)
+        for obstacle in find_drain_obstacles(start.with_endless_jobs().case, nodes):
+            if obstacle.cause == Cause.FAILED_JOB:
+                yield obstacle
 
 
 def find_running_jobs(state: ClusterState, names: Collection[str]) -> dict[str, set[str]]:

@@ -177,7 +177,7 @@ def test_findings_and_drain_plans_are_computed_only_when_read(write, monkeypatch
     files = write(*NODES, *served("web", "ab"))
     monkeypatch.delattr("gxsim.commands.changes.whatif.result.review_revisions")
     assert not gxsim.whatif(files, remove_node="a").difference.fails
-    monkeypatch.delattr(node_removal, "drain")
+    monkeypatch.delattr(node_removal, "find_drain_obstacles")
     assert len(gxsim.cluster(files).remove("a").case.cluster.nodes) == 2
 
 
@@ -210,8 +210,8 @@ def test_exit_codes(write, command, verdict, exit_code):
 @pytest.mark.slow
 @pytest.mark.parametrize(("objects", "causes"), [([], []), ([pdb("shop/web", minAvailable=2)], ["budget"])])
 def test_only_a_removal_that_goes_wrong_is_drained_again(write, monkeypatch, objects, causes):
-    drains, drain = [], node_removal.drain
-    monkeypatch.setattr(node_removal, "drain", lambda *args, **options: drains.append(1) or drain(*args, **options))
+    drains, find = [], node_removal.find_drain_obstacles
+    monkeypatch.setattr(node_removal, "find_drain_obstacles", lambda *args: drains.append(1) or find(*args))
     files = write(*NODES, node("d", cpu="1", ready=True), *served("web", "ab"), *objects)
     obstacles = gxsim.whatif(files, remove_node="a").difference.drain_obstacles
     assert (list(obstacles.columns["cause"]), len(drains)) == (causes, len(causes))
@@ -221,8 +221,8 @@ def test_only_a_removal_that_goes_wrong_is_drained_again(write, monkeypatch, obj
 @pytest.mark.parametrize(("has_webhook", "drains"), [(False, 0), (True, 1)])
 def test_a_prompt_removal_is_drained_again_only_if_it_has_a_side_effect(write, monkeypatch, has_webhook, drains):
     webhooks = [webhook("shop/policy", exempt=["shop"])] if has_webhook else []
-    drain = Mock(wraps=node_removal.drain)
-    monkeypatch.setattr(node_removal, "drain", drain)
+    drain = Mock(wraps=node_removal.find_drain_obstacles)
+    monkeypatch.setattr(node_removal, "find_drain_obstacles", drain)
     gxsim.whatif(write(*NODES, *served("policy", "a"), *webhooks), remove_node="a")
     assert drain.call_count == drains
 
