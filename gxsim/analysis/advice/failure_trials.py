@@ -101,6 +101,7 @@ class FailureTrials:
 
     *start* is the unchanged one, and *sweep* has its failures. Without an *event*, *assessment* judges a sweep.
     Then *drain_all* returns the impacts of an upgrade, if the fixes for its drains are to be tried too.
+    A fix that only helps clients is tried only if the result *has_impacts* as a table, which can show that gain.
     """
 
     def __init__(
@@ -110,9 +111,12 @@ class FailureTrials:
         sweep: FailureSweep | None = None,
         event: AskedEvent | None = None,
         drain_all: Callable[[FailureSweep], Sequence[Impact]] | None = None,
+        *,
+        has_impacts: bool = True,
     ):
         self.assessment, self.start, self.event, self._drain_all = assessment, start, event, drain_all
         self.sweep = sweep or FailureSweep(start, tolerance=assessment.judge.suite.error_tolerance)
+        self._has_impacts = has_impacts
         self._watches: dict[Measure, _Watch] = {}
         self._readers: dict[Measure, Callable[[FailureSweep], float]] = {}
         self._values: dict[Measure, float] = {}  # of the readers, in the unchanged cluster
@@ -132,7 +136,7 @@ class FailureTrials:
         merges_workloads = any(item.effort is Effort.MIGRATION and len(item.workloads) > 1 for item in candidates)
         measures = [self._watch(trouble, by_service=merges_workloads and len(troubles) == 1) for trouble in troubles]
         if measures[0] and (clients := candidates[0].terms.spared_clients):
-            measures = [self._watch_clients(trouble, measures[0], clients) for trouble in troubles[:1]]
+            measures = [self._watch_clients(troubles[0], measures[0], clients) if self._has_impacts else None]
         if not measures[0]:
             return TrialFinding(tuple(subjects), (), candidates)
         describe_gain = partial(self._describe_gain, measures[0])

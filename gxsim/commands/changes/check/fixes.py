@@ -127,9 +127,7 @@ class _CheckFixes:
     def _prepare(self, group: Group) -> TrialFinding:
         subjects = tuple(dict.fromkeys(key for problem in group for key in problem.subjects))
         if causes := [problem.record.origin for problem in group if problem.record and problem.record.origin]:
-            finding = self._failure_trials.build_finding(subjects, causes, self._adviser.list_candidates(causes))
-            # No table of this result could show a gain that only the clients have, so such a fix is not tried.
-            return replace(finding, measures=tuple(filter(_is_of_cause, finding.measures)))
+            return self._failure_trials.build_finding(subjects, causes, self._adviser.list_candidates(causes))
         findings = [problem.finding for problem in group]
         candidates = self._adviser.list_candidates([self._propose(finding) for finding in findings])
         if findings[0].rule in ASKS_FOR_INPUT:
@@ -140,7 +138,7 @@ class _CheckFixes:
     @cached_property
     def _failure_trials(self) -> FailureTrials:
         sweep = self._run.failing.sweep
-        return FailureTrials(self._problems.failures, sweep.start, sweep)
+        return FailureTrials(self._problems.failures, sweep.start, sweep, has_impacts=False)
 
     def _build_question(self) -> Question:
         findings = self._problems.findings
