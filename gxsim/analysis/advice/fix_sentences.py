@@ -49,7 +49,8 @@ class Attempt:
     @property
     def changes(self) -> tuple[Change, ...]:
         """The options of the candidate with its nodes and limits, in the order in which they are applied."""
-        limits = (Shorthand.for_quota(key, *limit) for key in sorted(self.quotas) for limit in self.quotas[key].items())
+        quotas = sorted(self.quotas.items())
+        limits = (Shorthand.for_quota(key, *limit) for key, amounts in quotas for limit in sorted(amounts.items()))
         first = [to_change(fix) for fix in (*list_new_nodes(self.nodes), *limits)]
         raised = {name_field(change) for change in first if change.option == "set"}
         return tuple(

@@ -16,9 +16,11 @@ from gxsim.analysis.edits.revisions import ReadChanges, Revision
 from gxsim.analysis.gaps.assumed_cluster import lacks_nodes
 from gxsim.analysis.inputs.case import without_autoscaling
 from gxsim.analysis.inputs.edit import Edit
+from gxsim.analysis.outage.damage import Damage
 from gxsim.analysis.outage.failure_sweep import FailureSweep
 from gxsim.analysis.outage.impact import Impact
 from gxsim.analysis.remediation.fixes import Objection
+from gxsim.analysis.runs.failures import Failure
 from gxsim.analysis.runs.runner import SimulationStart
 from gxsim.loader.case import Case
 from gxsim.model.base.table import Table
@@ -35,7 +37,8 @@ class TrialReply:
     *tables* need hold only those that the findings measure. The *verdict* and the *impacts* must not get worse. A value
     in *measured* takes the place of the one in the tables, and is None if it is undecided. *harm* is what else the
     command holds against the changes, such as a new finding. *partial_gains* words the gain of each measure whose
-    finding remains in a lesser form.
+    finding remains in a lesser form. *damages* are the failures of the very same cluster that the command has
+    simulated in a sweep of its own, with the default settings. The search for harm does not repeat those.
     """
 
     tables: Mapping[str, Table]
@@ -44,6 +47,7 @@ class TrialReply:
     measured: Mapping[Measure, float | None] = field(default_factory=dict)
     harm: Objection | None = None
     partial_gains: Mapping[Measure, str] = field(default_factory=dict)
+    damages: Mapping[Failure, Damage] = field(default_factory=dict)
 
     def has_value(self, measure: Measure) -> bool:
         return measure in self.measured or measure.table in self.tables
@@ -109,21 +113,24 @@ class Question:
     checks_cluster: bool = field(default=True, kw_only=True)
     can_advise: bool = field(default=False, kw_only=True)
 
-    def apply_changes(self, changes: Sequence[Change]) -> Revision:
-        """Apply *changes* as the command line would after the user's own options. Raises ScenarioError."""
+    def apply_changes(self, changes: Sequence[Change], until: Callable[[Revision], object] | None = None) -> Revision:
+        """Apply *changes* as the command line would after the user's own options. Raises ScenarioError.
+
+        For *until*, see ``Revision.apply_edits``. A question with its own ``apply`` makes all changes regardless.
+        """
         if self.apply:
             return self.apply(changes)
         given = self.case.given_changes
         if given is None or given.objects is not self.case.objects or lacks_nodes(given.case):
-            return self.first.apply_edits(_batch_like_edits(parse_edits(changes)))
+            return self.first.apply_edits(_batch_like_edits(parse_edits(changes)), until)
         earlier = [Change(*change) for change in given.changes]
         with mounted(*given.memory_files):
             if _come_last(changes, list(expand_plans(earlier))):
-                return self.first.apply_edits(_batch_like_edits(parse_edits(changes)))
+                return self.first.apply_edits(_batch_like_edits(parse_edits(changes)), until)
             if self._given_changes.plans and any(map(sets_limit, changes)):  # which may make a step obsolete
                 joined = self._unchanged.read_changes([*earlier, *changes], given.variables, given.namespace)
-                return self._unchanged.apply_edits(joined.parse())
-            return self._unchanged.apply_edits(self._given_changes.parse(changes))
+                return self._unchanged.apply_edits(joined.parse(), until)
+            return self._unchanged.apply_edits(self._given_changes.parse(changes), until)
 
     @cached_property
     def _given_changes(self) -> ReadChanges:

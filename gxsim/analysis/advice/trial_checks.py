@@ -3,17 +3,18 @@
 from collections import Counter
 from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from functools import cached_property, partial
-from itertools import pairwise
 from typing import NamedTuple
 
-from gxsim.analysis.advice.question import ChangedCluster, Question
+from gxsim.analysis.advice.question import ChangedCluster, Question, TrialReply
 from gxsim.analysis.advice.trial import ANY_KIND, Trial
 from gxsim.analysis.base.fix_table import Effort, Fix
 from gxsim.analysis.edits.revisions import Revision
 from gxsim.analysis.gaps.assumed_cluster import has_assumed_nodes
+from gxsim.analysis.inputs.edit import Documents
 from gxsim.analysis.inputs.input_summary import rejected_pods_table
 from gxsim.analysis.inputs.rollout_notes import STALLED
 from gxsim.analysis.outage.comparison import Exemption, SweepImpacts, Tolerance, compare_sweeps
+from gxsim.analysis.outage.damage import Damage
 from gxsim.analysis.outage.effects import Effect
 from gxsim.analysis.outage.failure_sweep import FailureSweep
 from gxsim.analysis.outage.impact import Impact
@@ -22,10 +23,10 @@ from gxsim.analysis.placement.required_quotas import RequiredQuotas, find_requir
 from gxsim.analysis.placement.rollout_bounds import find_rollout_bounds
 from gxsim.analysis.remediation.causes import Unavailability
 from gxsim.analysis.remediation.fixes import Objection, ObjectionCode, list_new_nodes
-from gxsim.analysis.runs.failures import Failure, fail_nodes
-from gxsim.analysis.runs.runner import SimulationStart
+from gxsim.analysis.runs.failures import fail_nodes
 from gxsim.analysis.targets.applications import Applications
 from gxsim.kube.state import NO_OWNER, PENDING, pod_top_owner
+from gxsim.loader.objects.objects import WORKLOADS
 from gxsim.loader.scenario.targets import ObjectTarget
 from gxsim.model.catalogue.reservations import is_placeholder
 from gxsim.model.k8s.names import namespace_in, split_key
@@ -54,18 +55,18 @@ MAX_RECEIVERS = 4  # nodes with new pods whose failure is rescheduled, besides t
 
 
 class BothStores(NamedTuple):
-    """The cluster at *start*, just before old stores in the *namespaces* are deleted."""
+    """The cluster of *revision*, just before old stores in the *namespaces* are deleted."""
 
-    start: SimulationStart
+    revision: Revision
     namespaces: Collection[str]
 
     def find_required_quotas(self) -> RequiredQuotas:
         """Return the limits that admit both stores, and then still any one rollout or run of a CronJob."""
-        state, extra_pods = self.start.state, []
+        state, model, extra_pods = self.revision.placed.state, self.revision.case.model, []
         creators = find_pod_creators(state)
         for row, owner in enumerate(state.owners):
             if owner.parent == NO_OWNER and not owner.deleted and owner.namespace in self.namespaces:
-                surge, _ = find_rollout_bounds(owner.workload, owner.replicas, self.start.case.model)
+                surge, _ = find_rollout_bounds(owner.workload, owner.replicas, model)
                 if pods := 1 if owner.kind == "CronJob" else surge:
                     extra_pods.append((int(creators[row]), pods))
         return find_required_quotas(state, extra_pods)
@@ -88,7 +89,7 @@ class ClusterBefore:
     """The cluster of *question* without any fix, with all that its trials share."""
 
     def __init__(self, question: Question):
-        self._question = question
+        self._question, self.reply = question, question.reply
 
     @cached_property
     def trial(self) -> Trial:
@@ -133,22 +134,31 @@ class ClusterChecks:
         checks = [self._check_ready, self._check_broken_pods, self._check_preemption, self._check_spread]
         if not has_assumed_nodes(self._old.case.cluster):
             checks += self._check_replacements, self._check_headroom
+        last = self._changed.revision
+        revisions = last.since(self._old.origin) or last.since(last.origin) or ()
         # A migration needs most while the old pods still run, so the quota and nodes for that usually suffice.
-        return next(filter(None, (check() for check in (self._check_quotas, self._check_both_stores, *checks))), None)
+        setback = self.check_room(list(filter(None, map(find_both_stores, revisions))))
+        return setback or next(filter(None, (check() for check in checks)), None)
 
-    def _check_quotas(self) -> Setback | None:
+    def check_room(self, migrations: Sequence[BothStores]) -> Setback | None:
+        """Check that the quotas admit all pods, and that both stores of the *migrations* run side by side."""
+        return self._check_quotas(migrations) or self._check_both_stores(migrations)
+
+    def _check_quotas(self, migrations: Sequence[BothStores]) -> Setback | None:
         required, before = find_required_quotas(self._new.start.state), self._before.required_quotas
-        for installed in self._installed:
+        for installed in migrations:
             required = join_quotas(required, installed.find_required_quotas())
         if short := {quota: limits for quota, limits in required.items() if limits != before.get(quota)}:
-            shares = {candidate: self._select_limits(short, candidate) for candidate in self._candidates}
+            shares: dict[Fix, RequiredQuotas] = {}
+            for candidate in self._candidates:
+                # If it would fit without them, it is the new stores that need more.
+                if not migrations or candidate.effort is Effort.MIGRATION or not self._fits_present_quotas(candidate):
+                    shares[candidate] = self._select_limits(short, candidate)
             return Setback(Objection(ObjectionCode.QUOTA_FULL), quotas=short, quotas_by_candidate=shares)
         return None
 
     def _select_limits(self, quotas: RequiredQuotas, candidate: Fix) -> RequiredQuotas:
         """Return the limits among *quotas* that the new pods of *candidate* count against."""
-        if self._installed and candidate.effort is not Effort.MIGRATION and self._fits_present_quotas(candidate):
-            return {}  # it is the new stores that need more
         state, namespaces = self._old.start.state, set(map(namespace_in, candidate.workloads))
         pods = (pod for target in _as_targets(candidate.workloads) for pod in self._old.list_pods(target))
         adds_claims = candidate.effort is Effort.MIGRATION or any(state.template_of(pod).claims for pod in pods)
@@ -179,18 +189,14 @@ class ClusterChecks:
             return Setback(Objection(ObjectionCode.NOT_READY), frozenset(unready), find_nodes)
         return None
 
-    def _check_both_stores(self) -> Setback | None:
+    def _check_both_stores(self, migrations: Sequence[BothStores]) -> Setback | None:
         """Check that the pods of each new store run before the old ones are deleted."""
-        for installed in self._installed:
-            trial = Trial(self._old.case, self._new.fixes, installed.start, origin=self._old.origin)
+        for installed in migrations:
+            trial = Trial(self._old.case, self._new.fixes, installed.revision.start, origin=self._old.origin)
             if unready := set(_count_unready(trial) - _count_unready(self._old)):
                 find_nodes = partial(find_nodes_for_pods, trial, _as_targets(unready))
                 return Setback(Objection(ObjectionCode.NOT_READY), frozenset(unready), find_nodes)
         return None
-
-    @cached_property
-    def _installed(self) -> list[BothStores]:
-        return _list_both_stores(self._changed.revision, self._old.origin)
 
     def _check_broken_pods(self) -> Setback | None:
         """Check that no spread rule gets credit for replacing broken pods. New pods are assumed to work."""
@@ -278,9 +284,9 @@ class ClusterChecks:
                 node for node in dict.fromkeys((*self._receivers, *self._old.costliest_nodes)) if node in present
             )
 
-    def check_failure(self, node: str) -> Setback | None:
-        """Simulate the failure of *node* without and with the changes, and check that nothing gets worse."""
-        old, new = (sweep.evaluate(_fail(sweep, node)) for sweep in (self._before.sweep, self._changed.sweep))
+    def check_failure(self, node: str, reply: TrialReply) -> Setback | None:
+        """Check that the failure of *node* is no worse with the changes, with which the question has this *reply*."""
+        old, new = _fail(node, self._before.sweep, self._before.reply), _fail(node, self._changed.sweep, reply)
         if old.lacks_room:  # which pods then lose is random, and ``_check_headroom`` has counted them
             return None
         if objection := self.compare_impacts(old.impacts, new.impacts):
@@ -324,8 +330,9 @@ def _name_blockers(impacts: Sequence[Impact]) -> set[str]:
     return {impact.name for impact in impacts if impact.effect is Effect.BLOCKS_DRAIN}
 
 
-def _fail(sweep: FailureSweep, node: str) -> Failure:
-    return fail_nodes(sweep.start.state, [sweep.start.state.node_index[node]])
+def _fail(node: str, sweep: FailureSweep, reply: TrialReply) -> Damage:
+    failure = fail_nodes(sweep.start.state, [sweep.start.state.node_index[node]])
+    return reply.damages.get(failure) or sweep.evaluate(failure)
 
 
 def _as_targets(keys: Collection[str]) -> list[ObjectTarget]:
@@ -355,12 +362,17 @@ def _count_rejected(trial: Trial) -> int:
     return sum(rejected_pods_table(trial.start.state).columns["missing"])
 
 
-def _list_both_stores(last: Revision, first: Revision) -> list[BothStores]:
-    """Return the cluster before each revision after *first*, up to *last*, that deletes a replaced store."""
-    moments = []
-    for before, after in pairwise(last.since(first) or last.since(last.origin) or ()):
-        if replacements := before.case.cluster.replacements:
-            old, new = ({workload.key for workload in side.case.cluster.workloads} for side in (before, after))
-            if namespaces := {item.namespace for item in replacements if item.old_key in old - new}:
-                moments.append(BothStores(before.start, namespaces))
-    return moments
+def find_both_stores(revision: Revision) -> BothStores | None:
+    """Return the cluster before *revision* if that deletes a replaced store. Its own rollout is not simulated."""
+    before = revision.earlier
+    if before is None or not (replacements := before.case.cluster.replacements):
+        return None
+    deleted = _list_workloads(before.documents) - _list_workloads(revision.documents)
+    namespaces = {item.namespace for item in replacements if (item.namespace, item.old) in deleted}
+    return BothStores(before, namespaces) if namespaces else None
+
+
+def _list_workloads(documents: Documents) -> set[tuple[str, str]]:
+    """Return the namespace and name of each workload among *documents*."""
+    identities = (document.identity for document in documents if document.kind in WORKLOADS)
+    return {(namespace, name) for _, _, namespace, name in filter(None, identities)}

@@ -11,7 +11,7 @@ their rollout, and belong to none of them. ``whole_plan`` adds those, and checks
 from collections import Counter
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass
-from functools import reduce
+from functools import cache, reduce
 from itertools import islice
 from math import inf
 from operator import or_
@@ -28,11 +28,12 @@ from gxsim.analysis.advice.fix_sentences import (
     with_rejected_quota,
 )
 from gxsim.analysis.advice.question import ChangedCluster, Question, TrialReply
-from gxsim.analysis.advice.trial_checks import ClusterBefore, ClusterChecks, Setback
+from gxsim.analysis.advice.trial_checks import ClusterBefore, ClusterChecks, Setback, find_both_stores
 from gxsim.analysis.base.change import Change
 from gxsim.analysis.base.fix_table import Fix, Label, MeasuredFinding
 from gxsim.analysis.base.verdict import Verdict
 from gxsim.analysis.edits.edits import list_changes
+from gxsim.analysis.edits.revisions import Revision
 from gxsim.analysis.remediation.fixes import Objection, ObjectionCode, find_copied_node
 from gxsim.analysis.remediation.proposal import MAX_CANDIDATES
 from gxsim.analysis.runs.work_budget import WorkBudget
@@ -224,17 +225,33 @@ class _Search:
         self._budget.rollouts -= 1
         question, changes = self._question, _join_changes(group)
         findings = [finding for attempt in group for finding in attempt.findings]
+        candidates, new_nodes = [attempt.candidate for attempt in group], _list_new_nodes(group)
+
+        @cache
+        def check_before_deletion(revision: Revision) -> Setback | None:
+            """Spare the rest of a migration if its new store lacks quota or nodes."""
+            installed = find_both_stores(revision) if self._checks_cluster(revision) else None
+            if installed is None or installed.revision.refused:
+                return None
+            halfway = ChangedCluster(question, installed.revision, changes, findings)
+            return ClusterChecks(self._before, halfway, candidates, new_nodes).check_room([installed])
+
         try:
-            changed = ChangedCluster(question, question.apply_changes(changes), changes, findings)
-            if changed.revision.has_nodes and changed.revision.refused:
+            revision = question.apply_changes(changes, until=check_before_deletion)
+            if setback := check_before_deletion(revision):
+                return setback
+            if revision.has_nodes and revision.refused:
                 return Setback(Objection(ObjectionCode.INVALID))
-            if not (question.checks_cluster and question.case.cluster.nodes and changed.revision.has_nodes):
+            changed = ChangedCluster(question, revision, changes, findings)
+            if not self._checks_cluster(revision):
                 return _Rollout(changed, None)
-            candidates = [attempt.candidate for attempt in group]
-            checks = ClusterChecks(self._before, changed, candidates, _list_new_nodes(group))
+            checks = ClusterChecks(self._before, changed, candidates, new_nodes)
         except ScenarioError as error:
             return _explain_error(error)
         return checks.check_pods() or _Rollout(changed, checks)
+
+    def _checks_cluster(self, revision: Revision) -> bool:
+        return self._question.checks_cluster and bool(self._question.case.cluster.nodes) and revision.has_nodes
 
     def _drop_spare_nodes(self, group: Sequence[Attempt]) -> _Rollout | None:
         """Remove the nodes that later ones have made unnecessary. Return the rollout without them, if there are any."""
@@ -314,7 +331,7 @@ class _Search:
         most = THOROUGH_FAILURES_PER_TRIAL if self._budget.is_unlimited else FAILURES_PER_TRIAL
         for node in islice(checks.list_nodes_to_fail(), int(min(most, self._budget.failure_runs))):
             self._budget.failure_runs -= 1
-            if setback := checks.check_failure(node):
+            if setback := checks.check_failure(node, reply):
                 return setback
         return None
 

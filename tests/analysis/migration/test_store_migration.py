@@ -7,9 +7,12 @@ from typer.testing import CliRunner
 
 import gxsim
 from gxsim.analysis.advice.cause_fixes import fix_root_causes
+from gxsim.analysis.advice.trial_checks import BothStores, find_both_stores
+from gxsim.analysis.base.change import WITH, Change
 from gxsim.analysis.base.fix_table import Label
 from gxsim.analysis.base.stage import StageFileRole as Role
-from gxsim.analysis.edits.revisions import apply_changes
+from gxsim.analysis.edits.edits import parse_edits
+from gxsim.analysis.edits.revisions import Revision, apply_changes
 from gxsim.analysis.migration.files import InputObjects
 from gxsim.analysis.migration.old_store import OldStore
 from gxsim.analysis.migration.store_migration import plan_store_migration
@@ -287,6 +290,16 @@ def test_the_rules_that_name_the_old_pods_are_copied():
     assert added["bi/report-db-ha"]["egress"] == [
         {"to": [{"namespaceSelector": IN_SHOP, "podSelector": NEW_PODS}], "ports": [{"port": 5432}]}
     ]
+
+
+@pytest.mark.slow
+def test_a_trial_can_stop_where_the_old_store_is_deleted():
+    case = load(*old_store(POSTGRES), k8s.deployment("shop/web"))
+    changes = [Change(WITH, f"remedy={find_migration(case).argument}"), Change(WITH, "toleration=shop/web")]
+    first, edits = Revision.first(case), parse_edits(changes)
+    install, retire = first.apply_edits(edits, until=find_both_stores).since(first)
+    assert (find_both_stores(install), find_both_stores(retire)) == (None, BothStores(install, {"shop"}))
+    assert len(first.apply_edits(edits).since(first)) == 3
 
 
 @pytest.mark.slow

@@ -16,8 +16,9 @@ from gxsim.analysis.capacity.load.path_outages import DownPaths, PathOutageFinde
 from gxsim.analysis.edits.load import LoadScope, notes_on_load
 from gxsim.analysis.gaps.gaps import node_refs
 from gxsim.analysis.gaps.unknown_processes import notes_on_processes
+from gxsim.analysis.outage.damage import Damage
 from gxsim.analysis.placement.place import Placed
-from gxsim.analysis.runs.failures import FailureKind, node_failures
+from gxsim.analysis.runs.failures import Failure, FailureKind, node_failures
 from gxsim.analysis.runs.runner import SimulationStart
 from gxsim.analysis.runs.work_budget import WorkBudget, skipped_failure_notes
 from gxsim.model.base.notes import NO_EFFECT, NoGap, Note
@@ -51,7 +52,7 @@ def find_load_limits(
     situations = list_situations(state, model, failures)
     if not with_zones:
         situations.pop(ZONE_DOWN, None)
-    down, outages, skipped = _find_path_outages(placed, placer, situations, budget)
+    down, outages, skipped, damages = _find_path_outages(placed, placer, situations, budget)
     stopped = {outage.failure.nodes for outage in outages if outage.stops_paths}
     situations = {name: situation.without(stopped) for name, situation in situations.items()}
     limits = search_load_limits(placer, situations)
@@ -74,6 +75,7 @@ def find_load_limits(
         notes=(*(_narrow_gap(note, limiting) for note in notes), *skipped),
         basis=describe_basis(placer),
         assumed=find_assumed_load(model),
+        damages=damages,
     )
     load = confirm_load_limits(placed, load, budget, is_brief=is_brief)
     load = replace(load, range=None if load.assumption else find_load_range(load.limits[NOW], placed.case))
@@ -96,22 +98,22 @@ def _find_objective_limits(placed: Placed, load: LoadLimits, suite: Suite) -> li
 
 def _find_path_outages(
     placed: Placed, placer: LoadPlacer, situations: Mapping[str, LoadSituation], budget: WorkBudget
-) -> tuple[DownPaths, list[PathOutage], list[Note]]:
-    """Return the scope's paths that are down now, their outages (nodes first), and a gap for any unchecked node."""
+) -> tuple[DownPaths, list[PathOutage], list[Note], Mapping[Failure, Damage]]:
+    """Return the scope's paths that are down now, their outages (nodes first), gaps for unchecked nodes, and runs."""
     state, scope = placed.state, placer.scope
     paths = [path.name for path in placed.case.model.paths if path.share]
     if scope.namespace or scope.workload:
         paths = [path for path in paths if path in scope.requests.paths]
     if not paths or state.cluster.has_placeholder_nodes:
-        return DownPaths(), [], []
+        return DownPaths(), [], [], {}
     finder, outages = PathOutageFinder(SimulationStart(placed.case, state=state), placer.meter, paths, budget), []
     down = finder.find_down_paths()
     if down.is_total:  # no failure can make it worse
-        return down, [], []
+        return down, [], [], {}
     for name, situation in situations.items():
         outages += finder.find(node_failures(state) if name == N_MINUS_1 else situation.failures)
     skipped = (failure.nodes[0] for failure in finder.skipped if failure.kind is not FailureKind.ZONE)
-    return down, outages, skipped_failure_notes(node_refs(state, skipped))
+    return down, outages, skipped_failure_notes(node_refs(state, skipped)), finder.damages
 
 
 def _narrow_gap(note: Note, limiting: set[ObjectRef]) -> Note:

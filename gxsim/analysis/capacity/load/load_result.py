@@ -21,6 +21,7 @@ from gxsim.simulation.results.overloads import Basis, Bottleneck, Resource, Shor
 
 if TYPE_CHECKING:
     from gxsim.analysis.latency.highest_load import ObjectiveLimit
+    from gxsim.analysis.outage.damage import Damage
 
 NOW, N_MINUS_1, ZONE_DOWN = "now", "n-1", "zone"
 # The factors that are tried, a few percent apart. A search works with their indices.
@@ -221,6 +222,7 @@ class LoadLimits:
     the first. The factors leave out the ``outages`` that stop paths, and are 0 if no other failure remains.
     ``down_paths`` fail with all nodes up, so the factors lack some of their load. ``range`` is that of the factor with
     all nodes up, if it extrapolates far from measured load. ``objectives`` has the highest load that meets each one.
+    ``damages`` are the failures that were simulated at today's load.
     """
 
     scope: LoadScope
@@ -238,6 +240,7 @@ class LoadLimits:
     assumed: AssumedLoad = field(default_factory=AssumedLoad)
     range: CapacityRange | None = None
     objectives: Sequence[ObjectiveLimit] = ()
+    damages: Mapping[Failure, Damage] = field(default_factory=dict, repr=False, compare=False)
 
     @property
     def assumption(self) -> Assumption | None:

@@ -4,11 +4,12 @@ The factors leave out a failure that stops a path or locks out all users. If onl
 factors count the others. If the calls to the stopped step are only inferred or traced, they include the failure.
 """
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from functools import cached_property
 from typing import NamedTuple
 
 from gxsim.analysis.capacity.load.load_result import PathOutage
+from gxsim.analysis.outage.damage import Damage
 from gxsim.analysis.outage.effects import Effect
 from gxsim.analysis.outage.failure_sweep import FailureSweep
 from gxsim.analysis.runs.failures import Failure
@@ -47,6 +48,11 @@ class PathOutageFinder:
     def __init__(self, start: SimulationStart, meter: LoadMeter, paths: Sequence[str], budget: WorkBudget):
         self._sweep, self._meter, self._paths, self._budget = FailureSweep(start), meter, paths, budget
         self.skipped: list[Failure] = []
+
+    @property
+    def damages(self) -> Mapping[Failure, Damage]:
+        """The outcomes of the failures that were simulated so far."""
+        return self._sweep.simulated
 
     def find(self, failures: Sequence[Failure]) -> list[PathOutage]:
         """Return the outages that *failures* cause, worst first."""

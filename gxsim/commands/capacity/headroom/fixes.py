@@ -109,7 +109,8 @@ def _replace_short_raise(result: Headroom, fixes: Sequence[Fix]) -> Iterator[Fix
 
 def _read_reply(result: Headroom) -> TrialReply:
     load = [result.load.table] if result.load else []
-    return TrialReply(tables_by_name(FITS.table(result.main_rows), result.pending_pods, *load), result.verdict)
+    tables = tables_by_name(FITS.table(result.main_rows), result.pending_pods, *load)
+    return TrialReply(tables, result.verdict, damages=result.load.damages if result.load and result.is_as_given else {})
 
 
 def _ask_again(result: Headroom, question: HeadroomQuestion, changed: ChangedCluster) -> TrialReply:

@@ -358,6 +358,8 @@ def headroom(
     answer = replace(
         answer,
         beginning=initial.measuring_capacity(),
+        case=given,
+        is_as_given=placed.case == given and not stranded,
         namespace=namespace,
         added=added,
         capacity=capacity,
@@ -387,7 +389,7 @@ def headroom(
         question = fixes.HeadroomQuestion(given, placed, ask, lambda changed: place(settle(changed)), bool(buy))
         return fixes.find_fixes(answer, question)
 
-    return replace(answer, case=given, fixes=defer_fixes(find_fixes))
+    return replace(answer, fixes=defer_fixes(find_fixes))
 
 
 def _settle(case: Case, *, is_default_pod: bool) -> Case:

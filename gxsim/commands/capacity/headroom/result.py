@@ -220,6 +220,7 @@ class Headroom(CommandResult):
     devices: Table | None = None  # None if no node has GPUs or other devices
     beginning: InputSummary | None = None
     case: Case | None = field(default=None, repr=False, compare=False)  # to which the fixes apply
+    is_as_given: bool = field(default=True, repr=False)  # False if ``state`` has grown, settled or rescheduled pods
     usage: UsageCoverage = UsageCoverage()
     nouns: tuple[str, str] = ("copy", "copies")
     is_of_tenant: bool = False

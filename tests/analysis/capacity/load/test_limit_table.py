@@ -7,6 +7,8 @@ from gxsim.analysis.base.verdict import Verdict
 from gxsim.analysis.capacity.load.load_placement import LoadPlacer
 from gxsim.analysis.capacity.load.load_result import N_MINUS_1
 from gxsim.analysis.edits.load import LoadScope
+from gxsim.analysis.outage.failure_sweep import FailureSweep
+from gxsim.analysis.runs.runner import SimulationStart
 from gxsim.simulation.results.overloads import Resource
 from tests.support.answers import assert_fits_screen, screen
 from tests.support.builders import document
@@ -69,6 +71,16 @@ def test_the_remaining_replicas_take_the_load_of_a_failed_one(tmp_path):
     placer = LoadPlacer(gxsim.place(case).state, case.model, case.profile, LoadScope())
     row = [limit.resource for limit in placer.meter.limits].index(Resource.WORKERS)
     assert [placer.measure(1.6, failed).saturation[row] for failed in ((), (1,))] == pytest.approx([0.8, 1.2])
+
+
+@pytest.mark.slow
+def test_the_trial_of_a_fix_may_reuse_failures_only_of_the_cluster_as_given(tmp_path):
+    case = shop(tmp_path, db=pinned_to("a1"))
+    result, sweep = gxsim.headroom(case), FailureSweep(SimulationStart(case))
+    [(failure, damage)] = result.load.damages.items()
+    assert (result.is_as_given, failure.name) == (True, "a1")
+    assert damage.impacts == sweep.evaluate(failure).impacts
+    assert not gxsim.headroom(case, growth="100%", usage=True).is_as_given
 
 
 @pytest.mark.slow
