@@ -304,7 +304,7 @@ class Cluster(ClusterCommands):
         >>> gxsim.cluster("gx").add_nodes("g5.12xlarge").devices.free.tolist()
         [4]
         """
-        return (build_device_table(self._placed.state) or DEVICES.table(())).frame()
+        return (build_device_table(self._placed.state) or DEVICES.build(())).frame()
 
     @property
     def notes(self) -> pandas.DataFrame:

@@ -17,11 +17,9 @@ class TableAttributes:
     allocation: DataFrame
     applications: DataFrame
     assertions: DataFrame
-    autoscaler_caps: DataFrame
     autoscalers: DataFrame
     availability: DataFrame
     away: DataFrame
-    best_placement: DataFrame
     blocked_replacements: DataFrame
     bridged: DataFrame
     caches: DataFrame
@@ -213,8 +211,6 @@ class TableAttributes:
     reserves: DataFrame
     resilience: DataFrame
     resources: DataFrame
-    restart_unknown: DataFrame
-    retentions: DataFrame
     returns: DataFrame
     rollout_shortages: DataFrame
     root_causes: DataFrame

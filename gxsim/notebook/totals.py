@@ -1,38 +1,32 @@
 """Summarise a cluster in one line and one small table."""
 
-from collections.abc import Mapping, Sequence
-from typing import Any
+from collections.abc import Callable, Sequence
 
 from gxsim.analysis.placement.cost import summarise_cost
-from gxsim.analysis.placement.place import Placed
+from gxsim.analysis.placement.place import NodeRequestsRow, Placed
 from gxsim.kube.state import PODS
 from gxsim.loader.nodes.prices import format_money
 from gxsim.report.capacity.devices import count_gpus_by_node, sum_devices
 from gxsim.report.text.grid import Cell, Grid, Heading, row
 from gxsim.util.units import counted, human_bytes, human_cpu
 
-RESOURCES = {"CPU": ("cpu_milli", human_cpu), "Memory": ("memory_bytes", human_bytes)}
-
 
 def totals_line(placed: Placed) -> str:
     """Summarise a cluster in one line: its nodes and pods, the share of resources requested, and the cost if known."""
-    columns, cost = placed.nodes().columns, summarise_cost(placed.state.nodes)
-    nodes, pods = counted(len(columns["node"]), "node"), counted(sum(columns["pods"]), "pod")
+    records, cost = placed.nodes().records(), summarise_cost(placed.state.nodes)
+    nodes, pods = counted(len(records), "node"), counted(sum(node.pods for node in records), "pod")
     if not_ready := sum(not node.ready for node in placed.state.nodes):
         nodes += f" ({not_ready} NotReady)"
     if placed.waiting:
         pods += f" ({placed.waiting} more Pending or rejected)"
-    if None in columns["allocatable_cpu_milli"]:
+    if any(node.allocatable_cpu_milli is None for node in records):
         line = f"{nodes}, {pods}. The size of the nodes is unknown."
     else:
-        ready = _list_ready_nodes(placed)
-        cpu, memory = (
-            _percent(sum(ready[f"requests_{name}"]), sum(ready[f"allocatable_{name}"]))
-            for name, _ in RESOURCES.values()
-        )
+        amounts = _sum_resources(_list_ready_nodes(placed)).values()
+        cpu, memory = (_percent(requested, allocatable) for allocatable, requested, _ in amounts)
         line = f"{nodes}, {pods}. Requested: {cpu} of CPU, {memory} of memory."
-    if cost["cost_per_month"] is not None:
-        line += f" Cost: {format_money(cost['cost_per_month'], cost['currency'])} per month."
+    if cost.cost_per_month is not None:
+        line += f" Cost: {format_money(cost.cost_per_month, cost.currency)} per month."
     return line
 
 
@@ -40,13 +34,10 @@ def totals_grid(placed: Placed) -> Grid | None:
     """Tabulate the allocatable, requested and free resources of the Ready nodes. Return None if a size is unknown."""
     nodes, rows = _list_ready_nodes(placed), []
     is_ready = [node.ready for node in placed.state.nodes]
-    if None in nodes["allocatable_cpu_milli"]:
+    if any(node.allocatable_cpu_milli is None for node in nodes):
         return None
-    amounts = {
-        title: (sum(nodes[f"allocatable_{name}"]), sum(nodes[f"requests_{name}"]), to_text)
-        for title, (name, to_text) in RESOURCES.items()
-    }
-    pods = int(placed.state.allocatable[is_ready, PODS].sum()), sum(nodes["pods"])
+    amounts = _sum_resources(nodes)
+    pods = int(placed.state.allocatable[is_ready, PODS].sum()), sum(node.pods for node in nodes)
     gpus = sum_devices([gpus for node, gpus in count_gpus_by_node(placed.state).items() if is_ready[node]])
     counts = {"GPUs": (gpus.allocatable, gpus.used, str)} if gpus.allocatable else {}
     for title, (allocatable, requested, to_text) in (amounts | counts | {"Pods": (*pods, str)}).items():
@@ -57,9 +48,19 @@ def totals_grid(placed: Placed) -> Grid | None:
     return Grid(name="totals", title="All nodes" if all(is_ready) else "Ready nodes", columns=columns, rows=tuple(rows))
 
 
-def _list_ready_nodes(placed: Placed) -> Mapping[str, Sequence[Any]]:
-    """Return the columns of the table ``nodes`` for the nodes that are Ready. The others have no capacity."""
-    return placed.nodes().select([node.ready for node in placed.state.nodes]).columns
+def _list_ready_nodes(placed: Placed) -> list[NodeRequestsRow]:
+    """Return the rows of the table ``nodes`` for the nodes that are Ready. The others have no capacity."""
+    return placed.nodes().select([node.ready for node in placed.state.nodes]).records()
+
+
+def _sum_resources(nodes: Sequence[NodeRequestsRow]) -> dict[str, tuple[int, int, Callable[[int], str]]]:
+    """Return the allocatable and the requested CPU and memory of *nodes*, and their formats, by title."""
+    cpu_milli = sum(node.allocatable_cpu_milli or 0 for node in nodes)
+    memory_bytes = sum(node.allocatable_memory_bytes or 0 for node in nodes)
+    return {
+        "CPU": (cpu_milli, sum(node.requests_cpu_milli for node in nodes), human_cpu),
+        "Memory": (memory_bytes, sum(node.requests_memory_bytes for node in nodes), human_bytes),
+    }
 
 
 def _percent(part: int, whole: int) -> str:

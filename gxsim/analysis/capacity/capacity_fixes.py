@@ -5,6 +5,7 @@ from enum import StrEnum
 
 from gxsim.analysis.base.fix_table import Fix, Label
 from gxsim.analysis.capacity.load.load_result import PathOutage
+from gxsim.analysis.capacity.pinned_outages import PinnedOutageRow
 from gxsim.analysis.edits.demand_growth import AddedDemand
 from gxsim.analysis.edits.replica_growth import ReplicaCap, describe_raising_maximum
 from gxsim.analysis.placement.admission_denials import describe_quota_fix
@@ -29,7 +30,7 @@ class Concern(StrEnum):
     RESERVE = "reserve"
 
 
-def advise_on_pinned_outages(outages: Table | None) -> Iterator[Fix]:
+def advise_on_pinned_outages(outages: Table[PinnedOutageRow] | None) -> Iterator[Fix]:
     """Yield where to find the fixes for the *outages* that no node prevents."""
     if outages:
         text = "Apply the fixes that the command below finds; more nodes do not help."

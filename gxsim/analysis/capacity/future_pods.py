@@ -3,8 +3,8 @@
 from collections.abc import Iterator, Mapping
 from dataclasses import replace
 from functools import cached_property
-from typing import Any
 
+from gxsim.analysis.capacity.peak import PeakHpaRow
 from gxsim.analysis.fit.checker import reschedule_stranded_pods
 from gxsim.analysis.fit.outcomes import pending_reason
 from gxsim.analysis.placement.place import BATCH_KINDS, Placed
@@ -44,7 +44,7 @@ class FuturePods:
         return [
             _describe_hpa_regression(old, new)
             for old, new in self._hpas_with_less_capacity(changed)
-            if not old["limited_by"]
+            if not old.limited_by
         ]
 
     def caveats(self, changed: FuturePods) -> Iterator[str]:
@@ -56,11 +56,11 @@ class FuturePods:
         elif (increase := changed.peak.pending - self.peak.pending) > 0:
             yield f"if all rollouts and Jobs run at once, no node fits {counted(increase, 'more pod')}"
 
-    def _hpas_with_less_capacity(self, changed: FuturePods) -> list[tuple[dict[str, Any], dict[str, Any]]]:
+    def _hpas_with_less_capacity(self, changed: FuturePods) -> list[tuple[PeakHpaRow, PeakHpaRow]]:
         """Return the old and new table row of each HPA for which fewer pods fit in the *changed* cluster."""
-        old = {row["autoscaler"]: row for row in self.peak.autoscalers.rows()}
-        pairs = ((old.get(row["autoscaler"], row), row) for row in changed.peak.autoscalers.rows())
-        return [(old_row, row) for old_row, row in pairs if row["fit"] < old_row["fit"]]
+        old = {row.autoscaler: row for row in self.peak.autoscalers.records()}
+        pairs = ((old.get(row.autoscaler, row), row) for row in changed.peak.autoscalers.records())
+        return [(old_row, row) for old_row, row in pairs if row.fit < old_row.fit]
 
 
 def explain_next_pods(state: ClusterState, profile: SchedulerProfile) -> dict[str, str]:
@@ -91,6 +91,6 @@ def describe_lost_capacity(before: Mapping[str, str], after: Mapping[str, str]) 
             yield f"the next pod of {name} fits no node ({why})"
 
 
-def _describe_hpa_regression(old: dict[str, Any], new: dict[str, Any]) -> str:
-    capacity = f"{new['fit']} of its {new['max_replicas']} pods instead of {old['fit']}"
-    return f"HPA {new['autoscaler']} has capacity for {capacity}"
+def _describe_hpa_regression(old: PeakHpaRow, new: PeakHpaRow) -> str:
+    capacity = f"{new.fit} of its {new.max_replicas} pods instead of {old.fit}"
+    return f"HPA {new.autoscaler} has capacity for {capacity}"

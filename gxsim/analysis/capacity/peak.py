@@ -5,6 +5,7 @@ from collections import Counter
 from collections.abc import Iterator
 from contextlib import suppress
 from dataclasses import dataclass
+from typing import Annotated
 
 from gxsim.analysis.fit.placer import Rescheduler
 from gxsim.analysis.placement.later_pods import find_autoscaled_workloads
@@ -14,22 +15,23 @@ from gxsim.kube.controllers.admission.admission import AdmissionError
 from gxsim.kube.controllers.workloads.deployment import resolve_int_or_percent
 from gxsim.kube.scheduler import DEFAULT_PROFILE, SchedulerProfile, trial_state
 from gxsim.kube.state import NO_OWNER, ClusterState, pod_top_owners, pod_workload_key
-from gxsim.model.base.table import Column, Table, TableSchema
+from gxsim.model.base.table import Row, Table, TableSchema
 
 MAX_PREEMPTIONS = 100  # Each is slow to simulate, and this many show who is hit first.
-AUTOSCALERS = TableSchema(
-    "autoscalers",
-    "Replicas that fit for each HPA when all HPAs scale up at once",
-    (
-        Column("autoscaler", str, "Namespace and name of the HPA", "HPA"),
-        Column("workload", str, "Kind and name of its target", "Target"),
-        Column("replicas", int, "Pods that have a node now", "Now"),
-        Column("max_replicas", int, "Its maxReplicas", "maxReplicas"),
-        Column("fit", int, "Pods that have a node at peak", "Fit"),
-        Column("limited_by", str, "Why the next pod is rejected or cannot start; empty: all fit", "Limited by"),
-    ),
-    ("gxsim headroom",),
-)
+
+
+class PeakHpaRow(Row, frozen=True):
+    """Replicas that fit for each HPA when all HPAs scale up at once."""
+
+    autoscaler: Annotated[str, "Namespace and name of the HPA", "HPA"]
+    workload: Annotated[str, "Kind and name of its target", "Target"]
+    replicas: Annotated[int, "Pods that have a node now", "Now"]
+    max_replicas: Annotated[int, "Its maxReplicas", "maxReplicas"]
+    fit: Annotated[int, "Pods that have a node at peak", "Fit"]
+    limited_by: Annotated[str, "Why the next pod is rejected or cannot start; empty: all fit", "Limited by"]
+
+
+AUTOSCALERS = TableSchema.of(PeakHpaRow, "autoscalers", given_by=("gxsim headroom",))
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -41,7 +43,7 @@ class Peak:
 
     state: ClusterState
     pending: int
-    autoscalers: Table
+    autoscalers: Table[PeakHpaRow]
 
 
 def scale_to_peak(state: ClusterState, profile: SchedulerProfile = DEFAULT_PROFILE) -> Peak:
@@ -55,18 +57,18 @@ def scale_to_peak(state: ClusterState, profile: SchedulerProfile = DEFAULT_PROFI
     wanted = {row: hpa.max_replicas - state.owners[row].replicas for row, hpa in scaled.items()}
     growth.add(wanted)
     rows = [
-        {
-            "autoscaler": f"{hpa.target[1]}/{hpa.name}",
-            "workload": f"{hpa.target[0]} {hpa.target[2]}",
-            "replicas": growth.bound_before[row],
-            "max_replicas": hpa.max_replicas,
-            "fit": growth.bound_before[row] + growth.added[row],
-            "limited_by": growth.stopped.get(row, ""),
-        }
+        PeakHpaRow(
+            autoscaler=f"{hpa.target[1]}/{hpa.name}",
+            workload=f"{hpa.target[0]} {hpa.target[2]}",
+            replicas=growth.bound_before[row],
+            max_replicas=hpa.max_replicas,
+            fit=growth.bound_before[row] + growth.added[row],
+            limited_by=growth.stopped.get(row, ""),
+        )
         for row, hpa in scaled.items()
     ]
     growth.add(dict(count_temporary_pods(state, growth.added)))
-    table = AUTOSCALERS.table(sorted(rows, key=lambda row: (not row["limited_by"], row["autoscaler"])))
+    table = AUTOSCALERS.build(sorted(rows, key=lambda row: (not row.limited_by, row.autoscaler)))
     return Peak(state=growth.state, pending=growth.unplaced, autoscalers=table)
 
 

@@ -1,9 +1,8 @@
 """Put the fix for Pending pods into the form that ``try_fix`` takes, for ``headroom`` and ``size``."""
 
 from collections import Counter, defaultdict
-from collections.abc import Hashable, Iterator, Mapping, Sequence
+from collections.abc import Hashable, Iterator, Sequence
 from dataclasses import replace
-from typing import Any
 
 from gxsim.analysis.advice.candidate import TrialFinding, draft_fix
 from gxsim.analysis.advice.try_fix import TrialBudget
@@ -13,6 +12,7 @@ from gxsim.analysis.capacity.pending_pods import (
     NOW,
     PENDING_PODS,
     PendingCounts,
+    PendingWorkloadRow,
     find_pending_after,
     list_pending_pods,
     tabulate_pending,
@@ -35,28 +35,32 @@ from gxsim.util.sentences import NamedNode, Sentence, join_sentences
 from gxsim.util.units import counted, listed
 lazy from gxsim.analysis.placement.scattered_capacity import ClearingMoves
 
-Row = Mapping[str, Any]
 MAX_MEASURED_FAILURES = 12  # The search behind the proposal has rescheduled the pods of the others.
 MAX_QUICK_PODS = 200  # Up to here, a trial can afford whole answers and timed failures.
 
 
 def list_pending_findings(
-    proposal: Proposal, pending: Table, state: ClusterState, *, is_for_now: bool, may_grow: bool = False
+    proposal: Proposal,
+    pending: Table[PendingWorkloadRow],
+    state: ClusterState,
+    *,
+    is_for_now: bool,
+    may_grow: bool = False,
 ) -> list[TrialFinding]:
     """Return the findings for the failures in the table *pending*. If *is_for_now*, they cover today's pods too.
 
     New nodes are tried apart from the decisions of *proposal*, on the failures that need no decision. If the cluster
     *may_grow*, the proposal leaves some pods to an autoscaler.
     """
-    rows = [row for row in pending.rows() if row["failure"] or is_for_now]
+    rows = [row for row in pending.records() if row.failure or is_for_now]
     if not rows:
         return []
     nodes = [step for step in proposal.steps if step.like]
     decisions = [step for step in proposal.steps if not step.like]
-    undecided = {row["failure"] for row in rows if any(row["workload"] == step.name for step in decisions)}
-    helped = [row for row in rows if row["failure"] not in undecided]
+    undecided = {row.failure for row in rows if any(row.workload == step.name for step in decisions)}
+    helped = [row for row in rows if row.failure not in undecided]
     if is_for_now or not (nodes and decisions and helped and all(step.is_decision for step in decisions)):
-        helped = [row for row in rows if row["workload"] in proposal.workloads or (row["failure"] and not may_grow)]
+        helped = [row for row in rows if row.workload in proposal.workloads or (row.failure and not may_grow)]
         return [_build_finding(proposal, rows, helped or rows, state)]
     decision = draft_fix(join_steps(decisions, proposal.remains), state.cluster)
     return [
@@ -70,23 +74,25 @@ def join_steps(steps: Sequence[Proposal], remains: str) -> Proposal:
     return replace(steps[0], then=tuple(steps[1:]), remains=remains, fallbacks=())
 
 
-def _build_finding(proposal: Proposal, rows: Sequence[Row], helped: Sequence[Row], state: ClusterState) -> TrialFinding:
+def _build_finding(
+    proposal: Proposal, rows: Sequence[PendingWorkloadRow], helped: Sequence[PendingWorkloadRow], state: ClusterState
+) -> TrialFinding:
     """Return the finding for those *rows* of ``pending_pods`` that *proposal* should end, which are the *helped*."""
     selections: list[tuple[tuple[str, str], ...]] = [
-        (("workload", row["workload"]), ("situation", NOW)) for row in helped if not row["failure"]
+        (("workload", row.workload), ("situation", NOW)) for row in helped if not row.failure
     ]
-    failures = list(dict.fromkeys(row["failure"] for row in helped if row["failure"]))
+    failures = list(dict.fromkeys(row.failure for row in helped if row.failure))
     for failure in failures[:MAX_MEASURED_FAILURES]:
-        of_failure = [row for row in rows if row["failure"] == failure]
+        of_failure = [row for row in rows if row.failure == failure]
         if all(row in helped for row in of_failure):
             selections.append((("failure", failure),))
         else:
-            selections += [(("workload", row["workload"]), ("failure", failure)) for row in of_failure if row in helped]
-    subjects = [Concern.PENDING_NOW] if any(not row["failure"] for row in rows) else []
-    subjects += [Concern.NODE_FAILURE] if any(row["failure"] for row in rows) else []
+            selections += [(("workload", row.workload), ("failure", failure)) for row in of_failure if row in helped]
+    subjects = [Concern.PENDING_NOW] if any(not row.failure for row in rows) else []
+    subjects += [Concern.NODE_FAILURE] if any(row.failure for row in rows) else []
     pods = "the pods"
     if len(helped) < len(rows):
-        pods += f" of {listed(list(dict.fromkeys(row['workload'] for row in helped)), 2)}"
+        pods += f" of {listed(list(dict.fromkeys(row.workload for row in helped)), 2)}"
     gain = f"{pods} fit after a node failure" if failures else f"{pods} fit"
     return TrialFinding(
         tuple(subjects),
@@ -96,7 +102,9 @@ def _build_finding(proposal: Proposal, rows: Sequence[Row], helped: Sequence[Row
     )
 
 
-def measure_pending_again(state: ClusterState, profile: SchedulerProfile, findings: Sequence[TrialFinding]) -> Table:
+def measure_pending_again(
+    state: ClusterState, profile: SchedulerProfile, findings: Sequence[TrialFinding]
+) -> Table[PendingWorkloadRow]:
     """Build those rows of ``pending_pods`` for a changed *state* that *findings* measure."""
     state = reschedule_stranded_pods(state, profile)
     situations = [PendingPods(state, profile, list_pending_pods(state))]
@@ -149,9 +157,9 @@ def describe_copies(nodes: Sequence[Node], state: ClusterState) -> Sentence:
         kinds.append(Sentence(f"{counted(len(copies), 'node')} like ", NamedNode(short_names.get(name, name)), traits))
     text = join_sentences([join_sentences(kinds[:-1], ", "), kinds[-1]], " and ")
     cost = summarise_cost(nodes)
-    if cost["cost_per_month"] is None:
+    if cost.cost_per_month is None:
         return text
-    return text + f" for {format_money(cost['cost_per_month'], cost['currency'])} a month"
+    return text + f" for {format_money(cost.cost_per_month, cost.currency)} a month"
 
 
 def _describe_zones(nodes: Sequence[Node]) -> str:

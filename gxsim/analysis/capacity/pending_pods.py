@@ -3,7 +3,7 @@
 from collections import Counter
 from collections.abc import Iterable, Sequence
 from dataclasses import replace
-from typing import NamedTuple
+from typing import Annotated, NamedTuple
 
 from gxsim.analysis.edits.stand_ins import find_original
 from gxsim.analysis.fit.checker import FitChecker
@@ -17,22 +17,23 @@ from gxsim.analysis.runs.parallel import Nodes
 from gxsim.kube.scheduler import SchedulerProfile
 from gxsim.kube.state import NO_OWNER, ClusterState, pod_top_owner
 from gxsim.loader.scenario.targets import workload_target
-from gxsim.model.base.table import Column, Table, TableSchema
+from gxsim.model.base.table import Row, Table, TableSchema
 from gxsim.model.catalogue.reservations import is_placeholder
 
 NOW, N_MINUS_1 = "now", "n-1"
 MOVES_ADD_NOTHING = "Only the new nodes also cover a node failure"
-PENDING_PODS = TableSchema(
-    "pending_pods",
-    "The pods that lack a node now, or that a node failure leaves Pending although they could move; worst first",
-    (
-        Column("situation", str, "now, or n-1 (one node down)"),
-        Column("failure", str, "The node that has failed; empty: none"),
-        Column("workload", str, "Namespace and name of the workload", "Workload"),
-        Column("pods", int, "Its Pending pods", "Pending pods"),
-    ),
-    given_by=("gxsim headroom", "gxsim size"),
-)
+
+
+class PendingWorkloadRow(Row, frozen=True):
+    """The pods that lack a node now, or that a node failure leaves Pending although they could move; worst first."""
+
+    situation: Annotated[str, "now, or n-1 (one node down)"]
+    failure: Annotated[str, "The node that has failed; empty: none", "Failure"]
+    workload: Annotated[str, "Namespace and name of the workload", "Workload"]
+    pods: Annotated[int, "Its Pending pods", "Pending pods"]
+
+
+PENDING_PODS = TableSchema.of(PendingWorkloadRow, "pending_pods", given_by=("gxsim headroom", "gxsim size"))
 
 
 class PendingCounts(NamedTuple):
@@ -59,13 +60,14 @@ def list_pending_pods(state: ClusterState) -> list[int]:
     return [pod for pod, template in templates.items() if not (template.scheduling_gates or is_placeholder(template))]
 
 
-def tabulate_pending(situations: Iterable[PendingCounts]) -> Table:
+def tabulate_pending(situations: Iterable[PendingCounts]) -> Table[PendingWorkloadRow]:
     """Build the table ``pending_pods``. What is Pending now comes first, and then the worst failure."""
-    rows: list[dict[str, object]] = []
+    rows: list[PendingWorkloadRow] = []
     for failure, counts in sorted(situations, key=lambda entry: (bool(entry.failure), -entry.by_workload.total())):
-        shared = {"situation": N_MINUS_1 if failure else NOW, "failure": failure}
-        rows += (shared | {"workload": workload, "pods": pods} for workload, pods in counts.most_common())
-    return PENDING_PODS.table(rows)
+        situation = N_MINUS_1 if failure else NOW
+        for workload, pods in counts.most_common():
+            rows.append(PendingWorkloadRow(situation=situation, failure=failure, workload=workload, pods=pods))
+    return PENDING_PODS.build(rows)
 
 
 def find_pending_after(state: ClusterState, profile: SchedulerProfile, failed_nodes: Nodes) -> PendingPods:

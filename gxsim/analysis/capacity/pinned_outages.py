@@ -2,6 +2,7 @@
 
 from collections.abc import Iterator
 from functools import cached_property
+from typing import Annotated
 
 import numpy as np
 
@@ -21,7 +22,7 @@ from gxsim.analysis.targets.exceptions import ExceptionTracker
 from gxsim.analysis.targets.suite import Suite
 from gxsim.kube.state import NO_OWNER, PENDING, ClusterState, pod_top_owners, pod_workload_key, pod_workload_kind
 from gxsim.kube.state.selection import service_pod_mask
-from gxsim.model.base.table import Column, Table, TableSchema
+from gxsim.model.base.table import Row, Table, TableSchema
 from gxsim.model.spec.model import Model
 from gxsim.simulation.dependencies.quorum_stores import count_required, find_quorum_stores
 from gxsim.simulation.dependencies.workloads import BATCH_KINDS
@@ -29,29 +30,32 @@ from gxsim.simulation.reasons import ReasonCode, brief_text
 from gxsim.util.kernels.quorum import majority
 
 CONTROL_PLANE = "the control plane"
-PINNED_OUTAGES = TableSchema(
-    "pinned_outages",
-    "What a failure that the plan keeps capacity for takes down until repair, however many nodes there are",
-    (
-        Column("workload", str, f"Namespace and name of the workload, or {CONTROL_PLANE}", "Workload"),
-        Column("failure", str, "The first failure of nodes or a zone that does so", "Goes down with"),
-        Column("why", str, "Why no other node helps", "Why"),
-    ),
-    given_by=("gxsim size", "gxsim forecast"),
-)
+
+
+class PinnedOutageRow(Row, frozen=True):
+    """What a failure that the plan keeps capacity for takes down until repair, however many nodes there are."""
+
+    workload: Annotated[str, f"Namespace and name of the workload, or {CONTROL_PLANE}", "Workload"]
+    failure: Annotated[str, "The first failure of nodes or a zone that does so", "Goes down with"]
+    why: Annotated[str, "Why no other node helps", "Why"]
+
+
+PINNED_OUTAGES = TableSchema.of(PinnedOutageRow, "pinned_outages", given_by=("gxsim size", "gxsim forecast"))
 # An operator may move the first kind of pod, and the second only serves its node.
 NO_OUTAGE = (ReasonCode.UNSIMULATED_OWNER, ReasonCode.OPERATOR_POD_ON_NODE)
 
 
-def find_pinned_outages(state: ClusterState, model: Model, survive: FailureTolerance, suite: Suite) -> Table:
+def find_pinned_outages(
+    state: ClusterState, model: Model, survive: FailureTolerance, suite: Suite
+) -> Table[PinnedOutageRow]:
     """Build the table ``pinned_outages`` for the failures to *survive*, without those that *suite* accepts."""
     finder, exceptions = _OutageFinder(state, model), ExceptionTracker(suite)
-    rows: dict[str, dict[str, str]] = {}
+    rows: dict[str, PinnedOutageRow] = {}
     for nodes, zone in enumerate_failures(state, survive, MAX_CHECKED_FAILURES):
         for workload, why in finder.find_outages(nodes, zone):
             if workload not in rows and not exceptions.find(workload, "zone-loss" if zone else "node-loss"):
-                rows[workload] = {"workload": workload, "failure": name_failure(state, nodes, zone), "why": why}
-    return PINNED_OUTAGES.table(rows[name] for name in sorted(rows, key=lambda name: (name != CONTROL_PLANE, name)))
+                rows[workload] = PinnedOutageRow(workload=workload, failure=name_failure(state, nodes, zone), why=why)
+    return PINNED_OUTAGES.build(rows[name] for name in sorted(rows, key=lambda name: (name != CONTROL_PLANE, name)))
 
 
 class _OutageFinder:

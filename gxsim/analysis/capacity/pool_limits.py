@@ -2,36 +2,35 @@
 
 from collections import Counter
 from collections.abc import Iterator, Sequence
-from typing import Any
+from typing import Annotated
+
+from msgspec import structs
 
 from gxsim.analysis.buying.offers import Offer
 from gxsim.kube.node_pools.capacity import ClusterTotals, PoolUsage
 from gxsim.kube.state import ClusterState
 from gxsim.loader.nodes.machine_types import machine_type_of
 from gxsim.model.base.notes import UNKNOWN, NoGap, Note
-from gxsim.model.base.table import Column, Table, TableSchema
+from gxsim.model.base.table import Row, Table, TableSchema
 from gxsim.model.k8s.cluster import Cluster
 from gxsim.model.k8s.node_pool import NODE_COUNT, NodePool, find_pool
 from gxsim.util.units import listed
 
 # The names in results of the resources that cluster-autoscaler limits in the whole cluster.
 CLUSTER_RESOURCES = {"cluster-nodes": NODE_COUNT, "cluster-cpu": "cpu", "cluster-memory": "memory"}
-POOL_LIMITS = TableSchema(
-    "pool_limits",
-    "Limits of node pools that the cheapest plan breaks. Only for clusters with node pools",
-    (
-        Column("pool", str, "Name of the node pool", "Pool"),
-        Column(
-            "resource",
-            str,
-            f"The limited resource, {NODE_COUNT}, or one of {', '.join(CLUSTER_RESOURCES)}",
-        ),
-        Column("limit", int, "The limit, in millicores, bytes or as a count", "Limit"),
-        Column("needed", int, "The pool's total with that plan; below the limit if that is a minimum size", "Needed"),
-        Column("nodes", int, "Nodes that the plan adds to the pool in all zones; negative for a removal", "New nodes"),
-    ),
-    given_by=("gxsim size",),
-)
+
+
+class PoolLimitRow(Row, frozen=True):
+    """Limits of node pools that the cheapest plan breaks. Only for clusters with node pools."""
+
+    pool: Annotated[str, "Name of the node pool", "Pool"]
+    resource: Annotated[str, f"The limited resource, {NODE_COUNT}, or one of {', '.join(CLUSTER_RESOURCES)}"]
+    limit: Annotated[int, "The limit, in millicores, bytes or as a count", "Limit"]
+    needed: Annotated[int, "The pool's total with that plan; below the limit if that is a minimum size", "Needed"]
+    nodes: Annotated[int, "Nodes that the plan adds to the pool in all zones; negative for a removal", "New nodes"]
+
+
+POOL_LIMITS = TableSchema.of(PoolLimitRow, "pool_limits", given_by=("gxsim size",))
 
 
 class PoolLimits:
@@ -69,7 +68,7 @@ class PoolLimits:
     def _measure(self) -> dict[str, PoolUsage]:
         return {pool.name: PoolUsage(self._state, pool) for pool in self._owners if pool}
 
-    def check_addition(self, counts: Sequence[int]) -> Table:
+    def check_addition(self, counts: Sequence[int]) -> Table[PoolLimitRow]:
         """Tabulate the limits that adding *counts* nodes breaks."""
         before, after, totals = self._measure(), self._measure(), self._totals.copy()
         for shape, pool, count in zip(self._shapes, self._owners, counts, strict=True):
@@ -91,10 +90,10 @@ class PoolLimits:
             for name, resource in CLUSTER_RESOURCES.items():
                 if resource in maxima and totals.total[resource] > maxima[resource]:
                     row = _build_row(usage, name, maxima[resource], added[usage.pool.family])
-                    rows.append(row | {"needed": totals.total[resource]})
-        return POOL_LIMITS.table(rows)
+                    rows.append(structs.replace(row, needed=totals.total[resource]))
+        return POOL_LIMITS.build(rows)
 
-    def check_removal(self, names: Sequence[str]) -> Table:
+    def check_removal(self, names: Sequence[str]) -> Table[PoolLimitRow]:
         """Tabulate the minimum sizes that removing the nodes *names* breaks."""
         state, rows = self._state, []
         totals = ClusterTotals(node for node in state.nodes if node.name not in names)
@@ -109,8 +108,8 @@ class PoolLimits:
             for name, resource in CLUSTER_RESOURCES.items():
                 if totals.total[resource] < minima.get(resource, 0):
                     row = _build_row(usage, name, minima[resource], -len(leaving))
-                    rows.append(row | {"needed": totals.total[resource]})
-        return POOL_LIMITS.table(rows)
+                    rows.append(structs.replace(row, needed=totals.total[resource]))
+        return POOL_LIMITS.build(rows)
 
     def cap_each(self) -> list[int]:
         """Return the most nodes of each shape that its pool allows, if it gets no others."""
@@ -157,11 +156,5 @@ def _try_to_add(shape: Offer, usage: PoolUsage, totals: ClusterTotals) -> bool:
     return True
 
 
-def _build_row(usage: PoolUsage, resource: str, limit: int, nodes: int) -> dict[str, Any]:
-    return {
-        "pool": usage.pool.name,
-        "resource": resource,
-        "limit": limit,
-        "needed": usage.total[resource],
-        "nodes": nodes,
-    }
+def _build_row(usage: PoolUsage, resource: str, limit: int, nodes: int) -> PoolLimitRow:
+    return PoolLimitRow(pool=usage.pool.name, resource=resource, limit=limit, needed=usage.total[resource], nodes=nodes)

@@ -28,9 +28,13 @@ from gxsim.analysis.fit.checker import FitChecker
 from gxsim.analysis.fit.sampling import choose_single_nodes
 from gxsim.analysis.inputs.input_summary import InputSummary
 from gxsim.analysis.outage.effects import Effect
-from gxsim.analysis.placement.cost import COST, cost_table
+from gxsim.analysis.placement.cost import COST, CostRow, cost_table
 from gxsim.analysis.placement.place import NODE_REQUESTS, Placed
-from gxsim.analysis.placement.replacement_admission import REFUSED_REPLACEMENTS, find_newly_rejected_replacements
+from gxsim.analysis.placement.replacement_admission import (
+    REFUSED_REPLACEMENTS,
+    RejectedReplacementRow,
+    find_newly_rejected_replacements,
+)
 from gxsim.loader.apply.immutable_fields import RejectedUpdate
 from gxsim.model.base.notes import ASSUMED, Note
 from gxsim.model.base.table import Column, Table, TableSchema
@@ -113,9 +117,9 @@ class Difference(CommandResult):
     interrupted_services: Table
     drain_obstacles: Table
     drain_gaps: Table
-    refused_replacements: Table = field(default_factory=lambda: REFUSED_REPLACEMENTS.table(()))
+    refused_replacements: Table[RejectedReplacementRow] = field(default_factory=lambda: REFUSED_REPLACEMENTS.build(()))
     still_waiting: Table = field(default_factory=lambda: STILL_WAITING.table(()))
-    cost: Table = field(default_factory=lambda: COST.table(()))
+    cost: Table[CostRow] = field(default_factory=lambda: COST.build(()))
     final_state: FinalState = field(repr=False, compare=False)
     new_nodes: Table[NewNodeRow] | None = None
     pool_refusals: Table[PoolRefusalRow] | None = None
@@ -220,7 +224,7 @@ def compare_placements(
         ),
         drain_gaps=DRAIN_GAPS.table({"service": gap.name, "none_s": gap.observed_s} for gap in change.drain_gaps),
         loses_control_plane=loses_control_plane(old, new),
-        refused_replacements=REFUSED_REPLACEMENTS.table(find_newly_rejected_replacements(old.state, new.state)),
+        refused_replacements=REFUSED_REPLACEMENTS.build(find_newly_rejected_replacements(old.state, new.state)),
         still_waiting=STILL_WAITING.table(build_still_waiting_rows(old, new)),
         cost=cost_table(old.state.nodes, new.state.nodes),
         interrupted_anyway=tuple(sorted({gap.name for gap in change.baseline_interruptions})),

@@ -173,11 +173,11 @@ def count_totals(state: ClusterState) -> ClusterFigures:
     """Count the nodes and pods of *state*, and what its nodes cost."""
     cost = summarise_cost([node for node, exists in zip(state.nodes, state.node_exists, strict=True) if exists])
     return ClusterFigures(
-        nodes=cost["nodes"],
+        nodes=cost.nodes,
         pods=int(state.pod_active.sum()),
         pending_pods=len(state.pending_pods()),
-        cost_per_month=cost["cost_per_month"],
-        currency=cost["currency"],
+        cost_per_month=cost.cost_per_month,
+        currency=cost.currency,
     )
 
 

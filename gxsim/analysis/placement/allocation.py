@@ -1,6 +1,7 @@
 """Break down each node's resources by namespace."""
 
 from collections import Counter
+from typing import Annotated
 
 import numpy as np
 
@@ -9,27 +10,27 @@ from gxsim.analysis.placement.place import Placed, place
 from gxsim.analysis.placement.resource_measures import USAGE, resource_measures
 from gxsim.kube.state import CPU, MEMORY, STORAGE, pod_workload_key
 from gxsim.kube.state.usage import has_pod_usage
-from gxsim.model.base.table import Column, Table, TableSchema
+from gxsim.model.base.table import Row, Table, TableSchema
 
-ALLOCATION = TableSchema(
-    "allocation",
-    "Each namespace's share of each node by requests, limits, usage and volumes",
-    (
-        Column("node", str, "Name of the node"),
-        Column("namespace", str, "Name of the namespace; (the node itself): what no pod accounts for"),
-        Column("counting", str, "What is counted: requests, limits, usage or volumes"),
-        Column("cpu_milli", int, "CPU; empty: unknown"),
-        Column("memory_bytes", int, "Memory; empty: unknown"),
-        Column("disk_bytes", int, "Disk"),
-        Column("pods", int, "Pods of the namespace on the node"),
-        Column("pods_unknown", int, "Those of them whose usage is unknown; beside others they count by requests"),
-    ),
-    given_by=("gxsim.allocation()",),
-)
+
+class AllocationRow(Row, frozen=True):
+    """Each namespace's share of each node by requests, limits, usage and volumes."""
+
+    node: Annotated[str, "Name of the node"]
+    namespace: Annotated[str, "Name of the namespace; (the node itself): what no pod accounts for"]
+    counting: Annotated[str, "What is counted: requests, limits, usage or volumes"]
+    cpu_milli: Annotated[int | None, "CPU; empty: unknown"]
+    memory_bytes: Annotated[int | None, "Memory; empty: unknown"]
+    disk_bytes: Annotated[int, "Disk"]
+    pods: Annotated[int, "Pods of the namespace on the node"]
+    pods_unknown: Annotated[int, "Those of them whose usage is unknown; beside others they count by requests"]
+
+
+ALLOCATION = TableSchema.of(AllocationRow, "allocation", given_by=("gxsim.allocation()",))
 NODE_ITSELF = "(the node itself)"
 
 
-def allocation(placed: Placed | Input) -> Table:
+def allocation(placed: Placed | Input) -> Table[AllocationRow]:
     """Break down each node's resources by namespace, counted by requests, limits, usage and volumes.
 
     Parameters
@@ -69,15 +70,15 @@ def allocation(placed: Placed | Input) -> Table:
         for (node, namespace), total in sorted(taken.items()):
             is_unknown = 0 < unknown[node, namespace] == pods[node, namespace]
             rows.append(
-                {
-                    "node": state.nodes[node].name,
-                    "namespace": namespace,
-                    "counting": measure.name,
-                    "cpu_milli": None if is_unknown else int(total[CPU]),
-                    "memory_bytes": None if is_unknown else int(total[MEMORY]),
-                    "disk_bytes": int(total[STORAGE]),
-                    "pods": pods[node, namespace],
-                    "pods_unknown": unknown[node, namespace],
-                }
+                AllocationRow(
+                    node=state.nodes[node].name,
+                    namespace=namespace,
+                    counting=measure.name,
+                    cpu_milli=None if is_unknown else int(total[CPU]),
+                    memory_bytes=None if is_unknown else int(total[MEMORY]),
+                    disk_bytes=int(total[STORAGE]),
+                    pods=pods[node, namespace],
+                    pods_unknown=unknown[node, namespace],
+                )
             )
-    return ALLOCATION.table(rows)
+    return ALLOCATION.build(rows)

@@ -1,36 +1,47 @@
 """Compute the monthly cost of a cluster's nodes, before and after a change."""
 
 from collections.abc import Sequence
-from typing import Any
+from typing import Annotated, NamedTuple
 
 from gxsim.loader.nodes.prices import checked_price, monthly_cost
-from gxsim.model.base.table import Column, Table, TableSchema
+from gxsim.model.base.table import Row, Table, TableSchema
 from gxsim.model.k8s.node import Node
 from gxsim.model.k8s.node_pool import is_spot
 
 BEFORE, ADDED, REMOVED, AFTER = "before", "added", "removed", "after"
 SETTLED = "settled"
-COST = TableSchema(
-    "cost",
-    "What the nodes cost, by their own prices or the list prices of their machine types",
-    (
-        Column(
-            "which",
-            str,
-            "The nodes before the change, those that it adds or removes, and those after it; settled: after scale-down",
-            "Nodes",
-        ),
-        Column("nodes", int, "How many these are", "Number"),
-        Column("without_price", int, "How many of them have no price", "Without a price"),
-        Column("cost_per_month", float, "What they cost; empty: unknown, or in several currencies", "Cost/month"),
-        Column("currency", str, "Currency of the cost; empty: the prices name none"),
-        Column("spot_on_demand", int, "How many of them are Spot nodes that are counted at the on-demand list price"),
-    ),
-    given_by=("gxsim diff", "gxsim whatif", "gxsim size"),
-)
+MonthlyCost = Annotated[float | None, "What they cost; empty: unknown, or in several currencies", "Cost/month"]
+Currency = Annotated[str, "Currency of the cost; empty: the prices name none"]
 
 
-def cost_table(old: Sequence[Node], new: Sequence[Node]) -> Table:
+class CostRow(Row, frozen=True):
+    """What the nodes cost, by their own prices or the list prices of their machine types."""
+
+    which: Annotated[
+        str,
+        "The nodes before the change, those that it adds or removes, and those after it; settled: after scale-down",
+        "Nodes",
+    ]
+    nodes: Annotated[int, "How many these are", "Number"]
+    without_price: Annotated[int, "How many of them have no price", "Without a price"]
+    cost_per_month: MonthlyCost
+    currency: Currency
+    spot_on_demand: Annotated[int, "How many of them are Spot nodes that are counted at the on-demand list price"]
+
+
+COST = TableSchema.of(CostRow, "cost", given_by=("gxsim diff", "gxsim whatif", "gxsim size"))
+
+
+class CostSummary(NamedTuple):
+    """What some nodes cost together. The cost is None if one has no price, or if their currencies differ."""
+
+    nodes: int
+    without_price: int
+    cost_per_month: float | None
+    currency: str
+
+
+def cost_table(old: Sequence[Node], new: Sequence[Node]) -> Table[CostRow]:
     """Build the ``cost`` table for a change from the nodes *old* to *new*.
 
     Raises ScenarioError for an invalid price.
@@ -42,25 +53,25 @@ def cost_table(old: Sequence[Node], new: Sequence[Node]) -> Table:
 
 def tabulate_costs(
     *, before: Sequence[Node], added: Sequence[Node], removed: Sequence[Node], after: Sequence[Node]
-) -> Table:
+) -> Table[CostRow]:
     """Build the ``cost`` table from the nodes of each of its rows."""
     parts = {BEFORE: before, ADDED: added, REMOVED: removed, AFTER: after}
-    return COST.table(_build_row(which, nodes) for which, nodes in parts.items())
+    return COST.build(_build_row(which, nodes) for which, nodes in parts.items())
 
 
-def add_settled_cost(cost: Table, nodes: Sequence[Node]) -> Table:
+def add_settled_cost(cost: Table[CostRow], nodes: Sequence[Node]) -> Table[CostRow]:
     """Add a row to the table *cost* for the *nodes* that are left once the autoscalers have scaled down."""
-    return COST.table([*cost.rows(), _build_row(SETTLED, nodes)])
+    return COST.build([*cost.records(), _build_row(SETTLED, nodes)])
 
 
 def compute_saving(nodes: Sequence[Node], remaining: Sequence[Node]) -> tuple[int, float | None]:
     """Return how many nodes and how much money a month it saves to go from *nodes* to *remaining*."""
-    old, new = (summarise_cost(side)["cost_per_month"] for side in (nodes, remaining))
+    old, new = (summarise_cost(side).cost_per_month for side in (nodes, remaining))
     return len(nodes) - len(remaining), None if old is None or new is None else round(old - new)
 
 
-def _build_row(which: str, nodes: Sequence[Node]) -> dict[str, Any]:
-    return {"which": which, **summarise_cost(nodes), "spot_on_demand": sum(map(is_spot_at_list_price, nodes))}
+def _build_row(which: str, nodes: Sequence[Node]) -> CostRow:
+    return CostRow(which, *summarise_cost(nodes), spot_on_demand=sum(map(is_spot_at_list_price, nodes)))
 
 
 def is_spot_at_list_price(node: Node) -> bool:
@@ -69,13 +80,13 @@ def is_spot_at_list_price(node: Node) -> bool:
     return is_spot(node) and price is not None and bool(price.listed)
 
 
-def summarise_cost(nodes: Sequence[Node]) -> dict[str, Any]:
+def summarise_cost(nodes: Sequence[Node]) -> CostSummary:
     """Return the cells of a ``cost`` row for *nodes*. The cost is None if a price is missing or currencies differ."""
     prices = [*map(checked_price, nodes)]
     amount = monthly_cost(prices)
-    return {
-        "nodes": len(nodes),
-        "without_price": prices.count(None),
-        "cost_per_month": None if amount is None else round(amount, 2),
-        "currency": next((price.currency for price in prices if price and amount is not None), ""),
-    }
+    return CostSummary(
+        nodes=len(nodes),
+        without_price=prices.count(None),
+        cost_per_month=None if amount is None else round(amount, 2),
+        currency=next((price.currency for price in prices if price and amount is not None), ""),
+    )

@@ -3,31 +3,32 @@
 import re
 from collections import Counter, defaultdict
 from collections.abc import Iterable, Iterator
-from typing import NamedTuple
+from typing import Annotated, NamedTuple
 
 import numpy as np
 
 from gxsim.kube.devices.allocations import current_allocations
 from gxsim.kube.state import CPU, MEMORY, ClusterState
-from gxsim.model.base.table import Column, Table, TableSchema
+from gxsim.model.base.table import Row, Table, TableSchema
 from gxsim.model.k8s.pod import PodTemplate
 
 # The extended resources of accelerators. Others, such as network interfaces or GPU memory, are not devices to count.
 ACCELERATOR = re.compile(r".*/(v?gpu(\.shared)?|mig-.+|tpu|neuron|neuroncore|gaudi)|gpu\.intel\.com/(i915|xe)")
 ACCELERATOR_DRIVER = re.compile(r"(gpu|tpu|neuron)\.[^/]+")  # DRA drivers such as gpu.nvidia.com
-DEVICES = TableSchema(
-    "devices",
-    "The GPUs and other devices of each node",
-    (
-        Column("node", str, "Name of the node", "Node"),
-        Column("device", str, "An extended resource such as nvidia.com/gpu, or a DRA driver", "Device"),
-        Column("allocatable", int, "Devices that the node offers", "Total"),
-        Column("used", int, "Those that pods request or claim", "Used"),
-        Column("free", int, "The others, including stranded ones", "Free"),
-        Column("stranded", int, "Free devices for which the node has too little CPU or memory left", "Stranded"),
-    ),
-    given_by=("gxsim place", "gxsim headroom", "gxsim size"),
-)
+
+
+class DeviceRow(Row, frozen=True):
+    """The GPUs and other devices of each node."""
+
+    node: Annotated[str, "Name of the node", "Node"]
+    device: Annotated[str, "An extended resource such as nvidia.com/gpu, or a DRA driver", "Device"]
+    allocatable: Annotated[int, "Devices that the node offers", "Total"]
+    used: Annotated[int, "Those that pods request or claim", "Used"]
+    free: Annotated[int, "The others, including stranded ones", "Free"]
+    stranded: Annotated[int, "Free devices for which the node has too little CPU or memory left", "Stranded"]
+
+
+DEVICES = TableSchema.of(DeviceRow, "devices", given_by=("gxsim place", "gxsim headroom", "gxsim size"))
 
 
 class DeviceUse(NamedTuple):
@@ -69,10 +70,10 @@ def count_devices(state: ClusterState) -> list[DeviceUse]:
     return uses
 
 
-def build_device_table(state: ClusterState) -> Table | None:
+def build_device_table(state: ClusterState) -> Table[DeviceRow] | None:
     """Build the ``devices`` table, or return None if no node has devices."""
-    rows = [use._asdict() | {"node": state.nodes[use.node].name} for use in count_devices(state)]
-    return DEVICES.table(rows) if rows else None
+    rows = [DeviceRow(state.nodes[use.node].name, *use[1:]) for use in count_devices(state)]
+    return DEVICES.build(rows) if rows else None
 
 
 def _count_usable(free: int, shape: tuple[int, int, int], spare: Iterable[int]) -> int:

@@ -7,7 +7,7 @@ from collections import Counter, defaultdict
 from collections.abc import Callable, Hashable, Mapping, Sequence
 from datetime import UTC, datetime
 from functools import cache
-from typing import Any, NamedTuple
+from typing import Annotated, Any, NamedTuple
 
 import numpy as np
 from numpy.typing import NDArray
@@ -26,9 +26,9 @@ from gxsim.analysis.placement.resource_table import (
     REQUESTS,
     RESOURCE,
     USAGE,
+    Cells,
     Labels,
     PodResources,
-    Row,
     resource_table,
 )
 from gxsim.analysis.placement.workload_pods import KIND, WORKLOAD, ListedWorkload, list_workload_pods
@@ -46,7 +46,7 @@ from gxsim.kube.state.volume_nodes import volume_nodes
 from gxsim.loader.nodes.machine_types import machine_type_of
 from gxsim.loader.nodes.unknown_sizes import has_made_up_size
 from gxsim.loader.usage.table import list_common_times_s, sum_over_pods
-from gxsim.model.base.table import Column, Table, TableSchema
+from gxsim.model.base.table import Column, Row, Table, TableSchema
 from gxsim.model.k8s.cluster import SCALABLE_KINDS
 from gxsim.model.k8s.metrics import TYPICAL_POD, ContainerUsage, CpuSeries, MetricSeries
 from gxsim.model.k8s.node import Node
@@ -145,74 +145,77 @@ ALL_PODS = TableSchema(
     ),
     GIVEN_BY,
 )
-SERVICES = TableSchema(
-    "services",
-    "Each Service and the pods that it selects",
-    (
-        Column("service", str, "Namespace and name"),
-        Column("workloads", str, "The workloads of its pods"),
-        Column("endpoints", int, "Pods that it selects"),
-        Column("ready_endpoints", int, "Those that are ready"),
-        Column("nodes", int, "Nodes that the ready ones run on"),
-        NAMESPACE,
-    ),
-    GIVEN_BY,
-)
-VOLUMES = TableSchema(
-    "volumes",
-    "Each PersistentVolumeClaim and its volume",
-    (
-        Column("claim", str, "Namespace and name"),
-        Column("volume", str, "Name of its volume; empty: it is not bound"),
-        Column("storage_class", str, "Its StorageClass; empty: it has none"),
-        Column("size_bytes", int, "Size of the volume, else what the PVC requests; empty: unknown"),
-        Column("access_modes", str, "Its access modes"),
-        Column("only_on", str, "The nodes that reach the volume; empty: all, or it is not in the input"),
-        Column("pods", str, "Pods that use it"),
-        NAMESPACE,
-    ),
-    GIVEN_BY,
-)
 
 
-QUOTAS = TableSchema(
-    "quotas",
-    "Each limit of each ResourceQuota, in cores, bytes or objects",
-    (
-        NAMESPACE,
-        Column("quota", str, "Name of the ResourceQuota"),
-        Column("resource", str, "What it limits, such as requests.cpu"),
-        Column("hard", float, "The limit"),
-        Column("used", float, "What pods and PVCs use; for other objects, what its status reports; empty: unknown"),
-        Column("wanted", float, "What would be used if the pods that quotas reject were admitted, with their PVCs"),
-    ),
-    GIVEN_BY,
-)
+class ListedServiceRow(Row, frozen=True):
+    """Each Service and the pods that it selects."""
+
+    service: Annotated[str, "Namespace and name"]
+    workloads: Annotated[str, "The workloads of its pods"]
+    endpoints: Annotated[int, "Pods that it selects"]
+    ready_endpoints: Annotated[int, "Those that are ready"]
+    nodes: Annotated[int, "Nodes that the ready ones run on"]
+    namespace: Annotated[str, "Its namespace"]
+
+
+SERVICES = TableSchema.of(ListedServiceRow, "services", given_by=GIVEN_BY)
+
+
+class ListedVolumeRow(Row, frozen=True):
+    """Each PersistentVolumeClaim and its volume."""
+
+    claim: Annotated[str, "Namespace and name"]
+    volume: Annotated[str, "Name of its volume; empty: it is not bound"]
+    storage_class: Annotated[str, "Its StorageClass; empty: it has none"]
+    size_bytes: Annotated[int | None, "Size of the volume, else what the PVC requests; empty: unknown"]
+    access_modes: Annotated[str, "Its access modes"]
+    only_on: Annotated[str, "The nodes that reach the volume; empty: all, or it is not in the input"]
+    pods: Annotated[str, "Pods that use it"]
+    namespace: Annotated[str, "Its namespace"]
+
+
+VOLUMES = TableSchema.of(ListedVolumeRow, "volumes", given_by=GIVEN_BY)
+
+
+class QuotaLimitRow(Row, frozen=True):
+    """Each limit of each ResourceQuota, in cores, bytes or objects."""
+
+    namespace: Annotated[str, "Its namespace"]
+    quota: Annotated[str, "Name of the ResourceQuota"]
+    resource: Annotated[str, "What it limits, such as requests.cpu"]
+    hard: Annotated[float, "The limit"]
+    used: Annotated[float | None, "What pods and PVCs use; for other objects, what its status reports; empty: unknown"]
+    wanted: Annotated[float | None, "What would be used if the pods that quotas reject were admitted, with their PVCs"]
+
+
+QUOTAS = TableSchema.of(QuotaLimitRow, "quotas", given_by=GIVEN_BY)
 NODE_AFFINITY, TAINTS = "node affinity", "taints"
 CONDITION_TAINTS = "node.kubernetes.io/"  # Kubernetes sets these while a node is cordoned or unhealthy.
-ELIGIBILITY = TableSchema(
-    "eligibility",
-    "Each workload with each node. Capacity, volumes, other pods, cordons and the node's health are ignored",
-    (
-        WORKLOAD,
-        KIND,
-        NODE_REQUESTS["node"],
-        Column("eligible", bool, "Whether its node selector, required node affinity and tolerations allow the node"),
-        Column("why", str, f"The first rule against it: {NODE_AFFINITY}, then {TAINTS}; empty: it is eligible"),
-    ),
-    GIVEN_BY,
-)
-USAGE_HISTORY = TableSchema(
-    "usage_history",
-    "Each workload at each time at which it was measured. Changes and failures do not alter it",
-    (
-        Column("time", str, "The time in UTC; a timestamp in Python"),
-        WORKLOAD,
-        Column("usage_cpu_milli", float, "CPU that all its pods used; empty: not measured"),
-        Column("usage_memory_bytes", float, "Memory that all its pods used; empty: not measured"),
-    ),
-    GIVEN_BY,
-)
+
+
+class EligibilityRow(Row, frozen=True):
+    """Each workload with each node. Capacity, volumes, other pods, cordons and the node's health are ignored."""
+
+    workload: Annotated[str, "Namespace and name"]
+    kind: Annotated[str, "Its kind"]
+    node: Annotated[str, "Name of the node", "Node"]
+    eligible: Annotated[bool, "Whether its node selector, required node affinity and tolerations allow the node"]
+    why: Annotated[str, f"The first rule against it: {NODE_AFFINITY}, then {TAINTS}; empty: it is eligible"]
+
+
+ELIGIBILITY = TableSchema.of(EligibilityRow, "eligibility", given_by=GIVEN_BY)
+
+
+class UsageSampleRow(Row, frozen=True):
+    """Each workload at each time at which it was measured. Changes and failures do not alter it."""
+
+    time: Annotated[str, "The time in UTC; a timestamp in Python"]
+    workload: Annotated[str, "Namespace and name"]
+    usage_cpu_milli: Annotated[float, "CPU that all its pods used; empty: not measured"]
+    usage_memory_bytes: Annotated[float, "Memory that all its pods used; empty: not measured"]
+
+
+USAGE_HISTORY = TableSchema.of(UsageSampleRow, "usage_history", given_by=GIVEN_BY)
 UNITS_OF_LIMITS = {"cpu": "_milli", "memory": "_bytes", "ephemeral": "_bytes"}  # the others are counts
 
 
@@ -245,8 +248,8 @@ def node_table(placed: Placed) -> Table:
                 "ready": is_ready,
                 "cordoned": node.unschedulable,
                 "taints": ", ".join(f"{taint.key}:{taint.effect}" for taint in node.taints),
-                "cost_per_month": cost["cost_per_month"],
-                "currency": cost["currency"],
+                "cost_per_month": cost.cost_per_month,
+                "currency": cost.currency,
                 "idle_cost_per_month": resources.idle_cost(index),
                 "labels": Labels(node.labels),
                 "pool": pools.get(index, ""),
@@ -279,9 +282,9 @@ def _measure_attachments(state: ClusterState, pods: Sequence[int], limits: Mappi
     return NodeLimit(counts[driver], limits[driver])
 
 
-def _list_limit_cells(limits: Mapping[str, NodeLimit], *, is_ready: bool) -> Row:
+def _list_limit_cells(limits: Mapping[str, NodeLimit], *, is_ready: bool) -> Cells:
     """Return what is allocatable, requested and free of each of a node's *limits*, and which one is fullest."""
-    cells, percents = Row(), dict[str, float]()
+    cells, percents = Cells(), dict[str, float]()
     for name, (requested, allocatable) in limits.items():
         free = None
         if allocatable is not None:
@@ -301,7 +304,7 @@ def pod_table(placed: Placed) -> Table:
     return resources.table(ALL_PODS, rows)
 
 
-def _list_class_cells(template: PodTemplate) -> Row:
+def _list_class_cells(template: PodTemplate) -> Cells:
     return {"priority": template.priority, "qos": qos_class(template.manifest.get("spec", {}))}
 
 
@@ -337,7 +340,7 @@ def workload_table(placed: Placed) -> Table:
     return resources.table(WORKLOADS, rows)
 
 
-def _list_pdb_cells(state: ClusterState, workload: ListedWorkload, allowed: Mapping[str, int]) -> Row:
+def _list_pdb_cells(state: ClusterState, workload: ListedWorkload, allowed: Mapping[str, int]) -> Cells:
     """Return the PDBs of *workload*. Its pods may differ, as when an operator gives the primary a PDB of its own."""
     by_pod = [pdbs_for_pod(state, pod) for pod in workload.pods]
     by_pod = by_pod or [pdbs_for_labels(state, workload.template.namespace, workload.template.labels)]
@@ -353,26 +356,26 @@ def _shared_labels(labels: list[Labels]) -> Labels:
     return Labels({key: value for key, value in first.items() if all(other.get(key) == value for other in others)})
 
 
-def service_table(placed: Placed) -> Table:
+def service_table(placed: Placed) -> Table[ListedServiceRow]:
     """Build the ``services`` table with the endpoints of each Service."""
     state, rows = placed.state, []
     for service in sorted(state.cluster.services, key=lambda service: service.key):
         pods = np.flatnonzero(service_pod_mask(state, service) & state.pod_active).tolist()
         ready = [pod for pod in pods if state.pod_ready[pod]]
         rows.append(
-            {
-                "service": service.key,
-                "workloads": ", ".join(sorted({pod_workload_key(state, pod) for pod in pods})),
-                "endpoints": len(pods),
-                "ready_endpoints": len(ready),
-                "nodes": _count_nodes(state, ready),
-                "namespace": service.namespace,
-            }
+            ListedServiceRow(
+                service=service.key,
+                workloads=", ".join(sorted({pod_workload_key(state, pod) for pod in pods})),
+                endpoints=len(pods),
+                ready_endpoints=len(ready),
+                nodes=_count_nodes(state, ready),
+                namespace=service.namespace,
+            )
         )
-    return SERVICES.table(rows)
+    return SERVICES.build(rows)
 
 
-def volume_table(placed: Placed) -> Table:
+def volume_table(placed: Placed) -> Table[ListedVolumeRow]:
     """Build the ``volumes`` table with the PV and the pods of each PVC."""
     state, users, rows = placed.state, defaultdict[str, list[str]](list), []
     for pod in np.flatnonzero(state.pod_active).tolist():
@@ -383,18 +386,18 @@ def volume_table(placed: Placed) -> Table:
         volume = state.storage.volumes.get(pvc.volume)
         nodes = volume_nodes(state, volume) if volume and volume.node_affinity else None
         rows.append(
-            {
-                "claim": key,
-                "volume": pvc.volume,
-                "storage_class": pvc.storage_class or "",
-                "size_bytes": (volume or pvc).size_bytes or None,
-                "access_modes": ", ".join(pvc.access_modes),
-                "only_on": "" if nodes is None else ", ".join(state.nodes[node].name for node in nodes) or "no node",
-                "pods": ", ".join(users[key]),
-                "namespace": pvc.namespace,
-            }
+            ListedVolumeRow(
+                claim=key,
+                volume=pvc.volume,
+                storage_class=pvc.storage_class or "",
+                size_bytes=(volume or pvc).size_bytes or None,
+                access_modes=", ".join(pvc.access_modes),
+                only_on="" if nodes is None else ", ".join(state.nodes[node].name for node in nodes) or "no node",
+                pods=", ".join(users[key]),
+                namespace=pvc.namespace,
+            )
         )
-    return VOLUMES.table(rows)
+    return VOLUMES.build(rows)
 
 
 def _count_nodes(state: ClusterState, pods: list[int]) -> int:
@@ -402,7 +405,7 @@ def _count_nodes(state: ClusterState, pods: list[int]) -> int:
 
 
 # For ``Cluster.NAME``, ``gxsim place --table NAME`` and the reference.
-def quota_table(placed: Placed) -> Table:
+def quota_table(placed: Placed) -> Table[QuotaLimitRow]:
     """Build the ``quotas`` table, sorted by namespace, quota and resource."""
     state, admission = placed.state, Admission(placed.state)
     rejected, rows = sum_rejected_usage(state, admission), []
@@ -414,16 +417,16 @@ def quota_table(placed: Placed) -> Table:
             reported = _read_reported_usage(manifests.get((namespace, name), {}))
             for resource, hard in sorted(quota.hard.items()):
                 rows.append(
-                    {
-                        "namespace": namespace,
-                        "quota": name,
-                        "resource": resource,
-                        "hard": float(hard.value),
-                        "used": _find_amount(resource, used.get(name, {}), reported),
-                        "wanted": _find_amount(resource, wanted.get(name, {}), reported),
-                    }
+                    QuotaLimitRow(
+                        namespace=namespace,
+                        quota=name,
+                        resource=resource,
+                        hard=float(hard.value),
+                        used=_find_amount(resource, used.get(name, {}), reported),
+                        wanted=_find_amount(resource, wanted.get(name, {}), reported),
+                    )
                 )
-    return QUOTAS.table(rows)
+    return QUOTAS.build(rows)
 
 
 def _read_reported_usage(quota: Mapping[str, Any]) -> Quantities:
@@ -437,7 +440,7 @@ def _find_amount(resource: str, simulated: Quantities, reported: Quantities) -> 
     return float(reported[resource].value) if resource in reported else None
 
 
-def eligibility_table(placed: Placed) -> Table:
+def eligibility_table(placed: Placed) -> Table[EligibilityRow]:
     """Build the ``eligibility`` table by columns, because it has workloads times nodes rows."""
     state = placed.state
     workloads, names = list_workload_pods(state), [node.name for node in state.nodes]
@@ -475,7 +478,7 @@ def _find_obstacle(template: PodTemplate, node: Node) -> str:
     return TAINTS if first_untolerated(taints, template.tolerations) else ""
 
 
-def usage_history_table(placed: Placed) -> Table:
+def usage_history_table(placed: Placed) -> Table[UsageSampleRow]:
     """Build the ``usage_history`` table by columns, sorted by workload and time."""
     measured = placed.case.cluster.measured
     columns: dict[str, list[Any]] = {column.name: [] for column in USAGE_HISTORY.columns}

@@ -5,7 +5,7 @@ from __future__ import annotations  # so that users can read signatures without 
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
 from functools import partial
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Annotated
 
 import numpy as np
 
@@ -36,9 +36,10 @@ from gxsim.loader.files.fields import as_list
 from gxsim.loader.nodes.node_shape import EXAMPLE
 from gxsim.loader.nodes.unknown_sizes import require_node_sizes
 from gxsim.model.base.notes import Action, Gap
-from gxsim.model.base.table import Column, Table, TableSchema
+from gxsim.model.base.table import Row, Table, TableSchema
 from gxsim.model.k8s.names import is_in_namespace
 from gxsim.simulation.reasons.broken_components import explain_stopped_component
+from gxsim.simulation.reasons.reason import Reason
 from gxsim.simulation.results.nodes import list_allocatable
 from gxsim.util.rng import Streams
 from gxsim.util.sharing import SharedResults
@@ -48,32 +49,34 @@ if TYPE_CHECKING:
     from gxsim.analysis.placement.scattered_capacity import ClearingMoves
 
 BATCH_KINDS = ("CronJob", "Job")
-PODS_PLACED = TableSchema(
-    "placement",
-    "Each pod and its node",
-    (
-        Column("pod", str, "Namespace and name of the pod", "Pod"),
-        Column("workload", str, "Namespace and name of its workload"),
-        Column("kind", str, "Kind of the workload"),
-        Column("node", str, "Its node; empty: it is Pending", "Node"),
-        Column("why", str, "Why the scheduler finds no node for it; empty: it has one"),
-        Column("terminating", bool, "Whether it is being deleted; its node keeps its requests until it is gone"),
-    ),
-    given_by=("gxsim place",),
-)
-NODE_REQUESTS = TableSchema(
-    "nodes",
-    "Requested and allocatable resources of each node",
-    (
-        Column("node", str, "Name of the node", "Node"),
-        Column("pods", int, "Pods on it", "Pods"),
-        Column("requests_cpu_milli", int, "CPU that they request", "CPU requests"),
-        Column("allocatable_cpu_milli", int, "Allocatable CPU; empty if unknown"),
-        Column("requests_memory_bytes", int, "Memory that they request", "Memory requests"),
-        Column("allocatable_memory_bytes", int, "Allocatable memory; empty if unknown"),
-    ),
-    given_by=("gxsim place",),
-)
+
+
+class PlacedPodRow(Row, frozen=True):
+    """Each pod and its node."""
+
+    pod: Annotated[str, "Namespace and name of the pod", "Pod"]
+    workload: Annotated[str, "Namespace and name of its workload"]
+    kind: Annotated[str, "Kind of the workload"]
+    node: Annotated[str, "Its node; empty: it is Pending", "Node"]
+    why: Annotated[Reason | str, "Why the scheduler finds no node for it; empty: it has one"]
+    terminating: Annotated[bool, "Whether it is being deleted; its node keeps its requests until it is gone"]
+
+
+PODS_PLACED = TableSchema.of(PlacedPodRow, "placement", given_by=("gxsim place",))
+
+
+class NodeRequestsRow(Row, frozen=True):
+    """Requested and allocatable resources of each node."""
+
+    node: Annotated[str, "Name of the node", "Node"]
+    pods: Annotated[int, "Pods on it", "Pods"]
+    requests_cpu_milli: Annotated[int, "CPU that they request", "CPU requests"]
+    allocatable_cpu_milli: Annotated[int | None, "Allocatable CPU; empty if unknown"]
+    requests_memory_bytes: Annotated[int, "Memory that they request", "Memory requests"]
+    allocatable_memory_bytes: Annotated[int | None, "Allocatable memory; empty if unknown"]
+
+
+NODE_REQUESTS = TableSchema.of(NodeRequestsRow, "nodes", given_by=("gxsim place",))
 _SUMMARIES = SharedResults[Framework, InputSummary]()  # a verdict and its answer both read the summary
 
 
@@ -137,7 +140,7 @@ class Placed(CommandResult):
         holders = VolumeHolders(state, np.flatnonzero(bound & state.pod_running).tolist() if waiting else ())
         return sum(holders.take(pod) is not None and is_in_namespace(state.pod_key(pod), namespace) for pod in waiting)
 
-    def pods(self) -> Table:
+    def pods(self) -> Table[PlacedPodRow]:
         """Build a table of each pod with its node, or with the scheduler's message if it is Pending.
 
         Pending pods are first.
@@ -148,32 +151,32 @@ class Placed(CommandResult):
         for pod in np.flatnonzero(state.pod_active | (is_terminating & (state.pod_node != PENDING))).tolist():
             node = int(state.pod_node[pod])
             rows.append(
-                {
-                    "pod": state.pod_key(pod),
-                    "workload": pod_workload_key(state, pod),
-                    "kind": pod_workload_kind(state, pod),
-                    "node": state.nodes[node].name if node != PENDING else "",
-                    "why": (pending_reason(self.framework.decide(pod)) or stopped or "") if node == PENDING else "",
-                    "terminating": bool(is_terminating[pod]),
-                }
+                PlacedPodRow(
+                    pod=state.pod_key(pod),
+                    workload=pod_workload_key(state, pod),
+                    kind=pod_workload_kind(state, pod),
+                    node=state.nodes[node].name if node != PENDING else "",
+                    why=(pending_reason(self.framework.decide(pod)) or stopped or "") if node == PENDING else "",
+                    terminating=bool(is_terminating[pod]),
+                )
             )
-        return PODS_PLACED.table(sorted(rows, key=lambda row: (row["node"] != "", row["pod"])))
+        return PODS_PLACED.build(sorted(rows, key=lambda row: (row.node != "", row.pod)))
 
-    def nodes(self) -> Table:
+    def nodes(self) -> Table[NodeRequestsRow]:
         """Build a table of each node with its pod count, requests and allocatable resources."""
         state = self.state
         allocatable = list_allocatable(state)
         bound = state.pod_exists & (state.pod_phase <= PHASE_RUNNING) & (state.pod_node != PENDING)
         pods = np.bincount(state.pod_node[bound], minlength=len(state.nodes))
-        return NODE_REQUESTS.table(
-            {
-                "node": node.name,
-                "pods": int(pods[row]),
-                "requests_cpu_milli": int(state.requested[row, CPU]),
-                "requests_memory_bytes": int(state.requested[row, MEMORY]),
-                "allocatable_cpu_milli": allocatable[row][0],
-                "allocatable_memory_bytes": allocatable[row][1],
-            }
+        return NODE_REQUESTS.build(
+            NodeRequestsRow(
+                node=node.name,
+                pods=int(pods[row]),
+                requests_cpu_milli=int(state.requested[row, CPU]),
+                requests_memory_bytes=int(state.requested[row, MEMORY]),
+                allocatable_cpu_milli=allocatable[row][0],
+                allocatable_memory_bytes=allocatable[row][1],
+            )
             for row, node in enumerate(state.nodes)
         )
 

@@ -2,32 +2,33 @@
 
 import math
 from collections.abc import Collection
-from typing import Any, NamedTuple
+from typing import Annotated, NamedTuple
 
 from gxsim.analysis.placement.pool_requests import PoolMeter, find_worst
 from gxsim.kube.state import CPU, MEMORY
-from gxsim.model.base.table import Column, Table, TableSchema
+from gxsim.model.base.table import Row, Table, TableSchema
 from gxsim.model.spec.suite import Disruption
 
 RESOURCES = {"cpu": CPU, "memory": MEMORY}
-POOLS = TableSchema(
-    "totals_by_pool",
-    "Requests as a share of each node pool, fullest first. Pods that are Pending for lack of capacity count",
-    (
-        Column("pool", str, "Name of the pool, as a Suite's reserve matches it", "Pool"),
-        Column("nodes", int, "Nodes in the pool", "Nodes"),
-        Column("is_control_plane", bool, "Whether these are the tainted control-plane nodes"),
-        Column("allocatable_cpu_milli", int, "Allocatable CPU"),
-        Column("allocatable_memory_bytes", int, "Allocatable memory"),
-        Column("requested_cpu_milli", int, "Requested CPU"),
-        Column("requested_memory_bytes", int, "Requested memory"),
-        Column("cpu_percent", float, "Requested CPU with all nodes up; empty: no node is Ready"),
-        Column("memory_percent", float, "Requested memory with all nodes up; empty: no node is Ready"),
-        Column("cpu_n1_percent", float, "Requested CPU with the worst node down; empty: no node is left"),
-        Column("memory_n1_percent", float, "Requested memory with the worst node down; empty: no node is left"),
-    ),
-    given_by=("gxsim headroom",),
-)
+
+
+class PoolTotalsRow(Row, frozen=True):
+    """Requests as a share of each node pool, fullest first. Pods that are Pending for lack of capacity count."""
+
+    pool: Annotated[str, "Name of the pool, as a Suite's reserve matches it", "Pool"]
+    nodes: Annotated[int, "Nodes in the pool", "Nodes"]
+    is_control_plane: Annotated[bool, "Whether these are the tainted control-plane nodes"]
+    allocatable_cpu_milli: Annotated[int, "Allocatable CPU"]
+    allocatable_memory_bytes: Annotated[int, "Allocatable memory"]
+    requested_cpu_milli: Annotated[int, "Requested CPU"]
+    requested_memory_bytes: Annotated[int, "Requested memory"]
+    cpu_percent: Annotated[float | None, "Requested CPU with all nodes up; empty: no node is Ready"]
+    memory_percent: Annotated[float | None, "Requested memory with all nodes up; empty: no node is Ready"]
+    cpu_n1_percent: Annotated[float | None, "Requested CPU with the worst node down; empty: no node is left"]
+    memory_n1_percent: Annotated[float | None, "Requested memory with the worst node down; empty: no node is left"]
+
+
+POOLS = TableSchema.of(PoolTotalsRow, "totals_by_pool", given_by=("gxsim headroom",))
 
 
 class RequestedShare(NamedTuple):
@@ -41,26 +42,27 @@ class RequestedShare(NamedTuple):
     pool: str = ""
 
 
-def build_pool_table(meter: PoolMeter) -> Table:
+def build_pool_table(meter: PoolMeter) -> Table[PoolTotalsRow]:
     """Tabulate the pools of *meter*. The control plane comes last."""
     ranked = []
     for pool in meter.pools:
         situations = list(meter.measure_failures(pool, Disruption.NODE))
         now = situations[-1]
-        row: dict[str, Any] = {
-            "pool": pool.name,
-            "nodes": len(pool.nodes),
-            "is_control_plane": pool.is_control_plane,
-            "allocatable_cpu_milli": int(now.allocatable[CPU]),
-            "allocatable_memory_bytes": int(now.allocatable[MEMORY]),
-            "requested_cpu_milli": int(now.requested[CPU]),
-            "requested_memory_bytes": int(now.requested[MEMORY]),
-        }
-        for name, resource in RESOURCES.items():
-            row[f"{name}_percent"] = _to_percent(now.share(resource))
-            row[f"{name}_n1_percent"] = _to_percent(find_worst(situations, resource).share(resource))
+        row = PoolTotalsRow(
+            pool=pool.name,
+            nodes=len(pool.nodes),
+            is_control_plane=pool.is_control_plane,
+            allocatable_cpu_milli=int(now.allocatable[CPU]),
+            allocatable_memory_bytes=int(now.allocatable[MEMORY]),
+            requested_cpu_milli=int(now.requested[CPU]),
+            requested_memory_bytes=int(now.requested[MEMORY]),
+            cpu_percent=_to_percent(now.share(CPU)),
+            memory_percent=_to_percent(now.share(MEMORY)),
+            cpu_n1_percent=_to_percent(find_worst(situations, CPU).share(CPU)),
+            memory_n1_percent=_to_percent(find_worst(situations, MEMORY).share(MEMORY)),
+        )
         ranked.append(((pool.is_control_plane, -max(now.share(CPU), now.share(MEMORY))), row))
-    return POOLS.table(row for _, row in sorted(ranked, key=lambda entry: entry[0]))
+    return POOLS.build(row for _, row in sorted(ranked, key=lambda entry: entry[0]))
 
 
 def find_requested_share(meter: PoolMeter, candidates: Collection[int]) -> RequestedShare:

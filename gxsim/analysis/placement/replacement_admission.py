@@ -2,7 +2,7 @@
 
 from collections import Counter
 from collections.abc import Container, Iterator
-from typing import Any, NamedTuple
+from typing import Annotated, NamedTuple
 
 import numpy as np
 from numpy.typing import NDArray
@@ -14,19 +14,21 @@ from gxsim.kube.controllers.admission.new_defaults import with_defaults
 from gxsim.kube.controllers.admission.observed_admission import apply_webhook_mutations
 from gxsim.kube.state import NO_OWNER, PENDING, ClusterState, pod_workload_key, pod_workload_kind
 from gxsim.kube.state.control_plane import QuotaOverrides
-from gxsim.model.base.table import Column, TableSchema
+from gxsim.model.base.table import Row, TableSchema
 from gxsim.model.k8s.denial import Denial
 from gxsim.model.k8s.pod import PodTemplate
 
-REFUSED_REPLACEMENTS = TableSchema(
-    "refused_replacements",
-    "Workloads that keep running after the change, but whose new pods admission rejects",
-    (
-        Column("workload", str, "Kind, namespace and name", "Workload"),
-        Column("pods", int, "Pods that run and would not be replaced", "Pods"),
-        Column("why", str, "What rejects new pods", "Why"),
-    ),
-    ("gxsim diff", "gxsim whatif"),
+
+class RejectedReplacementRow(Row, frozen=True):
+    """Workloads that keep running after the change, but whose new pods admission rejects."""
+
+    workload: Annotated[str, "Kind, namespace and name", "Workload"]
+    pods: Annotated[int, "Pods that run and would not be replaced", "Pods"]
+    why: Annotated[str, "What rejects new pods", "Why"]
+
+
+REFUSED_REPLACEMENTS = TableSchema.of(
+    RejectedReplacementRow, "refused_replacements", given_by=("gxsim diff", "gxsim whatif")
 )
 
 
@@ -60,7 +62,7 @@ def find_rejected_replacements(state: ClusterState, *, skip: Container[_Replacem
     return {pod: denials[int(state.pod_owner[pod])] for pod in pods.tolist()}
 
 
-def find_newly_rejected_replacements(old: ClusterState, new: ClusterState) -> Iterator[dict[str, Any]]:
+def find_newly_rejected_replacements(old: ClusterState, new: ClusterState) -> Iterator[RejectedReplacementRow]:
     """Yield a ``REFUSED_REPLACEMENTS`` row for each workload whose pods could be replaced in *old* but not in *new*."""
     unchanged = (
         set(_replacements_by_owner(old).values())
@@ -71,7 +73,7 @@ def find_newly_rejected_replacements(old: ClusterState, new: ClusterState) -> It
     pods = Counter((_workload_label(new, pod), str(explain_denial(denial))) for pod, denial in rejected.items())
     already_rejected = {_workload_label(old, pod) for pod in (find_rejected_replacements(old) if pods else ())}
     return (
-        {"workload": name, "pods": count, "why": why}
+        RejectedReplacementRow(workload=name, pods=count, why=why)
         for (name, why), count in pods.items()
         if name not in already_rejected
     )

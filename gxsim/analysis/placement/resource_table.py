@@ -14,7 +14,7 @@ from gxsim.kube.demand.loaded_usage import LoadedUsage
 from gxsim.kube.state import CPU, MEMORY, PENDING, ClusterState
 from gxsim.model.base.table import Column, Table, TableSchema
 
-Row = dict[str, Any]
+Cells = dict[str, Any]
 GIVEN_BY = ("gxsim.cluster",)
 IDLE = "(idle)"
 RESOURCE = "RESOURCE"  # stands for the name of each extended resource
@@ -96,11 +96,11 @@ class PodResources:
         schema = schema.for_each(RESOURCE, self.extended)
         return schema.table({column.name: row[column.name] for column in schema.columns} for row in rows)
 
-    def total(self, pods: Sequence[int]) -> Row:
+    def total(self, pods: Sequence[int]) -> Cells:
         """Sum the rows of *pods*. Usage is None unless known for all running pods, and cost unless known for all."""
         rows = [self.pods[pod] for pod in pods]
         running = [self.pods[pod] for pod in pods if self._is_running(pod)]
-        cells: Row = {name: sum(row[name] for row in rows) for name in self._requests}
+        cells: Cells = {name: sum(row[name] for row in rows) for name in self._requests}
         for column in LIMITS:
             cells[column.name] = sum(row[column.name] or 0 for row in rows) or None
         for column in USAGE:
@@ -115,7 +115,7 @@ class PodResources:
 
     def idle_cost(self, node: int) -> float | None:
         """Return the part of the monthly cost of *node* that no pod's requests account for, or None without a price."""
-        cost = self.node_costs[node]["cost_per_month"]
+        cost = self.node_costs[node].cost_per_month
         if cost is None:
             return None
         return float(max(0.0, cost - sum(self.pods[pod]["cost_per_month"] for pod in self.pods_by_node[node])))
@@ -124,7 +124,7 @@ class PodResources:
         """Return False also on a node that is down, whose pods the API server still lists as Running."""
         return bool(self._state.pod_running[pod]) and not name_absence(self._state, int(self._state.pod_node[pod]))
 
-    def _pod_cells(self, pod: int) -> Row:
+    def _pod_cells(self, pod: int) -> Cells:
         state = self._state
         template, requests = state.template_of(pod), state.requests_of(pod)
         usage = self._usage.for_pod(state, pod) if self._is_running(pod) else None
@@ -141,9 +141,9 @@ class PodResources:
             "currency": "",
         }
         if (node := int(state.pod_node[pod])) != PENDING:
-            cost = self.node_costs[node]["cost_per_month"]
+            cost = self.node_costs[node].cost_per_month
             cells["cost_per_month"] = None if cost is None else cost * _share_of_node(state, pod, self.priced)
-            cells["currency"] = self.node_costs[node]["currency"]
+            cells["currency"] = self.node_costs[node].currency
         return cells
 
 
@@ -153,7 +153,7 @@ def resource_table(placed: Placed) -> Table:
     idle = (
         resources.total([])
         | {"namespace": IDLE, "workload": IDLE, "kind": "", "pod": "", "node": node.name, "labels": Labels()}
-        | {"cost_per_month": resources.idle_cost(index), "currency": resources.node_costs[index]["currency"]}
+        | {"cost_per_month": resources.idle_cost(index), "currency": resources.node_costs[index].currency}
         for index, node in enumerate(placed.state.nodes)
     )
     pools = {placed.state.nodes[node].name: pool for node, pool in group_nodes(placed.state, Grouping()).items()}

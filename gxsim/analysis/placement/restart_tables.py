@@ -1,76 +1,66 @@
 """Report the pods that could not be recreated, as tables and as text."""
 
+from typing import Annotated
+
 from gxsim.analysis.placement.admission_denials import describe_denial, format_field_path, with_source_location
 from gxsim.analysis.placement.restarts import RestartChecks, RestartObstacle, workload_key
 from gxsim.kube.state import ClusterState, pod_workload_key, pod_workload_kind
 from gxsim.loader.case import Case
 from gxsim.loader.source_locations import ObjectField, SourceLocations
-from gxsim.model.base.table import Column, Table, TableSchema
+from gxsim.model.base.table import Row, Table, TableSchema
 from gxsim.model.k8s.cluster import SCALABLE_KINDS
 from gxsim.model.k8s.names import is_in_namespace
 
-POD = Column("pod", str, "Namespace and name of the running pod", "Pod")
-WORKLOAD = Column("workload", str, "Namespace and name of its workload", "Workload")
-NOT_RESTARTABLE = TableSchema(
-    "not_restartable",
-    "Running pods that could not be recreated, each checked alone; for a failure, the affected pods",
-    (
-        POD,
-        WORKLOAD,
-        Column("kind", str, "Kind of the workload"),
-        Column("node", str, "The node on which it runs"),
-        Column("stage", str, "controller, admission, scheduler, volume or kubelet: the first obstacle", "Stage"),
-        Column("stops", bool, "Whether the controller's new pod does not start; else this is a warning"),
-        Column("reason", str, "Message of the API server, the scheduler or the kubelet", "Reason"),
-        Column("field", str, "The field to change, and its object", "Field"),
-        Column("file", str, "The file of that object; empty: it is not in the input", "File"),
-        Column("line", int, "The line of that field, or of its nearest parent", "Line"),
-    ),
-    given_by=("gxsim check", "gxsim lose", "gxsim survive"),
-)
-RESTART_UNKNOWN = TableSchema(
-    "restart_unknown",
-    "What the replacement of a running pod needs but the input does not show",
-    (
-        POD,
-        WORKLOAD,
-        Column("kind", str, "The kind of what it needs, such as Secret"),
-        Column("needs", str, "What it needs", "Needs"),
-    ),
-    given_by=("gxsim check",),
+
+class NotRestartableRow(Row, frozen=True):
+    """Running pods that could not be recreated, each checked alone; for a failure, the affected pods."""
+
+    pod: Annotated[str, "Namespace and name of the running pod", "Pod"]
+    workload: Annotated[str, "Namespace and name of its workload", "Workload"]
+    kind: Annotated[str, "Kind of the workload"]
+    node: Annotated[str, "The node on which it runs"]
+    stage: Annotated[str, "controller, admission, scheduler, volume or kubelet: the first obstacle", "Stage"]
+    stops: Annotated[bool, "Whether the controller's new pod does not start; else this is a warning"]
+    reason: Annotated[str, "Message of the API server, the scheduler or the kubelet", "Reason"]
+    field: Annotated[str, "The field to change, and its object", "Field"]
+    file: Annotated[str, "The file of that object; empty: it is not in the input", "File"]
+    line: Annotated[int | None, "The line of that field, or of its nearest parent", "Line"]
+
+
+NOT_RESTARTABLE = TableSchema.of(
+    NotRestartableRow, "not_restartable", given_by=("gxsim check", "gxsim lose", "gxsim survive")
 )
 
 
-def build_not_restartable_table(case: Case, state: ClusterState, restarts: RestartChecks, namespace: str = "") -> Table:
+def build_not_restartable_table(
+    case: Case, state: ClusterState, restarts: RestartChecks, namespace: str = ""
+) -> Table[NotRestartableRow]:
     """Build the ``not_restartable`` table, restricted to *namespace* if it is given."""
     pods = sorted(
         (pod for pod in restarts.obstacles if is_in_namespace(state.pod_key(pod), namespace)), key=state.pod_key
     )
     if not pods:
-        return NOT_RESTARTABLE.table(())
+        return NOT_RESTARTABLE.build(())
     written, rows = SourceLocations(case), []
     places = {place: written.field_location(*place) for place in {restarts.obstacles[pod].place for pod in pods}}
     for pod in pods:
         obstacle = restarts.obstacles[pod]
         file, _, line = places[obstacle.place].rpartition(":")
         rows.append(
-            {"pod": state.pod_key(pod), "workload": pod_workload_key(state, pod), "kind": pod_workload_kind(state, pod)}
-            | {"node": state.nodes[state.pod_node[pod]].name, "stage": obstacle.stage, "stops": obstacle.stops}
-            | {"reason": obstacle.reason, "field": format_object_field(obstacle.place), "file": file}
-            | {"line": int(line) if line else None}
+            NotRestartableRow(
+                pod=state.pod_key(pod),
+                workload=pod_workload_key(state, pod),
+                kind=pod_workload_kind(state, pod),
+                node=state.nodes[state.pod_node[pod]].name,
+                stage=obstacle.stage,
+                stops=obstacle.stops,
+                reason=obstacle.reason,
+                field=format_object_field(obstacle.place),
+                file=file,
+                line=int(line) if line else None,
+            )
         )
-    return NOT_RESTARTABLE.table(rows)
-
-
-def build_restart_unknown_table(state: ClusterState, restarts: RestartChecks, namespace: str = "") -> Table:
-    """Build the ``restart_unknown`` table, restricted to *namespace* if it is given."""
-    names = {state.pod_key(pod): pod for pod in restarts.unknown}
-    return RESTART_UNKNOWN.table(
-        {"pod": name, "workload": pod_workload_key(state, pod), "kind": unknown.kind, "needs": unknown.subject}
-        for name, pod in sorted(names.items())
-        if is_in_namespace(name, namespace)
-        for unknown in restarts.unknown[pod]
-    )
+    return NOT_RESTARTABLE.build(rows)
 
 
 def format_object_field(place: ObjectField) -> str:

@@ -3,7 +3,7 @@
 from collections import defaultdict
 from collections.abc import Collection, Iterable, Sequence
 from dataclasses import replace
-from typing import NamedTuple
+from typing import Annotated, NamedTuple
 
 from gxsim.analysis.placement.place import Placed
 from gxsim.analysis.runs.runner import SimulationStart, create_simulation
@@ -16,31 +16,29 @@ from gxsim.kube.node_pools.scale_down import find_eviction_blockers, plan_scale_
 from gxsim.kube.state import ClusterState, pod_workload_key
 from gxsim.kube.state.node_pools import PoolActivity, RemovalSetup, ScaleDownActivity
 from gxsim.loader.nodes.machine_types import machine_type_of
-from gxsim.model.base.table import Column, Table, TableSchema
+from gxsim.model.base.table import Joined, Row, Table, TableSchema
 from gxsim.model.k8s.node import Node
 from gxsim.model.k8s.node_pool import Scaler
 from gxsim.util.rng import Streams
 from gxsim.util.units import counted
 
-SCALE_DOWN = TableSchema(
-    "scale_down",
-    "What the node autoscalers do with each node if nothing else changes. Only for clusters that have one",
-    (
-        Column("node", str, "Name of the node", "Node"),
-        Column("pool", str, "Its node pool; empty: none", "Pool"),
-        Column("autoscaler", str, "karpenter or cluster-autoscaler; empty: none"),
-        Column(
-            "action", str, f"One of {', '.join(ScaleDownAction)}. The nodes to remove can all go together", "Action"
-        ),
-        Column("to_move", int, "Its pods, without DaemonSet and static pods", "Pods"),
-        Column("replacement", str, "Instance type of the cheaper node that replaces it; empty: none"),
-        Column("merged_with", str, "Other nodes that the same node replaces"),
-        Column("causes", str, f"Why it stays, as a list of {', '.join(KeepCause)}"),
-        Column("why", str, "The causes in words", "Why"),
-        Column("workloads", str, "The workloads whose pods keep it"),
-    ),
-    given_by=("gxsim whatif", "gxsim size"),
-)
+
+class ScaleDownRow(Row, frozen=True):
+    """What the node autoscalers do with each node if nothing else changes. Only for clusters that have one."""
+
+    node: Annotated[str, "Name of the node", "Node"]
+    pool: Annotated[str, "Its node pool; empty: none", "Pool"]
+    autoscaler: Annotated[str, "karpenter or cluster-autoscaler; empty: none"]
+    action: Annotated[str, f"One of {', '.join(ScaleDownAction)}. The nodes to remove can all go together", "Action"]
+    to_move: Annotated[int, "Its pods, without DaemonSet and static pods", "Pods"]
+    replacement: Annotated[str, "Instance type of the cheaper node that replaces it; empty: none"]
+    merged_with: Annotated[Joined, "Other nodes that the same node replaces"]
+    causes: Annotated[str, f"Why it stays, as a list of {', '.join(KeepCause)}"]
+    why: Annotated[str, "The causes in words", "Why"]
+    workloads: Annotated[Joined, "The workloads whose pods keep it"]
+
+
+SCALE_DOWN = TableSchema.of(ScaleDownRow, "scale_down", given_by=("gxsim whatif", "gxsim size"))
 PHRASES = {
     KeepCause.NOT_AUTOSCALED: "no autoscaler manages it",
     KeepCause.AUTOSCALER_DOWN: "the autoscaler is not running",
@@ -78,7 +76,7 @@ class ScaleDown(NamedTuple):
     """The ``decisions`` on all nodes, their ``table``, and the ``nodes`` that are left."""
 
     decisions: list[NodeDecision]
-    table: Table
+    table: Table[ScaleDownRow]
     nodes: list[Node]
 
 
@@ -101,7 +99,7 @@ def _list_remaining(settled: ClusterState, decisions: Iterable[NodeDecision]) ->
     return [node for row, node in enumerate(settled.nodes) if settled.node_exists[row] and row not in removed]
 
 
-def find_kept_nodes(placed: Placed, nodes: Collection[int]) -> Table:
+def find_kept_nodes(placed: Placed, nodes: Collection[int]) -> Table[ScaleDownRow]:
     """Return the rows of ``scale_down`` for those *nodes* that their autoscaler keeps even if all others stay."""
     scale_down = predict_scale_down(placed)
     is_kept = []
@@ -132,20 +130,20 @@ def _simulate_consolidation(placed: Placed) -> ClusterState:
     return state
 
 
-def _build_table(state: ClusterState, settled: ClusterState, decisions: Sequence[NodeDecision]) -> Table:
-    return SCALE_DOWN.table(
-        {
-            "node": state.nodes[decision.node].name,
-            "pool": decision.pool.name if decision.pool else "",
-            "autoscaler": decision.pool.scaler.value if decision.pool and decision.pool.autoscaler else "",
-            "action": decision.action.value,
-            "to_move": len(pods_to_move(state, [decision.node])),
-            "replacement": machine_type_of(decision.replacement.node.labels) if decision.replacement else "",
-            "merged_with": ", ".join(state.nodes[node].name for node in decision.merged if node != decision.node),
-            "causes": list_causes(decision.blockers),
-            "why": describe_blockers(decision.blockers) + (", once others are gone" if decision.is_left_over else ""),
-            "workloads": list_workloads(settled, decision.blockers),
-        }
+def _build_table(state: ClusterState, settled: ClusterState, decisions: Sequence[NodeDecision]) -> Table[ScaleDownRow]:
+    return SCALE_DOWN.build(
+        ScaleDownRow(
+            node=state.nodes[decision.node].name,
+            pool=decision.pool.name if decision.pool else "",
+            autoscaler=decision.pool.scaler.value if decision.pool and decision.pool.autoscaler else "",
+            action=decision.action.value,
+            to_move=len(pods_to_move(state, [decision.node])),
+            replacement=machine_type_of(decision.replacement.node.labels) if decision.replacement else "",
+            merged_with=Joined(tuple(state.nodes[node].name for node in decision.merged if node != decision.node)),
+            causes=list_causes(decision.blockers),
+            why=describe_blockers(decision.blockers) + (", once others are gone" if decision.is_left_over else ""),
+            workloads=list_workloads(settled, decision.blockers),
+        )
         for decision in decisions
     )
 
@@ -176,5 +174,5 @@ def list_causes(blockers: Iterable[Blocker]) -> str:
     return ", ".join(dict.fromkeys(blocker.cause.value for blocker in blockers))
 
 
-def list_workloads(state: ClusterState, blockers: Iterable[Blocker]) -> str:
-    return ", ".join(sorted({pod_workload_key(state, entry.pod) for entry in blockers if entry.pod is not None}))
+def list_workloads(state: ClusterState, blockers: Iterable[Blocker]) -> Joined:
+    return Joined(tuple(sorted({pod_workload_key(state, entry.pod) for entry in blockers if entry.pod is not None})))

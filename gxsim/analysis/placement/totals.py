@@ -25,17 +25,11 @@ from gxsim.analysis.placement.grouping import (
 )
 from gxsim.analysis.placement.place import Placed
 from gxsim.analysis.placement.pool_requests import PoolMeter, sum_nodes
-from gxsim.analysis.placement.pool_table import build_pool_table
+from gxsim.analysis.placement.pool_table import PoolTotalsRow, build_pool_table
 from gxsim.analysis.placement.price_basis import PriceBasis, find_price_basis
-from gxsim.analysis.placement.resource_table import (
-    EXTENDED,
-    IDLE,
-    LIMITS,
-    REQUESTS,
-    RESOURCE,
-    PodResources,
-    Row,
-)
+from gxsim.analysis.placement.resource_table import EXTENDED, IDLE, LIMITS, REQUESTS, RESOURCE, Cells, PodResources
+from gxsim.analysis.placement.storage_requests import StorageClassRow, StorageRequestRow
+from gxsim.analysis.placement.storage_supply import SupplyRow
 from gxsim.errors import Argument, ScenarioError
 from gxsim.kube.state import CPU, MEMORY
 from gxsim.loader.files.fields import suggest_name
@@ -113,17 +107,17 @@ class CapacityTotals(CommandResult):
     """
 
     totals: Table
-    totals_by_pool: Table
-    storage_requests: Table
-    storage_by_class: Table
-    storage_supply: Table
+    totals_by_pool: Table[PoolTotalsRow]
+    storage_requests: Table[StorageRequestRow]
+    storage_by_class: Table[StorageClassRow]
+    storage_supply: Table[SupplyRow]
     totals_change: Table | None = None
     moves_by_group: Table | None = None
     before: CapacityTotals | None = field(default=None, repr=False)
     when: str = ""
     grouping: Grouping = Grouping()
     sort_by: str = ""
-    node_groups: Mapping[str, Row] = field(default_factory=dict, repr=False)  # see ``NodeCharges.sum_node_groups``
+    node_groups: Mapping[str, Cells] = field(default_factory=dict, repr=False)  # see ``NodeCharges.sum_node_groups``
     prices: PriceBasis = field(default=PriceBasis(), repr=False)
     beginning: InputSummary | None = None
 
@@ -195,7 +189,7 @@ class NodeCharges:
 
         rows = []
         for group in dict.fromkeys([*nodes, *pods]):
-            row: Row = {"by": str(grouping), "group": group[0], "subgroup": group[1], **self._sum_pods(pods[group])}
+            row: Cells = {"by": str(grouping), "group": group[0], "subgroup": group[1], **self._sum_pods(pods[group])}
             members = nodes[group] if grouping.is_of_nodes else []
             row |= self._sum_capacity(members) | self._sum_cordoned(members)
             rows.append(row | self._sum_costs(pods[group], nodes[group]))
@@ -205,7 +199,7 @@ class NodeCharges:
             rows.sort(key=lambda row: (rank_absence(row), groups.index(row["group"])))
         return resources.table(TOTALS, rows)
 
-    def sum_node_groups(self, grouping: Grouping) -> dict[str, Row]:
+    def sum_node_groups(self, grouping: Grouping) -> dict[str, Cells]:
         """Return the totals of each group of nodes that a key of pods subdivides. Empty for other groupings."""
         if grouping.is_of_nodes or grouping.node_key is None:
             return {}
@@ -228,7 +222,7 @@ class NodeCharges:
         self._unused_shares.update(zip(pods, ((charged - used)[:, offered] @ weights).tolist(), strict=True))
         self.idle_shares[node] = max(0.0, 1 - float(charged_shares.sum()))
 
-    def _sum_pods(self, pods: Sequence[int]) -> Row:
+    def _sum_pods(self, pods: Sequence[int]) -> Cells:
         state, rows = self._state, [self._resources.pods[pod] for pod in pods]
         measured = [row for row in rows if row["usage_cpu_milli"] is not None]
         cells = self._resources.total(pods) | {"pods": len(pods), "pods_without_usage": len(pods) - len(measured)}
@@ -243,13 +237,13 @@ class NodeCharges:
             )
         return cells
 
-    def _sum_capacity(self, nodes: Sequence[int]) -> Row:
+    def _sum_capacity(self, nodes: Sequence[int]) -> Cells:
         columns = {"cpu_milli": CPU, "memory_bytes": MEMORY}
         columns |= {name: self._state.resources.index(name) for name in self._resources.extended}
         if not nodes:
             return {"nodes": None} | {f"allocatable_{name}": None for name in columns}
         sums, is_down = sum_nodes(self._state, nodes), bool(name_absence(self._state, nodes[0]))
-        cells: Row = {"nodes": len(nodes)}
+        cells: Cells = {"nodes": len(nodes)}
         if any(has_made_up_size(self._state.nodes[node]) for node in nodes):
             return cells | {f"allocatable_{name}": None for name in columns}
         for name, resource in columns.items():
@@ -258,7 +252,7 @@ class NodeCharges:
                 cells[f"requests_{name}"] = int(sums.requested[resource])
         return cells
 
-    def _sum_cordoned(self, nodes: Sequence[int]) -> Row:
+    def _sum_cordoned(self, nodes: Sequence[int]) -> Cells:
         if not nodes:
             return dict.fromkeys(("nodes_cordoned", "cordoned_cpu_milli", "cordoned_memory_bytes"))
         state = self._state
@@ -270,15 +264,15 @@ class NodeCharges:
             "cordoned_memory_bytes": int(free[MEMORY]),
         }
 
-    def _sum_costs(self, pods: Sequence[int], idle_nodes: Collection[int]) -> Row:
+    def _sum_costs(self, pods: Sequence[int], idle_nodes: Collection[int]) -> Cells:
         """Price the shares of *pods*, and the idle rest of *idle_nodes*."""
         costs = self._resources.node_costs
         hosts = {pod: int(self._state.pod_node[pod]) for pod in pods if pod in self._charged_shares}
         # Pending pods cost nothing, in the currency of the cluster.
         nodes = {*hosts.values(), *idle_nodes} or self.idle_shares.keys()
-        prices = {node: costs[node]["cost_per_month"] for node in nodes}
-        currencies = {costs[node]["currency"] for node in nodes}
-        if None in prices.values() or len(currencies) != 1:
+        prices = {node: price for node in nodes if (price := costs[node].cost_per_month) is not None}
+        currencies = {costs[node].currency for node in nodes}
+        if len(prices) < len(nodes) or len(currencies) != 1:
             return {"cost_per_month": None, "idle_cost_per_month": None, "unused_cost_per_month": None, "currency": ""}
 
         def price_shares(shares: Mapping[int, float]) -> float:
@@ -303,7 +297,7 @@ def find_fullest_resource(row: Mapping[str, int]) -> tuple[str, float]:
     return max(shares.items(), key=lambda entry: entry[1])
 
 
-def _rank(row: Row) -> tuple[int, float, float, int, str, str]:
+def _rank(row: Cells) -> tuple[int, float, float, int, str, str]:
     """Sort groups of nodes fullest first and groups of pods dearest first, before what is down, Pending or idle."""
     _, share = find_fullest_resource(row)
     cost = row["cost_per_month"] or 0.0

@@ -2,20 +2,16 @@
 
 from collections import Counter
 from dataclasses import replace
+from typing import Annotated
 
 import numpy as np
 
-from gxsim.analysis.placement.grouping import (
-    PENDING_GROUP,
-    Grouping,
-    group_nodes,
-    parse_grouping,
-)
+from gxsim.analysis.placement.grouping import PENDING_GROUP, Grouping, group_nodes, parse_grouping
 from gxsim.analysis.placement.place import Placed
-from gxsim.analysis.placement.resource_table import IDLE, RESOURCE, Row
+from gxsim.analysis.placement.resource_table import IDLE, RESOURCE, Cells
 from gxsim.analysis.placement.totals import TOTALS, CapacityTotals, rank_absence, sort_groups, sum_capacity
 from gxsim.kube.state import PENDING, ClusterState, pod_workload_key, pod_workload_kind
-from gxsim.model.base.table import Column, Table, TableSchema
+from gxsim.model.base.table import Column, Row, Table, TableSchema
 
 GIVEN_BY = tuple(f"gxsim {command} --by" for command in ("lose", "drain", "whatif", "diff", "size", "run"))
 KEYS = ("by", "group", "subgroup")
@@ -34,17 +30,18 @@ TOTALS_CHANGE = TableSchema(
     ),
     GIVEN_BY,
 )
-MOVES_BY_GROUP = TableSchema(
-    "moves_by_group",
-    "Pods that have moved, by the first key that is of nodes, or else by pool",
-    (
-        Column("old", str, f"The group of the node that they left; {PENDING_GROUP}: they had none", "From"),
-        Column("new", str, f"The group of the node of their replacements; {PENDING_GROUP}: these have none", "To"),
-        Column("pods", int, "Their number", "Pods moved"),
-        Column("to_new_nodes", int, "Those of them on nodes that did not exist before", "To new nodes"),
-    ),
-    GIVEN_BY,
-)
+
+
+class GroupMoveRow(Row, frozen=True):
+    """Pods that have moved, by the first key that is of nodes, or else by pool."""
+
+    old: Annotated[str, f"The group of the node that they left; {PENDING_GROUP}: they had none", "From"]
+    new: Annotated[str, f"The group of the node of their replacements; {PENDING_GROUP}: these have none", "To"]
+    pods: Annotated[int, "Their number", "Pods moved"]
+    to_new_nodes: Annotated[int, "Those of them on nodes that did not exist before", "To new nodes"]
+
+
+MOVES_BY_GROUP = TableSchema.of(GroupMoveRow, "moves_by_group", given_by=GIVEN_BY)
 
 
 def compare_capacity(
@@ -71,7 +68,7 @@ def compare_capacity(
 def join_totals(old: Table, new: Table) -> Table:
     """Build the table ``totals_change``. A group that one side lacks has no pods there, and no nodes."""
     sides = {"new": new, "old": old}
-    rows: dict[tuple[str, str], Row] = {}
+    rows: dict[tuple[str, str], Cells] = {}
     for side, table in sides.items():
         for row in table.rows():
             joined = rows.setdefault((row["group"], row["subgroup"]), {name: row[name] for name in KEYS})
@@ -85,7 +82,7 @@ def join_totals(old: Table, new: Table) -> Table:
     return schema.table({column.name: _read_cell(row, column.name) for column in schema.columns} for row in ordered)
 
 
-def _read_cell(row: Row, name: str) -> object:
+def _read_cell(row: Cells, name: str) -> object:
     """Return a cell of a joined *row*. On the side that lacks the group, a count is 0, and usage and cost are empty."""
     if name in row:
         return row[name]
@@ -95,7 +92,7 @@ def _read_cell(row: Row, name: str) -> object:
     return 0 if is_count and other is not None and row["group"] != IDLE else None
 
 
-def sum_moves(before: ClusterState, after: ClusterState, key: Grouping, namespace: str = "") -> Table:
+def sum_moves(before: ClusterState, after: ClusterState, key: Grouping, namespace: str = "") -> Table[GroupMoveRow]:
     """Build the table ``moves_by_group``. The pods that a workload only gains or loses have not moved."""
     old_groups, new_groups = (_name_groups(state, key) for state in (before, after))
     old_nodes, new_nodes = (_count_pods(state, namespace) for state in (before, after))
@@ -112,8 +109,8 @@ def sum_moves(before: ClusterState, after: ClusterState, key: Grouping, namespac
             arrived.remove(target)
             pods[old_groups[source], new_groups[target]] += 1
             to_new_nodes[old_groups[source], new_groups[target]] += target not in old_groups
-    return MOVES_BY_GROUP.table(
-        {"old": old, "new": new, "pods": count, "to_new_nodes": to_new_nodes[old, new]}
+    return MOVES_BY_GROUP.build(
+        GroupMoveRow(old=old, new=new, pods=count, to_new_nodes=to_new_nodes[old, new])
         for (old, new), count in sorted(pods.items(), key=lambda entry: (-entry[1], entry[0]))
     )
 

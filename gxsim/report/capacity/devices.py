@@ -4,11 +4,11 @@ from collections import Counter, defaultdict
 from collections.abc import Iterable, Iterator
 from typing import NamedTuple
 
-from gxsim.analysis.placement.devices import count_devices, is_accelerator
+from gxsim.analysis.placement.devices import DeviceRow, count_devices, is_accelerator
 from gxsim.kube.state import ClusterState
 from gxsim.model.base.table import Table
-from gxsim.report.capacity.result_grid import result_grid
-from gxsim.report.text.grid import Grid
+from gxsim.report.text.grid import Grid, keep_constant_columns
+from gxsim.report.text.table_drawing import draw_table
 
 
 class DeviceTotals(NamedTuple):
@@ -37,16 +37,16 @@ def count_gpus_by_node(state: ClusterState) -> dict[int, DeviceTotals]:
     return {node: sum_devices(totals) for node, totals in by_node.items()}
 
 
-def describe_devices(devices: Table | None) -> Iterator[str]:
+def describe_devices(devices: Table[DeviceRow] | None) -> Iterator[str]:
     """Yield a sentence on each type in the table *devices* of which some are free, but cannot be used."""
     stranded = Counter[str]()
-    for entry in devices.rows() if devices else ():
-        if is_accelerator(entry["device"]):
-            stranded[entry["device"]] += entry["stranded"]
+    for entry in devices.records() if devices else ():
+        if is_accelerator(entry.device):
+            stranded[entry.device] += entry.stranded
     for device, count in (+stranded).items():
         yield f"{count} free {device} cannot be used, for lack of CPU or memory on the same node."
 
 
-def device_grids(devices: Table | None) -> list[Grid]:
+def device_grids(devices: Table[DeviceRow] | None) -> list[Grid]:
     """Tabulate the devices of each node, if any has some."""
-    return [result_grid(devices, "Devices", "node", "device", *DeviceTotals._fields)] if devices else []
+    return [keep_constant_columns(draw_table(devices, "Devices", *devices.columns))] if devices else []

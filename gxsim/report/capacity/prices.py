@@ -1,8 +1,10 @@
 """Say which prices a cost lacks or overstates, and how to give them."""
 
 from collections.abc import Iterator, Sequence
+from typing import Protocol
 
 from gxsim.analysis.placement.price_basis import PriceBasis, build_price_option
+from gxsim.loader.nodes.prices import format_money
 from gxsim.report.text.formatting import listed
 from gxsim.util.sentences import Option, Sentence
 from gxsim.util.units import counted
@@ -23,3 +25,18 @@ def describe_missing_prices(prices: PriceBasis) -> Iterator[str]:
 def describe_list_prices(dates: Sequence[str], regions: Sequence[str]) -> str:
     where = f" in {listed(regions)}" if regions else ""
     return f"Prices are on-demand{where} as of {listed(dates)}, without disks and traffic."
+
+
+class PricedRow(Protocol):
+    """A row with a monthly cost."""
+
+    @property
+    def cost_per_month(self) -> float | None: ...
+
+    @property
+    def currency(self) -> str: ...
+
+
+def format_cost_cell(row: PricedRow) -> str:
+    """Format the monthly cost of *row* for a grid."""
+    return "–" if row.cost_per_month is None else format_money(row.cost_per_month, row.currency)

@@ -1,20 +1,19 @@
 """Report the nodes that autoscalers remove or replace: because they are underused, or have drifted."""
 
 from collections import Counter
-from collections.abc import Iterable, Iterator, Mapping
-from typing import Any
+from collections.abc import Iterable, Iterator
 
 from gxsim.analysis.edits.rollouts import DRIFTED_NODES
-from gxsim.analysis.placement.scale_down import SCALE_DOWN
+from gxsim.analysis.placement.cost import CostRow
+from gxsim.analysis.placement.scale_down import SCALE_DOWN, ScaleDownRow
 from gxsim.kube.node_pools.disruption import KeepCause, ScaleDownAction
 from gxsim.kube.node_pools.drift import DELETED
-from gxsim.model.base.table import Table
+from gxsim.model.base.table import Joined, Table
 from gxsim.report.capacity.names import join_names, join_nodes
 from gxsim.report.common.cost import settled_cost_lines
 from gxsim.report.text.formatting import approximate_duration, counted, listed
 from gxsim.report.text.grid import Cell, Grid, Heading, Tone, headings, row
 
-Row = Mapping[str, Any]
 TONES: dict[str, Tone] = {
     ScaleDownAction.REMOVE: "good",
     ScaleDownAction.REPLACE: "good",
@@ -25,26 +24,26 @@ AUTOSCALER_NAMES = {"karpenter": "Karpenter"}
 CHANGES = (ScaleDownAction.REMOVE, ScaleDownAction.REPLACE)
 
 
-def scale_down_headline(scale_down: Table) -> str:
+def scale_down_headline(scale_down: Table[ScaleDownRow]) -> str:
     """Say how many nodes the autoscalers would remove and replace."""
-    nodes = [node for node in scale_down.rows() if node["autoscaler"]]
-    names = {AUTOSCALER_NAMES.get(node["autoscaler"], node["autoscaler"]) for node in nodes}
+    nodes = [node for node in scale_down.records() if node.autoscaler]
+    names = {AUTOSCALER_NAMES.get(node.autoscaler, node.autoscaler) for node in nodes}
     subject = names.pop() if len(names) == 1 else "The autoscalers"
-    counts = {action: sum(node["action"] == action for node in nodes) for action in ScaleDownAction}
+    counts = {action: sum(node.action == action for node in nodes) for action in ScaleDownAction}
     outcomes = [f"{action} {counts[action]}" for action in CHANGES if counts[action]]
     total = f"of the {counted(len(nodes), 'node')} in autoscaled pools"
     doubt = f" The outcome for {unknown} is unknown." if (unknown := counts[ScaleDownAction.UNKNOWN]) else ""
     return f"{subject} would {listed(outcomes) if outcomes else 'remove none'} {total}.{doubt}"
 
 
-def scale_down_grid(scale_down: Table) -> Grid:
+def scale_down_grid(scale_down: Table[ScaleDownRow]) -> Grid:
     """Tabulate what happens to each autoscaled node. Nodes with the same outcome share a row."""
     groups: dict[tuple[str, str, str, frozenset[str]], list[str]] = {}
-    for node in sorted(scale_down.rows(), key=lambda node: [*TONES].index(node["action"])):
-        if node["causes"] != KeepCause.NOT_AUTOSCALED:
-            merged = frozenset([node["node"], *node["merged_with"].split(", ")] if node["merged_with"] else ())
-            key = node["pool"].partition("/")[0], node["action"], _explain(node), merged
-            groups.setdefault(key, []).append(node["node"])
+    for node in sorted(scale_down.records(), key=lambda node: [*TONES].index(node.action)):
+        if node.causes != KeepCause.NOT_AUTOSCALED:
+            merged = frozenset([node.node, *node.merged_with.items] if node.merged_with else ())
+            key = node.pool.partition("/")[0], node.action, _explain(node), merged
+            groups.setdefault(key, []).append(node.node)
     rows = tuple(
         row(join_nodes(names, 24), pool, Cell(action, TONES[action]), why)
         for (pool, action, why, _), names in groups.items()
@@ -57,31 +56,33 @@ def scale_down_grid(scale_down: Table) -> Grid:
     return Grid(name=SCALE_DOWN.name, title="Scale-down", columns=columns, rows=rows)
 
 
-def _explain(node: Row) -> str:
-    if node["action"] == ScaleDownAction.REMOVE:
-        return "its pods fit on the other nodes" if node["to_move"] else "it is empty"
-    if node["action"] == ScaleDownAction.REPLACE:
-        new = f"one cheaper {node['replacement'] or 'node'}"
-        return f"{new} replaces them all" if node["merged_with"] else f"its pods fit on the others plus {new}"
-    return _with_workloads(node)
+def _explain(node: ScaleDownRow) -> str:
+    if node.action == ScaleDownAction.REMOVE:
+        return "its pods fit on the other nodes" if node.to_move else "it is empty"
+    if node.action == ScaleDownAction.REPLACE:
+        new = f"one cheaper {node.replacement or 'node'}"
+        return f"{new} replaces them all" if node.merged_with else f"its pods fit on the others plus {new}"
+    return _with_workloads(node.why, node.workloads)
 
 
-def _with_workloads(node: Row) -> str:
-    return f"{node['why']} ({join_names(node['workloads'].split(', '), 28)})" if node["workloads"] else str(node["why"])
+def _with_workloads(why: str, workloads: Joined) -> str:
+    return f"{why} ({join_names(workloads.items, 28)})" if workloads else why
 
 
-def describe_settled_cost(scale_down: Table, cost: Table, baseline: Table | None = None) -> list[str]:
+def describe_settled_cost(
+    scale_down: Table[ScaleDownRow], cost: Table[CostRow], baseline: Table[CostRow] | None = None
+) -> list[str]:
     """Give the nodes and the cost that are left after the scale-down. For *baseline*, see ``settled_cost_lines``."""
-    may_be_lower = ScaleDownAction.UNKNOWN in scale_down.columns["action"]
+    may_be_lower = any(node.action == ScaleDownAction.UNKNOWN for node in scale_down.records())
     return settled_cost_lines(cost, may_be_lower=may_be_lower, baseline=baseline)
 
 
-def describe_keeping_pods(scale_down: Table) -> Iterator[str]:
+def describe_keeping_pods(scale_down: Table[ScaleDownRow]) -> Iterator[str]:
     """Yield the workloads whose pods keep nodes, and the causes."""
-    kept = [node for node in scale_down.rows() if node["action"] == ScaleDownAction.KEEP and node["workloads"]]
+    kept = [node for node in scale_down.records() if node.action == ScaleDownAction.KEEP and node.workloads]
     if kept:
-        workloads = _rank_by_frequency(name for node in kept for name in node["workloads"].split(", "))
-        causes = listed(_rank_by_frequency(node["causes"] for node in kept), 2)
+        workloads = _rank_by_frequency(name for node in kept for name in node.workloads.items)
+        causes = listed(_rank_by_frequency(node.causes for node in kept), 2)
         yield f"Pods of {join_names(workloads, 36)} keep {counted(len(kept), 'node')} from scale-down ({causes})."
 
 
@@ -109,9 +110,13 @@ def drift_grids(drifted: Table | None) -> list[Grid]:
             node["fields"],
             f"replaced after {approximate_duration(node['ends_s'])}"
             if node["replaced"]
-            else Cell(f"{'unknown' if node['replaced'] is None else 'stays'}: {_with_workloads(node)}", "warn"),
+            else Cell(
+                ("unknown: " if node["replaced"] is None else "stays: ")
+                + _with_workloads(node["why"], node["workloads"]),
+                "warn",
+            ),
         )
-        for node in drifted.rows()
+        for node in drifted.typed_rows()
     )
     columns = (*headings(DRIFTED_NODES, "node", "pool", "fields"), Heading("Outcome", keep_if_constant=True))
     return [Grid(name=DRIFTED_NODES.name, title="Drifted nodes", columns=columns, rows=rows)]

@@ -7,6 +7,7 @@ from typing import Any
 from gxsim.analysis.placement.blocker_labels import resource_label
 from gxsim.analysis.placement.devices import ACCELERATOR
 from gxsim.analysis.placement.grouping import DOWN_GROUP, NO_GROUP, PENDING_GROUP, Grouping, GroupKind
+from gxsim.analysis.placement.pool_table import PoolTotalsRow
 from gxsim.analysis.placement.resource_table import IDLE
 from gxsim.analysis.placement.totals import TOTALS, CapacityTotals, find_fullest_resource
 from gxsim.loader.nodes.prices import format_money
@@ -132,7 +133,7 @@ def list_groups(result: CapacityTotals) -> list[Row]:
     """Return the rows of ``totals`` without the idle rest, and without what is down or Pending."""
     groups: list[Row] = [group for group in result.totals.rows() if group["group"] != IDLE and not _is_absent(group)]
     if result.grouping == Grouping() and not result.sort_by:  # The control plane comes last, however full it is.
-        pools = list(result.totals_by_pool.columns["pool"])
+        pools = [pool.pool for pool in result.totals_by_pool.records()]
         groups.sort(key=lambda group: pools.index(group["group"]))
     return groups
 
@@ -203,7 +204,7 @@ def totals_grid(result: CapacityTotals, max_groups: int = MAX_SCREEN_GROUPS) -> 
 
 def _pools_grid(result: CapacityTotals, entries: Sequence[Row]) -> Grid:
     """Give each resource of each pool a row. The pool's nodes and cost are in its first."""
-    pools = {pool["pool"]: pool for pool in result.totals_by_pool.rows()}
+    pools = {pool.pool: pool for pool in result.totals_by_pool.records()}
     lines = []
     for entry in entries:
         gpus = [name for name in _list_gpus(entry) if entry["group"] in pools and entry[f"allocatable_{name}"]]
@@ -215,7 +216,8 @@ def _pools_grid(result: CapacityTotals, entries: Sequence[Row]) -> Grid:
         count = counted(entry["pods"], "pod") if entry["nodes"] is None else str(entry["nodes"])
         counts.append(count if is_first else "")
         requested.append(_describe_requests(entry, resource, pool))
-        after_failure.append(_percent_cell(pool[f"{resource}_n1_percent"]) if pool and resource in AMOUNTS else "")
+        n1_percents = {"cpu": pool.cpu_n1_percent, "memory": pool.memory_n1_percent} if pool else {}
+        after_failure.append(_percent_cell(n1_percents[resource]) if resource in n1_percents else "")
         used.append(_share_cell(entry, "usage", AMOUNTS[resource][0]) if resource in AMOUNTS else "")
     columns: list[GridColumn] = [("Nodes", counts), (Heading("Requested", keep_if_constant=True), requested)]
     columns.append(("Requested if a node fails", after_failure))
@@ -224,15 +226,19 @@ def _pools_grid(result: CapacityTotals, entries: Sequence[Row]) -> Grid:
     return build_group_grid(TOTALS.name, title_of(result.grouping), result.grouping, groups, columns)
 
 
-def _describe_requests(entry: Row, resource: str, pool: Row | None) -> str:
+def _describe_requests(entry: Row, resource: str, pool: PoolTotalsRow | None) -> str:
     """Say how much of a *resource* the pods of *entry* request, as in "79% of 70.6 CPU"."""
     if resource not in AMOUNTS:
         return f"{entry[f'requests_{resource}']} of {entry[f'allocatable_{resource}']} {resource}"
     amount, label = AMOUNTS[resource][0], resource_label(resource)
     if pool is None:
         return f"{_format_share(amount, entry[f'requests_{amount}'], entry[f'allocatable_{amount}'])} {label}"
-    remark = ", with Pending pods" if pool[f"requested_{amount}"] > entry[f"requests_{amount}"] else ""
-    return f"{_format_share(amount, pool[f'requested_{amount}'], pool[f'allocatable_{amount}'])} {label}{remark}"
+    if resource == "cpu":
+        requested, allocatable = pool.requested_cpu_milli, pool.allocatable_cpu_milli
+    else:
+        requested, allocatable = pool.requested_memory_bytes, pool.allocatable_memory_bytes
+    remark = ", with Pending pods" if requested > entry[f"requests_{amount}"] else ""
+    return f"{_format_share(amount, requested, allocatable)} {label}{remark}"
 
 
 def _format_share(amount: str, requested: int, allocatable: int | None) -> str:

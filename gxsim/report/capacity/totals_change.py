@@ -10,7 +10,7 @@ from gxsim.analysis.placement.devices import ACCELERATOR
 from gxsim.analysis.placement.grouping import DOWN_GROUP, PENDING_GROUP, Grouping, GroupKind
 from gxsim.analysis.placement.resource_table import IDLE
 from gxsim.analysis.placement.totals import AMOUNT_UNITS, CapacityTotals, rank_absence
-from gxsim.analysis.placement.totals_change import KEYS, MOVES_BY_GROUP, SIDES, TOTALS_CHANGE
+from gxsim.analysis.placement.totals_change import KEYS, MOVES_BY_GROUP, SIDES, TOTALS_CHANGE, GroupMoveRow
 from gxsim.model.base.table import Table
 from gxsim.report.capacity.group_cells import (
     MAX_NOTEBOOK_GROUPS,
@@ -23,8 +23,9 @@ from gxsim.report.capacity.group_cells import (
 from gxsim.report.common.answer import Answer
 from gxsim.report.common.document import tables_document
 from gxsim.report.text.formatting import counted, listed, plural
-from gxsim.report.text.grid import Cell, Grid, headings, row
+from gxsim.report.text.grid import Cell, Grid, keep_constant_columns
 from gxsim.report.text.name_lists import current_name_lists
+from gxsim.report.text.table_drawing import draw_table
 
 Row = Mapping[str, Any]
 MAX_SCREEN_GROUPS = 12  # of each sort: named, down and Pending; the others share a row
@@ -169,20 +170,18 @@ def _list_columns(change: TotalsChange, groups: Sequence[Row]) -> Iterator[GridC
 
 
 def _group_moves_grid(result: CapacityTotals) -> Grid | None:
-    moves = result.moves_by_group
+    moves: Table[GroupMoveRow] | None = result.moves_by_group
     if not moves:
         return None
-    rows = tuple(
-        row(
-            move["old"],
-            Cell(move["new"], "bad" if move["new"] == PENDING_GROUP else ""),
-            str(move["pods"]),
-            str(move["to_new_nodes"]),
-        )
-        for move in moves.rows()
+    grid = draw_table(
+        moves,
+        "Moves",
+        "old",
+        ("new", lambda move: Cell(move.new, "bad" if move.new == PENDING_GROUP else "")),
+        "pods",
+        "to_new_nodes",
     )
-    columns = tuple(heading._replace(keep_if_constant=True) for heading in headings(MOVES_BY_GROUP, *moves.columns))
-    return Grid(name=MOVES_BY_GROUP.name, title="Moves", columns=columns, rows=rows)
+    return keep_constant_columns(grid)
 
 
 def _has_changed(group: Row) -> bool:

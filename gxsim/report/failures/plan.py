@@ -194,10 +194,10 @@ def describe_nodes(plan: PatchPlan) -> str:
     """Say what the new nodes cost, and which node pools have to allow them."""
     cost, count = summarise_cost(plan.new_nodes), len(plan.new_nodes)
     nodes = plural(count, "The new node", f"The {count} new nodes")
-    amount = cost["cost_per_month"]
+    amount = cost.cost_per_month
     text = f"{nodes} {plural(count, 'has', 'have')} no known price"
     if amount is not None:
-        text = f"{nodes} {plural(count, 'costs', 'cost')} {format_money(amount, cost['currency'])} a month"
+        text = f"{nodes} {plural(count, 'costs', 'cost')} {format_money(amount, cost.currency)} a month"
     pools = (find_pool(plan.case.cluster.node_pools, node) for node in plan.new_nodes)
     if names := sorted({pool.name for pool in pools if pool}):
         return f"{text}; raise the size or limit of node pool {listed(names, 2)}."

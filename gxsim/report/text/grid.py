@@ -140,6 +140,11 @@ def row(*values: str | Cell) -> tuple[Cell, ...]:
     return tuple(value if isinstance(value, Cell) else Cell(value) for value in values)
 
 
+def keep_constant_columns(grid: Grid) -> Grid:
+    """Return *grid* with each column shown even if all rows have the same value in it."""
+    return replace(grid, columns=tuple(column._replace(keep_if_constant=True) for column in grid.columns))
+
+
 def with_inline_notes(grid: Grid) -> Grid:
     """Return *grid* with the notes of each row inside its cells."""
     if not grid.notes:

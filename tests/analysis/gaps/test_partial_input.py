@@ -69,7 +69,7 @@ def test_advise_and_optimise_keep_the_nodes(tmp_path):
     assert "price" not in gxsim.advise(path).gains.columns["goal"]
     optimised = gxsim.optimise(path)
     assert optimised.withholds_moves
-    assert (len(optimised.planned_moves), len(optimised.best_placement)) == (0, 0)
+    assert len(optimised.planned_moves) == 0
     assert not any(optimised.node_loads.columns["is_emptied"])
     assert render(optimised).table is None
 

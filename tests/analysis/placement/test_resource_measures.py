@@ -301,4 +301,4 @@ def test_replacements_that_are_judged_alike_are_not_newly_refused(
     before, after = (
         {pod_workload_key(state, pod) for pod in find_rejected_replacements(state)} for state in (old, new)
     )
-    assert {row["workload"].split()[1] for row in find_newly_rejected_replacements(old, new)} == after - before
+    assert {row.workload.split()[1] for row in find_newly_rejected_replacements(old, new)} == after - before

@@ -149,13 +149,22 @@ def findings(checked: CheckResult) -> list[Object]:
     return [row for row in checked.findings.rows() if row["rule"] == "restart"]
 
 
+def list_unknown_needs(paths):
+    """List the running pods with each thing that their replacements need but the input does not show."""
+    case = gxsim.load(paths)
+    inspection = Inspection(place_case(case), case.objects)
+    return [
+        (inspection.state.pod_key(pod), need) for pod, needs in inspection.restarts.unknown.items() for need in needs
+    ]
+
+
 @pytest.mark.slow
 def test_the_unchanged_snapshot_has_no_error_and_its_secrets_are_unknown() -> None:
     pods, checked = running(json.loads(recording())["items"]), gxsim.check(SNAPSHOT)
     with_secret = {name(pod) for pod in pods if any(values(pod["spec"], "secret", "secretRef", "secretKeyRef"))}
     bare = [name(pod) for pod in pods if "ownerReferences" not in pod["metadata"]]
     assert [(row["pod"], row["stops"]) for row in checked.not_restartable.rows()] == [(pod, False) for pod in bare]
-    assert {(row["pod"], row["kind"]) for row in checked.restart_unknown.rows()} == {(p, "Secret") for p in with_secret}
+    assert {(pod, need.kind) for pod, need in list_unknown_needs(SNAPSHOT)} == {(p, "Secret") for p in with_secret}
     assert "65 of 86 running pods" in " ".join(checked.unknown)
     assert [row["severity"] for row in findings(checked)] == ["warning"]
 
@@ -219,19 +228,18 @@ def test_a_secret_is_missing_only_where_the_input_shows_that(
     tmp_path: Path, others: list[Object], optional: bool, reasons: list[str], unknown: list[str]
 ) -> None:
     variable = {"name": "P", "valueFrom": {"secretKeyRef": {"name": "db", "key": "password", "optional": optional}}}
-    checked = gxsim.check(configured(tmp_path, *others, env=[variable]))
-    assert [*checked.not_restartable.columns["reason"]] == reasons
-    assert [*checked.restart_unknown.columns["needs"]] == unknown
+    path = configured(tmp_path, *others, env=[variable])
+    assert [*gxsim.check(path).not_restartable.columns["reason"]] == reasons
+    assert [need.subject for _, need in list_unknown_needs(path)] == unknown
 
 
 @pytest.mark.parametrize(("present", "reasons", "unknown"), [("a", [], 2), ("ab", ['secret "c" not found'], 0)])
 def test_secrets_are_all_listed_only_with_most_of_those_that_pods_need(
     tmp_path: Path, present: str, reasons: list[str], unknown: int
 ) -> None:
-    checked = gxsim.check(
-        configured(tmp_path, *map(secret, present), envFrom=[{"secretRef": {"name": n}} for n in "abc"])
-    )
-    assert ([*checked.not_restartable.columns["reason"]], len(checked.restart_unknown)) == (reasons, unknown)
+    path = configured(tmp_path, *map(secret, present), envFrom=[{"secretRef": {"name": n}} for n in "abc"])
+    assert [*gxsim.check(path).not_restartable.columns["reason"]] == reasons
+    assert len(list_unknown_needs(path)) == unknown
 
 
 @pytest.mark.slow
@@ -248,7 +256,7 @@ def test_secrets_of_another_export_are_judged_unless_they_were_picked(
         items = [live(secret(title)) for title in names]
         paths[-1].write_text(json.dumps({"apiVersion": "v1", "kind": "List", "items": items}))
     checked = gxsim.check(paths)
-    assert ([*checked.not_restartable.columns["reason"]], len(checked.restart_unknown)) == (reasons, unknown)
+    assert ([*checked.not_restartable.columns["reason"]], len(list_unknown_needs(paths))) == (reasons, unknown)
 
 
 def test_pods_without_their_nodes_are_checked_and_their_restart_is_unknown(tmp_path: Path) -> None:
@@ -270,8 +278,9 @@ def test_a_cordon_is_no_error_where_the_input_lacks_other_nodes(tmp_path: Path) 
     # Half of the nodes are missing. Fewer would count as deleted.
     absent = [f"absent-{name(obj)}" for obj in objects if obj["kind"] == "Node"]
     far = [builders.live(builders.pod(f"shop/on-{node}", node, **spec())) for node in absent]
-    checked = gxsim.check(saved(tmp_path, [*objects, *far]))
-    assert (len(checked.not_restartable), [*checked.restart_unknown.columns["kind"]]) == (0, ["Node"])
+    path = saved(tmp_path, [*objects, *far])
+    assert len(gxsim.check(path).not_restartable) == 0
+    assert [need.kind for _, need in list_unknown_needs(path)] == ["Node"]
 
 
 def test_the_file_of_a_static_pod_is_no_running_pod(tmp_path: Path) -> None:

@@ -83,7 +83,7 @@ def test_headroom_fails_pairs_of_nodes_only_for_its_full_table(tmp_path):
     restored = repickle(result)
     fits = {row["situation"]: row["fits"] for row in restored.fits.rows() if row["counting"] == "requests"}
     assert fits == {"now": 9, "peak": 8, "n-1": 5, "n-2": 1}  # a rollout surges by one pod
-    assert result.main_rows == tuple(row for row in result.fits.typed_rows() if row["situation"] != "n-2")
+    assert result.main_rows == tuple(row for row in result.fits.records() if row.situation != "n-2")
     assert str(restored) == report
 
 

@@ -62,7 +62,7 @@ def test_size_keeps_the_minimum_of_an_hpa_and_says_so():
 def test_forecast_plans_for_the_replicas_above_the_maximum_of_an_hpa():
     result = gxsim.cluster(autoscaled_web()).scale("shop/web", 14).forecast(growth="0%/month", **QUARTER).answer
     [raised, *_] = result.plan.steps
-    assert (raised.kind, raised.row["amount"], result.plan.budget.nodes) == (StepKind.MAX_REPLICAS, 14, 2)
+    assert (raised.kind, raised.row.amount, result.plan.budget.nodes) == (StepKind.MAX_REPLICAS, 14, 2)
     assert "14 replicas" in forecast_answer(result).headline
 
 

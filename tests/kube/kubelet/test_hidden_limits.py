@@ -27,8 +27,8 @@ def aws_nodes(instance_type="m5.large", pods="110"):
 
 
 def fits_now(path, **options):
-    rows = gxsim.headroom(path, **options).tables["headroom"].typed_rows()
-    return read_fit_count(next(row for row in rows if row["situation"] == "now"))
+    rows = gxsim.headroom(path, **options).tables["headroom"].records()
+    return read_fit_count(next(row for row in rows if row.situation == "now"))
 
 
 def test_default_addresses_agree_with_the_pod_limits_of_eks():

@@ -3,7 +3,7 @@
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from math import inf
-from typing import TYPE_CHECKING, Any, NamedTuple
+from typing import TYPE_CHECKING, Annotated, NamedTuple
 
 from gxsim.analysis.base.assumed_load import AssumedLoad, Assumption
 from gxsim.analysis.base.verdict import Verdict, derive_verdict
@@ -15,7 +15,7 @@ from gxsim.analysis.runs.failures import Failure, FailureKind
 from gxsim.analysis.utilisation.extrapolation import CapacityRange
 from gxsim.model.base.notes import Note
 from gxsim.model.base.object_ref import ObjectRef
-from gxsim.model.base.table import Column, Table, TableSchema
+from gxsim.model.base.table import Row, Table, TableSchema
 from gxsim.simulation.reasons import Reason
 from gxsim.simulation.results.overloads import Basis, Bottleneck, Resource, Shortage
 
@@ -36,57 +36,69 @@ FACTORS = tuple(hundredths / 100 for hundredths in _HUNDREDTHS)
 TODAY, HIGHEST = FACTORS.index(1.0), len(FACTORS) - 1
 LOW_FACTOR = 1.2  # assumed: less margin than this deserves a warning
 
-LOAD = TableSchema(
-    "load",
-    "With usage: the largest factor on the load that overloads no workload, with a row per workload that limits it",
-    (
-        Column("situation", str, "now, n-1 (the worst node failure) or zone (the worst zone failure)", "Situation"),
-        Column("factor", float, "Largest factor at which no workload is overloaded, even briefly; at most 100"),
-        Column("sustained_factor", float, "Largest factor once the pods of the failed nodes are replaced"),
-        Column("failure", str, "The node or zone whose failure sets the factor"),
-        Column("workload", str, "A workload that is overloaded just above the factor; empty: none", "Workload"),
-        Column("limited_by", str, "What it runs out of, or what keeps it from getting more CPU", "Limited by"),
-        Column("depends_on_order", bool, "Whether pods compete for capacity, so that scheduling order sets the factor"),
-        Column("usage", str, "Whether the usage is measured, assumed, or partly assumed; empty: there is none"),
-        Column("unseen", str, "The limits that could not be checked, separated by semicolons"),
-        Column("factor_low", float, "With all nodes up, the low end of the range of a factor far above measured load"),
-        Column("factor_high", float, "The high end of that range"),
-        Column("load_percent", float, "The present load as a share of the largest; inf if no load is carried"),
-    ),
-    ("gxsim headroom",),
-)
-LIMITS = TableSchema(
-    "load_limits",
-    "The limits that a rising load reaches first, lowest first. Each factor assumes that the lower limits are lifted",
-    (
-        Column("resource", str, f"What runs out: {', '.join(Resource)}"),
-        Column("objects", str, "The workloads, Services or channels that run out of it together, separated by commas"),
-        Column("place", str, "The container, the called step, or the slowest stage of the ledger"),
-        Column("limited_by", str, "As in the table load"),
-        Column("used_percent", float, "Today's demand as a share of the supply, for the fullest object or node"),
-        Column("factor", float, "Largest factor on the load with all nodes up"),
-        Column("node_down_factor", float, "The same after the worst node failure that stops no path; empty: one node"),
-        Column("zone_down_factor", float, "The same after the worst zone failure that stops no path; empty: no zones"),
-        Column("lower_bound", bool, "Whether the search stopped before the limit was full with all nodes up"),
-        Column("basis", str, f"What the demand rests on: {', '.join(Basis)}"),
-        Column("objective", str, "If set, the row has the highest load that meets it, and the limit that binds"),
-    ),
-    ("gxsim headroom",),
-)
-PATH_OUTAGES = TableSchema(
-    "path_outages",
-    "The node and zone failures after which requests fail until repair, at any load",
-    (
-        Column("situation", str, "n-1 for a node, or zone"),
-        Column("failure", str, "The node or zone"),
-        Column("paths", str, "The paths whose requests fail, separated by commas"),
-        Column("causes", str, "What they need, and what stays down"),
-        Column("locked_out", str, "The populations that cannot reach the cluster, if that is the only cause"),
-        Column("certain", bool, "False if it rests on an inferred or observed dependency"),
-        Column("excluded", bool, "Whether the load factors leave out this failure"),
-    ),
-    ("gxsim headroom",),
-)
+
+class LoadFactorRow(Row, frozen=True):
+    """With usage: the largest factor on the load that overloads no workload, with a row per workload that limits it."""
+
+    situation: Annotated[str, "now, n-1 (the worst node failure) or zone (the worst zone failure)", "Situation"]
+    factor: Annotated[float, "Largest factor at which no workload is overloaded, even briefly; at most 100", "Factor"]
+    sustained_factor: Annotated[
+        float, "Largest factor once the pods of the failed nodes are replaced", "Sustained factor"
+    ]
+    failure: Annotated[str, "The node or zone whose failure sets the factor", "Failure"]
+    workload: Annotated[ObjectRef | str, "A workload that is overloaded just above the factor; empty: none", "Workload"]
+    limited_by: Annotated[str, "What it runs out of, or what keeps it from getting more CPU", "Limited by"]
+    depends_on_order: Annotated[bool, "Whether pods compete for capacity, so that scheduling order sets the factor"]
+    usage: Annotated[str, "Whether the usage is measured, assumed, or partly assumed; empty: there is none"]
+    unseen: Annotated[str, "The limits that could not be checked, separated by semicolons"]
+    factor_low: Annotated[
+        float | None, "With all nodes up, the low end of the range of a factor far above measured load"
+    ]
+    factor_high: Annotated[float | None, "The high end of that range"]
+    load_percent: Annotated[float, "The present load as a share of the largest; inf if no load is carried"]
+
+
+LOAD = TableSchema.of(LoadFactorRow, "load", given_by=("gxsim headroom",))
+
+
+class LoadLimitRow(Row, frozen=True):
+    """The limits that a rising load reaches first, lowest first. Each factor assumes that the lower limits are
+    lifted.
+    """
+
+    resource: Annotated[str, f"What runs out: {', '.join(Resource)}"]
+    objects: Annotated[str, "The workloads, Services or channels that run out of it together, separated by commas"]
+    place: Annotated[str, "The container, the called step, or the slowest stage of the ledger"]
+    limited_by: Annotated[str, "As in the table load"]
+    used_percent: Annotated[float | None, "Today's demand as a share of the supply, for the fullest object or node"]
+    factor: Annotated[float | None, "Largest factor on the load with all nodes up"]
+    node_down_factor: Annotated[
+        float | None, "The same after the worst node failure that stops no path; empty: one node"
+    ]
+    zone_down_factor: Annotated[
+        float | None, "The same after the worst zone failure that stops no path; empty: no zones"
+    ]
+    lower_bound: Annotated[bool, "Whether the search stopped before the limit was full with all nodes up"]
+    basis: Annotated[str, f"What the demand rests on: {', '.join(Basis)}"]
+    objective: Annotated[str, "If set, the row has the highest load that meets it, and the limit that binds"]
+
+
+LIMITS = TableSchema.of(LoadLimitRow, "load_limits", given_by=("gxsim headroom",))
+
+
+class PathOutageRow(Row, frozen=True):
+    """The node and zone failures after which requests fail until repair, at any load."""
+
+    situation: Annotated[str, "n-1 for a node, or zone"]
+    failure: Annotated[str, "The node or zone"]
+    paths: Annotated[str, "The paths whose requests fail, separated by commas"]
+    causes: Annotated[str, "What they need, and what stays down"]
+    locked_out: Annotated[str, "The populations that cannot reach the cluster, if that is the only cause"]
+    certain: Annotated[bool, "False if it rests on an inferred or observed dependency"]
+    excluded: Annotated[bool, "Whether the load factors leave out this failure"]
+
+
+PATH_OUTAGES = TableSchema.of(PathOutageRow, "path_outages", given_by=("gxsim headroom",))
 
 
 def format_multiple(factor: float) -> str:
@@ -299,73 +311,83 @@ class LoadLimits:
         return max([verdict, *(limit.today.verdict for limit in self.objectives)])
 
     @property
-    def table(self) -> Table:
+    def table(self) -> Table[LoadFactorRow]:
         """The table ``load``."""
         rows = []
         for situation, limit in self.limits.items():
-            factors = {"factor": limit.factor, "sustained_factor": limit.sustained.factor}
-            common = {"situation": situation, "failure": limit.failure.name if limit.failure else "", **factors}
-            common["depends_on_order"] = limit.is_contested
-            common["load_percent"] = 100 / limit.factor if limit.factor else inf
-            common |= {"usage": self.basis.source.value, "unseen": "; ".join(self.basis.unseen)}
             extent = self.range if situation == NOW else None
-            common |= {"factor_low": extent and round(extent.low, 2), "factor_high": extent and round(extent.high, 2)}
-            for workload, cause in limit.overloaded:
-                rows.append({**common, "workload": workload, "limited_by": str(cause.limited_by)})
-            if not limit.overloaded:
-                rows.append({**common, "workload": "", "limited_by": ""})
-        return LOAD.table(rows)
+            causes: list[tuple[ObjectRef | str, str]] = [
+                (entry.workload, str(entry.bottleneck)) for entry in limit.overloaded
+            ]
+            rows += [
+                LoadFactorRow(
+                    situation=situation,
+                    factor=limit.factor,
+                    sustained_factor=limit.sustained.factor,
+                    failure=limit.failure.name if limit.failure else "",
+                    workload=workload,
+                    limited_by=limited_by,
+                    depends_on_order=limit.is_contested,
+                    usage=self.basis.source.value,
+                    unseen="; ".join(self.basis.unseen),
+                    factor_low=round(extent.low, 2) if extent else None,
+                    factor_high=round(extent.high, 2) if extent else None,
+                    load_percent=100 / limit.factor if limit.factor else inf,
+                )
+                for workload, limited_by in causes or [("", "")]
+            ]
+        return LOAD.build(rows)
 
     @property
-    def limits_table(self) -> Table:
+    def limits_table(self) -> Table[LoadLimitRow]:
         """The table ``load_limits``."""
         rows = (
-            {
-                "resource": row.causes[0].resource.value,
-                "objects": ", ".join(str(cause.object) for cause in row.causes),
-                "place": row.causes[0].place,
-                "limited_by": row.causes[0].limited_by.value,
-                "used_percent": 100 * row.used,
-                "factor": row.full_at[NOW].factor,
-                "node_down_factor": row.full_at[N_MINUS_1].factor if N_MINUS_1 in row.full_at else None,
-                "zone_down_factor": row.full_at[ZONE_DOWN].factor if ZONE_DOWN in row.full_at else None,
-                "lower_bound": row.full_at[NOW].is_lower_bound,
-                "basis": row.basis.value,
-                "objective": "",
-            }
+            LoadLimitRow(
+                resource=row.causes[0].resource.value,
+                objects=", ".join(str(cause.object) for cause in row.causes),
+                place=row.causes[0].place,
+                limited_by=row.causes[0].limited_by.value,
+                used_percent=100 * row.used,
+                factor=row.full_at[NOW].factor,
+                node_down_factor=row.full_at[N_MINUS_1].factor if N_MINUS_1 in row.full_at else None,
+                zone_down_factor=row.full_at[ZONE_DOWN].factor if ZONE_DOWN in row.full_at else None,
+                lower_bound=row.full_at[NOW].is_lower_bound,
+                basis=row.basis.value,
+                objective="",
+            )
             for row in self.rows
         )
-        return LIMITS.table([*rows, *map(_build_objective_row, self.objectives)])
+        return LIMITS.build([*rows, *map(_build_objective_row, self.objectives)])
 
     @property
-    def outages_table(self) -> Table:
+    def outages_table(self) -> Table[PathOutageRow]:
         """The table ``path_outages``."""
-        return PATH_OUTAGES.table(
-            {
-                "situation": outage.situation,
-                "failure": outage.failure.name,
-                "paths": ", ".join(outage.paths),
-                "causes": ", ".join(map(str, outage.causes)),
-                "locked_out": ", ".join(outage.locked_out),
-                "certain": outage.is_certain,
-                "excluded": outage.stops_paths,
-            }
+        return PATH_OUTAGES.build(
+            PathOutageRow(
+                situation=outage.situation,
+                failure=outage.failure.name,
+                paths=", ".join(outage.paths),
+                causes=", ".join(map(str, outage.causes)),
+                locked_out=", ".join(outage.locked_out),
+                certain=outage.is_certain,
+                excluded=outage.stops_paths,
+            )
             for outage in self.outages
         )
 
 
-def _build_objective_row(limit: ObjectiveLimit) -> dict[str, Any]:
+def _build_objective_row(limit: ObjectiveLimit) -> LoadLimitRow:
     cause, has_failure = limit.cause, bool(limit.objective.failure)
-    return {
-        "resource": cause.resource.value if cause else "",
-        "objects": str(cause.object) if cause else "",
-        "place": cause.place if cause else "",
-        "limited_by": cause.limited_by.value if cause else "",
-        "used_percent": None,
-        "factor": None if has_failure else limit.factor,
-        "node_down_factor": limit.factor if has_failure else None,
-        "zone_down_factor": None,
-        "lower_bound": limit.is_lower_bound,
-        "basis": cause.basis.value if cause and cause.basis else "",
-        "objective": limit.objective.text,
-    }
+    return LoadLimitRow(
+        resource=cause.resource.value if cause else "",
+        objects=str(cause.object) if cause else "",
+        place=cause.place if cause else "",
+        limited_by=cause.limited_by.value if cause else "",
+        used_percent=None,
+        factor=None if has_failure else limit.factor,
+        node_down_factor=limit.factor if has_failure else None,
+        zone_down_factor=None,
+        lower_bound=limit.is_lower_bound,
+        basis=cause.basis.value if cause and cause.basis else "",
+        objective=limit.objective.text,
+    )

@@ -8,11 +8,16 @@ for all of the usage, so no request is lowered below the usage of the pod.
 import math
 from collections.abc import Iterable, Mapping
 from functools import cached_property
-from typing import Any, NamedTuple
+from typing import NamedTuple
 
 import numpy as np
 
-from gxsim.analysis.capacity.requests.request_advice import MAX_REQUEST_TO_USAGE, MIN_DIFFERENCE, RESOURCES
+from gxsim.analysis.capacity.requests.request_advice import (
+    MAX_REQUEST_TO_USAGE,
+    MIN_DIFFERENCE,
+    RESOURCES,
+    UsageAdviceRow,
+)
 from gxsim.kube.apiserver.admission_context import object_namespace
 from gxsim.kube.apiserver.limit_range import find_min_request
 from gxsim.kube.demand.containers import find_main_container, long_running_containers
@@ -42,7 +47,7 @@ class Levels(NamedTuple):
 
 
 def propose_requests(
-    cluster: Cluster, workload: Workload, row: Mapping[str, Any], usage: WorkloadUsage | None
+    cluster: Cluster, workload: Workload, row: UsageAdviceRow, usage: WorkloadUsage | None
 ) -> Requests:
     """Return the requests of *workload* that should change. *row* is its row of the table ``usage``.
 
@@ -50,7 +55,7 @@ def propose_requests(
     """
     proposed = Requests()
     pod_level = (workload.template.manifest.get("spec", {}).get("resources") or {}).get("requests") or {}
-    for amount, (_, resource, _) in RESOURCES.items():
+    for amount, resource in RESOURCES.items():
         if resource in pod_level:  # The scheduler ignores those of the containers.
             continue
         if changed := _ResourceSizer(cluster, workload, row, usage, amount).propose():
@@ -62,10 +67,12 @@ class _ResourceSizer:
     """Sizes one resource of the containers of *workload*. *amount* is ``cpu_milli`` or ``memory_bytes``."""
 
     def __init__(
-        self, cluster: Cluster, workload: Workload, row: Mapping[str, Any], usage: WorkloadUsage | None, amount: str
+        self, cluster: Cluster, workload: Workload, row: UsageAdviceRow, usage: WorkloadUsage | None, amount: str
     ):
-        self._template, self._row, self._usage, self._amount = workload.template, row, usage, amount
-        self._resource = RESOURCES[amount][1]
+        self._template, self._pod_count, self._usage, self._amount = workload.template, row.pods, usage, amount
+        self._resource = RESOURCES[amount]
+        self._requested = row.requests_cpu_milli if self._resource == "cpu" else row.requests_memory_bytes
+        self._used = row.usage_cpu_milli if self._resource == "cpu" else row.usage_memory_bytes
         self._hpa = next(iter(cluster.find_hpas(workload)), None)
         self._limit_ranges = [obj for obj in cluster.limit_ranges if object_namespace(obj) == workload.namespace]
         self._containers = long_running_containers(workload.template)
@@ -88,7 +95,7 @@ class _ResourceSizer:
 
     def _raise_main_container(self, pod: Levels) -> dict[str, int]:
         """Give the main container what the whole *pod* lacks."""
-        requested = self._row[f"requests_{self._amount}"]
+        requested = self._requested
         if not self._is_too_low(requested, pod):
             return {}
         main = find_main_container(self._template, self._resource)
@@ -119,10 +126,10 @@ class _ResourceSizer:
         return container.requests.get(self._resource, 0)
 
     def _is_too_low(self, request: int, levels: Levels) -> bool:
-        return bool(self._row["pods"] * (levels.sustained - request) >= MIN_DIFFERENCE[self._amount])
+        return bool(self._pod_count * (levels.sustained - request) >= MIN_DIFFERENCE[self._amount])
 
     def _is_too_high(self, request: int, levels: Levels) -> bool:
-        is_worthwhile = self._row["pods"] * (request - levels.sustained) >= MIN_DIFFERENCE[self._amount]
+        is_worthwhile = self._pod_count * (request - levels.sustained) >= MIN_DIFFERENCE[self._amount]
         return bool(is_worthwhile and request > MAX_REQUEST_TO_USAGE * levels.peak)
 
     def _find_target(self, container: str, levels: Levels, *, is_lowering: bool) -> float:
@@ -149,7 +156,7 @@ class _ResourceSizer:
     def _pod(self) -> Levels:
         if self._usage and (levels := self._measure(self._usage.pod)):
             return levels
-        used = self._row[f"usage_{self._amount}"]
+        used = self._used
         return Levels(used, used, used if self._resource == "memory" else 0.0)
 
     def _measure_containers(self) -> dict[str, Levels]:
@@ -180,7 +187,7 @@ class _ResourceSizer:
             return None
         if usage.cpu is None:
             return Levels(usage.max_cpu_milli, usage.max_cpu_milli, 0.0)
-        total = usage.cpu.for_replicas(self._row["pods"])
+        total = usage.cpu.for_replicas(self._pod_count)
         assert total.pods is not None
         sustained_milli = _find_highest_p95(usage.cpu_by_pod.values()) or usage.max_cpu_milli
         mean = MetricSeries(total.times_s, total.total_milli / np.maximum(total.pods, 1))

@@ -1,15 +1,16 @@
 """Compare each workload's requests with its usage, and suggest which requests to raise or lower."""
 
 from collections import defaultdict
-from collections.abc import Mapping, Sequence
-from typing import Any
+from collections.abc import Sequence
+from typing import Annotated
 
 import numpy as np
+from msgspec import structs
 
 from gxsim.kube.demand.loaded_usage import LoadedUsage
 from gxsim.kube.state import CPU, MEMORY, ClusterState, pod_workload_key
 from gxsim.kube.state.usage import PodUsage
-from gxsim.model.base.table import Column, Table, TableSchema
+from gxsim.model.base.table import Row, Table, TableSchema
 from gxsim.model.k8s.metrics import Usage
 
 # Assumed thresholds. No advice is given for a smaller difference over all pods of a workload, or for a request of at
@@ -17,35 +18,47 @@ from gxsim.model.k8s.metrics import Usage
 MIN_DIFFERENCE = {"cpu_milli": 100, "memory_bytes": 128 * 2**20}
 MAX_REQUEST_TO_USAGE = 2
 RAISE, LOWER = "raise", "lower"
-RESOURCES = {"cpu_milli": (CPU, "cpu", "CPU"), "memory_bytes": (MEMORY, "memory", "memory")}
-REQUESTS_AND_USAGE = TableSchema(
-    "usage",
-    "Requests and usage of each workload with known usage; those that exceed their memory request "
-    "come first, then the most wasteful",
-    (
-        Column("workload", str, "Namespace and name of the workload, or of a pod without one", "Workload"),
-        Column("pods", int, "Its running pods", "Pods"),
-        *(
-            column
-            for amount, (_, name, words) in RESOURCES.items()
-            for column in (
-                Column(f"requests_{amount}", int, f"Highest {words} request of a pod"),
-                Column(f"usage_{amount}", int, f"Highest {words} usage of a pod"),
-                Column(f"{name}_advice", str, f"Fix for the {words} request: raise or lower; empty: none"),
-            )
-        ),
-        Column("source", str, "When the usage was measured, or its source in the Model"),
-        *(
-            Column(f"p95_{amount}", int, f"95th percentile of the {words} of a pod; empty: unknown")
-            for amount, (_, _, words) in RESOURCES.items()
-        ),
-        Column("peak_memory_bytes", int, "Largest sample of the memory of a pod"),
-    ),
-    ("gxsim headroom",),
-)
+RESOURCES = {"cpu_milli": "cpu", "memory_bytes": "memory"}
 
 
-def request_advice(state: ClusterState, configured: Sequence[Usage]) -> Table:
+class UsageAdviceRow(Row, frozen=True):
+    """Requests and usage of each workload with known usage; those that exceed their memory request come first, then
+    the most wasteful.
+    """
+
+    workload: Annotated[str, "Namespace and name of the workload, or of a pod without one", "Workload"]
+    pods: Annotated[int, "Its running pods", "Pods"]
+    requests_cpu_milli: Annotated[int, "Highest CPU request of a pod"]
+    usage_cpu_milli: Annotated[int, "Highest CPU usage of a pod"]
+    cpu_advice: Annotated[str, "Fix for the CPU request: raise or lower; empty: none"]
+    requests_memory_bytes: Annotated[int, "Highest memory request of a pod"]
+    usage_memory_bytes: Annotated[int, "Highest memory usage of a pod"]
+    memory_advice: Annotated[str, "Fix for the memory request: raise or lower; empty: none"]
+    source: Annotated[str, "When the usage was measured, or its source in the Model"]
+    p95_cpu_milli: Annotated[int | None, "95th percentile of the CPU of a pod; empty: unknown"]
+    p95_memory_bytes: Annotated[int | None, "95th percentile of the memory of a pod; empty: unknown"]
+    peak_memory_bytes: Annotated[int, "Largest sample of the memory of a pod"]
+
+    @property
+    def advice(self) -> dict[str, str]:
+        """The fix for the request of each resource."""
+        return {"cpu": self.cpu_advice, "memory": self.memory_advice}
+
+    @property
+    def reference_cpu_milli(self) -> int:
+        """The CPU usage that the advice rests on: that of the busiest pod, or the 95th percentile if it is higher."""
+        return int(max(self.usage_cpu_milli, self.p95_cpu_milli or 0))
+
+    @property
+    def reference_memory_bytes(self) -> int:
+        """The memory usage that the advice rests on: that of the busiest pod, or the peak if it is higher."""
+        return int(max(self.usage_memory_bytes, self.peak_memory_bytes))
+
+
+REQUESTS_AND_USAGE = TableSchema.of(UsageAdviceRow, "usage", given_by=("gxsim headroom",))
+
+
+def request_advice(state: ClusterState, configured: Sequence[Usage]) -> Table[UsageAdviceRow]:
     """Build the ``usage`` table, with a row for each workload whose usage is measured or *configured* in a Model."""
     usage, by_workload = LoadedUsage(configured), defaultdict[str, list[int]](list)
     for pod in np.flatnonzero(state.pod_active & state.pod_running).tolist():
@@ -57,43 +70,43 @@ def request_advice(state: ClusterState, configured: Sequence[Usage]) -> Table:
     ]
     allocatable = np.maximum(state.allocatable[state.node_exists].sum(axis=0), 1)
 
-    def rank(row: dict[str, Any]) -> tuple[bool, float, str]:
-        shares = (
-            row["pods"] * abs(row[f"requests_{amount}"] - reference_usage(row, amount)) / allocatable[resource]
-            for amount, (resource, name, _) in RESOURCES.items()
-            if row[f"{name}_advice"]
-        )
-        return row["memory_advice"] != RAISE, -max(shares, default=0.0), row["workload"]
+    def rank(row: UsageAdviceRow) -> tuple[bool, float, str]:
+        cpu_milli = abs(row.requests_cpu_milli - row.reference_cpu_milli) if row.cpu_advice else 0
+        memory_bytes = abs(row.requests_memory_bytes - row.reference_memory_bytes) if row.memory_advice else 0
+        share = max(row.pods * cpu_milli / allocatable[CPU], row.pods * memory_bytes / allocatable[MEMORY])
+        return row.memory_advice != RAISE, -share, row.workload
 
-    return REQUESTS_AND_USAGE.table(sorted(rows, key=rank))
+    return REQUESTS_AND_USAGE.build(sorted(rows, key=rank))
 
 
-def reference_usage(row: Mapping[str, Any], amount: str) -> int:
-    """Return the usage that a request is compared with: the peak of memory, and the 95th percentile of CPU.
-
-    The mean of the busiest pod counts if that is higher. *row* is a row of the ``usage`` table, and *amount* is
-    ``cpu_milli`` or ``memory_bytes``.
-    """
-    high = row["peak_memory_bytes"] if amount == "memory_bytes" else row["p95_cpu_milli"]
-    return int(max(row[f"usage_{amount}"], high or 0))
-
-
-def _build_usage_row(state: ClusterState, usage: PodUsage, workload: str, pods: Sequence[int]) -> dict[str, Any]:
+def _build_usage_row(state: ClusterState, usage: PodUsage, workload: str, pods: Sequence[int]) -> UsageAdviceRow:
     """Build the ``usage`` row of *workload* from its running *pods*."""
     entries = [entry for pod in pods if (entry := usage.for_pod(state, pod))]
-    requests = state.requests_of(pods).max(axis=0)
-    row: dict[str, Any] = {"workload": workload, "pods": len(pods), "source": entries[0].source}
-    p95 = usage.p95_for_workload(state, workload)
-    row["peak_memory_bytes"] = usage.measured_peak_bytes(state, pods[0]) or entries[0].memory_bytes
-    for amount, (resource, name, _) in RESOURCES.items():
-        row[f"usage_{amount}"] = max(getattr(entry, amount) for entry in entries)
-        row[f"p95_{amount}"] = p95 and getattr(p95, amount)
-        requested, used = int(requests[resource]), reference_usage(row, amount)
-        if len(pods) * abs(used - requested) < MIN_DIFFERENCE[amount]:
-            advice = ""
-        elif used > requested:
-            advice = RAISE
-        else:
-            advice = LOWER if requested > MAX_REQUEST_TO_USAGE * used else ""
-        row |= {f"requests_{amount}": requested, f"{name}_advice": advice}
-    return row
+    requests, p95 = state.requests_of(pods).max(axis=0), usage.p95_for_workload(state, workload)
+    row = UsageAdviceRow(
+        workload=workload,
+        pods=len(pods),
+        requests_cpu_milli=int(requests[CPU]),
+        usage_cpu_milli=max(entry.cpu_milli for entry in entries),
+        cpu_advice="",
+        requests_memory_bytes=int(requests[MEMORY]),
+        usage_memory_bytes=max(entry.memory_bytes for entry in entries),
+        memory_advice="",
+        source=entries[0].source,
+        p95_cpu_milli=p95.cpu_milli if p95 else None,
+        p95_memory_bytes=p95.memory_bytes if p95 else None,
+        peak_memory_bytes=usage.measured_peak_bytes(state, pods[0]) or entries[0].memory_bytes,
+    )
+    return structs.replace(
+        row,
+        cpu_advice=_advise("cpu_milli", row.pods, row.requests_cpu_milli, row.reference_cpu_milli),
+        memory_advice=_advise("memory_bytes", row.pods, row.requests_memory_bytes, row.reference_memory_bytes),
+    )
+
+
+def _advise(amount: str, pods: int, requested: int, used: int) -> str:
+    if pods * abs(used - requested) < MIN_DIFFERENCE[amount]:
+        return ""
+    if used > requested:
+        return RAISE
+    return LOWER if requested > MAX_REQUEST_TO_USAGE * used else ""

@@ -3,11 +3,11 @@
 import shlex
 from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass, replace
-from typing import Any, NamedTuple
+from typing import Annotated, Any, NamedTuple
 
 from gxsim.analysis.base.patch import Patch
 from gxsim.analysis.capacity.requests.container_requests import MEBIBYTE, Requests, propose_requests
-from gxsim.analysis.capacity.requests.request_advice import RESOURCES, request_advice
+from gxsim.analysis.capacity.requests.request_advice import RESOURCES, UsageAdviceRow, request_advice
 from gxsim.analysis.capacity.requests.request_holds import Hold, HoldReason, RequestHolds
 from gxsim.analysis.edits.lookup import WORKLOADS
 from gxsim.analysis.inputs.edit import Edit
@@ -21,43 +21,42 @@ from gxsim.kube.state.usage import UsageCoverage, usage_coverage
 from gxsim.loader.case import Case
 from gxsim.loader.scenario.targets import ObjectTarget
 from gxsim.model.base.object_ref import ObjectRef
-from gxsim.model.base.table import Column, Table, TableSchema
+from gxsim.model.base.table import Row, Table, TableSchema
 from gxsim.model.k8s.cluster import Workload
 from gxsim.model.k8s.pod import Container
 from gxsim.model.spec.model import find_usage
 
-NEW_REQUESTS = TableSchema(
-    "requests",
-    "With --usage: the workloads whose requests the plan changes",
-    (
-        Column("workload", str, "Namespace and name of the workload", "Workload"),
-        Column("cpu_milli", int, "CPU that its containers request today", "CPU"),
-        Column("new_cpu_milli", int, "CPU that they request in the plan", "New CPU"),
-        Column("memory_bytes", int, "Memory that its containers request today", "Memory"),
-        Column("new_memory_bytes", int, "Memory that they request in the plan", "New memory"),
-        Column("peak_memory_bytes", int, "Highest measured memory of a pod", "Peak memory"),
-        Column("has_history", bool, "Whether its usage has enough samples for a 95th percentile"),
-        Column("option", str, "The flags that apply it in whatif", "Option"),
-    ),
-    given_by=("gxsim size",),
-)
+
+class NewRequestRow(Row, frozen=True):
+    """With --usage: the workloads whose requests the plan changes."""
+
+    workload: Annotated[ObjectRef, "Namespace and name of the workload", "Workload"]
+    cpu_milli: Annotated[int, "CPU that its containers request today", "CPU"]
+    new_cpu_milli: Annotated[int, "CPU that they request in the plan", "New CPU"]
+    memory_bytes: Annotated[int, "Memory that its containers request today", "Memory"]
+    new_memory_bytes: Annotated[int, "Memory that they request in the plan", "New memory"]
+    peak_memory_bytes: Annotated[int, "Highest measured memory of a pod", "Peak memory"]
+    has_history: Annotated[bool, "Whether its usage has enough samples for a 95th percentile"]
+    option: Annotated[str, "The flags that apply it in whatif", "Option"]
 
 
-REQUEST_DECISIONS = TableSchema(
-    "request_decisions",
-    "With --usage: the requests that usage calls for, but that the plan leaves to you",
-    (
-        Column("workload", str, "Namespace and name of the workload", "Workload"),
-        Column("reason", str, f"Why the requests stay: {', '.join(HoldReason)}"),
-        Column("why", str, "The reason in words", "Why it stays"),
-        Column("cpu_milli", int, "CPU that its containers request today", "CPU"),
-        Column("new_cpu_milli", int, "CPU that they would request", "New CPU"),
-        Column("memory_bytes", int, "Memory that its containers request today", "Memory"),
-        Column("new_memory_bytes", int, "Memory that they would request", "New memory"),
-        Column("option", str, "The flags that apply it in size and whatif", "Option"),
-    ),
-    given_by=("gxsim size",),
-)
+NEW_REQUESTS = TableSchema.of(NewRequestRow, "requests", given_by=("gxsim size",))
+
+
+class RequestDecisionRow(Row, frozen=True):
+    """With --usage: the requests that usage calls for, but that the plan leaves to you."""
+
+    workload: Annotated[ObjectRef, "Namespace and name of the workload", "Workload"]
+    reason: Annotated[str, f"Why the requests stay: {', '.join(HoldReason)}"]
+    why: Annotated[str, "The reason in words", "Why it stays"]
+    cpu_milli: Annotated[int, "CPU that its containers request today", "CPU"]
+    new_cpu_milli: Annotated[int, "CPU that they would request", "New CPU"]
+    memory_bytes: Annotated[int, "Memory that its containers request today", "Memory"]
+    new_memory_bytes: Annotated[int, "Memory that they would request", "New memory"]
+    option: Annotated[str, "The flags that apply it in size and whatif", "Option"]
+
+
+REQUEST_DECISIONS = TableSchema.of(RequestDecisionRow, "request_decisions", given_by=("gxsim size",))
 
 
 class Resize(NamedTuple):
@@ -68,7 +67,7 @@ class Resize(NamedTuple):
 
     workload: Workload
     requests: Requests
-    row: Mapping[str, Any]
+    row: UsageAdviceRow
     hold: Hold | None = None
 
     @property
@@ -109,14 +108,14 @@ class RightSizing:
         return [Edit.from_patches("right-size requests", patches)] if patches else []
 
     @property
-    def table(self) -> Table:
+    def table(self) -> Table[NewRequestRow]:
         """The table ``requests``."""
-        return NEW_REQUESTS.table(map(_build_request_row, self.resizes))
+        return NEW_REQUESTS.build(map(_build_request_row, self.resizes))
 
     @property
-    def decisions_table(self) -> Table:
+    def decisions_table(self) -> Table[RequestDecisionRow]:
         """The table ``request_decisions``."""
-        return REQUEST_DECISIONS.table(map(_build_decision_row, self.decisions))
+        return REQUEST_DECISIONS.build(map(_build_decision_row, self.decisions))
 
     def without_raises(self) -> RightSizing:
         """Turn the resizes that raise a request into decisions."""
@@ -149,7 +148,7 @@ class RequestSizer:
     def __init__(self, case: Case):
         self._case, self._holds = case, RequestHolds(case)
 
-    def propose(self, workload: Workload, row: Mapping[str, Any]) -> tuple[Resize, Resize]:
+    def propose(self, workload: Workload, row: UsageAdviceRow) -> tuple[Resize, Resize]:
         """Return the requests to set, and those that are a decision. *row* is from the table ``usage``."""
         cluster = self._case.cluster
         is_configured = find_usage(self._case.model.usage, workload.namespace, workload.name)
@@ -178,10 +177,10 @@ def plan_right_sizing(placed: Placed, kept: Collection[str] = ()) -> RightSizing
     editable = (w for w in state.cluster.workloads if w.kind in WORKLOADS and not check_edit(w))
     workloads = {workload.key: workload for workload in editable if workload.key not in kept}
     sizer, resizes, decisions = RequestSizer(placed.case), [], []
-    for row in request_advice(state, configured).rows():
-        if row["workload"] not in workloads:
+    for row in request_advice(state, configured).records():
+        if row.workload not in workloads:
             continue
-        resize, decision = sizer.propose(workloads[row["workload"]], row)
+        resize, decision = sizer.propose(workloads[row.workload], row)
         if resize.requests:
             resizes.append(resize)
         if decision.requests:
@@ -251,15 +250,16 @@ def _build_step(resize: Resize) -> WorkloadFixes:
     )
 
 
-def _build_request_row(resize: Resize) -> dict[str, Any]:
-    usage = resize.row
-    history = {"peak_memory_bytes": usage["peak_memory_bytes"], "has_history": usage["p95_cpu_milli"] is not None}
-    return _describe_change(resize) | history
+def _build_request_row(resize: Resize) -> NewRequestRow:
+    has_history = resize.row.p95_cpu_milli is not None
+    return NewRequestRow(
+        **_describe_change(resize), peak_memory_bytes=resize.row.peak_memory_bytes, has_history=has_history
+    )
 
 
-def _build_decision_row(decision: Resize) -> dict[str, Any]:
+def _build_decision_row(decision: Resize) -> RequestDecisionRow:
     assert decision.hold is not None
-    return _describe_change(decision) | {"reason": decision.hold.reason.value, "why": str(decision.hold)}
+    return RequestDecisionRow(**_describe_change(decision), reason=decision.hold.reason.value, why=str(decision.hold))
 
 
 def _describe_change(resize: Resize) -> dict[str, Any]:
@@ -268,6 +268,6 @@ def _describe_change(resize: Resize) -> dict[str, Any]:
         "workload": ObjectRef(*resize.workload.full_key),
         "option": shlex.join(word for text in assignments for word in ("--set", text)),
     }
-    for amount, (_, resource, _) in RESOURCES.items():
+    for amount, resource in RESOURCES.items():
         row[amount], row[f"new_{amount}"] = sum_requests(resize.workload, resource, resize.requests)
     return row

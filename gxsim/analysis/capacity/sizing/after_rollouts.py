@@ -7,7 +7,7 @@ until all are about equally full. A large pod may then find no gap after a failu
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from functools import cache
-from typing import Any
+from typing import Annotated
 
 import numpy as np
 
@@ -16,6 +16,7 @@ from gxsim.analysis.buying.market import Counts, NodeMarket, weigh_nodes
 from gxsim.analysis.buying.offers import Offers
 from gxsim.analysis.buying.trial_nodes import add_offered_nodes, find_accepting_offers
 from gxsim.analysis.capacity.large_pods import LARGE_SHARE, measure_pod_shares, name_original, raise_priority
+from gxsim.analysis.capacity.sizing.result import MixRow
 from gxsim.analysis.fit.checker import FitChecker
 from gxsim.analysis.fit.displaced_pods import belongs_to_node, is_pinned_to_nodes
 from gxsim.analysis.fit.outcomes import PendingPods
@@ -25,19 +26,20 @@ from gxsim.analysis.runs.work_budget import SWEEP_WORK, WorkBudget
 from gxsim.kube.controllers.volume.ephemeral_claims import create_trial_pod
 from gxsim.kube.scheduler import SchedulerProfile, trial_state
 from gxsim.kube.state import ClusterState
-from gxsim.model.base.table import Column, Table, TableSchema
+from gxsim.model.base.table import Row, Table, TableSchema
 
 WORK_PER_POD = 2  # fitted to the CPU time of replacing each pod and trying the failures, on 30 nodes
-ROLLOUT_SHORTAGES = TableSchema(
-    "rollout_shortages",
-    "The workloads that a failure leaves Pending on the recommended nodes, once rollouts have spread the pods",
-    (
-        Column("workload", str, "Namespace and name of the workload; the one with the largest pods is first"),
-        Column("failure", str, "The first failed nodes or zone that leave it Pending"),
-        Column("nodes_lacking", int, "Further nodes that the plan then needs, for all rows; empty: unknown"),
-    ),
-    given_by=("gxsim size",),
-)
+
+
+class RolloutShortageRow(Row, frozen=True):
+    """The workloads that a failure leaves Pending on the recommended nodes, once rollouts have spread the pods."""
+
+    workload: Annotated[str, "Namespace and name of the workload; the one with the largest pods is first"]
+    failure: Annotated[str, "The first failed nodes or zone that leave it Pending"]
+    nodes_lacking: Annotated[int | None, "Further nodes that the plan then needs, for all rows; empty: unknown"]
+
+
+ROLLOUT_SHORTAGES = TableSchema.of(RolloutShortageRow, "rollout_shortages", given_by=("gxsim size",))
 
 
 @dataclass(frozen=True, slots=True)
@@ -47,14 +49,14 @@ class LastingPlan:
     Their ``cost`` is per hour, or else a count. They exceed the limits of the ``full_pools``.
     """
 
-    nodes: Sequence[Mapping[str, Any]]
+    nodes: Sequence[MixRow]
     cost: float
     preempting: tuple[str, ...] = ()
     full_pools: tuple[str, ...] = ()
 
     @property
     def count(self) -> int:
-        return sum(row["nodes"] for row in self.nodes)
+        return sum(row.nodes for row in self.nodes)
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -66,7 +68,7 @@ class RolloutRisk:
     """
 
     shortages: Mapping[str, PendingPods]
-    table: Table = field(compare=False)
+    table: Table[RolloutShortageRow] = field(compare=False)
     cheapest: LastingPlan | None = None
     with_nodes: LastingPlan | None = None
 

@@ -2,12 +2,11 @@
 
 import math
 from collections.abc import Iterator, Mapping, Sequence
-from typing import Any
 
 import numpy as np
 
 from gxsim.analysis.capacity.pool_limits import PoolLimits
-from gxsim.analysis.capacity.sizing.idle_table import IDLE_PARTS, IdlePart
+from gxsim.analysis.capacity.sizing.idle_table import IDLE_PARTS, IdlePart, IdlePartRow
 from gxsim.analysis.capacity.sizing.limit import requested_shares
 from gxsim.analysis.capacity.sizing.surplus import PoolSurplus, SurplusSearch
 from gxsim.analysis.placement.blocker_labels import resource_label
@@ -18,11 +17,11 @@ from gxsim.model.base.table import Table
 from gxsim.util.units import listed
 
 
-def split_idle(search: SurplusSearch, today: Placed) -> Table:
+def split_idle(search: SurplusSearch, today: Placed) -> Table[IdlePartRow]:
     """Build the table ``idle`` for the cluster as it is placed *today*."""
     idle_shares = NodeCharges(today).idle_shares
     splitters = (_IdleSplitter(search, surplus, today) for surplus in search.surpluses)
-    return IDLE_PARTS.table(row for splitter in splitters for row in splitter.build_rows(idle_shares))
+    return IDLE_PARTS.build(row for splitter in splitters for row in splitter.build_rows(idle_shares))
 
 
 class _IdleSplitter:
@@ -37,13 +36,13 @@ class _IdleSplitter:
             IdlePart.FAILOVER: surplus.failover.nodes,
         }
 
-    def build_rows(self, idle_shares: Mapping[int, float]) -> Iterator[dict[str, Any]]:
+    def build_rows(self, idle_shares: Mapping[int, float]) -> Iterator[IdlePartRow]:
         """Yield the parts of the pool. Each but the saving is capped by the idle capacity that earlier ones leave."""
         pool, nodes, left = self._pool, self._nodes, self._surplus.left
         cost = summarise_cost([nodes[node] for node in pool.nodes])
         weights = dict.fromkeys(pool.nodes, 1.0)
-        if cost["cost_per_month"]:
-            weights = {node: summarise_cost([nodes[node]])["cost_per_month"] for node in pool.nodes}
+        if cost.cost_per_month:
+            weights = {node: summarise_cost([nodes[node]]).cost_per_month or 0.0 for node in pool.nodes}
         amounts = {part: sum(weights[node] for node in freed) for part, freed in self._freed.items()}
         members = self._freed | {IdlePart.PINNED: [node for node in left if node in self._search.pinned]}
         packed = self._find_fullest()[1] * sum(weights[node] for node in left)  # what perfect packing would need
@@ -55,16 +54,16 @@ class _IdleSplitter:
             amount = wanted if part is IdlePart.REMOVABLE else min(wanted, rest)
             rest = max(0.0, rest - amount)
             share = amount / sum(weights.values())
-            yield {
-                "pool": pool.name,
-                "part": part.value,
-                "nodes": len(members[part]) if part in members else None,
-                "percent": round(100 * share, 6),
-                "node_equivalents": round(share * len(pool.nodes), 6),
-                "cost_per_month": None if cost["cost_per_month"] is None else round(share * cost["cost_per_month"], 4),
-                "currency": cost["currency"],
-                "why": self._explain(part) if amount else "",
-            }
+            yield IdlePartRow(
+                pool=pool.name,
+                part=part.value,
+                nodes=len(members[part]) if part in members else None,
+                percent=round(100 * share, 6),
+                node_equivalents=round(share * len(pool.nodes), 6),
+                cost_per_month=None if cost.cost_per_month is None else round(share * cost.cost_per_month, 4),
+                currency=cost.currency,
+                why=self._explain(part) if amount else "",
+            )
 
     def _find_fullest(self) -> tuple[str, float]:
         """Return the most requested resource of the nodes that are left, and its share."""
@@ -96,7 +95,6 @@ class _IdleSplitter:
         """Name the node groups that fall below their minimum once *part* and those before it are gone."""
         parts = list(self._freed)
         names = [self._nodes[node].name for gone in parts[: parts.index(part) + 1] for node in self._freed[gone]]
-        groups = (
-            PoolLimits(self._today.case.cluster, ()).check_removal(names).columns["pool"] if self._pool.groups else ()
-        )
-        return f"; the minimum of {listed(list(dict.fromkeys(groups)))} keeps them too" if groups else ""
+        limits = PoolLimits(self._today.case.cluster, ()).check_removal(names).records() if self._pool.groups else []
+        groups = list(dict.fromkeys(limit.pool for limit in limits))
+        return f"; the minimum of {listed(groups)} keeps them too" if groups else ""

@@ -4,6 +4,7 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from fractions import Fraction
 from itertools import chain
+from typing import Annotated
 
 from gxsim.analysis.base.change import Change, format_options
 from gxsim.analysis.capacity.changes import apply_at_once, change_quota, merge_changes
@@ -15,23 +16,25 @@ from gxsim.kube.apiserver.pod_requests import Quantities
 from gxsim.kube.controllers.admission.admission import Admission
 from gxsim.kube.state import ClusterState
 from gxsim.loader.case import Case
-from gxsim.model.base.table import Column, Table, TableSchema
+from gxsim.model.base.object_ref import ObjectRef
+from gxsim.model.base.table import Row, Table, TableSchema
 from gxsim.util.units import Quantity
 
 UNLIMITED = Quantity(Fraction(10**15))
-LOAD_CHANGES = TableSchema(
-    "load_changes",
-    "With --load: what to raise besides nodes, so that the load is carried",
-    (
-        Column("kind", str, f"What to raise: quota, {', '.join(Lever)}"),
-        Column("subject", str, "The workload, quota or channel"),
-        Column("amount", float, "The new value, in replicas, CPUs or bytes; empty: a decision, or a quota"),
-        Column("limited_by", str, "What runs out without it"),
-        Column("failure", str, "node, nodes or zone if it is needed only to survive that failure"),
-        Column("options", str, "The change options that carry it out; empty: there are none"),
-    ),
-    ("gxsim size",),
-)
+
+
+class LoadChangeRow(Row, frozen=True):
+    """With --load: what to raise besides nodes, so that the load is carried."""
+
+    kind: Annotated[str, f"What to raise: quota, {', '.join(Lever)}"]
+    subject: Annotated[ObjectRef | str, "The workload, quota or channel", "Subject"]
+    amount: Annotated[float | None, "The new value, in replicas, CPUs or bytes; empty: a decision, or a quota"]
+    limited_by: Annotated[str, "What runs out without it", "Limited by"]
+    failure: Annotated[str, "node, nodes or zone if it is needed only to survive that failure"]
+    options: Annotated[str, "The change options that carry it out; empty: there are none", "Options"]
+
+
+LOAD_CHANGES = TableSchema.of(LoadChangeRow, "load_changes", given_by=("gxsim size",))
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -71,25 +74,31 @@ class LoadChanges:
         return merge_changes(chain(*quotas, *(relief.changes for relief in self.reliefs)))
 
     @property
-    def table(self) -> Table:
-        rows: list[dict[str, object]] = [
-            {"kind": "quota", "subject": key, "amount": None, "limited_by": next(iter(limits)), "failure": ""}
-            | {"options": format_options(change_quota(key, limits))}
+    def table(self) -> Table[LoadChangeRow]:
+        rows = [
+            LoadChangeRow(
+                kind="quota",
+                subject=key,
+                amount=None,
+                limited_by=next(iter(limits)),
+                failure="",
+                options=format_options(change_quota(key, limits)),
+            )
             for key, limits in self.quotas.items()
         ]
         rows += map(_build_row, (*self.raises, *self.decisions))
-        return LOAD_CHANGES.table(rows)
+        return LOAD_CHANGES.build(rows)
 
 
-def _build_row(relief: Relief) -> dict[str, object]:
-    return {
-        "kind": relief.lever.value,
-        "subject": relief.cause.subject,
-        "amount": float(relief.quantity.value) if relief.amount else None,
-        "limited_by": relief.cause.limited_by.value,
-        "failure": relief.failure,
-        "options": format_options(relief.changes),
-    }
+def _build_row(relief: Relief) -> LoadChangeRow:
+    return LoadChangeRow(
+        kind=relief.lever.value,
+        subject=relief.cause.subject,
+        amount=float(relief.quantity.value) if relief.amount else None,
+        limited_by=relief.cause.limited_by.value,
+        failure=relief.failure,
+        options=format_options(relief.changes),
+    )
 
 
 def apply_raises(case: Case, state: ClusterState, raises: Sequence[Relief]) -> Case:

@@ -3,12 +3,12 @@
 import math
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
-from typing import Any, NamedTuple
+from typing import NamedTuple
 
 import numpy as np
 
 from gxsim.analysis.capacity.sizing.limit import LimitFinder
-from gxsim.analysis.capacity.sizing.node_count_table import NODE_COUNT, CountReason
+from gxsim.analysis.capacity.sizing.node_count_table import NODE_COUNT, CountReason, NodeCountRow
 from gxsim.analysis.capacity.sizing.surplus import DrainPass, PoolSurplus, SurplusSearch
 from gxsim.analysis.fit.displaced_pods import belongs_to_node, can_be_emptied, pods_on_nodes
 from gxsim.analysis.placement.blocker_labels import constraint_label, resource_label
@@ -28,10 +28,10 @@ class NodeFloor(NamedTuple):
     with_daemons: float
 
 
-def count_nodes(search: SurplusSearch) -> Table:
+def count_nodes(search: SurplusSearch) -> Table[NodeCountRow]:
     """Build the table ``node_count`` for the pools of *search*. A pool that loses all its nodes has no rows."""
     surpluses = (surplus for surplus in search.surpluses if len(surplus.removed) < len(surplus.pool.nodes))
-    return NODE_COUNT.table(row for surplus in surpluses for row in _build_rows(search, surplus))
+    return NODE_COUNT.build(row for surplus in surpluses for row in _build_rows(search, surplus))
 
 
 def find_enlarged_pools(state: ClusterState, present: int) -> list[Pool]:
@@ -60,7 +60,7 @@ def compute_floor(state: ClusterState, rows: Sequence[int]) -> NodeFloor:
     return NodeFloor(state.resources[resource], without_daemons, with_daemons)
 
 
-def _build_rows(search: SurplusSearch, surplus: PoolSurplus) -> Iterator[dict[str, Any]]:
+def _build_rows(search: SurplusSearch, surplus: PoolSurplus) -> Iterator[NodeCountRow]:
     cluster = search.cluster
     planned = [node for node in surplus.pool.nodes if node not in surplus.removed]
     floor = compute_floor(cluster.planned, cluster.find_rows(cluster.planned, planned))
@@ -93,14 +93,14 @@ def _build_rows(search: SurplusSearch, surplus: PoolSurplus) -> Iterator[dict[st
     cost = summarise_cost([cluster.peak.nodes[node] for node in planned])
     for reason, amount in nodes.items():
         share = amount / len(planned)
-        yield {
-            "pool": surplus.pool.name,
-            "reason": reason.value,
-            "nodes": amount,
-            "cost_per_month": None if cost["cost_per_month"] is None else round(share * cost["cost_per_month"], 4),
-            "currency": cost["currency"],
-            "why": whys.get(reason, "") if amount else "",
-        }
+        yield NodeCountRow(
+            pool=surplus.pool.name,
+            reason=reason.value,
+            nodes=amount,
+            cost_per_month=None if cost.cost_per_month is None else round(share * cost.cost_per_month, 4),
+            currency=cost.currency,
+            why=whys.get(reason, "") if amount else "",
+        )
 
 
 def _count_pinned(search: SurplusSearch, state: ClusterState, nodes: Sequence[int]) -> int:

@@ -6,15 +6,16 @@ of all failures, and more nodes if it needs them. A removal is offered only if i
 
 import math
 from collections import defaultdict
-from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterator, Sequence
 from dataclasses import dataclass, field, replace
-from typing import Any, NamedTuple
+from typing import Annotated, NamedTuple
 
 import numpy as np
 
 from gxsim.analysis.buying.buyer import NodeBuyer, OfferMask
 from gxsim.analysis.buying.market import Counts, NodeMarket, weigh_nodes
 from gxsim.analysis.buying.offers import Offers
+from gxsim.analysis.capacity.sizing.result import MixRow
 from gxsim.analysis.fit.checker import FitChecker, find_shortage, reschedule_stranded_pods
 from gxsim.analysis.fit.displaced_pods import NodeDisruption
 from gxsim.analysis.fit.orders import OrderTrial, count_by_workload
@@ -26,45 +27,37 @@ from gxsim.analysis.runs.parallel import Nodes
 from gxsim.analysis.runs.work_budget import WorkBudget
 from gxsim.kube.scheduler import SchedulerProfile
 from gxsim.kube.state import ClusterState
-from gxsim.model.base.table import Column, Table, TableSchema
+from gxsim.model.base.table import Row, Table, TableSchema
 
 RECOMMENDED, SMALLER = "recommended", "smaller"
-ORDER_CHECKS = TableSchema(
-    "order_checks",
-    "Whether a plan holds in every order in which displaced pods were given to the scheduler",
-    (
-        Column("plan", str, f"{RECOMMENDED}: the plan in mixes; {SMALLER}: one that is enough in some orders"),
-        Column("nodes", int, "Total nodes, including existing ones"),
-        Column("nodes_added", int, "Nodes to add; negative: nodes to remove"),
-        Column("holds", bool, "Whether every pod found a node in every order that was tried"),
-        Column("orders", int, "Orders tried for the tightest failure; 1 if every pod has capacity to spare"),
-        Column("cut_short", bool, "Whether the limit on work ended the search; orders is then the fewest tried"),
-        Column("options", str, "The flags that apply the plan"),
-    ),
-    given_by=("gxsim size",),
-)
-ORDER_SHORTAGES = TableSchema(
-    "order_shortages",
-    "The workloads that a failure leaves Pending on the recommended nodes, in some orders of pods",
-    (
-        Column("failure", str, "The failed nodes or zone", "Failure"),
-        Column("workload", str, "Namespace and name of the workload", "Workload"),
-        Column("max_pods", int, "Its most Pending pods in any order", "Pending"),
-        Column("orders_affected", int, "Orders in which it has a Pending pod"),
-        Column("orders", int, "Orders that were tried for this failure"),
-    ),
-    given_by=("gxsim size",),
-)
 
 
-class OrderShortage(NamedTuple):
-    """After ``failure``, up to ``max_pods`` of ``workload`` stay Pending in ``orders_affected`` of ``orders``."""
+class OrderCheckRow(Row, frozen=True):
+    """Whether a plan holds in every order in which displaced pods were given to the scheduler."""
 
-    failure: str
-    workload: str
-    max_pods: int
-    orders_affected: int
-    orders: int
+    plan: Annotated[str, f"{RECOMMENDED}: the plan in mixes; {SMALLER}: one that is enough in some orders"]
+    nodes: Annotated[int, "Total nodes, including existing ones"]
+    nodes_added: Annotated[int, "Nodes to add; negative: nodes to remove"]
+    holds: Annotated[bool, "Whether every pod found a node in every order that was tried"]
+    orders: Annotated[int, "Orders tried for the tightest failure; 1 if every pod has capacity to spare"]
+    cut_short: Annotated[bool, "Whether the limit on work ended the search; orders is then the fewest tried"]
+    options: Annotated[str, "The flags that apply the plan"]
+
+
+ORDER_CHECKS = TableSchema.of(OrderCheckRow, "order_checks", given_by=("gxsim size",))
+
+
+class OrderShortageRow(Row, frozen=True):
+    """The workloads that a failure leaves Pending on the recommended nodes, in some orders of pods."""
+
+    failure: Annotated[str, "The failed nodes or zone", "Failure"]
+    workload: Annotated[str, "Namespace and name of the workload", "Workload"]
+    max_pods: Annotated[int, "Its most Pending pods in any order", "Pending"]
+    orders_affected: Annotated[int, "Orders in which it has a Pending pod", "Orders affected"]
+    orders: Annotated[int, "Orders that were tried for this failure", "Orders"]
+
+
+ORDER_SHORTAGES = TableSchema.of(OrderShortageRow, "order_shortages", given_by=("gxsim size",))
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -76,13 +69,13 @@ class CheckedPlan:
     """
 
     nodes: int
-    shortages: Sequence[OrderShortage]
+    shortages: Sequence[OrderShortageRow]
     orders: int
     is_cut_short: bool
     unchecked: int = 0
     pending: PendingPods | None = field(default=None, repr=False, compare=False)
-    added: Sequence[Mapping[str, Any]] = ()
-    removed: Sequence[Mapping[str, Any]] = ()
+    added: Sequence[MixRow] = ()
+    removed: Sequence[MixRow] = ()
 
     @property
     def fails_in_first_order(self) -> bool:
@@ -103,23 +96,23 @@ class OrderCheck:
         return list(dict.fromkeys(shortage.workload for shortage in self.recommended.shortages))
 
     @property
-    def tables(self) -> tuple[Table, Table]:
+    def tables(self) -> tuple[Table[OrderCheckRow], Table[OrderShortageRow]]:
         """The tables ``order_checks`` and ``order_shortages``."""
         plans = {SMALLER: self.smaller, RECOMMENDED: self.recommended}  # fewest nodes first
-        checks = ORDER_CHECKS.table(_build_row(name, plan) for name, plan in plans.items() if plan)
-        return checks, ORDER_SHORTAGES.table(shortage._asdict() for shortage in self.recommended.shortages)
+        checks = ORDER_CHECKS.build(_build_row(name, plan) for name, plan in plans.items() if plan)
+        return checks, ORDER_SHORTAGES.build(self.recommended.shortages)
 
 
-def _build_row(name: str, plan: CheckedPlan) -> dict[str, object]:
-    return {
-        "plan": name,
-        "nodes": plan.nodes,
-        "nodes_added": sum(row["nodes"] for row in plan.added) - len(plan.removed),
-        "holds": not plan.shortages,
-        "orders": plan.orders,
-        "cut_short": plan.is_cut_short,
-        "options": " ".join(row["option"] for row in (*plan.added, *plan.removed)),
-    }
+def _build_row(name: str, plan: CheckedPlan) -> OrderCheckRow:
+    return OrderCheckRow(
+        plan=name,
+        nodes=plan.nodes,
+        nodes_added=sum(row.nodes for row in plan.added) - len(plan.removed),
+        holds=not plan.shortages,
+        orders=plan.orders,
+        cut_short=plan.is_cut_short,
+        options=" ".join(row.option for row in (*plan.added, *plan.removed)),
+    )
 
 
 class OrderScreen:
@@ -149,7 +142,7 @@ class OrderScreen:
                 failure.search.decides_verdict = False
         runs = {key: failure.search.runs for key, failure in trial.tight_failures.items()}
         shortages = [
-            OrderShortage(name, workload, max(pods), len(pods), runs.get((nodes, zone), 1))
+            OrderShortageRow(name, workload, max(pods), len(pods), runs.get((nodes, zone), 1))
             for (nodes, zone, name, workload), pods in pods_by_order.items()
         ]
         shortages.sort(key=lambda row: (-row.orders_affected / row.orders, row.failure, row.workload))

@@ -15,13 +15,7 @@ from numpy.typing import NDArray
 
 from gxsim.analysis.buying.buyer import NodeBuyer, ReserveCut
 from gxsim.analysis.buying.market import Counts, NodeMarket, price_nodes, weigh_nodes
-from gxsim.analysis.buying.offers import (
-    Offer,
-    Offers,
-    build_offers,
-    strip_nodes,
-    with_network_disks,
-)
+from gxsim.analysis.buying.offers import Offer, Offers, build_offers, strip_nodes, with_network_disks
 from gxsim.analysis.buying.replaced_pool import build_pool_offers
 from gxsim.analysis.capacity.changes import scale_to_recorded_peak
 from gxsim.analysis.capacity.pool_limits import POOL_LIMITS, PoolLimits
@@ -188,8 +182,8 @@ class SizingProblem:
         """Return *answer* with the limits of pools that it breaks, or another plan that keeps them."""
         limits = PoolLimits(self._case.cluster, offers)
         if answer.is_enough:
-            return replace(answer, pool_limits=limits.check_removal([row["shape"] for row in answer.rows_of(REMOVED)]))
-        broken = limits.check_addition(answer.counts) if answer.counts else POOL_LIMITS.table(())
+            return replace(answer, pool_limits=limits.check_removal([row.shape for row in answer.records_of(REMOVED)]))
+        broken = limits.check_addition(answer.counts) if answer.counts else POOL_LIMITS.build(())
         if len(broken):
             answer = self._solve_within(limits, offers, notes, answer)
         unknown = limits.notes(answer.counts) if answer.counts else ()
@@ -209,8 +203,8 @@ class SizingProblem:
                 return answer if is_relaxed else replace(answer, bound=best.bound)
             best, caps = answer, limits.cap_together(answer.counts)
         return Sizing(
-            mixes=MIXES.table(()),
-            packing=PACKING.table(()),
+            mixes=MIXES.build(()),
+            packing=PACKING.build(()),
             beginning=cheapest.beginning,
             survive=cheapest.survive,
             present=cheapest.present,
@@ -489,7 +483,7 @@ class _OfferSearch:
             plan, nodes, tolerance, summarise_placement(placed, notes).with_change(state, plan.state), prices
         )
         if checked := plan.orders or self._present_orders.get(tolerance):
-            checked = replace(checked, removed=answer.rows_of(REMOVED))
+            checked = replace(checked, removed=answer.records_of(REMOVED))
             answer = replace(answer, order_check=OrderCheck(recommended=checked))
         jobs = set[str]().union(*find_running_jobs(state, [nodes[node].name for node in plan.nodes]).values())
 
@@ -567,8 +561,8 @@ class _OfferSearch:
         """Return the pods that lack a node in a cluster without a worker to copy."""
         placed, _ = self._present
         return Sizing(
-            mixes=MIXES.table(()),
-            packing=PACKING.table(()),
+            mixes=MIXES.build(()),
+            packing=PACKING.build(()),
             beginning=summarise_placement(placed, notes),
             survive=tolerance,
             present=self._offers.present,

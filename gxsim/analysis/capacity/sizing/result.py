@@ -6,7 +6,7 @@ import math
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from functools import partial
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Annotated, Any
 
 import numpy as np
 
@@ -20,13 +20,14 @@ from gxsim.analysis.capacity.demand import RequestTotal
 from gxsim.analysis.capacity.feasibility import find_unattached_pods
 from gxsim.analysis.capacity.large_pods import PreemptionSaving
 from gxsim.analysis.capacity.load.load_result import LoadOverload
-from gxsim.analysis.capacity.pending_pods import PENDING_PODS
+from gxsim.analysis.capacity.pending_pods import PENDING_PODS, PendingWorkloadRow
 from gxsim.analysis.capacity.raised_quotas import RaisedQuotas, merge_limits
 from gxsim.analysis.capacity.requests.request_holds import HoldReason
+from gxsim.analysis.capacity.sizing.idle_table import IdlePartRow
 from gxsim.analysis.capacity.sizing.limit import SizeLimit, surviving_nodes
 from gxsim.analysis.capacity.sizing.load_changes import LoadChanges
 from gxsim.analysis.capacity.sizing.mix_search import MixSearchResult
-from gxsim.analysis.capacity.sizing.node_count_table import NODE_COUNT, charge_large_pods
+from gxsim.analysis.capacity.sizing.node_count_table import NODE_COUNT, NodeCountRow, charge_large_pods
 from gxsim.analysis.capacity.spare_replicas import RedundancySaving
 from gxsim.analysis.edits.demand_growth import AddedDemand
 from gxsim.analysis.edits.replica_growth import ReplicaCap
@@ -35,8 +36,8 @@ from gxsim.analysis.fit.displaced_pods import belongs_to_node, is_pinned_to_node
 from gxsim.analysis.fit.outcomes import PendingPods
 from gxsim.analysis.fit.sampling import FailureTolerance, enumerate_failures
 from gxsim.analysis.inputs.input_summary import InputSummary
-from gxsim.analysis.placement.cost import COST
-from gxsim.analysis.placement.devices import build_device_table
+from gxsim.analysis.placement.cost import CostRow, Currency, MonthlyCost
+from gxsim.analysis.placement.devices import DeviceRow, build_device_table
 from gxsim.analysis.placement.local_images import notes_on_images
 from gxsim.analysis.placement.place import BATCH_KINDS, Placed, place_case
 from gxsim.analysis.placement.price_basis import PriceBasis
@@ -51,7 +52,7 @@ from gxsim.loader.nodes.machine_types import machine_type_of
 from gxsim.loader.nodes.prices import HOURS_PER_MONTH, Price, checked_price, monthly_cost
 from gxsim.model.base.assumptions import NamedAssumption
 from gxsim.model.base.notes import LEFT_OUT, Action, Note
-from gxsim.model.base.table import Column, Table, TableSchema
+from gxsim.model.base.table import Row, Table, TableSchema
 from gxsim.model.k8s.node import ARCH, Node, zone_of
 from gxsim.model.spec.expectation import Expectation
 from gxsim.simulation.results.overloads import Bottleneck
@@ -59,58 +60,68 @@ from gxsim.util.sentences import Option
 from gxsim.util.units import listed
 
 if TYPE_CHECKING:  # These import the simulator, which a growth forecast does not need.
+    from gxsim.analysis.capacity.pinned_outages import PinnedOutageRow
+    from gxsim.analysis.capacity.pool_limits import PoolLimitRow
+    from gxsim.analysis.capacity.requests.right_sizing import NewRequestRow, RequestDecisionRow
     from gxsim.analysis.capacity.sizing.after_rollouts import RolloutRisk
     from gxsim.analysis.capacity.sizing.node_removal_search import RemovalPlan
     from gxsim.analysis.capacity.sizing.orders import OrderCheck
+    from gxsim.analysis.capacity.sizing.terminating_pods import BlockedReplacementRow
     from gxsim.analysis.capacity.sizing.verification import SavingVerification, SavingViolation
+    from gxsim.analysis.placement.scale_down import ScaleDownRow
     from gxsim.analysis.placement.scattered_capacity import ClearingMoves
     from gxsim.analysis.remediation.plan import PatchPlan
     from gxsim.analysis.remediation.proposal import Proposal
 
-Rows = Sequence[Mapping[str, Any]]
 SCHEDULED, PACKED, NEXT, REMOVED = "scheduler", "packing", "next best", "remove"
 REMOVED_IF_PACKED, PREEMPTING = "remove if packed", "preemption"
 DEFAULT_ARCH = "amd64"
-MIXES = TableSchema(
-    "mixes",
-    "The nodes to add or to remove, by shape and zone",
-    (
-        Column(
-            "plan",
-            str,
-            "scheduler: kube-scheduler places every pod; packing: cheaper, if pods are packed; next best; "
-            "preemption: cheaper, if large pods get a higher priority; remove; remove if packed",
-            "Plan",
-        ),
-        Column("shape", str, "Machine type, name or CPU of the shape; for remove the name of the node", "Shape"),
-        Column("zone", str, "Its zone; empty: it has none", "Zone"),
-        Column("nodes", int, "How many", "Nodes"),
-        Column("cpu_milli", int, "Allocatable CPU of each", "CPU"),
-        Column("memory_bytes", int, "Allocatable memory of each", "Memory"),
-        COST["cost_per_month"],
-        COST["currency"],
-        Column("option", str, "The flag that applies it in place and whatif", "Option"),
-    ),
-    given_by=("gxsim size",),
-)
-PACKING = TableSchema(
-    "packing",
-    "Where each pod runs in the plan packing, or remove if packed; the filters of the scheduler have passed each",
-    (Column("pod", str, "Namespace and name of the pod", "Pod"), Column("node", str, "Its node", "Node")),
-    given_by=("gxsim size",),
-)
 
-RESERVES = TableSchema(
-    "reserves",
-    "With a Suite's reserves: how full each pool that they match is on the recommended nodes",
-    (
-        Column("reserve", str, "The expectation as written in the suite"),
-        Column("pool", str, "Name of the pool; empty: the whole cluster"),
-        Column("percent", float, "The requested share, after the worst failure that it names; empty: no node is left"),
-        Column("kept", bool, "Whether that is within the bound; empty: a node has no zone"),
-    ),
-    given_by=("gxsim size",),
-)
+
+class MixRow(Row, frozen=True):
+    """The nodes to add or to remove, by shape and zone."""
+
+    plan: Annotated[
+        str,
+        "scheduler: kube-scheduler places every pod; packing: cheaper, if pods are packed; next best; "
+        "preemption: cheaper, if large pods get a higher priority; remove; remove if packed",
+        "Plan",
+    ]
+    shape: Annotated[str, "Machine type, name or CPU of the shape; for remove the name of the node", "Shape"]
+    zone: Annotated[str, "Its zone; empty: it has none", "Zone"]
+    nodes: Annotated[int, "How many", "Nodes"]
+    cpu_milli: Annotated[int, "Allocatable CPU of each", "CPU"]
+    memory_bytes: Annotated[int, "Allocatable memory of each", "Memory"]
+    cost_per_month: MonthlyCost
+    currency: Currency
+    option: Annotated[str, "The flag that applies it in place and whatif", "Option"]
+
+
+MIXES = TableSchema.of(MixRow, "mixes", given_by=("gxsim size",))
+
+
+class PackingRow(Row, frozen=True):
+    """Where each pod runs in the plan packing, or remove if packed; the filters of the scheduler have passed each."""
+
+    pod: Annotated[str, "Namespace and name of the pod", "Pod"]
+    node: Annotated[str, "Its node", "Node"]
+
+
+PACKING = TableSchema.of(PackingRow, "packing", given_by=("gxsim size",))
+
+
+class PlannedReserveRow(Row, frozen=True):
+    """With a Suite's reserves: how full each pool that they match is on the recommended nodes."""
+
+    reserve: Annotated[str, "The expectation as written in the suite"]
+    pool: Annotated[str, "Name of the pool; empty: the whole cluster"]
+    percent: Annotated[
+        float | None, "The requested share, after the worst failure that it names; empty: no node is left"
+    ]
+    kept: Annotated[bool | None, "Whether that is within the bound; empty: a node has no zone"]
+
+
+RESERVES = TableSchema.of(PlannedReserveRow, "reserves", given_by=("gxsim size",))
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -181,7 +192,7 @@ class Sizing(CommandResult):
     rollout_risk : RolloutRisk or None
         The workloads whose pods fit after a failure only until rollouts have spread the pods, and the cheapest fix. The
         verdict is then at least WARNING. The table ``rollout_shortages`` lists them.
-    empty_spares : sequence of mappings
+    empty_spares : sequence of MixRow
         As rows of ``mixes``, the nodes of a replaced pool that must join after the drain, so that they stay empty.
     control_plane_workloads : mapping
         The workloads that need another control-plane node, which no plan buys. Each maps to whether it lacks one even
@@ -228,8 +239,8 @@ class Sizing(CommandResult):
         that exceed a bound which the cluster as a whole keeps.
     """
 
-    mixes: Table
-    packing: Table
+    mixes: Table[MixRow]
+    packing: Table[PackingRow]
     beginning: InputSummary
     survive: FailureTolerance
     present: int
@@ -237,7 +248,7 @@ class Sizing(CommandResult):
     plans_nodes: bool = True
     replaced_pool: str = ""
     replaced_nodes: int = 0
-    cost: Table | None = None
+    cost: Table[CostRow] | None = None
     prices: PriceBasis = field(default=PriceBasis(), repr=False)
     is_priced: bool = False
     price_dates: tuple[str, ...] = ()
@@ -262,16 +273,16 @@ class Sizing(CommandResult):
     not_replaced: Mapping[str, str] = field(default_factory=dict)  # why replacement pods are rejected, by workload
     is_loss_asked: bool = False  # if False, ``survive`` is only the default N-1 margin for removals
     counts: tuple[int, ...] = field(default=(), repr=False)  # the recommended nodes to add, by shape
-    empty_spares: Rows = field(default=(), repr=False)
-    pool_limits: Table | None = None
+    empty_spares: Sequence[MixRow] = field(default=(), repr=False)
+    pool_limits: Table[PoolLimitRow] | None = None
     replica_caps: tuple[ReplicaCap, ...] = ()
     replica_floors: tuple[ReplicaCap, ...] = ()
     raised_quotas: RequiredQuotas = field(default_factory=dict)
     overload: LoadOverload | None = None  # on the recommended nodes, if the load was changed
     load_changes: LoadChanges | None = field(default=None, repr=False)
     load_range: CapacityRange | None = None
-    requests: Table | None = None
-    request_decisions: Table | None = None
+    requests: Table[NewRequestRow] | None = None
+    request_decisions: Table[RequestDecisionRow] | None = None
     usage: UsageCoverage | None = None
     with_old_requests: Sizing | None = field(default=None, repr=False)
     plan: PatchPlan | None = field(default=None, repr=False, compare=False)
@@ -294,19 +305,19 @@ class Sizing(CommandResult):
     control_plane_workloads: Mapping[str, bool] = field(default_factory=dict)
     redundancy_saving: RedundancySaving | None = None
     moves: ClearingMoves | None = None
-    idle: Table | None = field(default=None, repr=False, compare=False)
+    idle: Table[IdlePartRow] | None = field(default=None, repr=False, compare=False)
     # The rows of ``node_count`` before large pods are charged: for the pools that the plan sizes, and for any others.
-    node_counts: tuple[Table, ...] = field(default=(), repr=False, compare=False)
-    scale_down: Table | None = field(default=None, repr=False, compare=False)
+    node_counts: tuple[Table[NodeCountRow], ...] = field(default=(), repr=False, compare=False)
+    scale_down: Table[ScaleDownRow] | None = field(default=None, repr=False, compare=False)
     order_check: OrderCheck | None = field(default=None, repr=False)
-    blocked_replacements: Table | None = None
-    pinned_outages: Table | None = None
+    blocked_replacements: Table[BlockedReplacementRow] | None = None
+    pinned_outages: Table[PinnedOutageRow] | None = None
     is_survival_asked: bool = False  # by the argument ``survive``; the verification judges the targets of a Suite
     unplaceable: tuple[str, ...] = ()
     local_volumes: tuple[str, ...] = ()
     drain_blockers: tuple[str, ...] = ()
     loses_spare_node: bool = False
-    pending_pods: Table = field(default_factory=lambda: PENDING_PODS.table(()))
+    pending_pods: Table[PendingWorkloadRow] = field(default_factory=lambda: PENDING_PODS.build(()))
     pending_fix: Proposal | None = None
     waits_for_new_node: bool = False
     fixes: Table = field(default_factory=lambda: FIXES.table(()), repr=False, compare=False)
@@ -337,19 +348,19 @@ class Sizing(CommandResult):
         return tables | tables_by_name(*(table for table in deferred if table is not None))
 
     @property
-    def node_count(self) -> Table | None:
+    def node_count(self) -> Table[NodeCountRow] | None:
         """Why each pool has its nodes in the plan."""
         return self._join_node_counts(self.node_counts)
 
     @property
-    def sized_node_count(self) -> Table | None:
+    def sized_node_count(self) -> Table[NodeCountRow] | None:
         """The rows of ``node_count`` for the pools that get new nodes, or for all pools if none does."""
         return self._join_node_counts(self.node_counts[:1])
 
-    def _join_node_counts(self, parts: Sequence[Table]) -> Table | None:
-        def build() -> Table:
+    def _join_node_counts(self, parts: Sequence[Table[NodeCountRow]]) -> Table[NodeCountRow] | None:
+        def build() -> Table[NodeCountRow]:
             sized = charge_large_pods(parts[0], self.preemption_saving, self.nodes_for_large_pods)
-            return NODE_COUNT.table([*sized, *(row for part in parts[1:] for row in part.rows())])
+            return NODE_COUNT.build([*sized, *(row for part in parts[1:] for row in part.records())])
 
         return NODE_COUNT.deferred(build) if parts else None
 
@@ -407,7 +418,7 @@ class Sizing(CommandResult):
         return merge_limits(self.raised_quotas, of_growth, of_new_nodes)
 
     @property
-    def devices(self) -> Table | None:
+    def devices(self) -> Table[DeviceRow] | None:
         """The GPUs and other devices of the recommended nodes, or None if they have none."""
         return build_device_table(self.state) if self.state else None
 
@@ -430,7 +441,7 @@ class Sizing(CommandResult):
         if self.state is None or not self.is_enough:
             return ""
         left = {zone_of(self.state.nodes[row]) for row in np.flatnonzero(self.state.node_exists).tolist()}
-        emptied = {row["zone"] for row in self.rows_of(REMOVED)} - left
+        emptied = {row.zone for row in self.records_of(REMOVED)} - left
         return left.pop() if len(left) == 1 and any(emptied) else ""
 
     @property
@@ -482,8 +493,8 @@ class Sizing(CommandResult):
     @property
     def planned_nodes(self) -> int:
         """The number of nodes that the known pods need."""
-        added = sum(entry["nodes"] for entry in self.rows_of(SCHEDULED))
-        return int(self.present + added - len(self.rows_of(REMOVED)) - self.withheld_nodes)
+        added = sum(entry.nodes for entry in self.records_of(SCHEDULED))
+        return int(self.present + added - len(self.records_of(REMOVED)) - self.withheld_nodes)
 
     @property
     def withholds_removal(self) -> bool:
@@ -493,12 +504,12 @@ class Sizing(CommandResult):
     @property
     def has_saving(self) -> bool:
         """True if nodes can be removed, and the verification leaves no doubt."""
-        return bool(self.rows_of(REMOVED)) and not (self.verification and self.verification.doubtful)
+        return bool(self.records_of(REMOVED)) and not (self.verification and self.verification.doubtful)
 
     @property
     def has_doubtful_requests(self) -> bool:
         """True if requests stay although their usage is short, growing or above them."""
-        reasons = self.request_decisions.columns["reason"] if self.request_decisions else ()
+        reasons = [row.reason for row in self.request_decisions.records()] if self.request_decisions else []
         return not {HoldReason.SHORT_USAGE, HoldReason.GROWING_USAGE, HoldReason.COSTS_SAVING}.isdisjoint(reasons)
 
     @property
@@ -574,25 +585,30 @@ class Sizing(CommandResult):
             return self
         return replace(
             self,
-            mixes=MIXES.table(()),
-            packing=PACKING.table(()),
+            mixes=MIXES.build(()),
+            packing=PACKING.build(()),
             pool_limits=None,
             idle=None,
-            node_counts=() if self.rows_of(REMOVED) else self.node_counts,
+            node_counts=() if self.records_of(REMOVED) else self.node_counts,
             scale_down=None,
-            order_check=None if self.rows_of(REMOVED) else self.order_check,
-            rollout_risk=None if self.rows_of(REMOVED) else self.rollout_risk,
-            withheld_nodes=len(self.rows_of(REMOVED)),
+            order_check=None if self.records_of(REMOVED) else self.order_check,
+            rollout_risk=None if self.records_of(REMOVED) else self.rollout_risk,
+            withheld_nodes=len(self.records_of(REMOVED)),
         )
 
-    def rows_of(self, plan: str) -> Rows:
+    def rows_of(self, plan: str) -> Sequence[Mapping[str, Any]]:
         """Return the rows of ``mixes`` that belong to *plan*."""
-        return [row for row in self.mixes.rows() if row["plan"] == plan]
+        return list(self.mixes.keep(lambda row: row.plan == plan).rows())
+
+    def records_of(self, plan: str) -> Sequence[MixRow]:
+        """Return the same rows as ``rows_of``, as records."""
+        return [row for row in self.mixes.records() if row.plan == plan]
 
     def cost_of(self, plan: str) -> float:
         """Return the cost of the nodes of *plan*: per hour if ``is_priced``, otherwise as a node count."""
         costs = (
-            row["cost_per_month"] / HOURS_PER_MONTH if self.is_priced else row["nodes"] for row in self.rows_of(plan)
+            (row.cost_per_month or 0.0) / HOURS_PER_MONTH if self.is_priced else row.nodes
+            for row in self.records_of(plan)
         )
         return float(sum(costs))
 
@@ -602,27 +618,27 @@ def is_at_bound(cost: float, bound: float) -> bool:
     return math.isclose(cost, bound, rel_tol=1e-5, abs_tol=1e-6)
 
 
-def _mix_row(plan: str, node: Node, count: int, *, shape: str, option: str) -> dict[str, object]:
+def _mix_row(plan: str, node: Node, count: int, *, shape: str, option: str) -> MixRow:
     """Build a ``mixes`` row for *count* nodes like *node*, which *plan* adds or removes.
 
     *shape* is their display name, and *option* is the command-line option that makes the change.
     """
     price = checked_price(node)
     cost = monthly_cost([price])
-    return {
-        "plan": plan,
-        "shape": shape,
-        "zone": zone_of(node),
-        "nodes": count,
-        "cpu_milli": node.allocatable.get("cpu", 0),
-        "memory_bytes": node.allocatable.get("memory", 0),
-        "cost_per_month": None if cost is None else round(count * cost, 4),
-        "currency": price.currency if price else "",
-        "option": option,
-    }
+    return MixRow(
+        plan=plan,
+        shape=shape,
+        zone=zone_of(node),
+        nodes=count,
+        cpu_milli=node.allocatable.get("cpu", 0),
+        memory_bytes=node.allocatable.get("memory", 0),
+        cost_per_month=None if cost is None else round(count * cost, 4),
+        currency=price.currency if price else "",
+        option=option,
+    )
 
 
-def build_mix_rows(offers: Offers, plan: str, counts: Counts | None) -> list[dict[str, object]]:
+def build_mix_rows(offers: Offers, plan: str, counts: Counts | None) -> list[MixRow]:
     """Build the ``mixes`` rows of a *plan* that adds *counts* nodes of the *offers*, the most numerous first."""
     chosen: list[tuple[Offer, int]] = [*zip(offers.offers, counts, strict=True)] if counts else []
     option = "--add-node" if offers.present else "--node-shape"
@@ -647,7 +663,7 @@ def removal_to_sizing(
     plans = ((REMOVED, removal_plan.nodes), (REMOVED_IF_PACKED, removal_plan.packed))
     chosen = ((plan, nodes[row]) for plan, rows in plans for row in rows)
     return Sizing(
-        mixes=MIXES.table(
+        mixes=MIXES.build(
             _mix_row(plan, node, 1, shape=node.name, option=f"--remove-node {node.name}") for plan, node in chosen
         ),
         packing=_packing_table(removal_plan.packing),
@@ -676,7 +692,7 @@ def addition_to_sizing(
     # If no node survives, a shape's max is not the cause.
     has_nodes = result.shortage is None or bool(surviving_nodes(result.shortage.state).any())
     return Sizing(
-        mixes=MIXES.table(
+        mixes=MIXES.build(
             [*rows(SCHEDULED, result.scheduled), *rows(PACKED, result.packed), *rows(NEXT, result.runner_up)]
         ),
         packing=_packing_table(result.packing),
@@ -698,23 +714,23 @@ def addition_to_sizing(
     )
 
 
-def _build_reserve_table(levels: Sequence[ReserveLevel]) -> Table:
-    return RESERVES.table(
-        {
-            "reserve": level.reserve.text,
-            "pool": level.pool_name,
-            "percent": level.percent if level.is_known and math.isfinite(level.percent) else None,
-            "kept": not level.is_missed if level.is_known else None,
-        }
+def _build_reserve_table(levels: Sequence[ReserveLevel]) -> Table[PlannedReserveRow]:
+    return RESERVES.build(
+        PlannedReserveRow(
+            reserve=level.reserve.text,
+            pool=level.pool_name,
+            percent=level.percent if level.is_known and math.isfinite(level.percent) else None,
+            kept=not level.is_missed if level.is_known else None,
+        )
         for level in levels
     )
 
 
-def _packing_table(packing: ClusterState | None) -> Table:
+def _packing_table(packing: ClusterState | None) -> Table[PackingRow]:
     """Build the table of each pod's node in *packing*. It is empty for None."""
     bound = packing.bound_pods().tolist() if packing else []
     places = sorted((packing.pod_key(pod), packing.nodes[packing.pod_node[pod]].name) for pod in bound if packing)
-    return PACKING.table({"pod": pod, "node": node} for pod, node in places)
+    return PACKING.build(PackingRow(pod=pod, node=node) for pod, node in places)
 
 
 def summarise_placement(placed: Placed, notes: Sequence[Note]) -> InputSummary:

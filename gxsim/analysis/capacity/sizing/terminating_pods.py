@@ -6,6 +6,7 @@ that, so a plan assumes that the pod is gone, and the answer names the workloads
 
 from collections import Counter
 from collections.abc import Collection
+from typing import Annotated
 
 from gxsim.analysis.fit.checker import FitChecker
 from gxsim.analysis.fit.displaced_pods import is_reschedulable, list_displaced_pods, repels_beyond_node
@@ -13,25 +14,26 @@ from gxsim.analysis.fit.sampling import FailureTolerance, enumerate_failures, na
 from gxsim.kube.scheduler import Decision, SchedulerProfile
 from gxsim.kube.scheduler.nodes import NodeTable
 from gxsim.kube.state import ClusterState, pod_workload_key
-from gxsim.model.base.table import Column, Table, TableSchema
+from gxsim.model.base.table import Row, Table, TableSchema
 from gxsim.model.k8s.fit_error import Constraint
 
 ANTI_AFFINITY = (Constraint.POD_ANTI_AFFINITY, Constraint.EXISTING_POD_ANTI_AFFINITY)
-BLOCKED_REPLACEMENTS = TableSchema(
-    "blocked_replacements",
-    "With --survive: workloads whose new pods stay Pending while anti-affinity counts the pods of the failed nodes",
-    (
-        Column("failure", str, "The failed nodes or zone"),
-        Column("workload", str, "Namespace and name of the workload"),
-        Column("pods", int, "Its Pending pods"),
-    ),
-    given_by=("gxsim size",),
-)
+
+
+class BlockedReplacementRow(Row, frozen=True):
+    """With --survive: workloads whose new pods stay Pending while anti-affinity counts the pods of the failed nodes."""
+
+    failure: Annotated[str, "The failed nodes or zone"]
+    workload: Annotated[str, "Namespace and name of the workload"]
+    pods: Annotated[int, "Its Pending pods"]
+
+
+BLOCKED_REPLACEMENTS = TableSchema.of(BlockedReplacementRow, "blocked_replacements", given_by=("gxsim size",))
 
 
 def find_blocked_replacements(
     state: ClusterState, profile: SchedulerProfile, survive: FailureTolerance, ignored: Collection[str]
-) -> Table:
+) -> Table[BlockedReplacementRow]:
     """Build the table ``blocked_replacements`` for *state*, in which all pods fit once the failed ones are gone.
 
     Pods in *ignored* may stay Pending.
@@ -48,8 +50,10 @@ def find_blocked_replacements(
             pod_workload_key(after.state, pod) for pod in repelled if after.state.pod_key(pod) not in ignored
         )
         failure = name_failure(state, nodes, zone)
-        rows += [{"failure": failure, "workload": name, "pods": pods} for name, pods in sorted(counts.items())]
-    return BLOCKED_REPLACEMENTS.table(rows)
+        rows += [
+            BlockedReplacementRow(failure=failure, workload=name, pods=pods) for name, pods in sorted(counts.items())
+        ]
+    return BLOCKED_REPLACEMENTS.build(rows)
 
 
 def _is_repelled(decision: Decision) -> bool:

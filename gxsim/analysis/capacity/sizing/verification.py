@@ -8,7 +8,7 @@ from collections.abc import Collection, Iterable, Iterator, Sequence
 from dataclasses import dataclass, replace
 from enum import Enum, StrEnum, auto
 from functools import cached_property
-from typing import NamedTuple
+from typing import Annotated, NamedTuple
 
 from gxsim.analysis.base.verdict import Verdict, derive_verdict
 from gxsim.analysis.capacity.reserves import Reserves
@@ -36,7 +36,7 @@ from gxsim.kube.state import ClusterState
 from gxsim.kube.state.usage import find_worst_overuse
 from gxsim.loader.case import Case
 from gxsim.model.base.object_ref import ObjectRef
-from gxsim.model.base.table import Column, Table, TableSchema
+from gxsim.model.base.table import Row, Table, TableSchema
 from gxsim.model.spec.suite import Disruption
 from gxsim.simulation.results.overloads import Bottleneck, Shortage
 from gxsim.simulation.results.replay import USAGE_GAPS
@@ -68,19 +68,18 @@ class CheckDoubt(Enum):
     UNFOLLOWED_HPAS = auto()
 
 
-CHECKS = TableSchema(
-    "checks",
-    "What the saving was verified under, with node pools standing still. Only if there is a saving",
-    (
-        Column("situation", str, f"One of {', '.join(Situation)}. Failures and drains happen at the peak"),
-        Column("simulated", int, "Runs"),
-        Column("proven", int, "Failures whose outcome is proven without a run"),
-        Column("unknown", int, "Failures or drains whose outcome is unknown"),
-        Column("duration_s", float, "Length of the replay"),
-        Column("violations", int, "Objects with an error or a missed target, including those that have it today"),
-    ),
-    given_by=("gxsim size",),
-)
+class SavingCheckRow(Row, frozen=True):
+    """What the saving was verified under, with node pools standing still. Only if there is a saving."""
+
+    situation: Annotated[str, f"One of {', '.join(Situation)}. Failures and drains happen at the peak"]
+    simulated: Annotated[int, "Runs"]
+    proven: Annotated[int, "Failures whose outcome is proven without a run"]
+    unknown: Annotated[int, "Failures or drains whose outcome is unknown"]
+    duration_s: Annotated[float | None, "Length of the replay"]
+    violations: Annotated[int, "Objects with an error or a missed target, including those that have it today"]
+
+
+CHECKS = TableSchema.of(SavingCheckRow, "checks", given_by=("gxsim size",))
 _NOUNS = {
     Situation.NODE: "single-node failure",
     Situation.NODES: "multi-node failure",
@@ -172,17 +171,17 @@ class SavingVerification:
         )
 
     @property
-    def table(self) -> Table:
+    def table(self) -> Table[SavingCheckRow]:
         """The table ``checks``."""
-        return CHECKS.table(
-            {
-                "situation": check.situation.value,
-                "simulated": check.simulated,
-                "proven": check.proven,
-                "unknown": check.unknown,
-                "duration_s": self.period.duration_s if self.period and check.situation is Situation.REPLAY else None,
-                "violations": len({violation.impact.object for violation in check.violations}),
-            }
+        return CHECKS.build(
+            SavingCheckRow(
+                situation=check.situation.value,
+                simulated=check.simulated,
+                proven=check.proven,
+                unknown=check.unknown,
+                duration_s=self.period.duration_s if self.period and check.situation is Situation.REPLAY else None,
+                violations=len({violation.impact.object for violation in check.violations}),
+            )
             for check in self.checks
         )
 

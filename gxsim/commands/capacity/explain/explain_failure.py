@@ -3,7 +3,7 @@
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 from itertools import zip_longest
-from typing import Any
+from typing import Annotated
 
 from gxsim.analysis.advice.pending_fixes import unrecovered_with_fixes
 from gxsim.analysis.base.arguments import parse_seconds
@@ -22,7 +22,7 @@ from gxsim.loader.case import Case
 from gxsim.loader.files.fields import suggest_name
 from gxsim.loader.scenario.targets import ObjectTarget, is_kind, match_one
 from gxsim.model.base.notes import Action
-from gxsim.model.base.table import Column, Table, TableSchema
+from gxsim.model.base.table import Row, Table, TableSchema
 from gxsim.simulation.dependencies.graph import (
     CHANNEL,
     CONTROL_PLANE,
@@ -53,18 +53,19 @@ STATE_VERDICTS = {
     "may fail": Verdict.AT_RISK,
     "fails": Verdict.OUTAGE,
 }
-CAUSES = TableSchema(
-    "causes",
-    "The chain of causes from the object to the root cause",
-    (
-        Column("object", str, "Kind/name of the object, after its namespace", "Object"),
-        Column("state", str, "works, degraded, may fail or fails", "State"),
-        Column("since_s", float, "Since when it has that state", "Since"),
-        Column("why", str, "Why, in a sentence", "Why"),
-        Column("until_s", float, "When that state ended; empty: it still holds at the requested time", "Until"),
-    ),
-    given_by=("gxsim explain",),
-)
+
+
+class CauseChainRow(Row, frozen=True):
+    """The chain of causes from the object to the root cause."""
+
+    object: Annotated[str, "Kind/name of the object, after its namespace", "Object"]
+    state: Annotated[str, "works, degraded, may fail or fails", "State"]
+    since_s: Annotated[float, "Since when it has that state", "Since"]
+    why: Annotated[str, "Why, in a sentence", "Why"]
+    until_s: Annotated[float | None, "When that state ended; empty: it still holds at the requested time", "Until"]
+
+
+CAUSES = TableSchema.of(CauseChainRow, "causes", given_by=("gxsim explain",))
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -79,7 +80,7 @@ class ExplainedFailure(CommandResult):
     state: str
     at_s: float
     clock_s: float
-    causes: Table
+    causes: Table[CauseChainRow]
     intervals: Table[HealthRow]
     pods: Table[UnrecoveredRow]
     fixes: Table
@@ -89,7 +90,7 @@ class ExplainedFailure(CommandResult):
     @property
     def first_cause(self) -> str:
         """The root cause: the object that failed first, or an empty string if the object is healthy."""
-        return str(self.causes.columns["object"][-1]) if len(self.causes) else ""
+        return self.causes.records()[-1].object if len(self.causes) else ""
 
     @property
     def is_uncertain(self) -> bool:
@@ -146,7 +147,7 @@ def explain_failure(case: Case, name: str, at: str | float = "") -> ExplainedFai
         state=STATES[int(health.status(vertex).at(at_s))],
         at_s=at_s,
         clock_s=scenario.clock_s,
-        causes=CAUSES.table(_build_cause_rows(health, chain, at_s, pods.records())),
+        causes=CAUSES.build(_build_cause_rows(health, chain, at_s, pods.records())),
         intervals=health_table(health, [vertex]),
         pods=pods,
         fixes=tabulate_fixes([*advise_on_unavailable(pods), *list_gap_needs(beginning)]),
@@ -157,7 +158,7 @@ def explain_failure(case: Case, name: str, at: str | float = "") -> ExplainedFai
 
 def _build_cause_rows(
     health: Health, chain: Sequence[CausalStep], at_s: float, pods: Sequence[UnrecoveredRow]
-) -> Iterator[dict[str, Any]]:
+) -> Iterator[CauseChainRow]:
     """Yield a ``CAUSES`` row for each step of *chain*, as of *at_s*. *pods* are the pods that are not serving then.
 
     A cause that has ended is described in the past tense. An effect that outlasts it also gives its current cause.
@@ -171,13 +172,9 @@ def _build_cause_rows(
                 reason, summarise_unready_pods(row for row in pods if row.workload in workloads)
             )
         why, state = reason.text(past=end_s is not None), STATES[step.state]
-        yield {
-            "object": step.vertex.qualified_name,
-            "state": state,
-            "since_s": step.since_s,
-            "why": why,
-            "until_s": end_s,
-        }
+        yield CauseChainRow(
+            object=step.vertex.qualified_name, state=state, since_s=step.since_s, why=why, until_s=end_s
+        )
 
 
 def _recovery_time_s(health: Health, step: CausalStep, at_s: float) -> float | None:

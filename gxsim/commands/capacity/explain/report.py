@@ -7,7 +7,7 @@ from typing import Any
 
 from gxsim.analysis.base.fix_table import list_finding_fixes, list_fixes, select_fixes
 from gxsim.commands.capacity.explain.explain import EXPLAIN, NOT_READY, Explained
-from gxsim.commands.capacity.explain.explain_failure import CAUSES, ExplainedFailure
+from gxsim.commands.capacity.explain.explain_failure import CauseChainRow, ExplainedFailure
 from gxsim.commands.capacity.explain.fixes import NO_NODE, NOT_SERVING
 from gxsim.commands.capacity.explain.stranded_pods import NODE_NOT_READY, NOT_SCHEDULED, TERMINATING
 from gxsim.model.base.notes import ABOUT_OUTAGES
@@ -19,7 +19,7 @@ from gxsim.report.common.document import tables_document
 from gxsim.report.failures.mechanisms import describe_reason
 from gxsim.report.sections.node_pools import describe_pool_response, describe_refusal, pool_grids
 from gxsim.report.text.formatting import counted, time_of_day
-from gxsim.report.text.grid import Cell, Grid, Heading, headings, row
+from gxsim.report.text.grid import Cell, Grid, Heading, row
 from gxsim.report.text.table_drawing import draw_table
 from gxsim.simulation.reasons.causes import format_cause
 from gxsim.util.sentences import join_sentences
@@ -186,15 +186,15 @@ def _root_cause(result: ExplainedFailure) -> Iterator[str]:
 
     Yield nothing if the chain of causes holds only the object itself.
     """
-    if len(causes := list(result.causes.rows())) < 2:
+    if len(causes := result.causes.records()) < 2:
         return
-    if (until_s := causes[-1]["until_s"]) is None:
+    if (until_s := causes[-1].until_s) is None:
         yield f"Root cause: {result.first_cause}."
         return
     yield f"Root cause: {result.first_cause}, until {time_of_day(until_s, result.clock_s)}."
-    current = next(cause for cause in reversed(causes) if cause["until_s"] is None)
+    current = next(cause for cause in reversed(causes) if cause.until_s is None)
     if current is not causes[0]:
-        yield f"It now waits for {current['object']}."
+        yield f"It now waits for {current.object}."
 
 
 def _build_outage_blocks(result: ExplainedFailure) -> Iterator[Block]:
@@ -206,14 +206,20 @@ def _build_outage_blocks(result: ExplainedFailure) -> Iterator[Block]:
 
 
 def _causes_grid(result: ExplainedFailure) -> Grid:
-    rows = []
-    for cause in result.causes.rows():
-        state = _state_cell(cause["state"])
-        if cause["until_s"] is not None:
-            state = Cell(f"{state.text} until {time_of_day(cause['until_s'], result.clock_s)}", "quiet")
-        rows.append(row(cause["object"], state, time_of_day(cause["since_s"], result.clock_s), cause["why"]))
-    columns = (*headings(CAUSES, "object", "state", "since_s"), Heading("Cause"))
-    return Grid(name=CAUSES.name, title="Chain of causes", columns=columns, rows=tuple(rows))
+    def format_state(cause: CauseChainRow) -> Cell:
+        state = _state_cell(cause.state)
+        if cause.until_s is None:
+            return state
+        return Cell(f"{state.text} until {time_of_day(cause.until_s, result.clock_s)}", "quiet")
+
+    return draw_table(
+        result.causes,
+        "Chain of causes",
+        "object",
+        ("state", format_state),
+        ("since_s", lambda cause: time_of_day(cause.since_s, result.clock_s)),
+        (Heading("Cause"), lambda cause: cause.why),
+    )
 
 
 def _unready_pods_grid(result: ExplainedFailure) -> Grid:

@@ -7,7 +7,7 @@ from gxsim.analysis.base.result import tables_by_name
 from gxsim.analysis.base.verdict import Verdict, derive_verdict
 from gxsim.analysis.capacity.changes import RequestedReplicas
 from gxsim.analysis.capacity.feasibility import add_targeted_failures, parse_survive
-from gxsim.analysis.capacity.pinned_outages import find_pinned_outages
+from gxsim.analysis.capacity.pinned_outages import PinnedOutageRow, find_pinned_outages
 from gxsim.analysis.edits.replica_growth import ReplicaCap
 from gxsim.analysis.inputs.input_summary import InputSummary
 from gxsim.analysis.placement.place import Placed
@@ -29,7 +29,7 @@ class CapacityForecast:
     """
 
     demand: PodGrowthForecast | LoadForecast
-    pinned_outages: Table | None = None
+    pinned_outages: Table[PinnedOutageRow] | None = None
     is_survival_asked: bool = False  # if False, the plan survives a node failure only by default
     replica_caps: tuple[ReplicaCap, ...] = ()
     replica_floors: tuple[ReplicaCap, ...] = ()

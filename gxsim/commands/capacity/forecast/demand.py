@@ -7,6 +7,9 @@ from collections import Counter
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
 from datetime import date
+from typing import Annotated
+
+from msgspec import structs
 
 from gxsim.analysis.base.fix_table import Fix, Label, tabulate_fixes
 from gxsim.analysis.base.result import CommandResult, tables_by_name
@@ -19,6 +22,7 @@ from gxsim.analysis.capacity.sizing.problem import NO_ZONE, SizingProblem
 from gxsim.analysis.inputs.case import without_autoscaling
 from gxsim.analysis.inputs.gap_needs import list_gap_needs
 from gxsim.analysis.inputs.input_summary import InputSummary
+from gxsim.analysis.placement.cost import Currency
 from gxsim.analysis.placement.place import place_case
 from gxsim.analysis.placement.required_quotas import find_required_quotas
 from gxsim.analysis.targets.suite import resolve_suite
@@ -26,18 +30,17 @@ from gxsim.commands.capacity.forecast.dates import ForecastStart, parse_horizon
 from gxsim.commands.capacity.forecast.fixes.plan import advise_without_trial, list_first_steps
 from gxsim.commands.capacity.forecast.fixes.subjects import Subject
 from gxsim.commands.capacity.forecast.forecast import without_storage
-from gxsim.commands.capacity.forecast.growth import AUTOSCALER_CAPS, MONTHS, forecast_pod_growth, launch_workloads
+from gxsim.commands.capacity.forecast.growth import MONTHS, forecast_pod_growth, launch_workloads
 from gxsim.commands.capacity.forecast.plan.cluster import PlannedCluster
 from gxsim.commands.capacity.forecast.plan.limits import plan_requested_replicas
 from gxsim.commands.capacity.forecast.plan.steps import (
-    CURRENCY,
-    DEMAND,
     GIVEN_BY,
-    IS_BILLED,
-    MONTH,
     PLAN,
     POOL_MONTHS,
     CapacityPlan,
+    DemandFactor,
+    IsBilled,
+    MonthNumber,
     PlanStep,
     StepKind,
 )
@@ -50,26 +53,26 @@ from gxsim.commands.capacity.forecast.wording.months import Calendar
 from gxsim.errors import Argument, ScenarioError
 from gxsim.loader.case import Case
 from gxsim.loader.nodes.node_shape import EXAMPLE, split_shape
-from gxsim.model.base.table import Column, Table, TableSchema
+from gxsim.model.base.table import Row, Table, TableSchema
 from gxsim.model.k8s.names import is_in_namespace
 from gxsim.simulation.results.scope import resolve_scope
 from gxsim.util.sentences import Option, Sentence, gxsim_command
 
-DEMAND_MONTHS = TableSchema(
-    "demand_months",
-    "With --growth and without nodes: what the pods request in each month, apart from those of DaemonSets",
-    (
-        MONTH,
-        DEMAND,
-        Column("cpu_milli", int, "CPU that they request"),
-        Column("memory_bytes", int, "Memory that they request"),
-        Column("nodes", int, "Nodes of a new cluster for all namespaces; empty: no --shape, or no plan"),
-        Column("cost_per_month", float, "What these nodes cost; empty: unknown"),
-        CURRENCY,
-        IS_BILLED,
-    ),
-    GIVEN_BY,
-)
+
+class DemandMonthRow(Row, frozen=True):
+    """With --growth and without nodes: what the pods request in each month, apart from those of DaemonSets."""
+
+    month: MonthNumber
+    demand: DemandFactor
+    cpu_milli: Annotated[int, "CPU that they request"]
+    memory_bytes: Annotated[int, "Memory that they request"]
+    nodes: Annotated[int | None, "Nodes of a new cluster for all namespaces; empty: no --shape, or no plan"]
+    cost_per_month: Annotated[float | None, "What these nodes cost; empty: unknown"]
+    currency: Currency
+    is_billed: IsBilled
+
+
+DEMAND_MONTHS = TableSchema.of(DemandMonthRow, "demand_months", given_by=GIVEN_BY)
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -121,22 +124,22 @@ class DemandForecast(CommandResult):
         for month, requests in enumerate(self.requests):
             plan = self.plan if self.plan and month <= self.plan.months else None
             rows.append(
-                {
-                    "month": month,
-                    "demand": self.timeline.measure_demand(month),
-                    "cpu_milli": requests["cpu"],
-                    "memory_bytes": requests["memory"],
-                    "nodes": plan.count_nodes(month) if plan else None,
-                    "cost_per_month": plan.cost_in(month) if plan else None,
-                    "currency": plan.currency if plan else "",
-                    "is_billed": plan is not None and month < plan.months,
-                }
+                DemandMonthRow(
+                    month=month,
+                    demand=self.timeline.measure_demand(month),
+                    cpu_milli=requests["cpu"],
+                    memory_bytes=requests["memory"],
+                    nodes=plan.count_nodes(month) if plan else None,
+                    cost_per_month=plan.cost_in(month) if plan else None,
+                    currency=plan.currency if plan else "",
+                    is_billed=plan is not None and month < plan.months,
+                )
             )
-        steps = PLAN.table(
-            step.row | {"demand": self.timeline.measure_demand(max(step.month, 0))} for step in self.steps
+        steps = PLAN.build(
+            structs.replace(step.row, demand=self.timeline.measure_demand(max(step.month, 0))) for step in self.steps
         )
-        empty = (schema.table(()) for schema in (MONTHS, AUTOSCALER_CAPS, POOL_MONTHS))
-        return tables_by_name(DEMAND_MONTHS.table(rows), steps, *empty, *self.storage.tables.values(), self.fixes)
+        empty = MONTHS.build(()), POOL_MONTHS.build(())
+        return tables_by_name(DEMAND_MONTHS.build(rows), steps, *empty, *self.storage.tables.values(), self.fixes)
 
     @property
     def fixes(self) -> Table:

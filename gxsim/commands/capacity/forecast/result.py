@@ -21,27 +21,14 @@ from gxsim.commands.capacity.forecast.urgency import find_filling, has_any_date,
 from gxsim.kube.state.volume_nodes import may_be_on_other_disks
 from gxsim.loader.case import Case
 from gxsim.model.base.table import Table
-from gxsim.simulation.storage.assumptions import (
-    AssumedGrowth,
-)
+from gxsim.simulation.storage.assumptions import AssumedGrowth
 from gxsim.simulation.storage.failing_services import FullDiskOutage
-from gxsim.simulation.storage.forecast import (
-    FULL,
-    P50,
-    Forecast,
-    ImageLimit,
-    LostStandby,
-    Purchase,
-    VolumeMove,
-)
+from gxsim.simulation.storage.forecast import FULL, P50, Forecast, ImageLimit, LostStandby, Purchase, VolumeMove
 from gxsim.simulation.storage.growth_drivers import MONTH_DAYS, TrafficGrowth
 from gxsim.simulation.storage.measured_growth import MEASURED_DATA
 from gxsim.simulation.storage.plan import StorageRow
 from gxsim.simulation.storage.retention import ShorterRetention
-from gxsim.simulation.storage.rpo_rto import (
-    DoubleDiskFailure,
-    Exposure,
-)
+from gxsim.simulation.storage.rpo_rto import DoubleDiskFailure, Exposure
 from gxsim.simulation.storage.statements import StatementCheck
 
 
@@ -197,11 +184,10 @@ class StorageForecast(CommandResult):
         return tables_by_name(
             *(self.capacity.tables.values() if self.capacity else ()),
             *([self.trends.table] if self.trends else ()),
-            *([PLAN.table(step.row for step in self.trend_steps)] if self.trends and not self.plan else ()),
+            *([PLAN.build(step.row for step in self.trend_steps)] if self.trends and not self.plan else ()),
             storage_tables.disks_table(self.levels, self.assumes),
             storage_tables.levels_table(self.levels),
             storage_tables.purchases_table(self.purchases),
-            storage_tables.retentions_table(self.retentions),
             storage_tables.moves_table(self.moves),
             storage_tables.exposures_table(self.exposures),
             storage_tables.second_losses_table(self.second_losses),

@@ -4,7 +4,7 @@ import math
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, field, replace
 from enum import StrEnum
-from typing import Any
+from typing import Annotated
 
 import numpy as np
 
@@ -39,7 +39,7 @@ from gxsim.kube.state import ClusterState
 from gxsim.loader.case import Case
 from gxsim.model.base.notes import Note
 from gxsim.model.base.object_ref import ObjectRef
-from gxsim.model.base.table import Column, Table, TableSchema
+from gxsim.model.base.table import Row, Table, TableSchema
 from gxsim.model.catalogue.volume_size_fields import SizeField, find_size_field
 from gxsim.model.k8s.metrics import MetricSeries
 from gxsim.model.spec.model import Model
@@ -62,30 +62,28 @@ UNDECIDED_SHARE = 0.5  # of a disk, above which too short a history leaves the a
 SHARED_DISK_RATIO = 1.5  # a file system this much larger than its local PVC holds other data too
 NEAR_SHARE = 0.95  # of a limit; a series that has come this close may reach it without any growth
 
-TRENDS = TableSchema(
-    "trends",
-    "With usage over time: the fitted growth of storage, memory and load, and when each reaches its limit",
-    (
-        Column(
-            "kind",
-            str,
-            "volume, etcd (its quota), node (its disk), volume-inodes, node-inodes, memory, node-memory, "
-            "load or load-n-1",
-        ),
-        Column("object", str, "The PVC, node or workload that reaches the limit"),
-        Column("container", str, "For memory, the container whose limit it is"),
-        Column("level", float, "Today's peak: in bytes or inodes, or 1 for load"),
-        Column("limit", float, "In the same unit. A node disk: where eviction starts; unlimited memory: a node"),
-        Column("per_day", float, "Probable growth per day; empty: the history is too short"),
-        Column("history_days", float, "Days of history that the trend is fitted to"),
-        Column("earliest_days", float, "Earliest day of the limit, from the last sample; empty: no date"),
-        Column("probable_days", float, "Probable day of the limit"),
-        Column("latest_days", float, "Latest day of the limit; empty: it may never be reached"),
-        Column("maximum", float, "The highest value in the history, in the unit of the level"),
-        Column("is_latest_rise", bool, "Whether the growth is that of the latest rise to a new high"),
-    ),
-    ("gxsim forecast",),
-)
+
+class TrendRow(Row, frozen=True):
+    """With usage over time: the fitted growth of storage, memory and load, and when each reaches its limit."""
+
+    kind: Annotated[
+        str,
+        "volume, etcd (its quota), node (its disk), volume-inodes, node-inodes, memory, node-memory, load or load-n-1",
+    ]
+    object: Annotated[ObjectRef, "The PVC, node or workload that reaches the limit"]
+    container: Annotated[str, "For memory, the container whose limit it is"]
+    level: Annotated[float, "Today's peak: in bytes or inodes, or 1 for load"]
+    limit: Annotated[float, "In the same unit. A node disk: where eviction starts; unlimited memory: a node"]
+    per_day: Annotated[float | None, "Probable growth per day; empty: the history is too short"]
+    history_days: Annotated[float | None, "Days of history that the trend is fitted to"]
+    earliest_days: Annotated[float | None, "Earliest day of the limit, from the last sample; empty: no date"]
+    probable_days: Annotated[float | None, "Probable day of the limit"]
+    latest_days: Annotated[float | None, "Latest day of the limit; empty: it may never be reached"]
+    maximum: Annotated[float | None, "The highest value in the history, in the unit of the level"]
+    is_latest_rise: Annotated[bool, "Whether the growth is that of the latest rise to a new high"]
+
+
+TRENDS = TableSchema.of(TrendRow, "trends", given_by=("gxsim forecast",))
 
 
 class LimitKind(StrEnum):
@@ -275,8 +273,8 @@ class TrendForecast:
         return derive_verdict(is_at_risk=is_soon, is_uncertain=self.is_undecided, has_warnings=self.has_warnings)
 
     @property
-    def table(self) -> Table:
-        return TRENDS.table(map(_to_row, self.limits))
+    def table(self) -> Table[TrendRow]:
+        return TRENDS.build(map(_to_row, self.limits))
 
     def refine_dates(self, levels: Forecast) -> Forecast:
         """Return *levels*, which count whole days, with the exact dates of the rows that only a trend fills."""
@@ -322,20 +320,22 @@ def plan_trends(trends: TrendForecast, resizes: Sequence[PlanStep]) -> Iterator[
             yield PlanStep(kind=StepKind.DECIDE, month=month, subject=str(limit.object), cause=cause)
 
 
-def _to_row(limit: TrendLimit) -> dict[str, Any]:
-    days = zip(("earliest_days", "probable_days", "latest_days"), limit.days, strict=True)
-    return {
-        "kind": limit.kind.value,
-        "object": limit.object,
-        "container": limit.container,
-        "level": limit.level,
-        "limit": limit.limit,
-        "per_day": limit.trend.per_day[1] if limit.trend else None,
-        "history_days": limit.trend.history_days if limit.trend else None,
-        **{name: day if day < math.inf else None for name, day in days},
-        "maximum": limit.maximum,
-        "is_latest_rise": limit.is_latest_rise,
-    }
+def _to_row(limit: TrendLimit) -> TrendRow:
+    earliest, probable, latest = (day if day < math.inf else None for day in limit.days)
+    return TrendRow(
+        kind=limit.kind.value,
+        object=limit.object,
+        container=limit.container,
+        level=limit.level,
+        limit=limit.limit,
+        per_day=limit.trend.per_day[1] if limit.trend else None,
+        history_days=limit.trend.history_days if limit.trend else None,
+        earliest_days=earliest,
+        probable_days=probable,
+        latest_days=latest,
+        maximum=limit.maximum,
+        is_latest_rise=limit.is_latest_rise,
+    )
 
 
 def forecast_trends(

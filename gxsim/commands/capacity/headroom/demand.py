@@ -3,7 +3,7 @@
 from collections import Counter, defaultdict
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass
-from typing import NamedTuple
+from typing import Annotated, NamedTuple
 
 from gxsim.analysis.base.fix_table import tabulate_fixes
 from gxsim.analysis.base.result import CommandResult, tables_by_name
@@ -34,7 +34,7 @@ from gxsim.commands.capacity.headroom.shapes import SHAPES
 from gxsim.kube.controllers.admission.admission import Admission, AdmissionError
 from gxsim.kube.state import NO_OWNER, ClusterState, pod_top_owners
 from gxsim.loader.case import Case
-from gxsim.model.base.table import Column, Table, TableSchema
+from gxsim.model.base.table import Row, Table, TableSchema
 from gxsim.model.k8s.cluster import SCALABLE_KINDS
 from gxsim.model.k8s.denial import Denial
 from gxsim.model.k8s.names import is_in_namespace
@@ -54,20 +54,21 @@ NODE_SCHEMAS = (
     PLAIN_TOTALS,
 )
 STORAGE_SCHEMAS = (STORAGE_REQUESTS, STORAGE_BY_CLASS, STORAGE_SUPPLY)
-DEMAND = TableSchema(
-    "demand",
-    "Without nodes: what the pods request, by node selector",
-    (
-        Column("selector", str, "The labels that the pods require of a node; empty: any node"),
-        Column("per_node", bool, "Whether these are DaemonSets, whose requests count on each such node"),
-        Column("situation", str, "now, hpa-max, or peak: also with every rollout surging and every Job running"),
-        Column("pods", int, "Their number"),
-        Column("cpu_milli", int, "CPU that they request"),
-        Column("memory_bytes", int, "Memory that they request"),
-        Column("devices", str, "GPUs and other extended resources that they request, as NAME=COUNT"),
-    ),
-    GIVEN_BY,
-)
+
+
+class RequestedDemandRow(Row, frozen=True):
+    """Without nodes: what the pods request, by node selector."""
+
+    selector: Annotated[str, "The labels that the pods require of a node; empty: any node"]
+    per_node: Annotated[bool, "Whether these are DaemonSets, whose requests count on each such node"]
+    situation: Annotated[str, "now, hpa-max, or peak: also with every rollout surging and every Job running"]
+    pods: Annotated[int, "Their number"]
+    cpu_milli: Annotated[int, "CPU that they request"]
+    memory_bytes: Annotated[int, "Memory that they request"]
+    devices: Annotated[str, "GPUs and other extended resources that they request, as NAME=COUNT"]
+
+
+DEMAND = TableSchema.of(RequestedDemandRow, "demand", given_by=GIVEN_BY)
 
 
 class RejectedReplicas(NamedTuple):
@@ -120,18 +121,18 @@ class DemandSummary(CommandResult):
                 pods, requests = sum_demands(demands, level)
                 devices = [f"{name}={count}" for name, count in sorted(requests.items()) if is_extended(name)]
                 rows.append(
-                    {
-                        "selector": selector,
-                        "per_node": is_per_node,
-                        "situation": level.value,
-                        "pods": pods,
-                        "cpu_milli": requests["cpu"],
-                        "memory_bytes": requests["memory"],
-                        "devices": ",".join(devices),
-                    }
+                    RequestedDemandRow(
+                        selector=selector,
+                        per_node=is_per_node,
+                        situation=level.value,
+                        pods=pods,
+                        cpu_milli=requests["cpu"],
+                        memory_bytes=requests["memory"],
+                        devices=",".join(devices),
+                    )
                 )
-        empty = (schema.table(()) for schema in NODE_SCHEMAS + STORAGE_SCHEMAS)
-        return tables_by_name(DEMAND.table(rows), self.fixes, *empty)
+        empty = (schema.build(()) for schema in NODE_SCHEMAS + STORAGE_SCHEMAS)
+        return tables_by_name(DEMAND.build(rows), self.fixes, *empty)
 
 
 def summarise_demand(case: Case, namespace: str = "", *, ignore_quota: bool = False) -> DemandSummary:

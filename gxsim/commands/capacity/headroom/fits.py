@@ -2,13 +2,44 @@
 
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass
-from typing import Any, NamedTuple
+from typing import Annotated, NamedTuple
 
 from gxsim.analysis.capacity.copies.free_capacity import SEARCH_LIMIT
 from gxsim.analysis.remediation.proposal import Proposal
 from gxsim.analysis.remediation.propose import propose_control_plane
+from gxsim.model.base.table import Row
+from gxsim.simulation.reasons.reason import Reason
 
-Row = Mapping[str, Any]
+
+class HeadroomRow(Row, frozen=True):
+    """Copies that fit by each measure in each situation, with the worst node failure and the limiting constraint."""
+
+    counting: Annotated[
+        str,
+        "Measure: requests, limits, usage, volumes or quota; with --usage also p95; "
+        "preemption (now and n-1) is by requests if pods of lower priority are preempted",
+    ]
+    situation: Annotated[
+        str,
+        "now, peak, n-1 (one node down) or n-2 (two nodes down); with a node autoscaler also pool-limits",
+        "Situation",
+    ]
+    fits: Annotated[int | None, "Copies that fit; empty: usage, a disk size or a pool's limit is unknown"]
+    limited: Annotated[bool, "Whether the search stopped at its limit, so more may fit"]
+    worst_loss: Annotated[str, "Nodes whose failure leaves the fewest copies; any: all are equal", "Worst failure"]
+    pending: Annotated[int, "Pods without a node before any copy is added"]
+    binds: Annotated[Reason | str, "Constraint that rejects the next copy", "Limited by"]
+    quota: Annotated[str, "ResourceQuota that has too little left for the next copy; empty: none"]
+    quota_resources: Annotated[str, "Resources of which that quota has too little left"]
+    losses_asked: Annotated[int, "Node failures that were checked"]
+    losses: Annotated[int, "Possible node failures"]
+    losses_of_control_plane: Annotated[int, "Checked failures that take down the control plane"]
+    other_fits: Annotated[int | None, "Copies that fit after the worst other failure; empty: there is none, or unknown"]
+    other_worst_loss: Annotated[str, "Nodes of that failure; any: all are equal"]
+    other_binds: Annotated[Reason | str, "Constraint that rejects the next copy after that failure"]
+    losses_of_webhooks: Annotated[int, "Other checked failures after which a webhook rejects the copies"]
+    losses_bounded: Annotated[int, "Further node failures that are covered by a bound instead of a simulation"]
+    bound_fits: Annotated[int | None, "Copies that certainly fit after each of those failures; empty: there is none"]
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -17,7 +48,7 @@ class FitCount:
 
     count: int
     situation: str
-    binds: str
+    binds: Reason | str
     failed_nodes: str
     quota: str
     quota_resources: str
@@ -46,7 +77,7 @@ class Fits(NamedTuple):
     now: FitCount
     n_minus_1: FitCount | None
     pending: int  # displaced pods that no other node fits, unless they are pinned to the failed node
-    fatal_failure: Row | None  # the N-1 row, if a node failure stops scheduling or admission
+    fatal_failure: HeadroomRow | None  # the N-1 row, if a node failure stops scheduling or admission
     pending_with_pinned: int = 0
 
     @property
@@ -57,38 +88,40 @@ class Fits(NamedTuple):
     @property
     def control_plane_fix(self) -> Proposal | None:
         """The fix for the ``fatal_failure``, if that takes down the control plane."""
-        if self.fatal_failure and self.fatal_failure["losses_of_control_plane"]:
+        if self.fatal_failure and self.fatal_failure.losses_of_control_plane:
             return propose_control_plane()
         return None
 
 
-def stops_scheduling(fit: Row) -> bool:
+def stops_scheduling(fit: HeadroomRow) -> bool:
     """Return True if a failure behind this row takes down the control plane or a webhook."""
-    return bool(fit["losses_of_control_plane"] or fit["losses_of_webhooks"])
+    return bool(fit.losses_of_control_plane or fit.losses_of_webhooks)
 
 
-def read_fit_count(fit: Row) -> FitCount | None:
+def read_fit_count(fit: HeadroomRow) -> FitCount | None:
     """Read one row. Failures that stop all scheduling are ignored, as they would hide the capacity."""
-    prefix = "other_" if stops_scheduling(fit) else ""
-    if fit[f"{prefix}fits"] is None:
+    count, binds, failed_nodes = fit.fits, fit.binds, fit.worst_loss
+    if stops_scheduling(fit):
+        count, binds, failed_nodes = fit.other_fits, fit.other_binds, fit.other_worst_loss
+    if count is None:
         return None
     return FitCount(
-        count=fit[f"{prefix}fits"],
-        situation=fit["situation"],
-        binds=fit[f"{prefix}binds"],
-        failed_nodes=fit[f"{prefix}worst_loss"],
-        quota=fit["quota"],
-        quota_resources=fit["quota_resources"],
+        count=count,
+        situation=fit.situation,
+        binds=binds,
+        failed_nodes=failed_nodes,
+        quota=fit.quota,
+        quota_resources=fit.quota_resources,
     )
 
 
-def read_fits(typed_rows: Iterable[Row], measure: str, movable_pending: Mapping[str, int]) -> Fits | None:
+def read_fits(records: Iterable[HeadroomRow], measure: str, movable_pending: Mapping[str, int]) -> Fits | None:
     """Return the headroom now and at N-1 by *measure*, or None if it is unknown."""
-    rows = {row["situation"]: row for row in typed_rows if row["counting"] == measure}
+    rows = {row.situation: row for row in records if row.counting == measure}
     now = read_fit_count(rows["now"]) if rows else None
     if now is None:
         return None
     if (row := rows.get("n-1")) is None:
         return Fits(now, None, 0, None)
-    movable = movable_pending.get(measure, row["pending"])
-    return Fits(now, read_fit_count(row), movable, row if stops_scheduling(row) else None, row["pending"])
+    movable = movable_pending.get(measure, row.pending)
+    return Fits(now, read_fit_count(row), movable, row if stops_scheduling(row) else None, row.pending)

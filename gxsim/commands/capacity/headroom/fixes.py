@@ -1,8 +1,7 @@
 """Choose the advice of ``headroom``, and try it by asking the same question about the changed cluster."""
 
-from collections.abc import Callable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass, replace
-from typing import Any
 
 from gxsim.analysis.advice.candidate import TrialFinding, draft_fix
 from gxsim.analysis.advice.question import ChangedCluster, Question, TrialReply
@@ -36,11 +35,12 @@ from gxsim.analysis.placement.blocker_labels import resource_label
 from gxsim.analysis.placement.place import Placed
 from gxsim.analysis.placement.resource_measures import USAGE, VOLUMES
 from gxsim.commands.capacity.headroom.result import FITS, Headroom, HeadroomConcern
-from gxsim.commands.capacity.headroom.shapes import MAX_EXTRA_NODES, SMALLEST
+from gxsim.commands.capacity.headroom.shapes import MAX_EXTRA_NODES, SMALLEST, ExtraNodeRow
 from gxsim.loader.case import Case
 from gxsim.loader.nodes.machine_types import machine_types
 from gxsim.loader.nodes.prices import format_money
 from gxsim.model.base.notes import UNKNOWN
+from gxsim.model.base.table import Table
 from gxsim.model.k8s.names import is_in_namespace
 from gxsim.simulation.reasons import brief_text
 from gxsim.util.sentences import Command, NamedNode, Option, Sentence, gxsim_command
@@ -48,7 +48,6 @@ from gxsim.util.units import counted, listed
 lazy from gxsim.commands.capacity.headroom.load_findings import build_load_finding, falls_short, refer_to_size
 
 MAX_NAMES = 3
-Shape = Mapping[str, Any]
 
 
 @dataclass(frozen=True)
@@ -109,7 +108,7 @@ def _replace_short_raise(result: Headroom, fixes: Sequence[Fix]) -> Iterator[Fix
 
 def _read_reply(result: Headroom) -> TrialReply:
     load = [result.load.table] if result.load else []
-    tables = tables_by_name(FITS.table(result.main_rows), result.pending_pods, *load)
+    tables = tables_by_name(FITS.build(result.main_rows), result.pending_pods, *load)
     return TrialReply(tables, result.verdict, damages=result.load.damages if result.load and result.is_as_given else {})
 
 
@@ -122,7 +121,7 @@ def _ask_again(result: Headroom, question: HeadroomQuestion, changed: ChangedClu
     if needs_all or result.added or len(question.placed.state.pod_names) <= MAX_QUICK_PODS:
         return _read_reply(question.ask(changed.case))
     placed = question.place(changed.case)
-    tables = [measure_pending_again(placed.state, placed.case.profile, changed.findings)]
+    tables: list[Table] = [measure_pending_again(placed.state, placed.case.profile, changed.findings)]
     if of_load:
         from gxsim.analysis.capacity.load.load_headroom import find_load_limits  # start-up time
 
@@ -160,14 +159,14 @@ def _propose_nodes(result: Headroom, question: HeadroomQuestion) -> Iterator[Fix
     if result.is_blocked_by_rules and not question.buys:
         yield Fix(Label.TO_DO, "Change what keeps the pods off the nodes that you have, before you consider a new node")
         return
-    shapes = [shape for shape in result.shapes.typed_rows() if shape["like"] != SMALLEST]
-    shapes.sort(key=lambda shape: shape["like"] in question.placed.state.node_index)  # Those on offer win a tie.
-    useful = [shape for shape in shapes if shape["nodes_for_one"]]
-    priced = [shape for shape in useful if shape["cost_per_month"] is not None]
-    if len({shape["currency"] for shape in priced}) == 1 and len({shape["cost_per_month"] for shape in priced}) > 1:
+    shapes = [shape for shape in result.shapes.records() if shape.like != SMALLEST]
+    shapes.sort(key=lambda shape: shape.like in question.placed.state.node_index)  # Those on offer win a tie.
+    useful = [shape for shape in shapes if shape.nodes_for_one]
+    priced = [shape for shape in useful if shape.cost_per_month is not None]
+    if len({shape.currency for shape in priced}) == 1 and len({shape.cost_per_month for shape in priced}) > 1:
         yield _build_node_candidate(min(priced, key=_price_per_copy), question)
     elif useful:
-        best = max(useful, key=lambda shape: (shape["more"], -shape["nodes_for_one"], shape in priced))
+        best = max(useful, key=lambda shape: (shape.more, -(shape.nodes_for_one or 0), shape in priced))
         yield _build_node_candidate(best, question)
     else:
         tried = f"Even {MAX_EXTRA_NODES} more nodes" if result.is_of_tenant or question.buys else "One more node"
@@ -176,16 +175,16 @@ def _propose_nodes(result: Headroom, question: HeadroomQuestion) -> Iterator[Fix
         )
 
 
-def _price_per_copy(shape: Shape) -> float:
+def _price_per_copy(shape: ExtraNodeRow) -> float:
     """Return the monthly cost of the nodes of *shape* to add, divided by the additional copies that then fit."""
-    return float(shape["nodes_for_one"] * shape["cost_per_month"] / max(shape["more"], 1))
+    return float((shape.nodes_for_one or 0) * (shape.cost_per_month or 0.0) / max(shape.more, 1))
 
 
-def _build_node_candidate(shape: Shape, question: HeadroomQuestion) -> Fix:
+def _build_node_candidate(shape: ExtraNodeRow, question: HeadroomQuestion) -> Fix:
     """Return the candidate that adds enough nodes of *shape* for one more copy to fit."""
-    state, like, count = question.placed.state, shape["like"], shape["nodes_for_one"]
+    state, like, count = question.placed.state, shape.like, shape.nodes_for_one or 0
     removed = [node for node in question.case.removed.nodes if node.name == like]
-    machine_type = machine_types().get(shape["machine_type"].lower())
+    machine_type = machine_types().get(shape.machine_type.lower())
     conditions = ("The images must support arm64",) if machine_type and machine_type.arch == "arm64" else ()
     if removed:  # No option can copy a node that another option removes.
         return Fix(Label.TO_DO, "Add " + describe_copies(removed * count, state), conditions=conditions)
@@ -193,8 +192,8 @@ def _build_node_candidate(shape: Shape, question: HeadroomQuestion) -> Fix:
         text, value = describe_copies([state.nodes[state.node_index[like]]] * count, state), f"like={like}"
     else:
         text, value = Sentence(f"{counted(count, 'node')} like {like}"), like
-        if shape["cost_per_month"] is not None:
-            text += f" for {format_money(count * shape['cost_per_month'], shape['currency'])} a month"
+        if shape.cost_per_month is not None:
+            text += f" for {format_money(count * shape.cost_per_month, shape.currency)} a month"
     return Fix(Label.TO_DO, "Add " + text, changes=(Change("add_node", value),) * count, conditions=conditions)
 
 
@@ -247,11 +246,11 @@ def _advise_on_usage(result: Headroom) -> Iterator[Fix]:
     if result.fits_by(USAGE) is None:
         yield Fix(Label.NEEDS, _ask_for_usage(result), (HeadroomConcern.NO_USAGE,))
         return
-    workloads = [row for row in result.requests.rows() if is_in_namespace(row["workload"], result.namespace)]
+    workloads = [row for row in result.requests.records() if is_in_namespace(row.workload, result.namespace)]
     sentences = []
     for advice in (RAISE, LOWER):
         for resource in ("cpu", "memory"):
-            if names := [row["workload"] for row in workloads if row[f"{resource}_advice"] == advice]:
+            if names := [row.workload for row in workloads if row.advice[resource] == advice]:
                 requests = f"{resource_label(resource)} requests of {listed(names, MAX_NAMES)}"
                 sentences.append(f"{advice.capitalize()} the {requests}.")
     if sentences:

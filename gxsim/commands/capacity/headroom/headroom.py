@@ -85,6 +85,7 @@ from gxsim.analysis.remediation.unblock import Unblocker
 from gxsim.analysis.runs.work_budget import skipped_failure_notes
 from gxsim.analysis.utilisation.meter import has_load, has_requests
 from gxsim.commands.capacity.headroom.failure_bounds import cover_node_failures
+from gxsim.commands.capacity.headroom.fits import HeadroomRow
 from gxsim.commands.capacity.headroom.pool_limits import count_at_pool_limits
 from gxsim.commands.capacity.headroom.quotas import find_tight_quotas
 from gxsim.commands.capacity.headroom.result import (
@@ -526,7 +527,7 @@ def compute_headroom(
     stuck = [pod for pod in pending.pods if pod not in waiting and is_in_namespace(state.pod_key(pod), namespace)]
     unplaced = (PendingCounts(state.nodes[node].name, counts) for (node,), counts in n_minus_1.unplaced.items())
 
-    def build_fits_with_pairs() -> Table:
+    def build_fits_with_pairs() -> Table[HeadroomRow]:
         with_pairs, count_only = dict(worst), replace(search, by_node=False)
         after_pairs = evaluate_failures(state, increment, measures, search=count_only, failures=pairs)
         _record_situations(with_pairs, state, measures, after_pairs)
@@ -538,7 +539,7 @@ def compute_headroom(
         name=increment.name,
         state=state,
         fits=FITS.deferred(build_fits_with_pairs),
-        main_rows=tuple(build_fits_table(state, worst, singles, at_pool_limits, has_p95=usage).typed_rows()),
+        main_rows=tuple(build_fits_table(state, worst, singles, at_pool_limits, has_p95=usage).records()),
         at_pool_limits=at_pool_limits,
         nodes=build_node_table(state, measures, now, model),
         domains=build_domain_table(state, now, label, candidates),

@@ -3,31 +3,31 @@
 from collections import defaultdict
 from collections.abc import Iterator, Sequence
 from math import inf
-from typing import Any
+from typing import Annotated
 
 from gxsim.analysis.placement.increments import find_pod_creators
 from gxsim.kube.controllers.admission.admission import Admission
 from gxsim.kube.state import NO_OWNER, ClusterState
-from gxsim.model.base.table import Column, Table, TableSchema
+from gxsim.model.base.table import Row, Table, TableSchema
 from gxsim.model.k8s.cluster import SCALABLE_KINDS
 
-TIGHT_PERCENT = 75  # chosen: above this, a third more replicas would be rejected
-
-TIGHT_QUOTAS = TableSchema(
-    "tight_quotas",
-    f"Beside `load_limits`: the ResourceQuotas on pods that are at least {TIGHT_PERCENT}% used, fullest first",
-    (
-        Column("namespace", str, "Namespace of the ResourceQuota"),
-        Column("quota", str, "Its name"),
-        Column("resource", str, "The resource that runs out, such as limits.cpu"),
-        Column("used_percent", float, "Share of that resource in use"),
-        Column("more_pods", int, "Further pods that it admits, as the median over the namespace's workloads"),
-    ),
-    ("gxsim headroom",),
-)
+TIGHT_PERCENT = 75  # chosen: above this, a third more replicas would be rejected; TightQuotaRow names it too
 
 
-def find_tight_quotas(state: ClusterState, namespace: str = "") -> Table | None:
+class TightQuotaRow(Row, frozen=True):
+    """Beside `load_limits`: the ResourceQuotas on pods that are at least 75% used, fullest first."""
+
+    namespace: Annotated[str, "Namespace of the ResourceQuota", "Namespace"]
+    quota: Annotated[str, "Its name", "Quota"]
+    resource: Annotated[str, "The resource that runs out, such as limits.cpu", "Resource"]
+    used_percent: Annotated[float, "Share of that resource in use", "Used percent"]
+    more_pods: Annotated[int, "Further pods that it admits, as the median over the namespace's workloads", "More pods"]
+
+
+TIGHT_QUOTAS = TableSchema.of(TightQuotaRow, "tight_quotas", given_by=("gxsim headroom",))
+
+
+def find_tight_quotas(state: ClusterState, namespace: str = "") -> Table[TightQuotaRow] | None:
     """Build the table ``tight_quotas`` for *namespace* or the whole cluster. Return None if no quota is tight."""
     if not state.cluster.quotas:
         return None
@@ -40,17 +40,17 @@ def find_tight_quotas(state: ClusterState, namespace: str = "") -> Table | None:
             by_namespace[owner.namespace].append(creators[row])
     tight = []
     for name, owners in by_namespace.items():
-        limits = sorted(_find_limits(state, admission, name, owners), key=lambda limit: limit["more_pods"])
+        limits = sorted(_find_limits(state, admission, name, owners), key=lambda limit: limit.more_pods)
         if limits:
             median = limits[(len(limits) - 1) // 2]
-            if median["used_percent"] >= TIGHT_PERCENT:
+            if median.used_percent >= TIGHT_PERCENT:
                 tight.append(median)
-    return TIGHT_QUOTAS.table(sorted(tight, key=lambda limit: -limit["used_percent"])) if tight else None
+    return TIGHT_QUOTAS.build(sorted(tight, key=lambda limit: -limit.used_percent)) if tight else None
 
 
 def _find_limits(
     state: ClusterState, admission: Admission, namespace: str, owners: Sequence[int]
-) -> Iterator[dict[str, Any]]:
+) -> Iterator[TightQuotaRow]:
     """Yield a row for each of *owners* whose pods a quota limits."""
     for owner in owners if admission.quotas.get(namespace) else ():
         more_pods, denial = admission.quota_headroom(state, owner, now=inf)
@@ -65,10 +65,10 @@ def _find_limits(
         }
         if shares:
             fullest = max(shares, key=shares.__getitem__)
-            yield {
-                "namespace": namespace,
-                "quota": quota.name,
-                "resource": fullest,
-                "used_percent": 100 * shares[fullest],
-                "more_pods": more_pods,
-            }
+            yield TightQuotaRow(
+                namespace=namespace,
+                quota=quota.name,
+                resource=fullest,
+                used_percent=100 * shares[fullest],
+                more_pods=more_pods,
+            )

@@ -4,9 +4,10 @@ import math
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 from enum import StrEnum
-from typing import TYPE_CHECKING, Any, NamedTuple
+from typing import TYPE_CHECKING, Annotated, NamedTuple
 
 import numpy as np
+from msgspec import structs
 
 from gxsim.analysis.base.arguments import unknown_label_error
 from gxsim.analysis.base.fix_table import FIXES
@@ -15,32 +16,40 @@ from gxsim.analysis.base.verdict import Verdict, derive_verdict
 from gxsim.analysis.capacity.copies.free_capacity import SEARCH_LIMIT, Capacity
 from gxsim.analysis.capacity.failure_cases import FailureCases
 from gxsim.analysis.capacity.load.load_result import NOW, LoadLimit, LoadLimits
-from gxsim.analysis.capacity.peak import AUTOSCALERS
-from gxsim.analysis.capacity.pending_pods import PENDING_PODS
-from gxsim.analysis.capacity.requests.request_advice import REQUESTS_AND_USAGE
+from gxsim.analysis.capacity.peak import AUTOSCALERS, PeakHpaRow
+from gxsim.analysis.capacity.pending_pods import PENDING_PODS, PendingWorkloadRow
+from gxsim.analysis.capacity.requests.request_advice import REQUESTS_AND_USAGE, UsageAdviceRow
 from gxsim.analysis.capacity.spare_replicas import RedundancySaving
 from gxsim.analysis.edits.demand_growth import AddedDemand
 from gxsim.analysis.edits.percentile_requests import P95
 from gxsim.analysis.fit.outcomes import PendingPods
 from gxsim.analysis.inputs.input_summary import InputSummary
+from gxsim.analysis.placement.devices import DeviceRow
 from gxsim.analysis.placement.memory_pressure import FullNode
-from gxsim.analysis.placement.pool_table import POOLS, RequestedShare
+from gxsim.analysis.placement.pool_table import POOLS, PoolTotalsRow, RequestedShare
 from gxsim.analysis.placement.reserves import ReserveCheck
 from gxsim.analysis.placement.resource_measures import USAGE, VOLUMES, ResourceMeasure, compute_free_resources
-from gxsim.analysis.placement.storage_requests import STORAGE_BY_CLASS, STORAGE_REQUESTS
-from gxsim.analysis.placement.storage_supply import STORAGE_SUPPLY
+from gxsim.analysis.placement.storage_requests import (
+    STORAGE_BY_CLASS,
+    STORAGE_REQUESTS,
+    StorageClassRow,
+    StorageRequestRow,
+)
+from gxsim.analysis.placement.storage_supply import STORAGE_SUPPLY, SupplyRow
 from gxsim.analysis.placement.totals import TOTALS, CapacityTotals
 from gxsim.analysis.placement.unschedulable import explain_denial
 from gxsim.analysis.remediation.proposal import Proposal
-from gxsim.commands.capacity.headroom.fits import Fits, Row, read_fits
+from gxsim.commands.capacity.headroom.fits import Fits, HeadroomRow, read_fits
 from gxsim.commands.capacity.headroom.pool_limits import Bound, PoolHeadroom
+from gxsim.commands.capacity.headroom.quotas import TightQuotaRow
+from gxsim.commands.capacity.headroom.shapes import ExtraNodeRow
 from gxsim.commands.capacity.headroom.situations import WorstCase
 from gxsim.errors import Argument
 from gxsim.kube.state import CPU, MEMORY, PENDING, PODS, STORAGE, ClusterState
 from gxsim.kube.state.usage import UsageCoverage, has_pod_usage
 from gxsim.loader.case import Case
 from gxsim.model.base.object_ref import ObjectRef
-from gxsim.model.base.table import Column, Table, TableSchema
+from gxsim.model.base.table import Row, Table, TableSchema
 from gxsim.model.k8s.fit_error import Constraint, Violation
 from gxsim.model.k8s.names import is_in_namespace
 from gxsim.model.k8s.pod import Container
@@ -57,76 +66,53 @@ if TYPE_CHECKING:
 
 MEASURES, QUOTA = ("requests", "limits", USAGE, VOLUMES), "quota"
 PREEMPTION, POOL_LIMITS = "preemption", "pool-limits"
+FREE_MEASURES = ("requests", "limits", USAGE)
 GIVEN_BY = ("gxsim headroom",)
-FITS = TableSchema(
-    "headroom",
-    "Copies that fit by each measure in each situation, with the worst node failure and the limiting constraint",
-    (
-        Column(
-            "counting",
-            str,
-            "Measure: requests, limits, usage, volumes or quota; with --usage also p95; "
-            "preemption (now and n-1) is by requests if pods of lower priority are preempted",
-        ),
-        Column(
-            "situation",
-            str,
-            "now, peak, n-1 (one node down) or n-2 (two nodes down); with a node autoscaler also pool-limits",
-            "Situation",
-        ),
-        Column("fits", int, "Copies that fit; empty: usage, a disk size or a pool's limit is unknown"),
-        Column("limited", bool, "Whether the search stopped at its limit, so more may fit"),
-        Column("worst_loss", str, "Nodes whose failure leaves the fewest copies; any: all are equal", "Worst failure"),
-        Column("pending", int, "Pods without a node before any copy is added"),
-        Column("binds", str, "Constraint that rejects the next copy", "Limited by"),
-        Column("quota", str, "ResourceQuota that has too little left for the next copy; empty: none"),
-        Column("quota_resources", str, "Resources of which that quota has too little left"),
-        Column("losses_asked", int, "Node failures that were checked"),
-        Column("losses", int, "Possible node failures"),
-        Column("losses_of_control_plane", int, "Checked failures that take down the control plane"),
-        Column("other_fits", int, "Copies that fit after the worst other failure; empty: there is none, or unknown"),
-        Column("other_worst_loss", str, "Nodes of that failure; any: all are equal"),
-        Column("other_binds", str, "Constraint that rejects the next copy after that failure"),
-        Column("losses_of_webhooks", int, "Other checked failures after which a webhook rejects the copies"),
-        Column("losses_bounded", int, "Further node failures that are covered by a bound instead of a simulation"),
-        Column("bound_fits", int, "Copies that certainly fit after each of those failures; empty: there is none"),
-    ),
-    GIVEN_BY,
-)
-# The start of the names of the columns that hold what is free by each measure.
-FREE_PREFIXES = {"requests": "free", "limits": "free_by_limits", "usage": "free_by_usage"}
-FREE_ON_NODES = TableSchema(
-    "nodes",
-    "Free capacity of each node (negative if overcommitted), and the new pods that fit on it",
-    (
-        Column("node", str, "Name of the node", "Node"),
-        *(
-            Column(f"{prefix}_{amount}", int, f"Free {resource} by {name}; empty: unknown")
-            for name, prefix in FREE_PREFIXES.items()
-            for amount, resource in (("cpu_milli", "CPU"), ("memory_bytes", "memory"))
-        ),
-        Column("free_disk_bytes", int, "Free disk after volumes; empty: the disk size is unknown", "Free disk"),
-        Column("free_pods", int, "Free pod slots", "Free pod slots"),
-        Column("takes", int, "Pods of the copies that are placed on it", "New pods"),
-        Column("binds", str, "Why the next pod does not fit", "Limited by"),
-        Column("allocatable_cpu_milli", int, "Allocatable CPU"),
-        Column("allocatable_memory_bytes", int, "Allocatable memory"),
-    ),
-    GIVEN_BY,
-)
-DOMAINS = TableSchema(
-    "domains",
-    "Free capacity and new pods, grouped by a node label",
-    (
-        Column("label", str, "Key of the label"),
-        Column("value", str, "Value of the label", "Value"),
-        Column("nodes", int, "Nodes with that value", "Nodes"),
-        Column("pods", int, "Pods of the copies that are placed there", "New pods that fit"),
-        Column("free_cpu_milli", int, "Unrequested CPU of the nodes that the copies may use", "Free CPU"),
-        Column("free_memory_bytes", int, "Unrequested memory of the nodes that the copies may use", "Free memory"),
-    ),
-    GIVEN_BY,
-)
+FITS = TableSchema.of(HeadroomRow, "headroom", given_by=GIVEN_BY)
+
+
+class FreeCapacityRow(Row, frozen=True):
+    """Free capacity of each node (negative if overcommitted), and the new pods that fit on it."""
+
+    node: Annotated[str, "Name of the node", "Node"]
+    free_cpu_milli: Annotated[int | None, "Free CPU by requests; empty: unknown"]
+    free_memory_bytes: Annotated[int | None, "Free memory by requests; empty: unknown"]
+    free_by_limits_cpu_milli: Annotated[int | None, "Free CPU by limits; empty: unknown"]
+    free_by_limits_memory_bytes: Annotated[int | None, "Free memory by limits; empty: unknown"]
+    free_by_usage_cpu_milli: Annotated[int | None, "Free CPU by usage; empty: unknown"]
+    free_by_usage_memory_bytes: Annotated[int | None, "Free memory by usage; empty: unknown"]
+    free_disk_bytes: Annotated[int | None, "Free disk after volumes; empty: the disk size is unknown", "Free disk"]
+    free_pods: Annotated[int, "Free pod slots", "Free pod slots"]
+    takes: Annotated[int, "Pods of the copies that are placed on it", "New pods"]
+    binds: Annotated[str, "Why the next pod does not fit", "Limited by"]
+    allocatable_cpu_milli: Annotated[int, "Allocatable CPU"]
+    allocatable_memory_bytes: Annotated[int, "Allocatable memory"]
+
+    @property
+    def free_by_measure(self) -> dict[str, tuple[int | None, int | None]]:
+        """The free CPU and memory by each of ``FREE_MEASURES``."""
+        return {
+            "requests": (self.free_cpu_milli, self.free_memory_bytes),
+            "limits": (self.free_by_limits_cpu_milli, self.free_by_limits_memory_bytes),
+            USAGE: (self.free_by_usage_cpu_milli, self.free_by_usage_memory_bytes),
+        }
+
+
+FREE_ON_NODES = TableSchema.of(FreeCapacityRow, "nodes", given_by=GIVEN_BY)
+
+
+class DomainCapacityRow(Row, frozen=True):
+    """Free capacity and new pods, grouped by a node label."""
+
+    label: Annotated[str, "Key of the label"]
+    value: Annotated[str, "Value of the label", "Value"]
+    nodes: Annotated[int, "Nodes with that value", "Nodes"]
+    pods: Annotated[int, "Pods of the copies that are placed there", "New pods that fit"]
+    free_cpu_milli: Annotated[int, "Unrequested CPU of the nodes that the copies may use", "Free CPU"]
+    free_memory_bytes: Annotated[int, "Unrequested memory of the nodes that the copies may use", "Free memory"]
+
+
+DOMAINS = TableSchema.of(DomainCapacityRow, "domains", given_by=GIVEN_BY)
 DOMAIN_LABELS = ("topology.kubernetes.io/zone", "topology.kubernetes.io/region")
 
 
@@ -207,17 +193,17 @@ class Headroom(CommandResult):
 
     name: str
     state: ClusterState = field(repr=False, compare=False)  # in which the copies are counted
-    fits: Table
-    main_rows: tuple[Row, ...] = field(repr=False)  # the typed rows of ``fits`` except N-2, which no verdict needs
-    nodes: Table
-    domains: Table
-    shapes: Table
-    totals_by_pool: Table = field(default_factory=lambda: POOLS.table(()))
-    autoscalers: Table = field(default_factory=lambda: AUTOSCALERS.table(()))
-    requests: Table = field(default_factory=lambda: REQUESTS_AND_USAGE.table(()))
-    pending_pods: Table = field(default_factory=lambda: PENDING_PODS.table(()))
+    fits: Table[HeadroomRow]
+    main_rows: tuple[HeadroomRow, ...] = field(repr=False)  # the rows of ``fits`` except N-2, which no verdict needs
+    nodes: Table[FreeCapacityRow]
+    domains: Table[DomainCapacityRow]
+    shapes: Table[ExtraNodeRow]
+    totals_by_pool: Table[PoolTotalsRow] = field(default_factory=lambda: POOLS.build(()))
+    autoscalers: Table[PeakHpaRow] = field(default_factory=lambda: AUTOSCALERS.build(()))
+    requests: Table[UsageAdviceRow] = field(default_factory=lambda: REQUESTS_AND_USAGE.build(()))
+    pending_pods: Table[PendingWorkloadRow] = field(default_factory=lambda: PENDING_PODS.build(()))
     fixes: Table = field(default_factory=lambda: FIXES.table(()), repr=False, compare=False)
-    devices: Table | None = None  # None if no node has GPUs or other devices
+    devices: Table[DeviceRow] | None = None  # None if no node has GPUs or other devices
     beginning: InputSummary | None = None
     case: Case | None = field(default=None, repr=False, compare=False)  # to which the fixes apply
     is_as_given: bool = field(default=True, repr=False)  # False if ``state`` has grown, settled or rescheduled pods
@@ -228,7 +214,7 @@ class Headroom(CommandResult):
     at_pool_limits: PoolHeadroom | None = None
     load: LoadLimits | None = None
     load_coverage: float = 0.0
-    tight_quotas: Table | None = None
+    tight_quotas: Table[TightQuotaRow] | None = None
     is_default_pod: bool = False
     pod_size: str = ""  # of the default pod, such as "1 CPU and 1Gi"
     is_limited_by_disk: bool = False  # Otherwise the count by volumes is that of free pod slots, or the like.
@@ -266,16 +252,16 @@ class Headroom(CommandResult):
         return self.capacity.totals if self.capacity else TOTALS.table(())
 
     @property
-    def storage_requests(self) -> Table:
-        return self.capacity.storage_requests if self.capacity else STORAGE_REQUESTS.table(())
+    def storage_requests(self) -> Table[StorageRequestRow]:
+        return self.capacity.storage_requests if self.capacity else STORAGE_REQUESTS.build(())
 
     @property
-    def storage_by_class(self) -> Table:
-        return self.capacity.storage_by_class if self.capacity else STORAGE_BY_CLASS.table(())
+    def storage_by_class(self) -> Table[StorageClassRow]:
+        return self.capacity.storage_by_class if self.capacity else STORAGE_BY_CLASS.build(())
 
     @property
-    def storage_supply(self) -> Table:
-        return self.capacity.storage_supply if self.capacity else STORAGE_SUPPLY.table(())
+    def storage_supply(self) -> Table[SupplyRow]:
+        return self.capacity.storage_supply if self.capacity else STORAGE_SUPPLY.build(())
 
     @property
     def harm(self) -> Verdict:
@@ -339,7 +325,7 @@ class Headroom(CommandResult):
         """
         if self.load is None or not self.is_about_load or self.load.stops_all_requests:
             return None
-        pending, limits = set(self.pending_pods.columns["workload"]), []
+        pending, limits = {row.workload for row in self.pending_pods.records()}, []
         for situation, limit in self.load.limits.items():
             lacks_nodes = all(e.bottleneck is Bottleneck.NODES and str(e.workload) in pending for e in limit.overloaded)
             if not lacks_nodes and (situation == NOW or limit.factor < 1):
@@ -396,8 +382,8 @@ class Headroom(CommandResult):
     @property
     def capped_hpas(self) -> list[str]:
         """The HPAs in ``namespace`` for which fewer than maxReplicas fit."""
-        hpas = (hpa for hpa in self.autoscalers.rows() if is_in_namespace(hpa["autoscaler"], self.namespace))
-        return [hpa["autoscaler"] for hpa in hpas if hpa["fit"] < hpa["max_replicas"]]
+        hpas = (hpa for hpa in self.autoscalers.records() if is_in_namespace(hpa.autoscaler, self.namespace))
+        return [hpa.autoscaler for hpa in hpas if hpa.fit < hpa.max_replicas]
 
     def _capacity_verdict(self) -> Verdict:
         fits, by_usage, is_by_usage = self.main_fits, self.fits_by(USAGE), self.p95 is not None
@@ -422,10 +408,10 @@ def build_fits_table(
     at_pool_limits: PoolHeadroom | None,
     *,
     has_p95: bool,
-) -> Table:
+) -> Table[HeadroomRow]:
     """Build the ``headroom`` table from the *worst* result for each (measure, situation)."""
     by_situation = {cases.name: cases for cases in failures}
-    rows: list[dict[str, Any]] = []
+    rows: list[HeadroomRow] = []
     for situation in ("now", "peak", *by_situation):
         measures = list(MEASURES)
         if (QUOTA, situation) in worst:
@@ -435,94 +421,103 @@ def build_fits_table(
         if (PREEMPTION, situation) in worst:
             measures.append(PREEMPTION)
         for measure in measures:
-            row = _fits_row(state, worst.get((measure, situation)))
+            row = _fits_row(state, measure, situation, worst.get((measure, situation)))
             if situation in by_situation:
-                row |= _failure_cells(state, row, by_situation[situation])
+                row = _with_failures(state, row, by_situation[situation])
                 if measure == "requests" and (bounds := by_situation[situation].bounded):
-                    row |= {"losses_bounded": len(bounds), "bound_fits": min(row["fits"], *bounds.values())}
+                    bound_fits = min(row.fits or 0, *bounds.values())
+                    row = structs.replace(row, losses_bounded=len(bounds), bound_fits=bound_fits)
             if measure in (USAGE, P95) and (measure, "now") not in worst:
-                row |= {"fits": None, "worst_loss": "", "binds": "", "pending": rows[-1]["pending"]}
-            rows.append({"counting": measure, "situation": situation, **row})
+                row = structs.replace(row, fits=None, worst_loss="", binds="", pending=rows[-1].pending)
+            rows.append(row)
     if at_pool_limits:
-        rows.append({**rows[0], "situation": POOL_LIMITS, **_pool_limit_cells(at_pool_limits)})
-    return FITS.table(rows)
+        rows.append(_pool_limit_row(rows[0], at_pool_limits))
+    return FITS.build(rows)
 
 
-def _pool_limit_cells(result: PoolHeadroom) -> dict[str, Any]:
-    """Return the cells of the ``FITS`` row at the pools' limits that differ from those of the current cluster."""
+def _pool_limit_row(now: HeadroomRow, result: PoolHeadroom) -> HeadroomRow:
+    """Derive the ``FITS`` row at the pools' limits from the row for the cluster as it is *now*."""
     quota = result.denial.exceeded_quota if result.denial else ""
-    binds: object = {Bound.UNLIMITED: "no pool limit", Bound.SEARCH_LIMIT: SEARCH_LIMIT}.get(result.bound, "")
+    binds: Reason | str = {Bound.UNLIMITED: "no pool limit", Bound.SEARCH_LIMIT: SEARCH_LIMIT}.get(result.bound, "")
     if result.denial:
         binds = explain_denial(result.denial)
     elif result.refusal:
         binds = refusal_reason(result.refusal)
-    return {
-        "fits": None if result.bound is Bound.UNKNOWN else result.fits,
-        "limited": result.bound in (Bound.SEARCH_LIMIT, Bound.UNLIMITED),
-        "binds": binds,
-        "quota": quota,
-        "quota_resources": ", ".join(result.denial.resources) if result.denial and quota else "",
-    }
+    return structs.replace(
+        now,
+        situation=POOL_LIMITS,
+        fits=None if result.bound is Bound.UNKNOWN else result.fits,
+        limited=result.bound in (Bound.SEARCH_LIMIT, Bound.UNLIMITED),
+        binds=binds,
+        quota=quota,
+        quota_resources=", ".join(result.denial.resources) if result.denial and quota else "",
+    )
 
 
-def _fits_row(state: ClusterState, outcome: WorstCase | None) -> dict[str, Any]:
-    """Build the cells of a ``FITS`` row, assuming that scheduling works. *outcome* is None if nothing was computed."""
+def _fits_row(state: ClusterState, measure: str, situation: str, outcome: WorstCase | None) -> HeadroomRow:
+    """Build a ``FITS`` row, assuming that scheduling works. *outcome* is None if nothing was computed."""
     worst = outcome or WorstCase()
     denial = worst.capacity.denial
     quota = denial.exceeded_quota if denial else ""
     are_all_equal = worst.checked > 1 and worst.capacity.fits == worst.max_fits
-    row = {
-        "fits": worst.capacity.fits if outcome else None,
-        "limited": worst.capacity.limited,
-        "worst_loss": "any" if are_all_equal else _join_node_names(state, worst.failed_nodes),
-        "pending": worst.pending,
-        "binds": worst.capacity.limited_by,
-        "quota": quota,
-        "quota_resources": ", ".join(denial.resources) if denial and quota else "",
-        "losses_asked": 1,
-        "losses": 1,
-        "losses_of_control_plane": 0,
-        "other_fits": None,
-        "other_worst_loss": "",
-        "other_binds": "",
-        "losses_of_webhooks": 0,
-        "losses_bounded": 0,
-        "bound_fits": None,
-    }
-    return row | {"fits": None, "worst_loss": "", "binds": ""} if worst.is_unknown else row
+    row = HeadroomRow(
+        counting=measure,
+        situation=situation,
+        fits=worst.capacity.fits if outcome else None,
+        limited=worst.capacity.limited,
+        worst_loss="any" if are_all_equal else _join_node_names(state, worst.failed_nodes),
+        pending=worst.pending,
+        binds=worst.capacity.limited_by,
+        quota=quota,
+        quota_resources=", ".join(denial.resources) if denial and quota else "",
+        losses_asked=1,
+        losses=1,
+        losses_of_control_plane=0,
+        other_fits=None,
+        other_worst_loss="",
+        other_binds="",
+        losses_of_webhooks=0,
+        losses_bounded=0,
+        bound_fits=None,
+    )
+    return structs.replace(row, fits=None, worst_loss="", binds="") if worst.is_unknown else row
 
 
-def _failure_cells(state: ClusterState, row: Mapping[str, Any], failures: FailureCases) -> dict[str, Any]:
-    """Return the cells to add to the N-1 or N-2 *row* for its *failures*.
+def _with_failures(state: ClusterState, row: HeadroomRow, failures: FailureCases) -> HeadroomRow:
+    """Return the N-1 or N-2 *row* with the outcome of its *failures*.
 
     If one of them takes down the control plane or a webhook, no copy fits and the row's result moves to ``other_…``.
     """
-    counts = {
-        "losses_asked": len(failures.schedulable) + len(failures.control_plane_down) + len(failures.webhook_down),
-        "losses": math.comb(int(np.count_nonzero(state.node_exists)), failures.size),
-        "losses_of_control_plane": len(failures.control_plane_down),
-        "losses_of_webhooks": len(failures.webhook_down),
-    }
+    row = structs.replace(
+        row,
+        losses_asked=len(failures.schedulable) + len(failures.control_plane_down) + len(failures.webhook_down),
+        losses=math.comb(int(np.count_nonzero(state.node_exists)), failures.size),
+        losses_of_control_plane=len(failures.control_plane_down),
+        losses_of_webhooks=len(failures.webhook_down),
+    )
     if not failures.why:
-        return counts
-    return counts | {
-        "fits": 0,
-        "limited": False,
-        "worst_loss": _join_node_names(state, (failures.control_plane_down or failures.webhook_down)[0]),
-        "binds": failures.why,
-        "quota": "",
-        "quota_resources": "",
-        "other_fits": row["fits"],
-        "other_worst_loss": row["worst_loss"],
-        "other_binds": f"quota {row['quota']}: {row['quota_resources']}" if row["quota"] else row["binds"],
-    }
+        return row
+    return structs.replace(
+        row,
+        fits=0,
+        limited=False,
+        worst_loss=_join_node_names(state, (failures.control_plane_down or failures.webhook_down)[0]),
+        binds=failures.why,
+        quota="",
+        quota_resources="",
+        other_fits=row.fits,
+        other_worst_loss=row.worst_loss,
+        other_binds=f"quota {row.quota}: {row.quota_resources}" if row.quota else row.binds,
+    )
 
 
 def _join_node_names(state: ClusterState, nodes: tuple[int, ...]) -> str:
     return ", ".join(state.nodes[node].name for node in nodes)
 
 
-def build_node_table(state: ClusterState, measures: Sequence[ResourceMeasure], now: Capacity, model: Model) -> Table:
+def build_node_table(
+    state: ClusterState, measures: Sequence[ResourceMeasure], now: Capacity, model: Model
+) -> Table[FreeCapacityRow]:
     """Build the table of free capacity per node by each measure, in millicores and bytes.
 
     Capacity by usage is None for a node on which no pod has known usage. *now* is the current capacity by requests.
@@ -533,22 +528,35 @@ def build_node_table(state: ClusterState, measures: Sequence[ResourceMeasure], n
     )
     free_amounts = {measure.name: compute_free_resources(state, measure) for measure in measures}
     has_size, rows = has_disk_size(state), []
+
+    def get_free(measure: str, node: int, resource: int) -> int | None:
+        is_known = measure in free_amounts and not (measure == USAGE and node in unknown)
+        return int(free_amounts[measure][node, resource]) if is_known else None
+
     for node in np.flatnonzero(state.node_exists).tolist():
-        row: dict[str, Any] = {"node": state.nodes[node].name}
-        for name, prefix in FREE_PREFIXES.items():
-            is_known = name in free_amounts and not (name == USAGE and node in unknown)
-            row[f"{prefix}_cpu_milli"] = int(free_amounts[name][node, CPU]) if is_known else None
-            row[f"{prefix}_memory_bytes"] = int(free_amounts[name][node, MEMORY]) if is_known else None
-        row["free_disk_bytes"] = int(free_amounts[VOLUMES][node, STORAGE]) if has_size[node] else None
-        row["free_pods"] = int(free_amounts["requests"][node, PODS])
-        row["takes"] = int(now.by_node[node])
-        row["binds"] = "; ".join(map(str, now.violations_on(node)))
-        row["allocatable_cpu_milli"], row["allocatable_memory_bytes"] = state.allocatable[node, [CPU, MEMORY]].tolist()
-        rows.append(row)
-    return FREE_ON_NODES.table(rows)
+        rows.append(
+            FreeCapacityRow(
+                node=state.nodes[node].name,
+                free_cpu_milli=get_free("requests", node, CPU),
+                free_memory_bytes=get_free("requests", node, MEMORY),
+                free_by_limits_cpu_milli=get_free("limits", node, CPU),
+                free_by_limits_memory_bytes=get_free("limits", node, MEMORY),
+                free_by_usage_cpu_milli=get_free(USAGE, node, CPU),
+                free_by_usage_memory_bytes=get_free(USAGE, node, MEMORY),
+                free_disk_bytes=int(free_amounts[VOLUMES][node, STORAGE]) if has_size[node] else None,
+                free_pods=int(free_amounts["requests"][node, PODS]),
+                takes=int(now.by_node[node]),
+                binds="; ".join(map(str, now.violations_on(node))),
+                allocatable_cpu_milli=state.allocatable.item(node, CPU),
+                allocatable_memory_bytes=state.allocatable.item(node, MEMORY),
+            )
+        )
+    return FREE_ON_NODES.build(rows)
 
 
-def build_domain_table(state: ClusterState, now: Capacity, label: str, candidates: Sequence[int]) -> Table:
+def build_domain_table(
+    state: ClusterState, now: Capacity, label: str, candidates: Sequence[int]
+) -> Table[DomainCapacityRow]:
     """Build the table of free capacity and new pods per value of the node *label* (by default the zone or region).
 
     Only the *candidates* nodes, which the copies may use, have free capacity.
@@ -563,13 +571,13 @@ def build_domain_table(state: ClusterState, now: Capacity, label: str, candidate
         inside = np.array([node.labels.get(label) == value for node in state.nodes], bool) & state.node_exists
         free_in_domain = free_amounts[inside].sum(axis=0)
         rows.append(
-            {
-                "label": label,
-                "value": value,
-                "nodes": int(inside.sum()),
-                "pods": int(now.by_node[inside].sum()),
-                "free_cpu_milli": int(free_in_domain[CPU]),
-                "free_memory_bytes": int(free_in_domain[MEMORY]),
-            }
+            DomainCapacityRow(
+                label=label,
+                value=value,
+                nodes=int(inside.sum()),
+                pods=int(now.by_node[inside].sum()),
+                free_cpu_milli=int(free_in_domain[CPU]),
+                free_memory_bytes=int(free_in_domain[MEMORY]),
+            )
         )
-    return DOMAINS.table(rows)
+    return DOMAINS.build(rows)

@@ -6,12 +6,13 @@ from collections.abc import Sequence
 from dataclasses import replace
 from fractions import Fraction
 from itertools import zip_longest
+from typing import Annotated
 
 from gxsim.analysis.buying.copies import choose_copied_nodes
 from gxsim.analysis.buying.offers import rank_existing_shapes
 from gxsim.analysis.buying.trial_nodes import with_node
 from gxsim.analysis.capacity.copies.free_capacity import MAX_COPIES, Capacity, SearchOptions, count_capacity
-from gxsim.analysis.placement.cost import COST, summarise_cost
+from gxsim.analysis.placement.cost import Currency, MonthlyCost, summarise_cost
 from gxsim.analysis.placement.increments import Increment, Tenant
 from gxsim.analysis.placement.resource_measures import REQUESTS, RequestRewriter
 from gxsim.analysis.placement.unschedulable import limiting_reason
@@ -26,7 +27,7 @@ from gxsim.loader.nodes.machine_types import machine_type_of
 from gxsim.loader.nodes.node_shape import MIN_CPU_MILLI, MIN_MEMORY_BYTES, SOURCE, build_nodes
 from gxsim.loader.nodes.typed_nodes import ExistingNode
 from gxsim.loader.operators.instance_managers import build_instance_managers
-from gxsim.model.base.table import Column, Table, TableSchema
+from gxsim.model.base.table import Row, Table, TableSchema
 from gxsim.model.k8s.node import HOSTNAME, HUGE_PAGES, Node, is_extended, labels_for_clone
 from gxsim.simulation.reasons import Reason
 from gxsim.simulation.results.nodes import has_disk_size
@@ -35,36 +36,31 @@ from gxsim.util.units import format_quantity
 MAX_SHAPES = 3
 MAX_EXTRA_NODES = 10  # tried in order to fit one more copy
 SMALLEST = "smallest for one more copy"
-SHAPES = TableSchema(
-    "shapes",
-    "Additional copies that fit with one more node of each shape; the first row is the smallest that fits a copy",
-    (
-        Column("like", str, "Node or shape that the new node is modelled on", "One more node like"),
-        Column("cpu_milli", int, "Allocatable CPU", "CPU"),
-        Column("memory_bytes", int, "Allocatable memory", "Memory"),
-        Column("disk_bytes", int, "Allocatable ephemeral storage; empty: unknown", "Disk"),
-        Column("pods", int, "Pod slots"),
-        Column(
-            "extended",
-            str,
-            "Extended resources and huge pages, in the syntax of --add-node",
-            "Other",
-        ),
-        Column("more", int, "Additional copies that fit, after Pending pods are placed", "Extra that then fit"),
-        Column("machine_type", str, "Its machine type; empty: it has none", "Machine type"),
-        COST["cost_per_month"],
-        COST["currency"],
-        Column(
-            "nodes_for_one",
-            int,
-            f"Such nodes needed for one more copy; empty: over {MAX_EXTRA_NODES}, or over one and not searched",
-            "Nodes needed for one more",
-        ),
-        Column("blocked", str, f"Workload of the copy that does not fit even with {MAX_EXTRA_NODES} such nodes"),
-        Column("blocked_by", str, "Why the last of these nodes rejects it"),
-    ),
-    given_by=("gxsim headroom",),
-)
+
+
+class ExtraNodeRow(Row, frozen=True):
+    """Additional copies that fit with one more node of each shape; the first row is the smallest that fits a copy."""
+
+    like: Annotated[str, "Node or shape that the new node is modelled on", "One more node like"]
+    cpu_milli: Annotated[int, "Allocatable CPU", "CPU"]
+    memory_bytes: Annotated[int, "Allocatable memory", "Memory"]
+    disk_bytes: Annotated[int | None, "Allocatable ephemeral storage; empty: unknown", "Disk"]
+    pods: Annotated[int, "Pod slots"]
+    extended: Annotated[str, "Extended resources and huge pages, in the syntax of --add-node", "Other"]
+    more: Annotated[int, "Additional copies that fit, after Pending pods are placed", "Extra that then fit"]
+    machine_type: Annotated[str, "Its machine type; empty: it has none", "Machine type"]
+    cost_per_month: MonthlyCost
+    currency: Currency
+    nodes_for_one: Annotated[
+        int | None,
+        f"Such nodes needed for one more copy; empty: over {MAX_EXTRA_NODES}, or over one and not searched",
+        "Nodes needed for one more",
+    ]
+    blocked: Annotated[str, f"Workload of the copy that does not fit even with {MAX_EXTRA_NODES} such nodes"]
+    blocked_by: Annotated[Reason | str, "Why the last of these nodes rejects it"]
+
+
+SHAPES = TableSchema.of(ExtraNodeRow, "shapes", given_by=("gxsim headroom",))
 
 
 CandidateNode = tuple[str, Node]  # the name of the node or shape that it is modelled on, and the node to add
@@ -98,7 +94,7 @@ def shape_table(
     now: Capacity,
     search: SearchOptions,
     offers: Sequence[CandidateNode] = (),
-) -> Table:
+) -> Table[ExtraNodeRow]:
     """Build the ``shapes`` table: the smallest node that fits one more copy, the most common shapes, and *offers*.
 
     ``more`` is the gain over the current capacity *now*, after the new node has taken its DaemonSet pods and any
@@ -110,7 +106,7 @@ def shape_table(
             now := count_capacity(state, increment, REQUESTS, replace(search, max_copies=MAX_COPIES, by_node=False))
         ).limited
     ):
-        return SHAPES.table(())
+        return SHAPES.build(())
     candidates = [*_build_smallest_node(state, increment), *_clone_common_nodes(state), *offers]
     rows = []
     for like, node in dict(candidates).items():
@@ -124,23 +120,23 @@ def shape_table(
         if should_search and not more:
             needed, final_capacity = _count_nodes_for_one_copy(larger, increment, (like, node), now, search)
         rows.append(
-            {
-                "like": like,
-                "cpu_milli": int(amounts[CPU]),
-                "memory_bytes": int(amounts[MEMORY]),
-                "disk_bytes": int(amounts[STORAGE]) if like == SMALLEST or has_disk_size(larger)[-1] else None,
-                "pods": int(amounts[PODS]),
-                "extended": _format_extended_resources(larger),
-                "more": more,
-                "nodes_for_one": needed,
-                "blocked": final_capacity.workload if final_capacity else "",
-                "blocked_by": _explain_newest_node(final_capacity) if final_capacity else "",
-                "machine_type": machine_type_of(node.labels),
-                "cost_per_month": cost["cost_per_month"],
-                "currency": cost["currency"],
-            }
+            ExtraNodeRow(
+                like=like,
+                cpu_milli=int(amounts[CPU]),
+                memory_bytes=int(amounts[MEMORY]),
+                disk_bytes=int(amounts[STORAGE]) if like == SMALLEST or has_disk_size(larger)[-1] else None,
+                pods=int(amounts[PODS]),
+                extended=_format_extended_resources(larger),
+                more=more,
+                nodes_for_one=needed,
+                blocked=final_capacity.workload if final_capacity else "",
+                blocked_by=_explain_newest_node(final_capacity) if final_capacity else "",
+                machine_type=machine_type_of(node.labels),
+                cost_per_month=cost.cost_per_month,
+                currency=cost.currency,
+            )
         )
-    return SHAPES.table(rows)
+    return SHAPES.build(rows)
 
 
 def _count_nodes_for_one_copy(

@@ -5,7 +5,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from itertools import product
 from math import inf
-from typing import Any
+from typing import Annotated
 
 import numpy as np
 
@@ -18,7 +18,7 @@ from gxsim.analysis.gaps.gaps import workload_refs
 from gxsim.analysis.inputs.case import Input, Scheduler
 from gxsim.analysis.inputs.gap_needs import list_gap_needs
 from gxsim.analysis.inputs.input_summary import InputSummary
-from gxsim.analysis.placement.cost import COST
+from gxsim.analysis.placement.cost import Currency, MonthlyCost
 from gxsim.analysis.placement.movable import MovablePods, find_movable_pods
 from gxsim.analysis.placement.place import Placed, place
 from gxsim.analysis.runs.failures import BEGIN_S
@@ -29,7 +29,7 @@ from gxsim.commands.capacity.optimise.fixes import advise_on_moves
 from gxsim.commands.capacity.optimise.mover import MovePlan
 from gxsim.commands.capacity.optimise.optimum import Optimum
 from gxsim.commands.capacity.optimise.safe_optimum import find_safe_optimum
-from gxsim.commands.capacity.optimise.simulate_moves import MoveSimulation, simulate_plan
+from gxsim.commands.capacity.optimise.simulate_moves import DisruptionRow, MoveSimulation, simulate_plan
 from gxsim.errors import Argument, ScenarioError
 from gxsim.kube.node_pools.group_scale_down import has_local_volume
 from gxsim.kube.state import CPU, MEMORY, PENDING, ClusterState, pod_workload_key
@@ -37,87 +37,80 @@ from gxsim.kube.state.usage import Overuse, find_worst_overuse
 from gxsim.loader.files.fields import suggest_name
 from gxsim.loader.nodes.prices import checked_price, monthly_cost
 from gxsim.model.base.notes import ASSUMED, Action, Note
-from gxsim.model.base.table import Column, Table, TableSchema
+from gxsim.model.base.table import Row, Table, TableSchema
 from gxsim.model.k8s.node import HOSTNAME
 from gxsim.simulation.dependencies.single_points import SinglePoints
+from gxsim.simulation.reasons.reason import Reason
 from gxsim.util.gc_tuning import collector_paused
 from gxsim.util.units import listed
 
 MAX_PLANS = 4  # simulated; each pins the workloads whose move failed in an earlier one
 GIVEN_BY = ("gxsim optimise",)
-GOALS_TABLE = TableSchema(
-    "goals",
-    "How far the placement is from the optimum for each goal; lower values are better",
-    (
-        Column(
-            "goal",
-            str,
-            "nodes: those in use; pending: Pending pods; load: percent requested on the fullest node",
-            "Goal",
-        ),
-        Column("now", int, "Value of the current placement", "Now"),
-        Column("reached", int, "Value after the moves", "After the moves"),
-        Column("moves", int, "How many moves these are", "Moves"),
-        Column("fewest_moves", int, "Lower bound on the moves to reach that value", "At least"),
-        Column("best", int, "Best value found if all pods may move at once", "If all pods move"),
-        Column("bound", int, "Lower bound on the value of any placement", "Lower bound"),
-        Column("covers_rules", bool, "Whether the bound covers all affinity, spread and host port rules"),
-    ),
-    given_by=GIVEN_BY,
-)
-PLANNED_MOVES = TableSchema(
-    "planned_moves",
-    "The evictions for the chosen goal, in their order",
-    (
-        Column("step", int, "Its number, from 1", "Step"),
-        Column(
-            "pod", str, "Namespace and name of the pod at the start; in a later step this means its replacement", "Pod"
-        ),
-        Column("workload", str, "Namespace and name of its workload"),
-        Column("from_node", str, "The node that it leaves", "From node"),
-        Column("to_node", str, "The node of its replacement", "To node"),
-        Column("evicted_s", float, "When it is evicted; empty: the move was not simulated", "Evicted"),
-        Column(
-            "without_s",
-            float,
-            "Time until its replacement is Ready; empty: not simulated, or not Ready before",
-            "Time until Ready",
-        ),
-        Column("loses_files", bool, "Whether it leaves an emptyDir or a hostPath behind"),
-    ),
-    given_by=GIVEN_BY,
-)
-NODE_LOADS = TableSchema(
-    "node_loads",
-    "What is requested on each node before and after the moves",
-    (
-        Column("node", str, "Name of the node", "Node"),
-        Column("is_emptied", bool, "Whether it ends up empty and can be removed", "Emptied"),
-        Column("cpu_percent", float, "Share of its CPU that is requested now", "CPU requested"),
-        Column("new_cpu_percent", float, "The same after the moves", "CPU after"),
-        Column("memory_percent", float, "Share of its memory that is requested now", "Memory requested"),
-        Column("new_memory_percent", float, "The same after the moves", "Memory after"),
-        COST["cost_per_month"],
-        COST["currency"],
-    ),
-    given_by=GIVEN_BY,
-)
-STAYING = TableSchema(
-    "staying",
-    "The pods that no plan moves; without those of DaemonSets and static ones",
-    (
-        Column("pod", str, "Namespace and name of the pod", "Pod"),
-        Column("node", str, "Its node; empty: it is Pending", "Node"),
-        Column("why", str, "Why it stays", "Why"),
-    ),
-    given_by=GIVEN_BY,
-)
-BEST_PLACEMENT = TableSchema(
-    "best_placement",
-    "The best placement found for the chosen goal, of the pods that may move; the filters of the scheduler passed each",
-    (Column("pod", str, "Namespace and name of the pod", "Pod"), Column("node", str, "Its node; empty: none", "Node")),
-    given_by=GIVEN_BY,
-)
+
+
+class GoalRow(Row, frozen=True):
+    """How far the placement is from the optimum for each goal; lower values are better."""
+
+    goal: Annotated[
+        str, "nodes: those in use; pending: Pending pods; load: percent requested on the fullest node", "Goal"
+    ]
+    now: Annotated[int, "Value of the current placement", "Now"]
+    reached: Annotated[int, "Value after the moves", "After the moves"]
+    moves: Annotated[int, "How many moves these are", "Moves"]
+    fewest_moves: Annotated[int, "Lower bound on the moves to reach that value", "At least"]
+    best: Annotated[int, "Best value found if all pods may move at once", "If all pods move"]
+    bound: Annotated[int, "Lower bound on the value of any placement", "Lower bound"]
+    covers_rules: Annotated[bool, "Whether the bound covers all affinity, spread and host port rules"]
+
+
+GOALS_TABLE = TableSchema.of(GoalRow, "goals", given_by=GIVEN_BY)
+
+
+class PlannedMoveRow(Row, frozen=True):
+    """The evictions for the chosen goal, in their order."""
+
+    step: Annotated[int, "Its number, from 1", "Step"]
+    pod: Annotated[str, "Namespace and name of the pod at the start; in a later step this means its replacement", "Pod"]
+    workload: Annotated[str, "Namespace and name of its workload"]
+    from_node: Annotated[str, "The node that it leaves", "From node"]
+    to_node: Annotated[str, "The node of its replacement", "To node"]
+    evicted_s: Annotated[float | None, "When it is evicted; empty: the move was not simulated", "Evicted"]
+    without_s: Annotated[
+        float | None,
+        "Time until its replacement is Ready; empty: not simulated, or not Ready before",
+        "Time until Ready",
+    ]
+    loses_files: Annotated[bool, "Whether it leaves an emptyDir or a hostPath behind"]
+
+
+PLANNED_MOVES = TableSchema.of(PlannedMoveRow, "planned_moves", given_by=GIVEN_BY)
+
+
+class NodeLoadRow(Row, frozen=True):
+    """What is requested on each node before and after the moves."""
+
+    node: Annotated[str, "Name of the node", "Node"]
+    is_emptied: Annotated[bool, "Whether it ends up empty and can be removed", "Emptied"]
+    cpu_percent: Annotated[float, "Share of its CPU that is requested now", "CPU requested"]
+    new_cpu_percent: Annotated[float, "The same after the moves", "CPU after"]
+    memory_percent: Annotated[float, "Share of its memory that is requested now", "Memory requested"]
+    new_memory_percent: Annotated[float, "The same after the moves", "Memory after"]
+    cost_per_month: MonthlyCost
+    currency: Currency
+
+
+NODE_LOADS = TableSchema.of(NodeLoadRow, "node_loads", given_by=GIVEN_BY)
+
+
+class StayingPodRow(Row, frozen=True):
+    """The pods that no plan moves; without those of DaemonSets and static ones."""
+
+    pod: Annotated[str, "Namespace and name of the pod", "Pod"]
+    node: Annotated[str, "Its node; empty: it is Pending", "Node"]
+    why: Annotated[Reason, "Why it stays", "Why"]
+
+
+STAYING = TableSchema.of(StayingPodRow, "staying", given_by=GIVEN_BY)
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -143,12 +136,11 @@ class Optimised(CommandResult):
         Whether a better placement was given up, because a node failure would then leave more pods Pending.
     """
 
-    goals: Table
-    planned_moves: Table
-    disrupted: Table
-    node_loads: Table
-    staying: Table
-    best_placement: Table
+    goals: Table[GoalRow]
+    planned_moves: Table[PlannedMoveRow]
+    disrupted: Table[DisruptionRow]
+    node_loads: Table[NodeLoadRow]
+    staying: Table[StayingPodRow]
     beginning: InputSummary
     goal: str
     are_steered: bool = False
@@ -169,7 +161,7 @@ class Optimised(CommandResult):
 
     @property
     def tables(self) -> Mapping[str, Table]:
-        moves = (self.goals, self.planned_moves, self.disrupted, self.node_loads, self.staying, self.best_placement)
+        moves = (self.goals, self.planned_moves, self.disrupted, self.node_loads, self.staying)
         return tables_by_name(*moves, self.fixes)
 
     @property
@@ -178,19 +170,19 @@ class Optimised(CommandResult):
         needs = list_gap_needs(self.beginning)
         if self.withholds_moves or not len(self.planned_moves):
             return tabulate_fixes(needs)
-        emptied = [node["node"] for node in self.node_loads.rows() if node["is_emptied"] and self.goal == NODES]
+        emptied = [node.node for node in self.node_loads.records() if node.is_emptied and self.goal == NODES]
         return tabulate_fixes([*advise_on_moves(emptied, are_steered=self.are_steered), *needs])
 
     @property
     def harm(self) -> Verdict:
         """DEGRADED if pods stay Pending, and WARNING if the moves cause downtime or lose data or redundancy."""
-        pending = next(goal for goal in self.goals.rows() if goal["goal"] == PENDING_PODS)
-        has_downtime = not all(self.disrupted.columns["fewest_ready"])
-        loses_files = any(self.planned_moves.columns["loses_files"])
+        pending = next(goal for goal in self.goals.records() if goal.goal == PENDING_PODS)
+        has_downtime = not all(entry.fewest_ready for entry in self.disrupted.records())
+        loses_files = any(move.loses_files for move in self.planned_moves.records())
         has_downtime |= bool(self.patches and self.patches.gaps_s)
         has_drawbacks = bool(self.failure or self.worst_loss or self.together or self.overuse)
         return derive_verdict(
-            is_degraded=pending["reached" if self.goal == PENDING_PODS else "now"] > 0,
+            is_degraded=(pending.reached if self.goal == PENDING_PODS else pending.now) > 0,
             has_warnings=has_downtime or loses_files or has_drawbacks,
         )
 
@@ -270,8 +262,7 @@ def optimise(
     if answer.withholds_moves:
         no_moves = plan._replace(moves=[], places=pods.layout.places, metric=optima[chosen].now, is_steered=False)
         optima[chosen] = optima[chosen]._replace(plan=no_moves)
-        answer = _build_result(placed, pods, optima, chosen, MoveSimulation())
-        return replace(answer, best_placement=BEST_PLACEMENT.table(()))
+        return _build_result(placed, pods, optima, chosen, MoveSimulation())
     answer = replace(answer, keeps_failure_capacity=safe[chosen].keeps_failure_capacity)
     if plan.moves and (chosen == PENDING_PODS or run.failure):  # ``find_safe_optimum`` has checked the others
         failures = capacity.list_worse_failures(pods.layout, optima[chosen].plan.places, chosen)
@@ -325,16 +316,16 @@ def _build_result(
 ) -> Optimised:
     """Build the result from the *optima* of all goals and the simulated moves for *goal*."""
     state, layout, plan = placed.state, pods.layout, optima[goal].plan
-    best = sorted(zip(map(state.pod_key, pods.rows), optima[goal].places.tolist(), strict=True))
     staying = sorted((state.pod_key(pod), int(state.pod_node[pod]), why) for pod, why in pods.staying.items())
     rules = (rule for group in layout.problem.groups for rule in group.template.topology_spread_constraints)
     return Optimised(
-        goals=GOALS_TABLE.table(map(_goal_row, optima.values())),
-        planned_moves=PLANNED_MOVES.table(_move_rows(state, pods.rows, plan, run)),
+        goals=GOALS_TABLE.build(map(_goal_row, optima.values())),
+        planned_moves=PLANNED_MOVES.build(_move_rows(state, pods.rows, plan, run)),
         disrupted=run.disrupted,
-        node_loads=NODE_LOADS.table(_node_rows(layout, plan.places)),
-        staying=STAYING.table({"pod": pod, "node": state.node_name(node), "why": why} for pod, node, why in staying),
-        best_placement=BEST_PLACEMENT.table({"pod": pod, "node": state.node_name(node)} for pod, node in best),
+        node_loads=NODE_LOADS.build(_node_rows(layout, plan.places)),
+        staying=STAYING.build(
+            StayingPodRow(pod=pod, node=state.node_name(node), why=why) for pod, node, why in staying
+        ),
         beginning=_summarise_moves(placed, [pods.rows[move.pod] for move in plan.moves]),
         goal=goal,
         are_steered=plan.is_steered,
@@ -381,40 +372,40 @@ def _notes_on_requests(state: ClusterState, pods: Sequence[int]) -> Iterator[Not
         yield Note(category=ASSUMED, subject=f"requests of {listed(names, 3)}", reason=reason, first=True)
 
 
-def _goal_row(result: Optimum) -> dict[str, Any]:
+def _goal_row(result: Optimum) -> GoalRow:
     plan = result.plan
-    return {
-        "goal": result.goal,
-        "now": result.now,
-        "reached": plan.metric,
-        "moves": len(plan.moves),
-        "fewest_moves": min(result.fewest_moves, len(plan.moves)),
-        "best": result.best,
-        "bound": result.bound,
-        "covers_rules": result.is_exact,
-    }
+    return GoalRow(
+        goal=result.goal,
+        now=result.now,
+        reached=plan.metric,
+        moves=len(plan.moves),
+        fewest_moves=min(result.fewest_moves, len(plan.moves)),
+        best=result.best,
+        bound=result.bound,
+        covers_rules=result.is_exact,
+    )
 
 
 def _move_rows(
     state: ClusterState, rows: Sequence[int], plan: MovePlan, run: MoveSimulation
-) -> Iterator[dict[str, Any]]:
+) -> Iterator[PlannedMoveRow]:
     """Yield a ``PLANNED_MOVES`` row for each move. *rows* maps the layout's pods to their indices in *state*."""
     for number, move in enumerate(plan.moves):
         pod, turn = rows[move.pod], run.turns[number] if number < len(run.turns) else None
         evicted_s, ready_s = (turn.evicted_s, turn.ready_s) if turn else (None, None)
-        yield {
-            "step": number + 1,
-            "pod": state.pod_key(pod),
-            "workload": pod_workload_key(state, pod),
-            "from_node": state.nodes[move.source].name,
-            "to_node": state.nodes[move.target].name,
-            "evicted_s": None if evicted_s is None else evicted_s - BEGIN_S,
-            "without_s": None if evicted_s is None or ready_s is None else ready_s - evicted_s,
-            "loses_files": has_local_volume(state.template_of(pod)),
-        }
+        yield PlannedMoveRow(
+            step=number + 1,
+            pod=state.pod_key(pod),
+            workload=pod_workload_key(state, pod),
+            from_node=state.nodes[move.source].name,
+            to_node=state.nodes[move.target].name,
+            evicted_s=None if evicted_s is None else evicted_s - BEGIN_S,
+            without_s=None if evicted_s is None or ready_s is None else ready_s - evicted_s,
+            loses_files=has_local_volume(state.template_of(pod)),
+        )
 
 
-def _node_rows(layout: PodLayout, places: Ints) -> Iterator[dict[str, Any]]:
+def _node_rows(layout: PodLayout, places: Ints) -> Iterator[NodeLoadRow]:
     """Yield a ``NODE_LOADS`` row for each node, comparing the current placement with *places*.
 
     *places* gives the new node of each movable pod.
@@ -427,16 +418,16 @@ def _node_rows(layout: PodLayout, places: Ints) -> Iterator[dict[str, Any]]:
     before, after = ((100 * amounts / layout.allocatable).tolist() for amounts in requested)
     for row in np.flatnonzero(state.node_exists).tolist():
         price = checked_price(state.nodes[row])
-        yield {
-            "node": state.nodes[row].name,
-            "is_emptied": bool(emptied[row]),
-            "cpu_percent": before[row][0],
-            "new_cpu_percent": after[row][0],
-            "memory_percent": before[row][1],
-            "new_memory_percent": after[row][1],
-            "cost_per_month": monthly_cost([price]),
-            "currency": price.currency if price else "",
-        }
+        yield NodeLoadRow(
+            node=state.nodes[row].name,
+            is_emptied=bool(emptied[row]),
+            cpu_percent=before[row][0],
+            new_cpu_percent=after[row][0],
+            memory_percent=before[row][1],
+            new_memory_percent=after[row][1],
+            cost_per_month=monthly_cost([price]),
+            currency=price.currency if price else "",
+        )
 
 
 def _find_colocated_workloads(state: ClusterState, nodes: Ints) -> set[str]:

@@ -3,38 +3,36 @@
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace
 from math import inf
-from typing import Any
 
 import msgspec
 
 from gxsim.analysis.base.fix_table import list_finding_fixes
 from gxsim.analysis.fit.packing.layout import LOAD, NODES, PENDING_PODS
-from gxsim.commands.capacity.optimise.optimise import GOALS_TABLE, PLANNED_MOVES, Optimised
+from gxsim.commands.capacity.optimise.optimise import PLANNED_MOVES, GoalRow, Optimised
 from gxsim.loader.nodes.prices import format_money
 from gxsim.model.base.notes import ABOUT_OUTAGES
 from gxsim.model.k8s.node_names import needs_node_noun
 from gxsim.report.capacity.names import join_names, join_nodes, shared_namespace, title_with_namespace
-from gxsim.report.capacity.result_grid import result_grid
 from gxsim.report.common.answer import Answer, Detail, Essential
 from gxsim.report.common.block import Block, Foot, NextStep
 from gxsim.report.common.document import tables_document
 from gxsim.report.common.scheduler_reasons import overuse_sentences
 from gxsim.report.text.formatting import approximate_duration, counted, plural
-from gxsim.report.text.grid import Grid, Heading, headings, row
+from gxsim.report.text.grid import Grid, Heading, keep_constant_columns
+from gxsim.report.text.table_drawing import DrawnColumn, draw_table
 from gxsim.util.sentences import Option, gxsim_command
 
-Row = Mapping[str, Any]
 METRICS = {NODES: "nodes in use", PENDING_PODS: "Pending pods", LOAD: "% requested on the fullest node"}
 
 
 def optimise_answer(result: Optimised) -> Answer:
     """Report the chosen goal with its moves and their side effects."""
-    goals = {goal["goal"]: goal for goal in result.goals.rows()}
+    goals = {goal.goal: goal for goal in result.goals.records()}
     goal, risks = goals[result.goal], list(_risks(result))
     bound = ""
     if result.withholds_moves:
-        bound = f"The pods need at least {counted(goal['bound'], 'node')}, and use {goal['now']}."
-    better_goals = [name for name, other in goals.items() if other["moves"]] if not goal["moves"] else []
+        bound = f"The pods need at least {counted(goal.bound, 'node')}, and use {goal.now}."
+    better_goals = [name for name, other in goals.items() if other.moves] if not goal.moves else []
     answer = Answer(
         verdict=result.verdict,
         headline=bound or _headline(result, goal),
@@ -68,9 +66,9 @@ def patches_text(result: Optimised) -> str:
     return "---\n".join(msgspec.yaml.encode(patch).decode() for patch in patches)
 
 
-def _headline(result: Optimised, goal: Row) -> str:
-    now, reached = goal["now"], goal["reached"]
-    moves = f" with {counted(goal['moves'], 'move')}" if goal["moves"] else ""
+def _headline(result: Optimised, goal: GoalRow) -> str:
+    now, reached = goal.now, goal.reached
+    moves = f" with {counted(goal.moves, 'move')}" if goal.moves else ""
     reservation = " without losing capacity for a node failure" if result.keeps_failure_capacity else ""
     if result.goal == PENDING_PODS:
         return f"{now - reached} of {counted(now, 'Pending pod')} would fit{moves}." if now else "No pod is Pending."
@@ -81,14 +79,15 @@ def _headline(result: Optimised, goal: Row) -> str:
             else f"No moves were found that lower that{reservation}."
         )
         return f"Pods request {now}% of the fullest node. {gain}"
-    emptied = [node for node in result.node_loads.rows() if node["is_emptied"]]
+    emptied = [node for node in result.node_loads.records() if node.is_emptied]
     if not emptied:
         return f"No node can be emptied{reservation}."
     state = f"can be emptied{moves}" if reached < now else f"{plural(len(emptied), 'is', 'are')} already empty"
-    costs, currencies = [node["cost_per_month"] for node in emptied], {node["currency"] for node in emptied}
+    costs = [node.cost_per_month for node in emptied if node.cost_per_month is not None]
+    currencies = {node.currency for node in emptied}
     saving = (
         f", saving {format_money(sum(costs), *currencies)} a month"
-        if None not in costs and len(currencies) == 1
+        if len(costs) == len(emptied) and len(currencies) == 1
         else ""
     )
     return f"{len(emptied)} of {counted(len(result.node_loads), 'node')} {state}{saving}."
@@ -98,21 +97,21 @@ def _format_value(value: int | None, goal: str) -> str:
     return f"{value}{'' if goal == LOAD else ' '}{METRICS[goal]}"
 
 
-def _describe_optimality(result: Optimised, goal: Row) -> Iterator[str]:
+def _describe_optimality(result: Optimised, goal: GoalRow) -> Iterator[str]:
     """Yield how long the moves take, and whether a better placement for *goal* exists."""
-    if goal["moves"]:
+    if goal.moves:
         yield f"The moves take {approximate_duration(result.took_s)}."
-    if goal["reached"] == goal["bound"]:
+    if goal.reached == goal.bound:
         yield "No placement is better."
-    elif goal["best"] < goal["reached"]:
-        yield f"Moving all pods at once could reach {_format_value(goal['best'], result.goal)}."
+    elif goal.best < goal.reached:
+        yield f"Moving all pods at once could reach {_format_value(goal.best, result.goal)}."
 
 
 def _risks(result: Optimised) -> Iterator[str]:
     """Yield a sentence on each drawback of the moves, such as downtime, lost data or less redundancy."""
     if result.failure:
         yield f"The plan stops early: {result.failure}."
-    down = {entry["name"]: entry["without_s"] or inf for entry in result.disrupted.rows() if not entry["fewest_ready"]}
+    down = {entry.name: entry.without_s or inf for entry in result.disrupted.records() if not entry.fewest_ready}
     if down:
         yield _downtime("During the moves", down)
     if failure := result.worst_loss:
@@ -120,7 +119,7 @@ def _risks(result: Optimised) -> Iterator[str]:
         yield f"Afterwards, a failure of {failure.node} leaves {pending}."
     if result.together:
         yield f"Afterwards, all replicas of {join_names(result.together, 50)} share one node."
-    if workloads := sorted({move["workload"] for move in result.planned_moves.rows() if move["loses_files"]}):
+    if workloads := sorted({move.workload for move in result.planned_moves.records() if move.loses_files}):
         yield f"The emptyDir or hostPath data of {join_names(workloads, 55)} stays behind."
     yield from overuse_sentences(result.overuse)
     if result.patches and result.patches.gaps_s:
@@ -140,29 +139,29 @@ def _downtime(when: str, downtimes_s: Mapping[str, float]) -> str:
     return f"{when}, {names} {plural(len(downtimes_s), 'goes', 'go')} down {duration}."
 
 
-def _describe_patches(result: Optimised, goal: Row) -> Iterator[str]:
+def _describe_patches(result: Optimised, goal: GoalRow) -> Iterator[str]:
     """Yield what node affinity patches achieve for *goal* instead of moves, if they were asked for."""
     if (patches := result.patches) is None:
         return
     if patches.patches:
         count = f"{len(patches.patches)} node affinity {plural(len(patches.patches), 'patch', 'patches')}"
-        reached = f"{_format_value(patches.figure, result.goal)} instead of {goal['now']}"
+        reached = f"{_format_value(patches.figure, result.goal)} instead of {goal.now}"
         yield Essential(f"With {count} instead of moves, the result is {reached}.")
     else:
         yield Essential("No patches were found that safely improve the placement.")
 
 
-def _build_block(result: Optimised, goal: Row, risks: Sequence[str]) -> Block:
+def _build_block(result: Optimised, goal: GoalRow, risks: Sequence[str]) -> Block:
     """Build the block on the moves, which has their *risks*."""
     moves = counted(len(result.planned_moves), "move")
     if result.goal == PENDING_PODS:
-        title = f"Pending pods: {goal['now'] - goal['reached']} would fit after {moves}"
+        title = f"Pending pods: {goal.now - goal.reached} would fit after {moves}"
         why = "The free capacity is scattered over the nodes"
     elif result.goal == LOAD:
-        title = f"The fullest node: {goal['now']}% requested"
+        title = f"The fullest node: {goal.now}% requested"
         why = "Other nodes have more free capacity"
     else:
-        emptied = [node["node"] for node in result.node_loads.rows() if node["is_emptied"]]
+        emptied = [node.node for node in result.node_loads.records() if node.is_emptied]
         names = join_nodes(emptied, 50)
         subject = f"{plural(len(emptied), 'Node', 'Nodes')} {names}" if needs_node_noun(emptied[0]) else names
         title = f"{subject}: can be emptied with {moves}"
@@ -187,45 +186,50 @@ def _list_assumptions(result: Optimised) -> Iterator[str]:
 
 
 def _list_gaps(result: Optimised) -> Iterator[str]:
-    simulated = sum(move["evicted_s"] is not None for move in result.planned_moves.rows())
+    simulated = sum(move.evicted_s is not None for move in result.planned_moves.records())
     if simulated < len(result.planned_moves):
         yield f"Only the first {simulated} moves were simulated, so later ones may cause downtime."
-    if any(goal["best"] > goal["bound"] and not goal["covers_rules"] for goal in result.goals.rows()):
+    if any(goal.best > goal.bound and not goal.covers_rules for goal in result.goals.records()):
         yield Detail("The lower bound ignores some pod affinity and spread rules, so it may be out of reach.")
 
 
 def _goals_grid(result: Optimised) -> Grid:
-    names = ("now", "reached", "moves", "best", "bound")
-    rows = tuple(
-        row(goal["goal"], METRICS[goal["goal"]], *(str(goal[name]) for name in names)) for goal in result.goals.rows()
-    )
-    columns = (Heading("Goal"), Heading("What it lowers"), *headings(GOALS_TABLE, *names))
-    return Grid(name=GOALS_TABLE.name, title="Goals", columns=columns, rows=rows)
+    metric: DrawnColumn[GoalRow] = Heading("What it lowers"), lambda goal: METRICS[goal.goal]
+    return draw_table(result.goals, "Goals", "goal", metric, "now", "reached", "moves", "best", "bound")
 
 
 def _moves_grid(result: Optimised) -> Grid:
-    namespace = shared_namespace(result.planned_moves.columns["pod"])
-    rows = tuple(
-        row(
-            str(move["step"]),
-            move["pod"].removeprefix(f"{namespace}/"),
-            join_nodes([move["from_node"]], 21),
-            join_nodes([move["to_node"]], 21),
-            "–" if move["without_s"] is None else approximate_duration(move["without_s"]),
-        )
-        for move in result.planned_moves.rows()
+    namespace = shared_namespace(move.pod for move in result.planned_moves.records())
+    return draw_table(
+        result.planned_moves,
+        "Moves",
+        "step",
+        (Heading(title_with_namespace("Pod", namespace)), lambda move: move.pod.removeprefix(f"{namespace}/")),
+        ("from_node", lambda move: join_nodes([move.from_node], 21)),
+        ("to_node", lambda move: join_nodes([move.to_node], 21)),
+        ("without_s", lambda move: "–" if move.without_s is None else approximate_duration(move.without_s)),
     )
-    columns = (
-        *headings(PLANNED_MOVES, "step"),
-        Heading(title_with_namespace("Pod", namespace)),
-        *headings(PLANNED_MOVES, "from_node", "to_node", "without_s"),
-    )
-    return Grid(name=PLANNED_MOVES.name, title="Moves", columns=columns, rows=rows)
 
 
 def _details(result: Optimised) -> Iterator[Grid]:
     yield _goals_grid(result)
-    yield result_grid(result.disrupted, "Disruptions", "kind", "name", "ready", "fewest_ready", "without_s")
-    shares = ("cpu_percent", "new_cpu_percent", "memory_percent", "new_memory_percent")
-    yield result_grid(result.node_loads, "Requests per node", "node", "is_emptied", *shares)
-    yield result_grid(result.staying, "Pods that cannot be moved", "pod", "node", "why")
+    disruptions = draw_table(
+        result.disrupted,
+        "Disruptions",
+        *("kind", "name", "ready", "fewest_ready"),
+        ("without_s", lambda entry: approximate_duration(entry.without_s, "permanent")),
+    )
+    loads = draw_table(
+        result.node_loads,
+        "Requests per node",
+        "node",
+        "is_emptied",
+        ("cpu_percent", lambda node: f"{node.cpu_percent:.0f}%"),
+        ("new_cpu_percent", lambda node: f"{node.new_cpu_percent:.0f}%"),
+        ("memory_percent", lambda node: f"{node.memory_percent:.0f}%"),
+        ("new_memory_percent", lambda node: f"{node.new_memory_percent:.0f}%"),
+    )
+    staying = draw_table(
+        result.staying, "Pods that cannot be moved", "pod", ("node", lambda pod: pod.node or "–"), "why"
+    )
+    yield from map(keep_constant_columns, (disruptions, loads, staying))

@@ -2,14 +2,14 @@
 
 import math
 from collections.abc import Sequence
-from typing import NamedTuple
+from typing import Annotated, NamedTuple
 
 from gxsim.analysis.outage.observed_run import ObservedRun
 from gxsim.analysis.outage.outages import RunSubjects
 from gxsim.analysis.runs.failures import BEGIN_S
 from gxsim.analysis.runs.runner import SimulationStart, create_simulation
 from gxsim.commands.capacity.optimise.mover import MovePlan
-from gxsim.model.base.table import Column, Table, TableSchema
+from gxsim.model.base.table import Row, Table, TableSchema
 from gxsim.simulation.dependencies.endpoints import series_since
 from gxsim.simulation.dependencies.graph import SERVICE
 from gxsim.simulation.dependencies.health import Health
@@ -19,18 +19,19 @@ from gxsim.util.rng import Streams
 
 MAX_MOVES_TIMES_NODES = 10_000  # each move cordons every node; this keeps a run to a few seconds
 MIN_SIMULATED_MOVES = 10
-DISRUPTED = TableSchema(
-    "disrupted",
-    "What has fewer ready pods during the simulated moves",
-    (
-        Column("kind", str, "Service, workload for one without a Service, or majority of a consensus group", "Kind"),
-        Column("name", str, "Namespace and name", "Name"),
-        Column("ready", int, "Ready pods before the moves; 1 for a majority", "Ready"),
-        Column("fewest_ready", int, "The fewest during them", "Fewest"),
-        Column("without_s", float, "Time without a ready pod; inf: permanent", "Downtime"),
-    ),
-    given_by=("gxsim optimise",),
-)
+
+
+class DisruptionRow(Row, frozen=True):
+    """What has fewer ready pods during the simulated moves."""
+
+    kind: Annotated[str, "Service, workload for one without a Service, or majority of a consensus group", "Kind"]
+    name: Annotated[str, "Namespace and name", "Name"]
+    ready: Annotated[int, "Ready pods before the moves; 1 for a majority", "Ready"]
+    fewest_ready: Annotated[int, "The fewest during them", "Fewest"]
+    without_s: Annotated[float, "Time without a ready pod; inf: permanent", "Downtime"]
+
+
+DISRUPTED = TableSchema.of(DisruptionRow, "disrupted", given_by=("gxsim optimise",))
 
 
 class MoveSimulation(NamedTuple):
@@ -42,7 +43,7 @@ class MoveSimulation(NamedTuple):
     turns: Sequence[MoveOutcome] = ()
     took_s: float = 0.0
     pending: int = 0
-    disrupted: Table = DISRUPTED.table(())
+    disrupted: Table[DisruptionRow] = DISRUPTED.build(())
 
     @property
     def failure(self) -> str:
@@ -68,17 +69,18 @@ def simulate_plan(start: SimulationStart, plan: MovePlan, rows: Sequence[int]) -
     return MoveSimulation(operator.outcomes, operator.over_s - BEGIN_S, pending, disrupted)
 
 
-def _build_disrupted_table(outages: RunSubjects) -> Table:
+def _build_disrupted_table(outages: RunSubjects) -> Table[DisruptionRow]:
     """Build the table of everything that had fewer ready pods during the moves, longest downtime first."""
     rows = []
     for subject, full_series in outages.series.items():
         series, without_s = series_since(full_series, BEGIN_S), outages.downtime_s.get(subject, 0.0)
         if series.answering.min() < series.answering_at_start:
-            row: dict[str, object] = {
-                "kind": "Service" if subject.kind == SERVICE else subject.kind,
-                "name": subject.name,
-            }
-            row |= {"ready": series.answering_at_start, "fewest_ready": int(series.answering.min())}
-            row |= {"without_s": without_s}
+            row = DisruptionRow(
+                kind="Service" if subject.kind == SERVICE else subject.kind,
+                name=subject.name,
+                ready=series.answering_at_start,
+                fewest_ready=int(series.answering.min()),
+                without_s=without_s,
+            )
             rows.append((-without_s, subject, row))
-    return DISRUPTED.table(row for _, _, row in sorted(rows, key=lambda entry: entry[:2]))
+    return DISRUPTED.build(row for _, _, row in sorted(rows, key=lambda entry: entry[:2]))

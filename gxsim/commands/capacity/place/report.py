@@ -10,7 +10,7 @@ from gxsim.analysis.base.fix_table import Fix, list_finding_fixes, select_fixes
 from gxsim.analysis.placement.devices import build_device_table
 from gxsim.analysis.placement.inventory import CLUSTER_TABLES
 from gxsim.analysis.placement.job_fit import JobFit, describe_job_fit
-from gxsim.analysis.placement.place import NODE_REQUESTS, PODS_PLACED, Placed
+from gxsim.analysis.placement.place import Placed, PlacedPodRow
 from gxsim.analysis.placement.placement_fixes import PlacementProblem
 from gxsim.kube.state import NO_OWNER
 from gxsim.model.k8s.names import is_in_namespace, namespace_in
@@ -24,7 +24,8 @@ from gxsim.report.common.block import Block, Foot
 from gxsim.report.common.document import tables_document
 from gxsim.report.common.scheduler_reasons import short_refusal
 from gxsim.report.text.formatting import counted, listed, plural
-from gxsim.report.text.grid import Cell, Grid, Heading, headings, row
+from gxsim.report.text.grid import Cell, Grid, Heading, row
+from gxsim.report.text.table_drawing import draw_table
 from gxsim.util.units import human_bytes, human_cpu
 
 Row = Mapping[str, Any]
@@ -36,7 +37,7 @@ def place_answer(
     placed: Placed, namespace: str = "", *, has_scheduler_config: bool = False, changed: Container[str] = ()
 ) -> Answer:
     """Report the placement, with the *changed* workloads before the others. With a *namespace*, only its pods count."""
-    pods = [pod for pod in placed.pods().typed_rows() if is_in_namespace(pod["pod"], namespace)]
+    pods = [pod for pod in placed.pods().records() if is_in_namespace(pod.pod, namespace)]
     rejected = [entry for entry in placed.refused().typed_rows() if is_in_namespace(entry["workload"], namespace)]
     problems = list(_problems(placed, pods, rejected, namespace))
     jobs = [counted(count, kind) for kind, count in placed.unplaced(namespace).items()]
@@ -72,19 +73,19 @@ def place_answer(
     )
 
 
-def _all_placed(pods: Rows, namespace: str) -> str:
+def _all_placed(pods: Sequence[PlacedPodRow], namespace: str) -> str:
     """Return the headline for a placement without Pending pods."""
     where = f" in {namespace}" if namespace else ""
     if not pods:
         return f"There are no pods{where}."
-    nodes = counted(len({pod["node"] for pod in pods}), "node")
+    nodes = counted(len({pod.node for pod in pods}), "node")
     return f"{counted(len(pods), 'pod')}{where} {plural(len(pods), 'is', 'are')} placed on {nodes}; none is Pending."
 
 
-def _problems(placed: Placed, pods: Rows, rejected: Rows, namespace: str) -> Iterator[str]:
+def _problems(placed: Placed, pods: Sequence[PlacedPodRow], rejected: Rows, namespace: str) -> Iterator[str]:
     """Yield headline clauses on Pending and rejected pods, volumes that cannot attach, and overfull nodes."""
     where = f" in {namespace}" if namespace else ""
-    if pending := sum(not pod["node"] for pod in pods):
+    if pending := sum(not pod.node for pod in pods):
         yield f"{pending} of {counted(len(pods), 'pod')}{where} {plural(pending, 'is', 'are')} Pending"
     if missing := sum(workload["missing"] for workload in rejected):
         yield f"{counted(missing, 'pod')} {plural(missing, 'is', 'are')} rejected by admission"
@@ -103,22 +104,22 @@ def _with_top_owners(placed: Placed, rejected: Rows) -> Rows:
     ]
 
 
-def _workloads_grid(pods: Rows, rejected: Rows, changed: Container[str]) -> Grid:
+def _workloads_grid(pods: Sequence[PlacedPodRow], rejected: Rows, changed: Container[str]) -> Grid:
     """Tabulate Pending and *rejected* pods by their cause, then those with a node by workload, *changed* ones first."""
     pending: Counter[tuple[str, str]] = Counter()
     nodes = defaultdict(list)
     for pod in pods:
-        if pod["node"]:
-            nodes[pod["workload"]].append(pod["node"])
+        if pod.node:
+            nodes[pod.workload].append(pod.node)
         else:
-            pending[pod["workload"], short_refusal(pod["why"])] += 1
+            pending[pod.workload, short_refusal(pod.why)] += 1
     unplaced = defaultdict[tuple[str, str], Counter[str]](Counter)  # pods per workload, by namespace and cause
     for (name, why), count in pending.most_common():
         unplaced[namespace_in(name), f"Pending: {why}"][name] += count
     for entry in rejected:
         name = entry["workload"]
         unplaced[namespace_in(name), f"Rejected: {describe_rejection(entry['why'])}"][name] += entry["missing"]
-    namespace = shared_namespace(entry["workload"] for entry in (*pods, *rejected))
+    namespace = shared_namespace([*(pod.workload for pod in pods), *(entry["workload"] for entry in rejected)])
     rows = []
     for (_, cause), counts in unplaced.items():
         rows.append(row(_name_workloads(list(counts), namespace), str(counts.total()), Cell(cause, "bad")))
@@ -137,14 +138,14 @@ def _name_workloads(keys: Sequence[str], shared: str) -> str:
 
 
 def _build_blocks(
-    placed: Placed, pods: Rows, rejected: Rows, job_fits: Sequence[JobFit], fixes: Sequence[Fix]
+    placed: Placed, pods: Sequence[PlacedPodRow], rejected: Rows, job_fits: Sequence[JobFit], fixes: Sequence[Fix]
 ) -> Iterator[Block]:
     """Yield a block on the Pending pods, on each cause of rejections, and on each other problem."""
-    if pending := [pod for pod in pods if not pod["node"]]:
-        names = join_names([pod["workload"] for pod in pending], NAMES_WIDTH)
+    if pending := [pod for pod in pods if not pod.node]:
+        names = join_names([pod.workload for pod in pending], NAMES_WIDTH)
         yield Block(
             title=f"{names}: {counted(len(pending), 'pod')} Pending",
-            why=f"For pod {pending[0]['pod']}, {short_refusal(pending[0]['why'])}.",
+            why=f"For pod {pending[0].pod}, {short_refusal(pending[0].why)}.",
             fixes=select_fixes(fixes, [PlacementProblem.PENDING]),
         )
     for fix in fixes:
@@ -173,32 +174,33 @@ def _build_blocks(
 
 def _pods_grid(placed: Placed) -> Grid:
     """Tabulate every pod with its node, Pending pods first."""
-    rows = tuple(row(pod["pod"], _node_cell(pod)) for pod in placed.pods().rows())
-    columns = (*headings(PODS_PLACED, "pod"), Heading("Node", keep_if_constant=True))
-    return Grid(name=PODS_PLACED.name, title="Pods", columns=columns, rows=rows)
+    return draw_table(placed.pods(), "Pods", "pod", (Heading("Node", keep_if_constant=True), _node_cell))
 
 
-def _node_cell(pod: Row) -> Cell:
-    if not pod["node"]:
-        return Cell(f"Pending: {pod['why']}", "bad")
-    return Cell(f"{pod['node']} (Terminating)" if pod["terminating"] else pod["node"])
+def _node_cell(pod: PlacedPodRow) -> Cell:
+    if not pod.node:
+        return Cell(f"Pending: {pod.why}", "bad")
+    return Cell(f"{pod.node} (Terminating)" if pod.terminating else pod.node)
 
 
 def _node_requests_grid(placed: Placed) -> Grid:
     """Tabulate the requests on each node against what it can allocate."""
-    rows = tuple(
-        row(
-            node["node"],
-            str(node["pods"]),
-            _requests_text(node["requests_cpu_milli"], node["allocatable_cpu_milli"], human_cpu),
-            _requests_text(node["requests_memory_bytes"], node["allocatable_memory_bytes"], human_bytes),
-        )
-        for node in placed.nodes().rows()
+    return draw_table(
+        placed.nodes(),
+        "Nodes",
+        "node",
+        "pods",
+        (
+            "requests_cpu_milli",
+            lambda node: _requests_text(node.requests_cpu_milli, node.allocatable_cpu_milli, human_cpu),
+        ),
+        (
+            "requests_memory_bytes",
+            lambda node: _requests_text(node.requests_memory_bytes, node.allocatable_memory_bytes, human_bytes),
+        ),
     )
-    columns = headings(NODE_REQUESTS, "node", "pods", "requests_cpu_milli", "requests_memory_bytes")
-    return Grid(name=NODE_REQUESTS.name, title="Nodes", columns=columns, rows=rows)
 
 
-def _requests_text(requested: int, allocatable: int, format_amount: Callable[[int], str]) -> str:
+def _requests_text(requested: int, allocatable: int | None, format_amount: Callable[[int], str]) -> str:
     share = f" ({requested / allocatable:.0%})" if allocatable else ""
-    return f"{format_amount(requested)} of {format_amount(allocatable)}{share}"
+    return f"{format_amount(requested)} of {format_amount(allocatable or 0)}{share}"

@@ -3,6 +3,8 @@
 from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass
 
+from msgspec import structs
+
 from gxsim.analysis.advice.candidate import TrialFinding, draft_fix
 from gxsim.analysis.advice.question import ChangedCluster, Question, TrialReply
 from gxsim.analysis.advice.try_fix import TrialBudget, try_fix
@@ -22,7 +24,7 @@ from gxsim.analysis.capacity.pending_findings import (
     measure_pending_again,
 )
 from gxsim.analysis.capacity.sizing.load_changes import LOAD_CHANGES, LoadChanges
-from gxsim.analysis.capacity.sizing.result import MIXES, REMOVED, SCHEDULED, Rows, Sizing
+from gxsim.analysis.capacity.sizing.result import MIXES, REMOVED, SCHEDULED, MixRow, Sizing
 from gxsim.analysis.edits.edits import list_changes
 from gxsim.analysis.edits.revisions import Revision
 from gxsim.analysis.inputs.gap_needs import list_gap_needs
@@ -70,9 +72,9 @@ def find_fixes(result: Sizing, question: SizeQuestion) -> list[Fix]:
         fixes += _advise_on_node_failure(result, question)
     elif result.load_changes and result.load_changes.raises:
         fixes += _advise_on_load(result, result.load_changes, question)
-    elif result.rows_of(SCHEDULED) or result.replaced_pool:
+    elif result.records_of(SCHEDULED) or result.replaced_pool:
         fixes += _advise_on_addition(result, question)
-    if result.rows_of(REMOVED):
+    if result.records_of(REMOVED):
         scale_down = _advise_on_scale_down(result)
         fixes += [scale_down] if scale_down else [*list_steps_before_removal(result), _advise_on_removal(result)]
     fixes += [*advise_on_large_pods(result), *advise_on_prices(result), *list_gap_needs(result.beginning)]
@@ -81,7 +83,7 @@ def find_fixes(result: Sizing, question: SizeQuestion) -> list[Fix]:
 
 def _advise_on_addition(result: Sizing, question: SizeQuestion) -> Iterator[Fix]:
     """Yield the nodes to add, after any moves or setting that would spare them."""
-    added, subjects = result.rows_of(SCHEDULED), (SizeConcern.ADDITION,)
+    added, subjects = result.records_of(SCHEDULED), (SizeConcern.ADDITION,)
     if result.state is None:
         return
     if result.replaced_pool:
@@ -97,26 +99,26 @@ def _advise_on_addition(result: Sizing, question: SizeQuestion) -> Iterator[Fix]
     if is_doubtful or result.rests_on_other_changes or any(fix.label is Label.FIX for fix in cheaper):
         yield Fix(Label.TO_DO, action + ".", subjects, changes=changes)
         return
-    measured = MeasuredFinding(ADDED_NODES, max(entry["nodes"] for entry in added), 0)
+    measured = MeasuredFinding(ADDED_NODES, max(entry.nodes for entry in added), 0)
     text = action + f" (then no more {'workers' if result.control_plane_workloads else 'nodes'} are needed)."
     yield Fix(Label.FIX, text, subjects, changes=changes, findings=(measured,))
 
 
-def _describe_nodes(added: Rows) -> str:
+def _describe_nodes(added: Sequence[MixRow]) -> str:
     if is_mix_brief(added):
         return describe_priced_mix(added)
-    return Sentence(f"the {sum(entry['nodes'] for entry in added)} nodes in ", Option("--table", MIXES.name))
+    return Sentence(f"the {sum(entry.nodes for entry in added)} nodes in ", Option("--table", MIXES.name))
 
 
 def _describe_replacement(result: Sizing) -> str:
     """Give the steps that replace a pool, in their order."""
-    added, spares = result.rows_of(SCHEDULED), result.empty_spares
+    added, spares = result.records_of(SCHEDULED), result.empty_spares
     drain = f"and remove the old nodes of pool {result.replaced_pool}, one at a time."
     if not spares:
         return f"Add {describe_priced_mix(added)}. Then drain {drain}" if added else f"Drain {drain}"
-    later = {(entry["shape"], entry["zone"]): entry["nodes"] for entry in spares}
-    first = [{**entry, "nodes": entry["nodes"] - later.get((entry["shape"], entry["zone"]), 0)} for entry in added]
-    first = [entry for entry in first if entry["nodes"]]
+    later = {(entry.shape, entry.zone): entry.nodes for entry in spares}
+    first = [structs.replace(entry, nodes=entry.nodes - later.get((entry.shape, entry.zone), 0)) for entry in added]
+    first = [entry for entry in first if entry.nodes]
     start = f"Add {describe_mix(first)}. Then drain" if first else "Drain"
     return f"{start} {drain} Only then add {describe_mix(spares)}, which must be empty for a failure."
 
@@ -174,7 +176,7 @@ def _advise_on_node_failure(result: Sizing, question: SizeQuestion) -> Iterator[
 
 def _advise_on_load(result: Sizing, load: LoadChanges, question: SizeQuestion) -> list[Fix]:
     """Try the nodes, quotas and raises together, because the search has made them one after another."""
-    added = result.rows_of(SCHEDULED)
+    added = result.records_of(SCHEDULED)
     raises = describe_raises(load.raises, Option("--table", LOAD_CHANGES.name))
     steps: list[str] = [("Add " if result.present else "Create ") + _describe_nodes(added)] if added else []
     steps += [f"Raise {describe_quota_limits(load.quotas)}"] if load.quotas else []
@@ -205,8 +207,8 @@ def _advise_on_load(result: Sizing, load: LoadChanges, question: SizeQuestion) -
 
 def _advise_on_removal(result: Sizing) -> Fix:
     """Return the nodes to remove, which is a ``Fix`` if the verification of that saving leaves no doubt."""
-    removed, verification = result.rows_of(REMOVED), result.verification
-    names = [entry["shape"] for entry in removed]
+    removed, verification = result.records_of(REMOVED), result.verification
+    names = [entry.shape for entry in removed]
     nodes = Sentence(f"the {len(names)} nodes in ", Option("--table", MIXES.name))
     if is_mix_brief(removed):
         nodes = join_sentences([join_sentences(map(NamedNode, names[:-1]), ", "), NamedNode(names[-1])], " and ")
@@ -233,19 +235,19 @@ def _advise_on_scale_down(result: Sizing) -> Fix | None:
         return None
     nodes = case.cluster.nodes
     pool_of = dict(zip((node.name for node in nodes), name_pools(nodes, case.cluster), strict=True))
-    planned = [{**entry, "pool": pool_of[entry["shape"]]} for entry in result.rows_of(REMOVED)]
+    planned = result.records_of(REMOVED)
     settled = predict_remaining_nodes(place_case(case))
     staying = {node.name for node in settled}
     shrinking_pools = {pool for name, pool in pool_of.items() if name not in staying}
-    if shrinking_pools.isdisjoint(entry["pool"] for entry in planned):  # The savings add up.
+    if shrinking_pools.isdisjoint(pool_of[entry.shape] for entry in planned):  # The savings add up.
         return None
     saved_nodes, saved_cost = compute_saving(nodes, settled)
     if saved_cost is None:
-        saves_more = saved_nodes > sum(entry["nodes"] for entry in planned)
+        saves_more = saved_nodes > sum(entry.nodes for entry in planned)
         saving = counted(saved_nodes, "node")
     else:
-        saves_more = saved_cost > round(sum(entry["cost_per_month"] for entry in planned))
-        saving = f"{format_money(saved_cost, summarise_cost(nodes)['currency'])} a month"
+        saves_more = saved_cost > round(sum(entry.cost_per_month or 0.0 for entry in planned))
+        saving = f"{format_money(saved_cost, summarise_cost(nodes).currency)} a month"
     if not saves_more:
         return None
     text = (

@@ -8,7 +8,7 @@ from gxsim.analysis.base.fix_table import Fix, Label, Measure, MeasuredFinding
 from gxsim.analysis.base.result import tables_by_name
 from gxsim.analysis.capacity.sizing.after_rollouts import ROLLOUT_SHORTAGES, LastingPlan, RolloutRisk
 from gxsim.analysis.capacity.sizing.node_count_table import NODE_COUNT, CountReason
-from gxsim.analysis.capacity.sizing.result import PREEMPTING, REMOVED, SCHEDULED, Rows, Sizing
+from gxsim.analysis.capacity.sizing.result import PREEMPTING, REMOVED, SCHEDULED, MixRow, Sizing
 from gxsim.analysis.remediation.fixes import Shorthand, list_fix_changes, replicated_workloads
 from gxsim.analysis.remediation.remedy import Remedy
 from gxsim.commands.capacity.size.concerns import SizeConcern
@@ -35,12 +35,12 @@ def advise_on_large_pods(result: Sizing) -> Iterator[Fix]:
 
 
 def _advise_on_saving(result: Sizing, workloads: Sequence[str]) -> Fix:
-    planned, needed = result.rows_of(SCHEDULED), result.rows_of(PREEMPTING)
+    planned, needed = result.records_of(SCHEDULED), result.records_of(PREEMPTING)
     nodes = f"plan {describe_priced_mix(needed)} instead" if needed else "add no node"
     before, after = total_monthly_cost(planned), total_monthly_cost(needed)
     gain = "then all pods still fit"
     if before and after is not None:
-        gain += f", for {format_money(before - after, planned[0]['currency'])} a month less"
+        gain += f", for {format_money(before - after, planned[0].currency)} a month less"
     priorities = _list_priority_changes(result, workloads)
     action = f"{_describe_priority(workloads)}, and {nodes}"
     if not priorities or result.rests_on_other_changes:
@@ -54,7 +54,7 @@ def _advise_on_saving(result: Sizing, workloads: Sequence[str]) -> Fix:
 
 
 def _advise_on_risk(result: Sizing, risk: RolloutRisk, plan: LastingPlan) -> Fix:
-    verb = "keep" if result.rows_of(REMOVED) else "add"
+    verb = "keep" if result.records_of(REMOVED) else "add"
     more_nodes = f"{verb} {describe_priced_mix(plan.nodes)} beyond this plan" if plan.nodes else ""
     action, remarks = more_nodes[:1].upper() + more_nodes[1:], []
     if plan.preempting:
@@ -93,7 +93,7 @@ def _list_priority_changes(result: Sizing, workloads: Sequence[str]) -> tuple[Ch
     return tuple(list_fix_changes((Shorthand(Remedy.HIGHER_PRIORITY, target) for target in targets), cluster))
 
 
-def _list_node_changes(result: Sizing, further: Rows) -> tuple[Change, ...]:
+def _list_node_changes(result: Sizing, further: Sequence[MixRow]) -> tuple[Change, ...]:
     """Return the options that give today's cluster the nodes of the plan, and the *further* ones."""
-    removals = (Change("remove_node", row["shape"]) for row in result.rows_of(REMOVED))
-    return (*list_new_nodes([*result.rows_of(SCHEDULED), *further]), *removals)
+    removals = (Change("remove_node", row.shape) for row in result.records_of(REMOVED))
+    return (*list_new_nodes([*result.records_of(SCHEDULED), *further]), *removals)

@@ -17,7 +17,13 @@ from gxsim.analysis.capacity.large_pods import (
     name_original,
 )
 from gxsim.analysis.capacity.pool_limits import PoolLimits
-from gxsim.analysis.capacity.sizing.after_rollouts import ROLLOUT_SHORTAGES, LastingPlan, RolloutRisk, RolloutScreen
+from gxsim.analysis.capacity.sizing.after_rollouts import (
+    ROLLOUT_SHORTAGES,
+    LastingPlan,
+    RolloutRisk,
+    RolloutScreen,
+    RolloutShortageRow,
+)
 from gxsim.analysis.capacity.sizing.problem import SizingProblem
 from gxsim.analysis.capacity.sizing.result import MIXES, PREEMPTING, SCHEDULED, Sizing, build_mix_rows
 from gxsim.analysis.fit.outcomes import PendingPods
@@ -71,7 +77,7 @@ def _add_preemption_saving(
     by_shape = {offer.shape: count for offer, count in zip(offers, counts, strict=True) if count}
     return replace(
         answer,
-        mixes=MIXES.table([*answer.mixes.rows(), *build_mix_rows(screen.offers, PREEMPTING, counts)]),
+        mixes=MIXES.build([*answer.mixes.records(), *build_mix_rows(screen.offers, PREEMPTING, counts)]),
         preemption_saving=PreemptionSaving(workloads, sum(answer.counts), by_shape),
     )
 
@@ -102,10 +108,12 @@ def _find_rollout_risk(answer: Sizing, screen: RolloutScreen) -> RolloutRisk | N
         rows = build_mix_rows(screen.offers, SCHEDULED, counts)
         return LastingPlan(rows, _sum_costs(screen, counts), preempting, _find_full_pools(state, screen, counts))
 
-    def tabulate() -> Table:
+    def tabulate() -> Table[RolloutShortageRow]:
         lacking = plan.count if (plan := find_plan(())) else None
-        rows = ({"workload": name, "failure": shortage.lost} for name, shortage in shortages.items())
-        return ROLLOUT_SHORTAGES.table(row | {"nodes_lacking": lacking} for row in rows)
+        return ROLLOUT_SHORTAGES.build(
+            RolloutShortageRow(workload=name, failure=shortage.lost, nodes_lacking=lacking)
+            for name, shortage in shortages.items()
+        )
 
     with_priority = find_plan(large)
     with_nodes = None if with_priority and not with_priority.nodes else find_plan(())
@@ -122,4 +130,5 @@ def _find_full_pools(state: ClusterState, screen: RolloutScreen, counts: Counts)
     """Name the node pools whose limits keep *state* from getting *counts* further nodes."""
     if not (state.cluster.node_pools and any(counts)):
         return ()
-    return tuple(dict.fromkeys(PoolLimits(state.cluster, screen.offers.offers).check_addition(counts).columns["pool"]))
+    exceeded = PoolLimits(state.cluster, screen.offers.offers).check_addition(counts)
+    return tuple(dict.fromkeys(limit.pool for limit in exceeded.records()))

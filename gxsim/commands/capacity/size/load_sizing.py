@@ -5,18 +5,9 @@ from collections.abc import Callable, Mapping
 from dataclasses import replace
 from fractions import Fraction
 
-from gxsim.analysis.capacity.changes import (
-    ChangedInput,
-    with_waiting_ordinals,
-)
+from gxsim.analysis.capacity.changes import ChangedInput, with_waiting_ordinals
 from gxsim.analysis.capacity.load.load_placement import LoadPlacer
-from gxsim.analysis.capacity.load_relief import (
-    MARGIN,
-    MAX_ATTEMPTS,
-    Lever,
-    LoadReliever,
-    Relief,
-)
+from gxsim.analysis.capacity.load_relief import MARGIN, MAX_ATTEMPTS, Lever, LoadReliever, Relief
 from gxsim.analysis.capacity.sizing.load_changes import LoadChanges, apply_raises, lift_quotas
 from gxsim.analysis.capacity.sizing.result import REMOVED, Sizing
 from gxsim.analysis.fit.sampling import FailureTolerance
@@ -87,7 +78,7 @@ def qualify_for_load(answer: Sizing, case: Case, suite: Suite) -> Sizing:
         return answer
     from gxsim.analysis.capacity.load_objectives import notes_on_objectives  # start-up time
 
-    removed = [row["shape"] for row in answer.rows_of(REMOVED)]
+    removed = [row.shape for row in answer.records_of(REMOVED)]
     notes = list(notes_on_objectives(answer.planned or case, removed, suite))
     return replace(answer, beginning=answer.beginning.with_notes(notes))
 

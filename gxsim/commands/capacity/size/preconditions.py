@@ -88,7 +88,7 @@ def _advise_on_usage(result: Sizing) -> Iterator[Fix]:
         text = f"Raise the {resource_label(overuse.resource)} requests to what the pods use, and size again."
         commands = [] if result.usage else [gxsim_command("size", Option("--usage"), *result.options)]
         yield _to_do(SizeConcern.OVERUSE, text, *commands)
-    reasons = result.request_decisions.columns["reason"] if result.request_decisions else ()
+    reasons = [row.reason for row in result.request_decisions.records()] if result.request_decisions else []
     if result.lacks_usage or HoldReason.SHORT_USAGE in reasons:
         text = Sentence("At least a day of usage, for example from ", Option("--prometheus", "URL"), ".")
         yield Fix(Label.NEEDS, text, (SizeConcern.USAGE,))
@@ -184,16 +184,16 @@ def _describe_shape_fix(result: Sizing, shortage: PendingPods) -> str:
 
 def _describe_limits(result: Sizing, verb: str, bound: str) -> Iterator[str]:
     """Yield a sentence with *verb* for the *bound* of the cluster and of each pool that the plan breaks."""
-    limits = [*result.pool_limits.rows()] if result.pool_limits else []
-    of_cluster = {limit["resource"]: limit for limit in limits if limit["resource"] in CLUSTER_RESOURCES}
+    limits = result.pool_limits.records() if result.pool_limits else []
+    of_cluster = {limit.resource: limit for limit in limits if limit.resource in CLUSTER_RESOURCES}
     for name, limit in of_cluster.items():
         resource = CLUSTER_RESOURCES[name]
-        old, needed = (limit[column] / FLAG_UNITS[resource] for column in ("limit", "needed"))
+        old, needed = (amount / FLAG_UNITS[resource] for amount in (limit.limit, limit.needed))
         new = math.floor(needed) if result.is_enough else math.ceil(needed)
         yield f"{verb} the {bound} in {CLUSTER_LIMIT_FLAGS[resource]} of cluster-autoscaler from {old:.0f} to {new}."
-    for limit in [limit for limit in limits if limit["resource"] not in CLUSTER_RESOURCES][:MAX_LIMITS]:
-        before, after = (format_limit(limit["resource"], limit[column]) for column in ("limit", "needed"))
-        yield f"{verb} the {bound} of node pool {limit['pool']} from {before} to {after}."
+    for limit in [limit for limit in limits if limit.resource not in CLUSTER_RESOURCES][:MAX_LIMITS]:
+        before, after = (format_limit(limit.resource, amount) for amount in (limit.limit, limit.needed))
+        yield f"{verb} the {bound} of node pool {limit.pool} from {before} to {after}."
 
 
 def list_first_steps(result: Sizing) -> Iterator[Fix]:
@@ -223,8 +223,8 @@ def advise_on_prices(result: Sizing) -> Iterator[Fix]:
     if len(result.currencies) > 1:
         text = Sentence("The price of every ", SHAPE, " in one currency, such as price=0.38USD.")
         yield Fix(Label.NEEDS, text, (SizeConcern.CURRENCIES,))
-    costs = result.cost.rows() if result.cost else ()
-    if any(entry["spot_on_demand"] for entry in costs if entry["which"] in (ADDED, REMOVED_COST)):
-        subject = SizeConcern.REMOVAL if result.rows_of(REMOVED) else SizeConcern.ADDITION
+    costs = result.cost.records() if result.cost else ()
+    if any(entry.spot_on_demand for entry in costs if entry.which in (ADDED, REMOVED_COST)):
+        subject = SizeConcern.REMOVAL if result.records_of(REMOVED) else SizeConcern.ADDITION
         need = "Your Spot prices, because these nodes are counted at on-demand prices. "
         yield Fix(Label.NEEDS, need + describe_spot_fix(result.prices), (subject,))

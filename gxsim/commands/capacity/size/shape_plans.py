@@ -2,31 +2,32 @@
 
 from collections import defaultdict
 from collections.abc import Callable, Sequence
-from typing import Any
+from typing import Annotated
 
 from gxsim.analysis.capacity.sizing.result import SCHEDULED, Sizing
 from gxsim.analysis.runs.parallel import map_failures
 from gxsim.commands.capacity.size.resilience_table import explain_no_plan, total_monthly_cost
 from gxsim.loader.nodes.node_shape import TYPE, split_shape
-from gxsim.model.base.table import Column, Table, TableSchema
+from gxsim.model.base.table import Row, Table, TableSchema
 
 MAX_SHAPES = 12  # Each takes a search of its own.
-SHAPE_PLANS = TableSchema(
-    "shape_plans",
-    "With several --shape options: the nodes to add if only one shape is used, cheapest first",
-    (
-        Column("shape", str, "The shape as it was given, without its zone and price", "Shape"),
-        Column("nodes", int, "Nodes to add; empty: no plan was found", "Nodes to add"),
-        Column("cost_per_month", float, "What they cost in 730 hours; empty: unknown", "Cost per month"),
-        Column("currency", str, "Of that cost; empty where the prices name none"),
-        Column("proven", bool, "Whether no fewer nodes of this shape are enough; empty: no plan", "Proven fewest"),
-        Column("why_not", str, "Why no plan was found, or the reserve or target that it misses"),
-    ),
-    given_by=("gxsim size",),
-)
 
 
-def build_shape_plans(shapes: Sequence[str], solve: Callable[[Sequence[str]], Sizing]) -> Table | None:
+class ShapePlanRow(Row, frozen=True):
+    """With several --shape options: the nodes to add if only one shape is used, cheapest first."""
+
+    shape: Annotated[str, "The shape as it was given, without its zone and price", "Shape"]
+    nodes: Annotated[int | None, "Nodes to add; empty: no plan was found", "Nodes to add"]
+    cost_per_month: Annotated[float | None, "What they cost in 730 hours; empty: unknown", "Cost per month"]
+    currency: Annotated[str, "Of that cost; empty where the prices name none"]
+    proven: Annotated[bool | None, "Whether no fewer nodes of this shape are enough; empty: no plan", "Proven fewest"]
+    why_not: Annotated[str, "Why no plan was found, or the reserve or target that it misses", "Why not"]
+
+
+SHAPE_PLANS = TableSchema.of(ShapePlanRow, "shape_plans", given_by=("gxsim size",))
+
+
+def build_shape_plans(shapes: Sequence[str], solve: Callable[[Sequence[str]], Sizing]) -> Table[ShapePlanRow] | None:
     """Size the cluster with each of *shapes* alone, when the table is first read. One shape may span several zones.
 
     Return None if there is nothing to compare, or too much.
@@ -39,30 +40,31 @@ def build_shape_plans(shapes: Sequence[str], solve: Callable[[Sequence[str]], Si
     if not 1 < len(alike) <= MAX_SHAPES:
         return None
 
-    def build() -> Table:
+    def build() -> Table[ShapePlanRow]:
         rows = map_failures(lambda name: _build_row(name, solve(alike[name])), list(alike), "node shapes")
-        return SHAPE_PLANS.table(sorted(rows, key=_rank))
+        return SHAPE_PLANS.build(sorted(rows, key=_rank))
 
     return SHAPE_PLANS.deferred(build)
 
 
-def _build_row(shape: str, plan: Sizing) -> dict[str, Any]:
-    row = {"shape": shape, "nodes": None, "cost_per_month": None, "currency": "", "proven": None}
-    added = plan.rows_of(SCHEDULED)
+def _build_row(shape: str, plan: Sizing) -> ShapePlanRow:
+    added = plan.records_of(SCHEDULED)
     if plan.state is None:
-        return row | {"why_not": explain_no_plan(plan)}
+        why_not = explain_no_plan(plan)
+        return ShapePlanRow(shape=shape, nodes=None, cost_per_month=None, currency="", proven=None, why_not=why_not)
     problems = [level.describe_miss() for level in plan.missed_reserves]
     if plan.verification and plan.verification.added:
         problems.append(str(plan.verification.added))
-    return row | {
-        "nodes": sum(entry["nodes"] for entry in added),
-        "cost_per_month": total_monthly_cost(added),
-        "currency": added[0]["currency"] if added else "",
-        "proven": plan.is_proven if added else None,
-        "why_not": next(iter(problems), ""),
-    }
+    return ShapePlanRow(
+        shape=shape,
+        nodes=sum(entry.nodes for entry in added),
+        cost_per_month=total_monthly_cost(added),
+        currency=added[0].currency if added else "",
+        proven=plan.is_proven if added else None,
+        why_not=next(iter(problems), ""),
+    )
 
 
-def _rank(row: dict[str, Any]) -> tuple[bool, bool, str, float, int]:
-    cost = row["cost_per_month"]
-    return bool(row["why_not"]), cost is None, row["currency"], cost or 0.0, row["nodes"] or 0
+def _rank(row: ShapePlanRow) -> tuple[bool, bool, str, float, int]:
+    cost = row.cost_per_month
+    return bool(row.why_not), cost is None, row.currency, cost or 0.0, row.nodes or 0

@@ -289,7 +289,7 @@ def advise(
         announce_verdict(lambda: on_outages)
     sweep_work = sum(before.sweep.estimate_work(damage.failure) for damage in damages if damage.is_simulated)
     tries = tries or max(1, WorkBudget(SWEEP_WORK).count_runs(max(1, sweep_work), MAX_TRIES))
-    requests = request_advice(state, case.model.usage).where(lambda row: is_in_namespace(row["workload"], namespace))
+    requests = request_advice(state, case.model.usage).keep(lambda row: is_in_namespace(row.workload, namespace))
     plan = JoinedPlan(on_outages.checker, on_outages.fixes, on_outages.whole, original)
     risks, further_gains = _add_further_fixes(plan, namespace)
     relieved = on_outages.select_overloads({key for risk in risks for key in risk.relieved_workloads})
@@ -297,7 +297,7 @@ def advise(
     if usage:
         migrated = {replacement.old_key for replacement in plan.cluster.case.cluster.replacements}
         lowered = try_lower_requests(
-            verifier, original, requests.where(lambda row: row["workload"] not in migrated), tries=tries
+            verifier, original, requests.keep(lambda row: row.workload not in migrated), tries=tries
         )
         trials += _admit_requests(plan, list(lowered))
     if why := _explain_needed_nodes(plan, risks):
@@ -346,7 +346,7 @@ def advise(
         tries=tries,
         usage=usage_coverage(state, case.model.usage),
         is_by_usage=usage,
-        too_low=tuple(row["workload"] for row in requests.rows() if RAISE in (row["cpu_advice"], row["memory_advice"])),
+        too_low=tuple(row.workload for row in requests.records() if RAISE in (row.cpu_advice, row.memory_advice)),
         shapes=tuple(offered),
         rejected_shapes={shape: trial.why for shape, trial in asked.items() if isinstance(trial, NoAdvice)},
         price_dates=tuple(sorted({price.listed for price in prices if price} - {""})),

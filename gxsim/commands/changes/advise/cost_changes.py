@@ -205,7 +205,7 @@ def _try_removing_nodes(
     If that does harm, retry with only those that can be drained, or else with half of them. *survive* names the
     failures to keep capacity for, and *later* checks that Job pods and HPA scale-ups still fit.
     """
-    names, command = [row["shape"] for row in sizing.rows_of(REMOVED)], ["size", *_survive_options(survive)]
+    names, command = [row.shape for row in sizing.records_of(REMOVED)], ["size", *_survive_options(survive)]
     if not names:
         yield NoAdvice(PRICE, NO_GAIN, _explain_no_removal(sizing), change=FEWER_NODES)
     for _ in range(tries):
@@ -237,7 +237,7 @@ def _explain_no_removal(sizing: Sizing) -> str:
     if sizing.state is None:
         return f"{lack or 'pods stay Pending'}, however many nodes there are"
     if not sizing.is_enough:
-        more = counted(sum(row["nodes"] for row in sizing.rows_of(SCHEDULED)), "more node")
+        more = counted(sum(row.nodes for row in sizing.records_of(SCHEDULED)), "more node")
         if sizing.limit and sizing.limit.kind == RESERVE:
             return f"the cluster needs {more} to keep {sizing.limit.name}"
         return f"the cluster needs {more} to survive a failure without Pending pods"
@@ -274,14 +274,12 @@ def _try_shape(
         return
     labelled = traits.add_labels(shape, nodes)
     sizing = _propose(original, survive, verifier, [labelled], max_replicas=max_replicas)
-    if not (rows := sizing.rows_of(SCHEDULED)):
+    if not (rows := sizing.records_of(SCHEDULED)):
         why = f" for {sizing.shortage.workload}" if sizing.shortage else ""
         yield no_advice(HARMS, f"no number of these nodes is enough{why}")
         return
-    description = (
-        f"replace {counted(len(workers), 'worker')} with {sum(row['nodes'] for row in rows)} of {rows[0]['shape']}"
-    )
-    added = [Change("add_node", row["option"].partition(" ")[2]) for row in rows]
+    description = f"replace {counted(len(workers), 'worker')} with {sum(row.nodes for row in rows)} of {rows[0].shape}"
+    added = [Change("add_node", row.option.partition(" ")[2]) for row in rows]
     removed = [Change("remove_node", node.name) for node in workers]
     steps = [
         *parse_edits(added),
@@ -360,7 +358,7 @@ def _evaluate_replacement(
         change=description,
         **saved,
         checked=verification.scope,
-        cost_per_month=summarise_cost(swap.new)["cost_per_month"] if swap.new else None,
+        cost_per_month=summarise_cost(swap.new).cost_per_month if swap.new else None,
         caveat=Joined((*([swap.explain_unknown_saving()] if amount is None else ()), *swap.caveats(), *caveats), "; "),
         command=shown[0],
         options=shlex.join(shown[1:]),

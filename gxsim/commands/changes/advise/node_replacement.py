@@ -78,22 +78,22 @@ class NodeReplacement:
         """Explain why the prices of the old and new nodes cannot be compared, and how to correct the input."""
         old, new = summarise_cost(self.old), summarise_cost(self.new)
         lacking = []
-        if old["without_price"]:
+        if old.without_price:
             nodes = listed([node.name for node in self.old if not checked_price(node)], 2)
             lacking.append(f"the price of {nodes} is unknown (set the Node annotation gxsim/price)")
-        elif old["cost_per_month"] is None:
+        elif old.cost_per_month is None:
             lacking.append("the removed nodes are priced in several currencies (see the annotation gxsim/price)")
-        if new["without_price"]:
+        if new.without_price:
             lacking.append("the shape has no price (add price=)")
         if lacking:
             return " and ".join(lacking)
-        new_cost, old_cost = (format_money(cost["cost_per_month"], cost["currency"]) for cost in (new, old))
-        costs = f"they cost {new_cost} a month{'' if new['currency'] else ' (no currency)'} and the workers {old_cost}"
-        if not old["currency"]:
-            return f"{costs} (no currency); remove {new['currency']} from the shape, or add it to the node prices"
-        if new["currency"] or not (price := checked_price(self.new[0])):
-            return f"{costs}; set the shape's hourly price in {old['currency']}: price=…{old['currency']}"
-        return f"{costs}; set price={price.per_hour:g}{old['currency']} in the shape"
+        new_cost, old_cost = (format_money(cost.cost_per_month, cost.currency) for cost in (new, old))
+        costs = f"they cost {new_cost} a month{'' if new.currency else ' (no currency)'} and the workers {old_cost}"
+        if not old.currency:
+            return f"{costs} (no currency); remove {new.currency} from the shape, or add it to the node prices"
+        if new.currency or not (price := checked_price(self.new[0])):
+            return f"{costs}; set the shape's hourly price in {old.currency}: price=…{old.currency}"
+        return f"{costs}; set price={price.per_hour:g}{old.currency} in the shape"
 
 
 def _daemon_sets(state: ClusterState, nodes: Sequence[Node]) -> set[str]:

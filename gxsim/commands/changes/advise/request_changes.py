@@ -8,7 +8,7 @@ from gxsim.analysis.base.change import Change
 from gxsim.analysis.capacity.copies.quality import measure_quality
 from gxsim.analysis.capacity.copies.requested_increment import median_pod
 from gxsim.analysis.capacity.requests.container_requests import Requests
-from gxsim.analysis.capacity.requests.request_advice import LOWER
+from gxsim.analysis.capacity.requests.request_advice import LOWER, UsageAdviceRow
 from gxsim.analysis.capacity.requests.right_sizing import (
     RequestSizer,
     Resize,
@@ -43,13 +43,15 @@ from gxsim.util.progress import SIMULATE, step
 from gxsim.util.units import human_bytes, human_cpu, listed
 
 
-def try_lower_requests(verifier: SavingsVerifier, original: Revision, usage: Table, *, tries: int) -> Iterator[Trial]:
+def try_lower_requests(
+    verifier: SavingsVerifier, original: Revision, usage: Table[UsageAdviceRow], *, tries: int
+) -> Iterator[Trial]:
     """Try lower requests for up to *tries* workloads of the table *usage*, in its order.
 
     Yield a recommendation or a rejection for each workload whose requests *usage* advises lowering. *original* is the
     unchanged cluster in editable form.
     """
-    rows = [row for row in usage.rows() if LOWER in (row["cpu_advice"], row["memory_advice"])]
+    rows = [row for row in usage.records() if LOWER in (row.cpu_advice, row.memory_advice)]
     if not rows:
         return
     cluster, median, tried = original.case.cluster, median_pod(original.placed.state), 0
@@ -62,16 +64,16 @@ def try_lower_requests(verifier: SavingsVerifier, original: Revision, usage: Tab
         room = _measure_headroom(original, median)
         sizer = RequestSizer(original.case)
         for row in rows:
-            if (workload := workloads.get(row["workload"])) is None:
+            if (workload := workloads.get(row.workload)) is None:
                 why = "no Deployment, StatefulSet or DaemonSet in the input sets the requests of its pods"
-                yield NoAdvice(HEADROOM, NONE_APPLIES, why, row["workload"])
+                yield NoAdvice(HEADROOM, NONE_APPLIES, why, row.workload)
                 continue
             resize, decision = sizer.propose(workload, row)
             if not resize.lowered:
                 yield _explain_kept_requests(cluster, decision)
             elif tried >= tries:
                 change = _describe_requests(workload, resize.requests)
-                yield NoAdvice(HEADROOM, NOT_TRIED, TRY_LIMIT_HINT, row["workload"], change)
+                yield NoAdvice(HEADROOM, NOT_TRIED, TRY_LIMIT_HINT, row.workload, change)
             else:
                 caveats = [*_caveats(cluster, decision)]
                 yield _evaluate_requests(

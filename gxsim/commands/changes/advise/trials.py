@@ -86,10 +86,10 @@ def saving_cells(old: Sequence[Node], new: Sequence[Node]) -> dict[str, Any]:
 
     The saving is None if a removed or added node has no price, or if their currencies differ.
     """
-    rows = {row["which"]: row for row in cost_table(old, new).rows()}
-    parts = [(sign, rows[which]) for sign, which in ((1, REMOVED), (-1, ADDED)) if rows[which]["nodes"]]
-    currencies = {row["currency"] for _, row in parts}
-    if len(currencies) > 1 or any(row["cost_per_month"] is None for _, row in parts):
+    rows = {row.which: row for row in cost_table(old, new).records()}
+    parts = [(sign, rows[which]) for sign, which in ((1, REMOVED), (-1, ADDED)) if rows[which].nodes]
+    currencies = {row.currency for _, row in parts}
+    if len(currencies) > 1 or any(row.cost_per_month is None for _, row in parts):
         return {"saved_per_month": None, "currency": ""}
-    amount = sum(sign * row["cost_per_month"] for sign, row in parts)
+    amount = sum(sign * (row.cost_per_month or 0.0) for sign, row in parts)
     return {"saved_per_month": round(float(amount), 2), "currency": "".join(currencies)}

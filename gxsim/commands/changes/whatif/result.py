@@ -9,19 +9,17 @@ from gxsim.analysis.base.change import Change
 from gxsim.analysis.base.fix_table import Fix, defer_fixes, list_finding_fixes
 from gxsim.analysis.base.result import CommandResult, tables_by_name
 from gxsim.analysis.base.verdict import Verdict, fails_as_unknown
-from gxsim.analysis.comparison.placement_diff import (
-    Difference,
-)
+from gxsim.analysis.comparison.placement_diff import Difference
 from gxsim.analysis.edits.revisions import Revision
 from gxsim.analysis.gaps.accepted_gaps import find_accepted_gaps
 from gxsim.analysis.inputs.gap_needs import list_gap_needs
 from gxsim.analysis.inputs.input_summary import InputSummary, missing_storage_class_notes
 from gxsim.analysis.inputs.missing_kinds import add_missing_kind_notes
 from gxsim.analysis.outage.races import OrderRuns, Outcome, combine_races, races_in_namespace, races_verdict
-from gxsim.analysis.placement.cost import add_settled_cost, compute_saving
+from gxsim.analysis.placement.cost import CostRow, add_settled_cost, compute_saving
 from gxsim.analysis.placement.local_images import notes_on_images
 from gxsim.analysis.placement.place import Placed
-from gxsim.analysis.placement.scale_down import ScaleDown, predict_remaining_nodes, predict_scale_down
+from gxsim.analysis.placement.scale_down import ScaleDown, ScaleDownRow, predict_remaining_nodes, predict_scale_down
 from gxsim.analysis.state.entry_nodes import entry_node_notes
 from gxsim.analysis.targets.suite import Suite, with_suite
 from gxsim.commands.changes.check.rules.volume_space_rules import notes_on_unknown_disks
@@ -139,17 +137,17 @@ class WhatIf(CommandResult):
         return build_emptying_table(after.state, after.case.model, after.framework.profile, decisions)
 
     @cached_property
-    def scale_down(self) -> Table | None:
+    def scale_down(self) -> Table[ScaleDownRow] | None:
         """The autoscalers' scale-down decision for each node after the changes, or None if there is no autoscaler."""
         return self._settled.table if self._settled else None
 
     @cached_property
-    def cost(self) -> Table:
+    def cost(self) -> Table[CostRow]:
         """The cost of the nodes before and after the changes, and once any autoscalers have scaled down."""
         return add_settled_cost(self.difference.cost, self._settled.nodes) if self._settled else self.difference.cost
 
     @property
-    def baseline_cost(self) -> Table:
+    def baseline_cost(self) -> Table[CostRow]:
         """The table ``cost``, but with the nodes that the autoscalers would leave without the changes."""
         return add_settled_cost(self.difference.cost, self._baseline_nodes)
 

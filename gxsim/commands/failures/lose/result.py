@@ -16,6 +16,7 @@ from gxsim.analysis.inputs.input_summary import InputSummary
 from gxsim.analysis.outage.effects import StoreLoss
 from gxsim.analysis.outage.impact import Impact, impacts_table, worst_verdict
 from gxsim.analysis.outage.races import PENDING_AT_END, RACES
+from gxsim.analysis.placement.restart_tables import NotRestartableRow
 from gxsim.analysis.remediation.causes import Unavailability
 from gxsim.analysis.remediation.proposal import Proposal
 from gxsim.analysis.runs.failures import BEGIN_S
@@ -284,7 +285,7 @@ class LossAnswer(CommandResult):
     out_of_memory: Table
     refused_by_webhooks: Table
     missing_pods: Table
-    not_restartable: Table
+    not_restartable: Table[NotRestartableRow]
     refused_connections: Table[DeniedConnectionRow] | None
     node_losses: Table[NodeLossRow]
     pods: Table[PodFateRow]

@@ -238,9 +238,9 @@ def _worst_failure_outages(case: Case, survival: Survival) -> list[str]:
 
 def _headroom_cells(case: Case) -> Mapping[str, Any]:
     """Compute the cells on N-1 headroom."""
-    rows = (row for row in headroom(case).main_rows if (row["counting"], row["situation"]) == ("requests", "n-1"))
+    rows = (row for row in headroom(case).main_rows if (row.counting, row.situation) == ("requests", "n-1"))
     row = next(rows, None)
-    cells = {name: row[column] if row else default for name, (column, default) in HEADROOM_COLUMNS.items()}
+    cells = {name: getattr(row, column) if row else default for name, (column, default) in HEADROOM_COLUMNS.items()}
     return cells | {"room_limited_by": str(cells["room_limited_by"])}
 
 

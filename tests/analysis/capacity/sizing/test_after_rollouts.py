@@ -54,5 +54,5 @@ def test_a_pool_of_its_own_type_needs_no_more_nodes_than_an_addition(tmp_path):
     added = gxsim.size(path, survive="node")
     replaced = gxsim.size(path, "cpu=4,memory=16Gi", replace_pool="general", survive="node")
     assert (replaced.planned_nodes, added.planned_nodes) == (6, 6)
-    assert [row["nodes"] for row in replaced.empty_spares] == [1]
+    assert [row.nodes for row in replaced.empty_spares] == [1]
     assert (replaced.harm, replaced.fragile_workloads) == (Verdict.WARNING, ("shop/db",))

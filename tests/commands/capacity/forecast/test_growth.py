@@ -76,8 +76,8 @@ def test_a_single_node_has_no_n_minus_1_month(tmp_path: Path) -> None:
 
 def test_an_autoscaler_caps_growth_in_the_first_month_that_asks_for_more(tmp_path: Path) -> None:
     answer = forecast(written(tmp_path, AUTOSCALER), growth="web=10%/month")
-    cap = {"workload": "default/web", "replicas": 4, "max_replicas": 6, "month": 5}
-    assert list(answer.tables["autoscaler_caps"].rows()) == [cap]
+    caps = [row for row in answer.tables["plan_steps"].rows() if row["kind"] == "max-replicas"]
+    assert (caps[0]["subject"], caps[0]["month"], answer.capacity.first_month) == ("default/web", 5, 5)
 
 
 def test_pods_that_wait_today_are_not_counted(tmp_path: Path) -> None:
@@ -100,7 +100,7 @@ def test_disks_have_the_dates_of_the_forecast_without_growth(tmp_path: Path) -> 
     plain, grown = (
         forecast([file, model], paths=100, growth=growth, horizon_days=92) for growth in (None, "100%/month")
     )
-    assert list(grown.tables) == ["months", "autoscaler_caps", "plan_steps", "pool_months", *plain.tables]
+    assert list(grown.tables) == ["months", "plan_steps", "pool_months", *plain.tables]
     assert any(render(plain).headline in fact for fact in [render(grown).headline, *render(grown).foot.checked])
 
 

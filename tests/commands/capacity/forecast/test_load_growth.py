@@ -20,7 +20,9 @@ def test_months_match_the_closed_form(tmp_path, request):
     result = gxsim.forecast(load_cluster(tmp_path, *web(500), cpu_hpa(12, 50)), load="10%/month")
     cpus = {"now": 12, "n-1": 10, "zone": 8}  # for a demand of 3
     assert months(result) == {name: math.ceil(math.log(count / 3, 1.1)) for name, count in cpus.items()}
-    assert [row["workload"] for row in result.tables["autoscaler_caps"].rows()] == ["shop/web"]
+    assert {row["subject"] for row in result.tables["plan_steps"].rows() if row["kind"] == "max-replicas"} == {
+        "shop/web"
+    }
     assert result.verdict is Verdict.WARNING
     assert_fits_screen(screen(result))
     assert_transcript(request, "forecast-load", screen(result))

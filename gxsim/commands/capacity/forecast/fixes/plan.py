@@ -142,7 +142,7 @@ def _is_later_raise(other: PlanStep, step: PlanStep) -> bool:
 
 def _measure_step(step: PlanStep, plan: CapacityPlan) -> MeasuredFinding:
     """Count the rows of ``plan_steps`` that are like *step*, which are gone once it is taken."""
-    where = tuple((name, str(step.row[name])) for name in ("kind", "subject", "month", "months_overdue"))
+    where = tuple((name, str(getattr(step.row, name))) for name in ("kind", "subject", "month", "months_overdue"))
     before = sum(step_key(other) == step_key(step) for other in plan.steps)
     return MeasuredFinding(Measure(PLAN.name, where=where), before, 0)
 

@@ -8,7 +8,9 @@ from datetime import date
 from enum import StrEnum
 from fractions import Fraction
 from itertools import accumulate
-from typing import Any, NamedTuple
+from typing import Annotated, Any, NamedTuple
+
+from msgspec import structs
 
 from gxsim.analysis.base.change import Change, format_options
 from gxsim.analysis.base.result import tables_by_name
@@ -16,14 +18,14 @@ from gxsim.analysis.base.verdict import Verdict, derive_verdict
 from gxsim.analysis.buying.offers import Offer
 from gxsim.analysis.capacity.changes import merge_changes
 from gxsim.analysis.fit.sampling import FailureTolerance
-from gxsim.analysis.placement.cost import summarise_cost
+from gxsim.analysis.placement.cost import Currency, summarise_cost
 from gxsim.analysis.placement.price_basis import PriceBasis
 from gxsim.commands.capacity.forecast.dates import first_day_of
 from gxsim.commands.capacity.forecast.plan.hourly_bill import HourlyBill
 from gxsim.commands.capacity.forecast.rates import GrowthRate, is_due_soon, is_soon
 from gxsim.commands.capacity.forecast.timeline import DatedChange, DemandPeak, DemandTimeline, EventKind
 from gxsim.model.base.notes import Note
-from gxsim.model.base.table import Column, Table, TableSchema
+from gxsim.model.base.table import Row, Table, TableSchema
 from gxsim.model.k8s.fit_error import Violation
 from gxsim.model.k8s.node import zone_of
 from gxsim.model.k8s.node_pool import NODE_COUNT
@@ -163,25 +165,28 @@ class PlanStep:
         return replace(self, month=self.month - month, events=tuple(event.count_from(month) for event in self.events))
 
     @property
-    def row(self) -> dict[str, object]:
+    def row(self) -> PlanStepRow:
         """Its row of ``plan_steps``, in which the demand and the totals of a plan are empty."""
         resource = next(iter(self.amounts), "")
-        return dict.fromkeys(("demand", "nodes", "cost_per_month")) | {
-            "month": max(self.month, 0),
-            "kind": self.kind.value,
-            "subject": self.subject,
-            "shape": self.shape,
-            "resource": resource,
-            "amount": float(self.amounts[resource].value) if resource else None,
-            "cause": self.cause.kind.value,
-            "limited_by": self.cause.name,
-            "failure": self.cause.failure,
-            "currency": "",
-            "options": self.options,
-            "order_by": self.order_by.isoformat() if self.order_by else "",
-            "purchase_cost": self.purchase_cost,
-            "months_overdue": max(-self.month, 0),
-        }
+        return PlanStepRow(
+            month=max(self.month, 0),
+            demand=None,
+            kind=self.kind.value,
+            subject=self.subject,
+            shape=self.shape,
+            resource=resource,
+            amount=float(self.amounts[resource].value) if resource else None,
+            cause=self.cause.kind.value,
+            limited_by=self.cause.name,
+            failure=self.cause.failure,
+            nodes=None,
+            cost_per_month=None,
+            currency="",
+            options=self.options,
+            order_by=self.order_by.isoformat() if self.order_by else "",
+            purchase_cost=self.purchase_cost,
+            months_overdue=max(-self.month, 0),
+        )
 
 
 def build_node_step(
@@ -201,8 +206,8 @@ def build_node_step(
         shape=counts[0][0].label,
         zones=tuple(sorted(filter(None, map(zone_of, nodes)))),
         changes=[Change("add_node", shape) for shape in shapes],
-        monthly_cost=cost["cost_per_month"] if total > 0 else None,
-        currency=cost["currency"],
+        monthly_cost=cost.cost_per_month if total > 0 else None,
+        currency=cost.currency,
     )
 
 
@@ -301,60 +306,65 @@ class PoolMonth:
 
 
 GIVEN_BY = ("gxsim forecast",)
-MONTH = Column("month", int, "Months from --start or else from the input, which is 0")
-DEMAND = Column("demand", float, "Demand in that month as a multiple of today's")
-IS_BILLED = Column("is_billed", bool, "Whether the month counts in the total. The last one begins at the horizon")
-CURRENCY = Column("currency", str, "Currency of the cost; empty: the prices name none")
-PLAN = TableSchema(
-    "plan_steps",
-    "With --growth, --load or usage over time: what to change or buy, in order",
-    (
-        replace(MONTH, meaning=f"{MONTH.meaning}; also 0 for a step that is due earlier"),
-        replace(DEMAND, meaning=f"{DEMAND.meaning}; empty: the step does not follow the rate"),
-        Column("kind", str, f"What to do: {', '.join(StepKind)}"),
-        Column("subject", str, "The pool, quota, workload, disk or volume"),
-        Column("shape", str, "Machine type or shape of the new nodes, or the kind of storage"),
-        Column("resource", str, "What the amount is of. A quota may rise in further resources; see options"),
-        Column("amount", float, "Nodes to add or retire, or the new limit or size, in CPUs, bytes or as a count"),
-        Column("cause", str, f"What runs out: {', '.join(CauseKind)}"),
-        Column("limited_by", str, "The resource, scheduler plugin, reserve or objective"),
-        Column("failure", str, "node, nodes or zone if the step is needed only to survive that failure"),
-        Column("nodes", int, "Nodes of the cluster after the steps of that month; empty: no rate was given"),
-        Column("cost_per_month", float, "What they cost; empty: unknown, or in several currencies"),
-        CURRENCY,
-        Column("options", str, "The change options that carry out the step; empty: there are none"),
-        Column("order_by", str, "Last day to order the nodes, as YYYY-MM-DD; empty: they have no --lead-time"),
-        Column("purchase_cost", float, "What the nodes cost to buy, in the currency of --purchase-price"),
-        Column("months_overdue", int, "Months by which the step is due before --start"),
-    ),
-    GIVEN_BY,
-)
-POOL_MONTHS = TableSchema(
-    "pool_months",
-    "With --growth or --load: the requests, capacity and cost of each pool in each month, after the steps of the plan",
-    (
-        MONTH,
-        DEMAND,
-        Column("pool", str, "Name of the node pool"),
-        Column("nodes", int, "Its nodes, at the peak if it is autoscaled"),
-        Column("requested_cpu_milli", int, "CPU that its pods request; with --growth, their usage if that is more"),
-        Column("allocatable_cpu_milli", int, "Allocatable CPU"),
-        Column("surviving_cpu_milli", int, "The same after the worst failure that the plan survives"),
-        Column(
-            "requested_memory_bytes", int, "Memory that its pods request; with --growth, their usage if that is more"
-        ),
-        Column("allocatable_memory_bytes", int, "Allocatable memory"),
-        Column("surviving_memory_bytes", int, "The same after the worst failure that the plan survives"),
-        Column("cost_per_month", float, "What these nodes cost; empty: unknown, or in several currencies"),
-        CURRENCY,
-        Column("floor_nodes", int, "Its nodes in the quietest hour; empty: they vary, but no week was measured"),
-        Column("mean_nodes", float, "Its nodes on average over a week and the days of a peak; empty: the same"),
-        Column("mean_cost_per_month", float, "What its nodes cost by the hour; empty: the same, or unknown"),
-        IS_BILLED,
-        Column("billed_cost", float, "What the row adds to the total; only new nodes count if others have no price"),
-    ),
-    GIVEN_BY,
-)
+MonthNumber = Annotated[int, "Months from --start or else from the input, which is 0"]
+DemandFactor = Annotated[float, "Demand in that month as a multiple of today's"]
+IsBilled = Annotated[bool, "Whether the month counts in the total. The last one begins at the horizon"]
+
+
+class PlanStepRow(Row, frozen=True):
+    """With --growth, --load or usage over time: what to change or buy, in order."""
+
+    month: Annotated[
+        int, "Months from --start or else from the input, which is 0; also 0 for a step that is due earlier"
+    ]
+    demand: Annotated[
+        float | None, "Demand in that month as a multiple of today's; empty: the step does not follow the rate"
+    ]
+    kind: Annotated[str, f"What to do: {', '.join(StepKind)}"]
+    subject: Annotated[str, "The pool, quota, workload, disk or volume"]
+    shape: Annotated[str, "Machine type or shape of the new nodes, or the kind of storage"]
+    resource: Annotated[str, "What the amount is of. A quota may rise in further resources; see options"]
+    amount: Annotated[float | None, "Nodes to add or retire, or the new limit or size, in CPUs, bytes or as a count"]
+    cause: Annotated[str, f"What runs out: {', '.join(CauseKind)}"]
+    limited_by: Annotated[str, "The resource, scheduler plugin, reserve or objective"]
+    failure: Annotated[str, "node, nodes or zone if the step is needed only to survive that failure"]
+    nodes: Annotated[int | None, "Nodes of the cluster after the steps of that month; empty: no rate was given"]
+    cost_per_month: Annotated[float | None, "What they cost; empty: unknown, or in several currencies"]
+    currency: Currency
+    options: Annotated[str, "The change options that carry out the step; empty: there are none"]
+    order_by: Annotated[str, "Last day to order the nodes, as YYYY-MM-DD; empty: they have no --lead-time"]
+    purchase_cost: Annotated[float | None, "What the nodes cost to buy, in the currency of --purchase-price"]
+    months_overdue: Annotated[int, "Months by which the step is due before --start"]
+
+
+PLAN = TableSchema.of(PlanStepRow, "plan_steps", given_by=GIVEN_BY)
+
+
+class PoolMonthRow(Row, frozen=True):
+    """With --growth or --load: the requests, capacity and cost of each pool in each month, after the steps of the
+    plan.
+    """
+
+    month: MonthNumber
+    demand: DemandFactor
+    pool: Annotated[str, "Name of the node pool"]
+    nodes: Annotated[int, "Its nodes, at the peak if it is autoscaled"]
+    requested_cpu_milli: Annotated[int, "CPU that its pods request; with --growth, their usage if that is more"]
+    allocatable_cpu_milli: Annotated[int, "Allocatable CPU"]
+    surviving_cpu_milli: Annotated[int, "The same after the worst failure that the plan survives"]
+    requested_memory_bytes: Annotated[int, "Memory that its pods request; with --growth, their usage if that is more"]
+    allocatable_memory_bytes: Annotated[int, "Allocatable memory"]
+    surviving_memory_bytes: Annotated[int, "The same after the worst failure that the plan survives"]
+    cost_per_month: Annotated[float | None, "What these nodes cost; empty: unknown, or in several currencies"]
+    currency: Currency
+    floor_nodes: Annotated[int | None, "Its nodes in the quietest hour; empty: they vary, but no week was measured"]
+    mean_nodes: Annotated[float | None, "Its nodes on average over a week and the days of a peak; empty: the same"]
+    mean_cost_per_month: Annotated[float | None, "What its nodes cost by the hour; empty: the same, or unknown"]
+    is_billed: IsBilled
+    billed_cost: Annotated[float | None, "What the row adds to the total; only new nodes count if others have no price"]
+
+
+POOL_MONTHS = TableSchema.of(PoolMonthRow, "pool_months", given_by=GIVEN_BY)
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -587,24 +597,35 @@ class CapacityPlan:
     def tables(self) -> Mapping[str, Table]:
         """The tables ``plan_steps`` and ``pool_months``, by name."""
         steps, pools = map(self._build_row, self.steps), map(self._build_pool_row, self.pool_months)
-        return tables_by_name(PLAN.table(steps), POOL_MONTHS.table(pools))
+        return tables_by_name(PLAN.build(steps), POOL_MONTHS.build(pools))
 
-    def _build_row(self, step: PlanStep) -> dict[str, object]:
+    def _build_row(self, step: PlanStep) -> PlanStepRow:
         step_in_period = replace(step, month=max(step.month, 0))
         month = step_in_period.month
         cost = None if month > self.months and step.nodes else self.cost_in(month)
         currency = self.currency or (self.purchase_currency if self.cost_today is None else "")
-        totals = {"nodes": self.count_nodes(month), "cost_per_month": cost, "currency": currency}
-        return step.row | totals | {"demand": self.demand_of(step_in_period)}
+        demand, nodes = self.demand_of(step_in_period), self.count_nodes(month)
+        return structs.replace(step.row, demand=demand, nodes=nodes, cost_per_month=cost, currency=currency)
 
-    def _build_pool_row(self, entry: PoolMonth) -> dict[str, object]:
+    def _build_pool_row(self, entry: PoolMonth) -> PoolMonthRow:
         billed_cost = self.find_billed_cost(entry)
         is_of_new_nodes = self.cost_today is None and billed_cost is not None
-        derived: dict[str, object] = {
-            "demand": self.timeline.measure_demand(entry.month),
-            "currency": self.budget.monthly_currency if is_of_new_nodes else self.currency,
-            "is_billed": entry.month < self.months,
-            "billed_cost": billed_cost,
-        }
-        names = (column.name for column in POOL_MONTHS.columns)
-        return {name: derived[name] if name in derived else getattr(entry, name) for name in names}
+        return PoolMonthRow(
+            month=entry.month,
+            demand=self.timeline.measure_demand(entry.month),
+            pool=entry.pool,
+            nodes=entry.nodes,
+            requested_cpu_milli=entry.requested_cpu_milli,
+            allocatable_cpu_milli=entry.allocatable_cpu_milli,
+            surviving_cpu_milli=entry.surviving_cpu_milli,
+            requested_memory_bytes=entry.requested_memory_bytes,
+            allocatable_memory_bytes=entry.allocatable_memory_bytes,
+            surviving_memory_bytes=entry.surviving_memory_bytes,
+            cost_per_month=entry.cost_per_month,
+            currency=self.budget.monthly_currency if is_of_new_nodes else self.currency,
+            floor_nodes=entry.floor_nodes,
+            mean_nodes=entry.mean_nodes,
+            mean_cost_per_month=entry.mean_cost_per_month,
+            is_billed=entry.month < self.months,
+            billed_cost=billed_cost,
+        )

@@ -1,9 +1,10 @@
 """Report the growing requests of an input without nodes, by year."""
 
 from collections.abc import Iterator, Sequence
+from functools import partial
 
 from gxsim.analysis.base.fix_table import Fix, list_fixes, select_fixes
-from gxsim.commands.capacity.forecast.demand import DEMAND_MONTHS, DemandForecast
+from gxsim.commands.capacity.forecast.demand import DEMAND_MONTHS, DemandForecast, DemandMonthRow
 from gxsim.commands.capacity.forecast.fixes.subjects import Subject
 from gxsim.commands.capacity.forecast.report.bill import describe_bill
 from gxsim.commands.capacity.forecast.report.budget import describe_origin
@@ -13,12 +14,14 @@ from gxsim.commands.capacity.forecast.report.step_blocks import build_step_block
 from gxsim.commands.capacity.forecast.wording.months import describe_growth
 from gxsim.commands.capacity.forecast.wording.steps import describe_failure
 from gxsim.loader.nodes.prices import format_money
+from gxsim.model.base.table import Table
 from gxsim.report.capacity.demand import describe_requests, qualify_requests
 from gxsim.report.common.answer import Answer, Essential
 from gxsim.report.common.block import Block, Foot
 from gxsim.report.common.document import tables_document
 from gxsim.report.text.formatting import listed
-from gxsim.report.text.grid import Grid, Heading, row
+from gxsim.report.text.grid import Grid, Heading
+from gxsim.report.text.table_drawing import DrawnColumn, draw_table
 from gxsim.util.sentences import Code, Option, Sentence, as_sentence, join_sentences
 from gxsim.util.units import human_bytes, human_cpu
 
@@ -57,16 +60,18 @@ def demand_forecast_answer(result: DemandForecast) -> Answer:
 
 
 def _years_grid(result: DemandForecast) -> Grid:
-    months = list(result.tables[DEMAND_MONTHS.name].rows())
-    rows = []
-    for entry in (*months[:-1:12], months[-1]):
-        cells = [human_cpu(entry["cpu_milli"]), human_bytes(entry["memory_bytes"])]
-        if result.plan:
-            cells += [str(entry["nodes"] or "unknown"), format_money(entry["cost_per_month"], entry["currency"])]
-        rows.append(row(result.calendar.format_period(entry["month"], entry["month"]), *cells))
-    titles = ["CPU requested", "Memory requested", *(["Nodes", "Cost a month"] if result.plan else [])]
-    columns = (Heading("When"), *(Heading(title, numeric=True, keep_if_constant=True) for title in titles))
-    return Grid(name=DEMAND_MONTHS.name, title="Requests by year", columns=columns, rows=tuple(rows))
+    table: Table[DemandMonthRow] = result.tables[DEMAND_MONTHS.name]
+    number = partial(Heading, numeric=True, keep_if_constant=True)
+    columns: list[DrawnColumn[DemandMonthRow]] = [
+        (Heading("When"), lambda entry: result.calendar.format_period(entry.month, entry.month)),
+        (number("CPU requested"), lambda entry: human_cpu(entry.cpu_milli)),
+        (number("Memory requested"), lambda entry: human_bytes(entry.memory_bytes)),
+    ]
+    if result.plan:
+        columns.append((number("Nodes"), lambda entry: str(entry.nodes or "unknown")))
+        columns.append((number("Cost a month"), lambda entry: format_money(entry.cost_per_month, entry.currency)))
+    months = table.records()
+    return draw_table(table, "Requests by year", *columns, rows=[*months[:-1:12], months[-1]])
 
 
 def _range_facts(result: DemandForecast) -> Iterator[str]:

@@ -1,13 +1,12 @@
 """Bar charts for headroom and drain, with a bar per situation or node."""
 
-from collections.abc import Iterator, Mapping
-from typing import Any
+from collections.abc import Iterator
 
 from gxsim.analysis.edits.percentile_requests import P95
-from gxsim.commands.capacity.headroom.fits import FitCount, read_fit_count, stops_scheduling
+from gxsim.commands.capacity.headroom.fits import FitCount, HeadroomRow, read_fit_count, stops_scheduling
 from gxsim.commands.capacity.headroom.report.headroom import SITUATIONS, limit_text
 from gxsim.commands.capacity.headroom.report.load_rows import build_load_rows
-from gxsim.commands.capacity.headroom.result import FREE_PREFIXES, Headroom
+from gxsim.commands.capacity.headroom.result import Headroom
 from gxsim.model.base.notes import UNKNOWN
 from gxsim.report.capacity.load import describe_outage
 from gxsim.report.capacity.node_blocks import CURVE_LINES, describe_fullest_node, draw_fullness
@@ -52,22 +51,23 @@ def draw_headroom(answer: Headroom, canvas: Canvas) -> None:
 
 def _compute_percents(answer: Headroom) -> dict[str, dict[str, float]]:
     """Return the requests and the known usage of each node, in percent of allocatable."""
-    percents = {}
+    percents: dict[str, dict[str, float]] = {}
     for measure in ("requests", "usage"):
-        prefix = FREE_PREFIXES[measure]
-        for resource, amount in (("CPU", "cpu_milli"), ("memory", "memory_bytes")):
-            percents[f"{resource} {measure}"] = {
-                node["node"]: 100 * (1 - free / allocatable)
-                for node in answer.nodes.rows()
-                if (free := node[f"{prefix}_{amount}"]) is not None and (allocatable := node[f"allocatable_{amount}"])
-            }
+        cpu = percents[f"CPU {measure}"] = {}
+        memory = percents[f"memory {measure}"] = {}
+        for node in answer.nodes.records():
+            cpu_milli, memory_bytes = node.free_by_measure[measure]
+            if cpu_milli is not None and node.allocatable_cpu_milli:
+                cpu[node.node] = 100 * (1 - cpu_milli / node.allocatable_cpu_milli)
+            if memory_bytes is not None and node.allocatable_memory_bytes:
+                memory[node.node] = 100 * (1 - memory_bytes / node.allocatable_memory_bytes)
     return {label: series for label, series in percents.items() if series}
 
 
 def _build_copy_rows(answer: Headroom) -> list[BarRow]:
     """Return the copies that fit in each situation: by requests, by usage, and with requests at p95."""
-    fits = {(fit["situation"], fit["counting"]): fit for fit in answer.fits.typed_rows()}
-    known = {measure for (_, measure), fit in fits.items() if fit["fits"] is not None}
+    fits = {(fit.situation, fit.counting): fit for fit in answer.fits.records()}
+    known = {measure for (_, measure), fit in fits.items() if fit.fits is not None}
     measures = [measure for measure in MEASURES if measure in known]
     rows = []
     for situation, label in SITUATIONS.items():
@@ -78,31 +78,31 @@ def _build_copy_rows(answer: Headroom) -> list[BarRow]:
 
 def _list_unknown_measures(answer: Headroom) -> list[str]:
     """Name the ways of counting that give no count. The percentile is among them only if it was asked for."""
-    known = {fit["counting"] for fit in answer.fits.typed_rows() if fit["fits"] is not None}
+    known = {fit.counting for fit in answer.fits.records() if fit.fits is not None}
     asked = [measure for measure in MEASURES if measure != P95 or answer.p95 is not None]
     return [MEASURES[measure].label for measure in asked if measure not in known]
 
 
-def _fit_rows(fit: Mapping[str, Any], situation: str, measures: list[str]) -> Iterator[BarRow]:
+def _fit_rows(fit: HeadroomRow, situation: str, measures: list[str]) -> Iterator[BarRow]:
     """Yield a bar for *fit*. A failure that stops all scheduling gets its own row, so as not to hide the capacity."""
-    key = MEASURES[fit["counting"]]
+    key = MEASURES[fit.counting]
     label = f"{situation}, {key.label}" if len(measures) > 1 else situation
     if capacity := read_fit_count(fit):
         yield BarRow(label, [Bar(0, capacity.count, key)], _capacity_text(capacity, fit))
     if not stops_scheduling(fit):
         if capacity is None:
             yield BarRow(label, (), UNKNOWN)
-    elif capacity is None or fit["counting"] == measures[-1]:
-        cause = "the control plane" if fit["losses_of_control_plane"] else "a webhook"
+    elif capacity is None or fit.counting == measures[-1]:
+        cause = "the control plane" if fit.losses_of_control_plane else "a webhook"
         label = f"{situation}, worst case" if capacity else label
-        yield BarRow(label, (), f"0 if {_shorten_names(fit['worst_loss'])} fails: {cause} is down")
+        yield BarRow(label, (), f"0 if {_shorten_names(fit.worst_loss)} fails: {cause} is down")
 
 
-def _capacity_text(capacity: FitCount, fit: Mapping[str, Any]) -> str:
+def _capacity_text(capacity: FitCount, fit: HeadroomRow) -> str:
     """Label a headroom bar with the count, the worst node failure and the limit. *fit* is its ``headroom`` row."""
     text = f"at least {capacity.count}" if capacity.is_lower_bound else str(capacity.count)
     if nodes := capacity.failed_nodes:
-        scope = f" of the {fit['losses_asked']} largest" if fit["losses_asked"] < fit["losses"] else ""
+        scope = f" of the {fit.losses_asked} largest" if fit.losses_asked < fit.losses else ""
         if nodes == "any":
             failure = "any other failure" if stops_scheduling(fit) else "any failure"
             text += f" ({failure}{scope})"

@@ -67,7 +67,7 @@ def qualify_counts(result: Headroom) -> Foot:
     fits, checked, findings, more = result.main_fits, [], [], []
     pools = result.at_pool_limits
     if pools and pools.bound in (Bound.EXACT, Bound.UNKNOWN) and not (result.is_about_load or fits.now.is_quota):
-        why = next(str(row["binds"]) for row in result.main_rows if row["situation"] == POOL_LIMITS)
+        why = next(str(row.binds) for row in result.main_rows if row.situation == POOL_LIMITS)
         checked.append(f"Autoscalers can add {counted(pools.new_nodes, 'node')}; then {why}.")
     if fits.now.is_lower_bound or (pools and pools.bound is Bound.SEARCH_LIMIT):
         more.append(Sentence("Raise ", Option("--max-limit"), " to count further."))
@@ -91,12 +91,12 @@ def _list_gaps(result: Headroom) -> Iterator[str]:
     if result.p95 is not None and not usage.is_unknown:
         if usage.is_partial:
             yield f"Usage is known for {usage.known} of {usage.pods} pods; the others count by requests."
-        if any(row["counting"] == QUOTA for row in result.main_rows):
+        if any(row.counting == QUOTA for row in result.main_rows):
             yield "The count by usage ignores quotas, so fewer pods may be admitted."
     for row in result.main_rows:
-        if (row["counting"], row["situation"]) != ("requests", "n-1") or row["fits"] == 0:
+        if (row.counting, row.situation) != ("requests", "n-1") or row.fits == 0:
             continue
-        is_covered = row["losses_asked"] + row["losses_bounded"] >= row["losses"]
-        if not is_covered or (row["losses_bounded"] and row["bound_fits"] < row["fits"]):
-            simulated = f"{row['losses_asked']} of {row['losses']} node failures"
+        is_covered = row.losses_asked + row.losses_bounded >= row.losses
+        if not is_covered or (row.bound_fits is not None and row.bound_fits < (row.fits or 0)):
+            simulated = f"{row.losses_asked} of {row.losses} node failures"
             yield Essential(f"Only {simulated} were simulated, so fewer pods may fit after another.")

@@ -152,8 +152,8 @@ def _describe_pods(result: Headroom, situation: str) -> str:
     if situation == ZONE_DOWN:
         return "not checked"
     if situation == NOW:
-        quota = next(result.tight_quotas.rows(), None) if result.tight_quotas else None
-        exception = f", but a quota allows {quota['more_pods']} in {quota['namespace']}" if quota else ""
+        quota = result.tight_quotas.records()[0] if result.tight_quotas else None
+        exception = f", but a quota allows {quota.more_pods} in {quota.namespace}" if quota else ""
         return f"{fits.now}{exception}"
     if fits.fatal_failure or not fits.n_minus_1:
         return "none"

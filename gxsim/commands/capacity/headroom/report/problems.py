@@ -58,7 +58,7 @@ def _list_pending(result: Headroom) -> Iterator[CapacityProblem]:
     """Yield the pods that are Pending now, or else those that a node failure leaves Pending."""
     if pending := result.waiting or result.stranded:
         pods, why = counted(len(pending.pods), "pod"), [explain_pending(pending)]
-        failures = set(filter(None, result.pending_pods.columns["failure"])) - {pending.lost}
+        failures = {row.failure for row in result.pending_pods.records() if row.failure} - {pending.lost}
         if failures and pending.lost:
             why.append(f"Pods also stay Pending in {counted(len(failures), 'other node failure')}.")
         if result.may_grow and not result.pending_fix:
@@ -83,8 +83,8 @@ def _list_count_problems(result: Headroom) -> Iterator[CapacityProblem]:
     """Yield what keeps further pods from starting: now, after a failure or at peak."""
     fits, is_about_load = result.main_fits, result.is_about_load
     if failure := fits.fatal_failure:
-        cause = "the control plane" if failure["losses_of_control_plane"] else "an admission webhook"
-        node = NamedNode(failure["worst_loss"])
+        cause = "the control plane" if failure.losses_of_control_plane else "an admission webhook"
+        node = NamedNode(failure.worst_loss)
         title: str = Sentence("Node ", node, ": no new pod can start if it fails")
         lead: str = Sentence("No new pod can start if ", node, " fails.")
         yield CapacityProblem((HeadroomConcern.FATAL_FAILURE,), Verdict.AT_RISK, title, f"It takes down {cause}.", lead)
@@ -102,8 +102,8 @@ def _list_count_problems(result: Headroom) -> Iterator[CapacityProblem]:
             (measure,), Verdict.WARNING, f"The nodes: full by {resource}", why, f"By {resource}, no more fit."
         )
     if hpas := result.capped_hpas:
-        first = next(row for row in result.autoscalers.rows() if row["autoscaler"] in hpas)
-        replicas = f"{first['fit']} of the {first['max_replicas']} replicas of {first['workload']}"
+        first = next(row for row in result.autoscalers.records() if row.autoscaler in hpas)
+        replicas = f"{first.fit} of the {first.max_replicas} replicas of {first.workload}"
         why = f"If all HPAs scale up at once, only {replicas} can start."
         if preempted := [name for name in result.preempted_at_maxima if is_in_namespace(name, result.namespace)]:
             why += f" They then preempt pods of {join_names(preempted, MAX_NAMES_LENGTH)}, which stay Pending."

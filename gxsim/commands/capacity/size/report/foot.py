@@ -50,7 +50,7 @@ def describe_right_sizing(result: Sizing) -> Foot:
     """Say why requests are withheld, and where the usage behind the new ones is thin."""
     findings = [f"Some requests stay as they are; otherwise {violation}." for violation in result.withheld[-1:]]
     not_checked: list[str] = []
-    if result.requests and (thin := sum(not known for known in result.requests.columns["has_history"])):
+    if result.requests and (thin := sum(not row.has_history for row in result.requests.records())):
         samples = f"under {MIN_P95_SAMPLES} samples of usage"
         not_checked.append(Essential(f"With {samples}, the peaks of {counted(thin, 'workload')} may be higher."))
     if (usage := result.usage) and usage.known and usage.is_partial:
@@ -61,7 +61,7 @@ def describe_right_sizing(result: Sizing) -> Foot:
 def _list_findings(result: Sizing) -> Iterator[str]:
     """Yield the drawbacks of the plan that have no block."""
     if result.blocked_replacements:
-        names = join_names(result.blocked_replacements.columns["workload"], 44)
+        names = join_names([row.workload for row in result.blocked_replacements.records()], 44)
         yield f"After a failure, anti-affinity keeps a new pod of {names} Pending until the old pod is deleted."
     if _replaces_without_spare(result):
         yield "The new nodes keep no capacity for a failure."
@@ -78,7 +78,7 @@ def _list_checks(result: Sizing) -> Iterator[str]:
     if result.lacks_n_minus_1 or result.depends_on_order:
         return
     yield from describe_verification(result.verification)
-    if result.is_enough and not (result.verification or result.rows_of(REMOVED)):
+    if result.is_enough and not (result.verification or result.records_of(REMOVED)):
         scope = ", except for pods that cannot move" if result.waiting_pods else ""
         yield f"These nodes have capacity for {describe_failures(result)}{scope}."
     if result.is_proven and not result.is_enough:
@@ -93,7 +93,7 @@ def _describe_prices(result: Sizing) -> Foot:
         assumed.append(SPOT_ON_DEMAND)
     if dates := sorted({*result.price_dates, *(prices.list_dates if result.cost else ())}):
         assumed.append(describe_list_prices(dates, sorted({*prices.list_regions, *list_price_regions(nodes)})))
-    is_unpriced = result.cost or any(entry["cost_per_month"] is None for entry in result.rows_of(SCHEDULED))
+    is_unpriced = result.cost or any(entry.cost_per_month is None for entry in result.records_of(SCHEDULED))
     return Foot(assumed=assumed, not_checked=[*describe_missing_prices(prices)] if is_unpriced else [])
 
 
@@ -141,7 +141,7 @@ def _choose_next_step(result: Sizing) -> NextStep | None:
     if result.replaced_pool and result.replaced_nodes and result.state is not None and not result.drain_blockers:
         command = gxsim_command("drain", f"pool/{result.replaced_pool}", Option("--all"))
         return NextStep("See what the drain of the old nodes interrupts", command)
-    removed = [] if is_left_to_autoscaler(fixes) else [node["shape"] for node in result.rows_of(REMOVED)]
+    removed = [] if is_left_to_autoscaler(fixes) else [node.shape for node in result.records_of(REMOVED)]
     if 0 < len(removed) <= MAX_DRAINED_NODES and not (result.is_changed or result.requests):
         return NextStep("See what the drain interrupts", gxsim_command("drain", *removed))
     return None

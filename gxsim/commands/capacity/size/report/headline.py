@@ -3,10 +3,12 @@
 import math
 from collections.abc import Iterator, Sequence
 
+from msgspec import structs
+
 from gxsim.analysis.base.fix_table import Fix, Label, select_fixes
 from gxsim.analysis.capacity.capacity_fixes import Concern
 from gxsim.analysis.capacity.sizing.limit import RESERVE
-from gxsim.analysis.capacity.sizing.result import REMOVED, SCHEDULED, Rows, Sizing
+from gxsim.analysis.capacity.sizing.result import REMOVED, SCHEDULED, MixRow, Sizing
 from gxsim.analysis.placement.cost import REMOVED as REPLACED
 from gxsim.analysis.placement.cost import summarise_cost
 from gxsim.commands.capacity.size.concerns import SizeConcern
@@ -56,7 +58,7 @@ def describe_bound(result: Sizing) -> str:
 
 
 def _describe_action(result: Sizing, fixes: Sequence[Fix]) -> str:
-    added = result.rows_of(SCHEDULED)
+    added = result.records_of(SCHEDULED)
     if result.load_changes and (raises := result.load_changes.raises):
         workloads = counted(len({relief.cause.subject for relief in raises}), "workload")
         nodes = (
@@ -70,17 +72,17 @@ def _describe_action(result: Sizing, fixes: Sequence[Fix]) -> str:
         pool = f"the {counted(result.replaced_nodes, 'node')} of pool {result.replaced_pool}"
         if not added:
             return f"Remove {pool}; the other pools are enough {goal}."
-        return f"Replace {pool} with {format_mix([{**entry, 'zone': ''} for entry in added])} {goal}."
+        return f"Replace {pool} with {format_mix([structs.replace(entry, zone='') for entry in added])} {goal}."
     verb = "Add" if result.present else "Use"
     return f"{verb} {describe_mix(added) if is_mix_brief(added) else count_nodes(added)} {goal}."
 
 
 def _remark_price(result: Sizing) -> str:
     """Give the monthly cost of the new nodes in brackets, and that of any nodes that they replace."""
-    price = format_monthly_cost(result.rows_of(SCHEDULED))
-    for old in result.cost.rows() if result.cost and price else ():
-        if old["which"] == REPLACED and old["cost_per_month"] is not None:
-            price += f" instead of {format_money(old['cost_per_month'], old['currency'])}"
+    price = format_monthly_cost(result.records_of(SCHEDULED))
+    for old in result.cost.records() if result.cost and price else ():
+        if old.which == REPLACED and old.cost_per_month is not None:
+            price += f" instead of {format_money(old.cost_per_month, old.currency)}"
     return f" ({price})" if price else ""
 
 
@@ -90,7 +92,7 @@ def _describe_failure(result: Sizing, fixes: Sequence[Fix]) -> str:
     is_tried = any(fix.label is Label.FIX and Concern.NODE_FAILURE in fix.subjects for fix in fixes)
     if state and proposal and is_tried and proposal.is_complete and all(step.like for step in proposal.steps):
         cost = summarise_cost([state.nodes[state.node_index[like]] for like in proposal.new_nodes])
-        price = f" ({format_money(cost['cost_per_month'], cost['currency'])} a month)" if cost["cost_per_month"] else ""
+        price = f" ({format_money(cost.cost_per_month, cost.currency)} a month)" if cost.cost_per_month else ""
         return f"Add {counted(len(proposal.new_nodes), 'node')} to survive a node failure{price}."
     if result.lacks_n_minus_1 and result.shortage:
         names = name_pending(result.shortage)
@@ -100,7 +102,7 @@ def _describe_failure(result: Sizing, fixes: Sequence[Fix]) -> str:
 
 
 def _describe_removal(result: Sizing, fixes: Sequence[Fix]) -> str:
-    removed = result.rows_of(REMOVED)
+    removed = result.records_of(REMOVED)
     if not removed:
         return "No node needs to be added, and none can be removed."
     nodes = f"{len(removed)} of {result.present} nodes"
@@ -114,9 +116,11 @@ def describe_no_fit(result: Sizing) -> str:
     """Say why no mix of the offered node shapes fits all pods."""
     shortage = result.shortage
     if result.pool_limits:
-        pools = [name.partition("/")[0] for name in result.pool_limits.columns["pool"]]
-        nodes = counted(sum(dict(zip(pools, result.pool_limits.columns["nodes"], strict=True)).values()), "new node")
-        return f"It takes {nodes} in pool {join_names(pools, 44)} {describe_goal(result)}, which a limit forbids."
+        by_pool = {limit.pool.partition("/")[0]: limit.nodes for limit in result.pool_limits.records()}
+        nodes = counted(sum(by_pool.values()), "new node")
+        return (
+            f"It takes {nodes} in pool {join_names(list(by_pool), 44)} {describe_goal(result)}, which a limit forbids."
+        )
     if result.lacks_shapes:
         return "The pods need workers, and the cluster has only control-plane nodes."
     if shortage is None or not shortage.reason:
@@ -150,6 +154,6 @@ def describe_failures(result: Sizing) -> str:
     return " or ".join(failures)
 
 
-def count_nodes(nodes: Rows, noun: str = "node") -> str:
+def count_nodes(nodes: Sequence[MixRow], noun: str = "node") -> str:
     """Count the nodes in rows of ``mixes``."""
-    return counted(sum(entry["nodes"] for entry in nodes), noun)
+    return counted(sum(entry.nodes for entry in nodes), noun)

@@ -1,18 +1,18 @@
 """Say why idle capacity stays, and why an autoscaler keeps a node that can go."""
 
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterator, Sequence
 from itertools import islice
-from typing import Any, NamedTuple
+from typing import NamedTuple
 
-from gxsim.analysis.capacity.sizing.idle_table import IDLE_PARTS, IdlePart
+from gxsim.analysis.capacity.sizing.idle_table import IDLE_PARTS, IdlePart, IdlePartRow
 from gxsim.analysis.capacity.sizing.result import Sizing
+from gxsim.analysis.placement.scale_down import ScaleDownRow
 from gxsim.model.base.table import Table
 from gxsim.report.capacity.names import join_names, join_nodes
 from gxsim.report.capacity.scale_down import AUTOSCALER_NAMES
 from gxsim.report.text.formatting import listed
 from gxsim.report.text.grid import Grid, Heading, row
 
-Row = Mapping[str, Any]
 PART_NAMES = {
     IdlePart.REMOVABLE: "removable now",
     IdlePart.WITHHELD: "kept for now",
@@ -24,23 +24,22 @@ MAX_POOLS = 3  # in a cell
 
 
 class IdleUnit(NamedTuple):
-    """The ``column`` of the table ``idle`` that can be summed over all pools: their cost, or else their nodes."""
+    """The unit in which the table ``idle`` can be summed over all pools: their cost, or else their nodes."""
 
-    column: str
+    is_money: bool
     currency: str = ""
 
     @classmethod
-    def of(cls, idle: Table) -> IdleUnit:
-        currencies = set(idle.columns["currency"])
-        is_priced = None not in idle.columns["cost_per_month"] and len(currencies) == 1
-        return cls("cost_per_month", currencies.pop()) if is_priced else cls("node_equivalents")
+    def of(cls, idle: Table[IdlePartRow]) -> IdleUnit:
+        currencies = {part.currency for part in idle.records()}
+        is_priced = all(part.cost_per_month is not None for part in idle.records()) and len(currencies) == 1
+        return cls(is_priced, currencies.pop() if is_priced else "")
 
-    @property
-    def is_money(self) -> bool:
-        return self.column == "cost_per_month"
+    def measure(self, part: IdlePartRow) -> float:
+        return (part.cost_per_month or 0.0) if self.is_money else part.node_equivalents
 
-    def sum(self, parts: Sequence[Row]) -> float:
-        return float(sum(part[self.column] for part in parts))
+    def sum(self, parts: Sequence[IdlePartRow]) -> float:
+        return float(sum(map(self.measure, parts)))
 
     def format(self, amount: float) -> str:
         return f"{amount:,.0f}" if self.is_money and amount >= 10 else f"{amount:.1f}"
@@ -50,24 +49,24 @@ def name_part(part: IdlePart, result: Sizing) -> str:
     return PART_NAMES[part].format(failure="zone" if result.survive.zone else "node")
 
 
-def group_by_part(idle: Table) -> dict[IdlePart, list[Row]]:
+def group_by_part(idle: Table[IdlePartRow]) -> dict[IdlePart, list[IdlePartRow]]:
     """Return the rows of *idle* that are not zero, by their part and largest first."""
-    column = IdleUnit.of(idle).column
-    rows = sorted((entry for entry in idle.rows() if entry["percent"]), key=lambda entry: -entry[column])
-    groups = {part: [entry for entry in rows if entry["part"] == part] for part in IdlePart}
+    unit = IdleUnit.of(idle)
+    rows = sorted((entry for entry in idle.records() if entry.percent), key=lambda entry: -unit.measure(entry))
+    groups = {part: [entry for entry in rows if entry.part == part] for part in IdlePart}
     return {part: list(entries) for part, entries in groups.items() if entries}
 
 
-def idle_grid(result: Sizing, idle: Table) -> Grid:
+def idle_grid(result: Sizing, idle: Table[IdlePartRow]) -> Grid:
     """Tabulate each reason for idle capacity, with its size and the pools that have it."""
     unit, rows = IdleUnit.of(idle), []
-    has_pools = len(set(idle.columns["pool"])) > 1
+    has_pools = len({part.pool for part in idle.records()}) > 1
     for part, entries in group_by_part(idle).items():
         if not round(unit.sum(entries), 1):
             continue
-        pools = [f"{entry['pool']} ({unit.format(entry[unit.column])})" for entry in entries]
-        where = listed(pools, MAX_POOLS) if entries[1:] else entries[0]["pool"]
-        why = f": {entries[0]['why']}" if part is IdlePart.WITHHELD else ""
+        pools = [f"{entry.pool} ({unit.format(unit.measure(entry))})" for entry in entries]
+        where = listed(pools, MAX_POOLS) if entries[1:] else entries[0].pool
+        why = f": {entries[0].why}" if part is IdlePart.WITHHELD else ""
         rows.append([name_part(part, result) + why, unit.format(unit.sum(entries)), where])
     amount = f"Cost ({unit.currency}/month)" if unit.currency else "Cost per month"
     columns = [
@@ -85,9 +84,9 @@ def idle_grid(result: Sizing, idle: Table) -> Grid:
     )
 
 
-def describe_kept_nodes(kept: Table) -> Iterator[str]:
+def describe_kept_nodes(kept: Table[ScaleDownRow]) -> Iterator[str]:
     """Yield why an autoscaler keeps the first of the nodes in *kept*."""
-    for node in islice(kept.rows(), 1):
-        workloads = f" ({join_names(node['workloads'].split(', '), 36)})" if node["workloads"] else ""
-        subject = AUTOSCALER_NAMES.get(node["autoscaler"], node["autoscaler"])
-        yield f"{subject} will not remove {join_nodes([node['node']], 30)} for you: {node['why']}{workloads}."
+    for node in islice(kept.records(), 1):
+        workloads = f" ({join_names(node.workloads.items, 36)})" if node.workloads else ""
+        subject = AUTOSCALER_NAMES.get(node.autoscaler, node.autoscaler)
+        yield f"{subject} will not remove {join_nodes([node.node], 30)} for you: {node.why}{workloads}."

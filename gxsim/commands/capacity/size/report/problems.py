@@ -7,8 +7,8 @@ from gxsim.analysis.base.fix_table import Fix, select_fixes
 from gxsim.analysis.base.verdict import Verdict
 from gxsim.analysis.capacity.capacity_fixes import Concern
 from gxsim.analysis.capacity.sizing.limit import RULE
-from gxsim.analysis.capacity.sizing.node_count_table import CountReason
-from gxsim.analysis.capacity.sizing.orders import OrderShortage
+from gxsim.analysis.capacity.sizing.node_count_table import CountReason, NodeCountRow
+from gxsim.analysis.capacity.sizing.orders import OrderShortageRow
 from gxsim.analysis.capacity.sizing.result import REMOVED, SCHEDULED, Sizing
 from gxsim.analysis.capacity.sizing.verification import list_new_overloads
 from gxsim.commands.capacity.size.concerns import SizeConcern
@@ -146,7 +146,7 @@ def _describe_order(result: Sizing) -> CapacityProblem:
     )
 
 
-def _explain_order(shortage: OrderShortage) -> str:
+def _explain_order(shortage: OrderShortageRow) -> str:
     share = f"{shortage.orders_affected} of {shortage.orders} orders in which the pods may reach the scheduler"
     return f"Losing {shortage.failure} leaves {shortage.workload} Pending in {share}."
 
@@ -166,7 +166,7 @@ def _list_missing_input(result: Sizing) -> Iterator[CapacityProblem]:
 def list_steps(result: Sizing, fixes: Sequence[Fix]) -> Iterator[CapacityProblem]:
     """Yield the steps of the plan, in the order in which to take them."""
     if result.requests:
-        title = f"{_name(list(result.requests.columns['workload']))}: requests differ from usage"
+        title = f"{_name([str(row.workload) for row in result.requests.records()])}: requests differ from usage"
         why = "The table below has new requests that match the usage."
         if (old := result.with_old_requests) and old.state and not old.lacks_n_minus_1:
             nodes = counted(result.planned_nodes, "node")
@@ -196,7 +196,7 @@ def list_steps(result: Sizing, fixes: Sequence[Fix]) -> Iterator[CapacityProblem
         lead = f"The data of {volumes} stays on the old nodes."
         why = "A local PV cannot move with its pod."
         yield CapacityProblem((SizeConcern.LOCAL_VOLUMES,), Verdict.WARNING, f"{volumes}: on nodes that go", why, lead)
-    if removed := result.rows_of(REMOVED):
+    if removed := result.records_of(REMOVED):
         why = f"{plural(len(removed), 'Its', 'Their')} pods fit on the other nodes"
         why += f", which still have capacity for {describe_failures(result)}."
         kept = describe_kept_nodes(result.scale_down) if not is_left_to_autoscaler(fixes) and result.scale_down else ()
@@ -207,7 +207,7 @@ def list_steps(result: Sizing, fixes: Sequence[Fix]) -> Iterator[CapacityProblem
 def _describe_no_fit(result: Sizing) -> CapacityProblem:
     keys = (SizeConcern.NO_FIT,)
     if result.pool_limits:
-        pools = listed(list(dict.fromkeys(result.pool_limits.columns["pool"])), 2)
+        pools = listed(list(dict.fromkeys(limit.pool for limit in result.pool_limits.records())), 2)
         return CapacityProblem(
             keys, Verdict.BLOCKED, f"Pool {pools}: may not grow enough", "No node is added beyond a limit."
         )
@@ -232,7 +232,7 @@ def _describe_node_failure(result: Sizing) -> CapacityProblem:
 
 def _describe_addition(result: Sizing) -> CapacityProblem:
     subject = f"Pool {result.replaced_pool}" if result.replaced_pool else "The cluster"
-    title = f"{subject}: needs {count_nodes(result.rows_of(SCHEDULED), 'new node')} {describe_goal(result)}"
+    title = f"{subject}: needs {count_nodes(result.records_of(SCHEDULED), 'new node')} {describe_goal(result)}"
     why = [describe_node_count(result)]
     if result.order_check and result.order_check.smaller and not result.depends_on_order:
         why.append(f"Fewer are not enough. {_explain_order(result.order_check.smaller.shortages[0])}")
@@ -293,8 +293,8 @@ def describe_node_count(result: Sizing) -> str:
     if not counts or result.state is None:
         return ""
     by_reason = defaultdict[str, float](float)
-    for entry in counts.rows():
-        by_reason[entry["reason"]] += entry["nodes"]
+    for entry in counts.records():
+        by_reason[entry.reason] += entry.nodes
     purposes, parts, total = _name_purposes(result, counts, by_reason), [], 0.0
     for reason in CountReason:
         amount = round(total + by_reason[reason], 1) - round(total, 1)  # so that the parts add up as printed
@@ -302,14 +302,14 @@ def describe_node_count(result: Sizing) -> str:
         if amount:
             parts.append(f"{round(amount, 1):g} {purposes[reason]}")
     is_whole = round(total) == result.state.node_exists.sum()
-    scope = "in all" if is_whole else f"in pool {join_names(counts.columns['pool'], 44)}"
+    scope = "in all" if is_whole else f"in pool {join_names([entry.pool for entry in counts.records()], 44)}"
     return f"It takes {counted(round(total), 'node')} {scope}: {listed(parts, len(parts))}."
 
 
-def _name_purposes(result: Sizing, counts: Table, by_reason: dict[str, float]) -> dict[CountReason, str]:
+def _name_purposes(result: Sizing, counts: Table[NodeCountRow], by_reason: dict[str, float]) -> dict[CountReason, str]:
     """Word each reason, with the resource or the rule that binds."""
     purposes, limit = PURPOSES | {CountReason.FAILURE: f"for {describe_failures(result)}"}, result.limit
-    resources = {entry["why"] for entry in counts.rows() if entry["reason"] == CountReason.REQUESTS and entry["nodes"]}
+    resources = {entry.why for entry in counts.records() if entry.reason == CountReason.REQUESTS and entry.nodes}
     if len(resources) == 1:
         purposes[CountReason.REQUESTS] = f"for {resources.pop()} requests"
     if limit and limit.kind == RULE:  # A rule may bind only after the failure.

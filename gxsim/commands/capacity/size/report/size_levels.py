@@ -1,23 +1,22 @@
 """Compare plans in a table: for each level of resilience, or for each shape alone."""
 
 import math
-from collections.abc import Mapping
 from dataclasses import replace
-from typing import Any
 
 from gxsim.analysis.capacity.sizing.limit import LOSS, RESERVE, RESOURCE, SizeLimit, surviving_nodes
 from gxsim.analysis.capacity.sizing.result import REMOVED, Sizing
 from gxsim.analysis.placement.blocker_labels import constraint_label, resource_label
-from gxsim.commands.capacity.size.resilience_table import RESILIENCE
+from gxsim.commands.capacity.size.resilience_table import RESILIENCE, ResilienceRow
+from gxsim.commands.capacity.size.shape_plans import ShapePlanRow
 from gxsim.loader.nodes.prices import format_money
 from gxsim.model.base.table import Table
 from gxsim.report.capacity.names import join_nodes
-from gxsim.report.capacity.result_grid import result_grid
+from gxsim.report.capacity.prices import format_cost_cell
 from gxsim.report.common.scheduler_reasons import short_refusal
-from gxsim.report.text.grid import Cell, Grid, Heading, headings, row
+from gxsim.report.text.grid import Cell, Grid, Heading, headings, keep_constant_columns, row
+from gxsim.report.text.table_drawing import DrawnColumn, draw_table
 from gxsim.util.units import counted
 
-Level = Mapping[str, Any]
 FAILURES = {"none": "no failure", "node": "1 node down", "node=2": "2 nodes down", "zone": "1 zone down"}
 
 
@@ -32,45 +31,44 @@ def limit_label(limit: SizeLimit) -> str:
     return "the need for spare nodes" if limit.kind == LOSS else "control-plane nodes and pinned pods"
 
 
-def resilience_grid(result: Sizing) -> Grid:
+def resilience_grid(result: Sizing, resilience: Table[ResilienceRow]) -> Grid:
     """Tabulate the nodes and the cost needed to survive each kind of node or zone failure."""
-    assert result.resilience is not None
     rows = []
-    for level in result.resilience.rows():
-        failure = FAILURES[level["survive"]]
-        if level["nodes"] is None:
+    for level in resilience.records():
+        failure = FAILURES[level.survive]
+        if level.nodes is None:
             rows.append(row(failure, "–", "–", "–", Cell(explain_unreachable(result, level), "bad")))
         else:
-            cost = format_money(level["cost_per_month"], level["currency"])
-            rows.append(
-                row(failure, str(level["nodes"]), cost, format_cost_change(level), describe_plan(result, level))
-            )
+            cost = format_money(level.cost_per_month, level.currency)
+            rows.append(row(failure, str(level.nodes), cost, format_cost_change(level), describe_plan(result, level)))
     columns = headings(RESILIENCE, "survive", "nodes", "cost_per_month", "cost_added_per_month", "mix")
     return Grid(name=RESILIENCE.name, title="Cost of resilience", columns=columns, rows=tuple(rows))
 
 
-def shape_plans_grid(plans: Table) -> Grid:
+def shape_plans_grid(plans: Table[ShapePlanRow]) -> Grid:
     """Tabulate the nodes and the cost with each shape alone."""
-    problems = ["why_not"] if any(plans.columns["why_not"]) else []
-    grid = result_grid(plans, "Each shape alone", "shape", "nodes", "cost_per_month", *problems)
+    columns: list[DrawnColumn[ShapePlanRow]] = ["shape", "nodes", ("cost_per_month", format_cost_cell)]
+    if any(plan.why_not for plan in plans.records()):
+        columns.append(("why_not", lambda plan: plan.why_not or "–"))
+    grid = keep_constant_columns(draw_table(plans, "Each shape alone", *columns))
     return replace(grid, columns=(Heading("With only this shape"), *grid.columns[1:]))
 
 
-def format_cost_change(level: Level) -> str:
-    if not (change := level["cost_added_per_month"]):
+def format_cost_change(level: ResilienceRow) -> str:
+    if not (change := level.cost_added_per_month):
         return "unknown" if change is None else "none"
-    return f"{'+' if change > 0 else '-'}{format_money(abs(change), level['currency'])}"
+    return f"{'+' if change > 0 else '-'}{format_money(abs(change), level.currency)}"
 
 
-def describe_plan(result: Sizing, level: Level) -> str:
+def describe_plan(result: Sizing, level: ResilienceRow) -> str:
     """Say which nodes to add or remove to survive the failure in the row *level*."""
-    sizing = result.levels[level["survive"]]
-    if level["nodes_added"] > 0:
-        plan = f"add {level['mix']}" if result.present else str(level["mix"])
+    sizing = result.levels[level.survive]
+    if (level.nodes_added or 0) > 0:
+        plan = f"add {level.mix}" if result.present else level.mix
     elif result.beginning.has_uncounted_demand:
         plan = "keep the nodes"
     else:
-        nodes = [node["shape"] for node in sizing.rows_of(REMOVED)]
+        nodes = [node.shape for node in sizing.records_of(REMOVED)]
         plan = f"remove {join_nodes(nodes, 36)}" if nodes else "keep the nodes"
     if any(sizing.survive) and not sizing.is_loss_asked:
         return f"{plan} (keeps a spare node)"
@@ -78,11 +76,11 @@ def describe_plan(result: Sizing, level: Level) -> str:
     return f"{plan} ({counted(len(pinned), 'pod')} cannot move)" if pinned else plan
 
 
-def explain_unreachable(result: Sizing, level: Level) -> str:
+def explain_unreachable(result: Sizing, level: ResilienceRow) -> str:
     """Say why no set of nodes was found that survives the failure in the row *level*."""
-    sizing = result.levels.get(level["survive"])
+    sizing = result.levels.get(level.survive)
     if sizing is None or (shortage := sizing.shortage) is None:
-        return str(level["why_not"])
+        return level.why_not
     outcome = "impossible" if math.isinf(sizing.bound) else "no plan found"
     if sizing.is_at_most:
         outcome += " within max"

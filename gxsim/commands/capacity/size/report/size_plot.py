@@ -1,16 +1,19 @@
 """Draw the answer of ``size``: the recommended nodes, or the price of each level of resilience."""
 
+from collections.abc import Sequence
+from functools import partial
+
 from gxsim.analysis.capacity.sizing.idle_table import IdlePart
-from gxsim.analysis.capacity.sizing.result import Rows, Sizing
+from gxsim.analysis.capacity.sizing.result import Sizing
 from gxsim.commands.capacity.size.report.foot import NO_NODES
 from gxsim.commands.capacity.size.report.idle import IdleUnit, group_by_part, name_part
 from gxsim.commands.capacity.size.report.size_levels import (
     FAILURES,
-    Level,
     describe_plan,
     explain_unreachable,
     format_cost_change,
 )
+from gxsim.commands.capacity.size.resilience_table import ResilienceRow
 from gxsim.loader.nodes.prices import format_money
 from gxsim.report.capacity.node_blocks import draw_nodes
 from gxsim.report.capacity.node_contents import ADDED, collect_contents
@@ -36,7 +39,7 @@ MIN_LABELLED_SHARE = 0.07  # of the longest bar
 def draw_sizing(result: Sizing, canvas: Canvas) -> None:
     """Draw the cost of resilience if it was compared, or else the idle capacity or the recommended nodes."""
     if result.resilience is not None:
-        _draw_resilience(result, list(result.resilience.rows()), canvas)
+        _draw_resilience(result, result.resilience.records(), canvas)
     elif result.idle is not None:
         _draw_idle(result, canvas)
     else:
@@ -54,9 +57,9 @@ def draw_planned_nodes(result: Sizing, canvas: Canvas) -> None:
         canvas.notes.append("No set of nodes was found that fits all pods.")
 
 
-def _draw_resilience(result: Sizing, levels: Rows, canvas: Canvas) -> None:
+def _draw_resilience(result: Sizing, levels: Sequence[ResilienceRow], canvas: Canvas) -> None:
     """Draw the price, or else the node count, needed to survive each kind of failure."""
-    reachable = [level for level in levels if level["nodes"] is not None]
+    reachable = [level for level in levels if level.nodes is not None]
     is_priced = _are_prices_comparable(reachable)
     if reachable:
         canvas.title = _describe_dearest(reachable, is_priced=is_priced)
@@ -68,49 +71,53 @@ def _draw_resilience(result: Sizing, levels: Rows, canvas: Canvas) -> None:
     if result.price_dates:
         notes.append(f"Prices are on-demand list prices of {listed(result.price_dates)}, unless configured.")
     canvas.notes += notes
-    unit = f"{reachable[0]['currency'] or 'price'} a month" if is_priced else "nodes"
+    unit = f"{reachable[0].currency or 'price'} a month" if is_priced else "nodes"
     draw_bar_chart(canvas, [_bar_row(result, level, is_priced) for level in levels], unit)
 
 
-def _describe_dearest(levels: Rows, *, is_priced: bool) -> str:
+def _describe_dearest(levels: Sequence[ResilienceRow], *, is_priced: bool) -> str:
     """Compare the most expensive of the reachable *levels* with the first."""
-    column = "cost_per_month" if is_priced else "nodes"
-    first, dearest = levels[0], max(reversed(levels), key=lambda level: level[column])
+    measure = partial(_measure_total, is_priced=is_priced)
+    first, dearest = levels[0], max(reversed(levels), key=measure)
     amount = _format_total(dearest, is_priced=is_priced)
     need = f"costs {amount} a month" if is_priced else f"takes {amount}"
-    sentence = f"Capacity for {FAILURES[dearest['survive']]} {need}"
+    sentence = f"Capacity for {FAILURES[dearest.survive]} {need}"
     if dearest is first:
         return f"{sentence}."
-    is_equal = dearest[column] == first[column]
+    is_equal = measure(dearest) == measure(first)
     comparison = "as much as" if is_equal else f"against {_format_total(first, is_priced=is_priced)}"
-    return f"{sentence}, {comparison} for {FAILURES[first['survive']]}."
+    return f"{sentence}, {comparison} for {FAILURES[first.survive]}."
 
 
-def _format_total(level: Level, *, is_priced: bool) -> str:
-    return format_money(level["cost_per_month"], level["currency"]) if is_priced else counted(level["nodes"], "node")
+def _measure_total(level: ResilienceRow, *, is_priced: bool) -> float:
+    return (level.cost_per_month if is_priced else level.nodes) or 0
 
 
-def _are_prices_comparable(levels: Rows) -> bool:
-    are_known = all(level["cost_per_month"] is not None for level in levels)
-    return are_known and len({level["currency"] for level in levels}) == 1
+def _format_total(level: ResilienceRow, *, is_priced: bool) -> str:
+    return format_money(level.cost_per_month, level.currency) if is_priced else counted(level.nodes or 0, "node")
 
 
-def _bar_row(result: Sizing, level: Level, is_priced: bool) -> BarRow:
+def _are_prices_comparable(levels: Sequence[ResilienceRow]) -> bool:
+    are_known = all(level.cost_per_month is not None for level in levels)
+    return are_known and len({level.currency for level in levels}) == 1
+
+
+def _bar_row(result: Sizing, level: ResilienceRow, is_priced: bool) -> BarRow:
     """Build the chart row of one resilience *level*, split into existing, new and removable capacity.
 
     The bars measure monthly cost if *is_priced*, otherwise the number of nodes.
     """
-    failure = FAILURES[level["survive"]]
-    if level["nodes"] is None:
+    failure = FAILURES[level.survive]
+    if level.nodes is None:
         return BarRow(failure, (), explain_unreachable(result, level))
-    total = level["cost_per_month" if is_priced else "nodes"]
-    change = level["cost_added_per_month" if is_priced else "nodes_added"]
+    total = _measure_total(level, is_priced=is_priced)
+    change = level.cost_added_per_month if is_priced else level.nodes_added
     before = total - (change or 0) if result.present else 0
     bars = [Bar(0, min(before, total), EXISTING), Bar(before, total, NEW)]
     if not result.beginning.has_uncounted_demand:
         bars.append(Bar(total, before, REMOVABLE))
     text = f"{_format_total(level, is_priced=is_priced)}: {describe_plan(result, level)}"
-    if level["cost_added_per_month"] and (result.present or not is_priced):
+    if level.cost_added_per_month and (result.present or not is_priced):
         text += f", {format_cost_change(level)} a month"
     return BarRow(failure, [bar for bar in bars if bar.end > bar.start], text)
 
@@ -125,20 +132,20 @@ def _draw_idle(result: Sizing, canvas: Canvas) -> None:
         keys[part] = Key(f"{name_part(part, result)} ({unit.format(unit.sum(entries))})", COLOURS[part])
 
     rows = []
-    for pool in dict.fromkeys(idle.columns["pool"]):
-        entries = [entry for entry in idle.rows() if entry["pool"] == pool and entry["percent"]]
+    for pool in dict.fromkeys(entry.pool for entry in idle.records()):
+        entries = [entry for entry in idle.records() if entry.pool == pool and entry.percent]
         bars, end = [], 0.0
         for entry in entries:
-            bars.append(Bar(end, end + entry[unit.column], keys[IdlePart(entry["part"])]))
+            bars.append(Bar(end, end + unit.measure(entry), keys[IdlePart(entry.part)]))
             end = bars[-1].end
-        percent = sum(entry["percent"] for entry in entries)
+        percent = sum(entry.percent for entry in entries)
         rows.append(
             BarRow(pool, bars or [Bar(0, 0, Key("", "line"))], f"{unit.format(end)} ({percent:.0f}% of the pool)")
         )
     rows.sort(key=lambda row: -row.bars[-1].end)
 
     per_month = f"{unit.currency} a month".strip()
-    total = unit.format(unit.sum(list(idle.rows())))
+    total = unit.format(unit.sum(idle.records()))
     worth = f"{total} {per_month}" if unit.is_money else f"{total} nodes"
     saving = unit.format(unit.sum(parts[IdlePart.REMOVABLE])) if IdlePart.REMOVABLE in parts else "none"
     subject = "With the new requests, idle capacity" if result.requests else "Idle capacity"

@@ -70,8 +70,8 @@ def _effects(difference: Difference) -> Iterator[tuple[str, str, str]]:
         yield rollout["workload"], "not rolled out", rollout["why"]
     for workload in difference.preempted.rows():
         yield workload["workload"], "preempted", counted(workload["pods"], "pod")
-    for workload in difference.refused_replacements.rows():
-        yield workload["workload"], "cannot be recreated", workload["why"]
+    for rejected in difference.refused_replacements.records():
+        yield rejected.workload, "cannot be recreated", rejected.why
     for workload in difference.still_waiting.rows():
         yield workload["workload"], "still not running", workload["why"]
 

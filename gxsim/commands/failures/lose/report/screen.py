@@ -15,12 +15,7 @@ from gxsim.analysis.outage.quorum_loss import KeptQuorum, find_kept_quorums
 from gxsim.analysis.targets.mechanisms import MechanismFinder
 from gxsim.commands.failures.lose.fixes import LONGHORN_DISKS, LOST_VOTERS, find_loss_risks, list_lost_voters
 from gxsim.commands.failures.lose.immediate_impact import ImmediateImpact
-from gxsim.commands.failures.lose.report.table import (
-    ABOUT_LOSSES,
-    LossWording,
-    failed_place,
-    until_the_end,
-)
+from gxsim.commands.failures.lose.report.table import ABOUT_LOSSES, LossWording, failed_place, until_the_end
 from gxsim.commands.failures.lose.result import AREA_KINDS, LossAnswer
 from gxsim.kube.state import ClusterState
 from gxsim.kube.state.selection import pods_on_unknown_nodes
@@ -45,10 +40,7 @@ from gxsim.report.failures.data_recovery import describe_copy, describe_workload
 from gxsim.report.failures.event_blocks import build_block, build_event_blocks
 from gxsim.report.failures.event_risks import EventRisks
 from gxsim.report.failures.headlines import EventWords, UserWording, describe_event, list_user_harms
-from gxsim.report.failures.impact_rows import (
-    ImpactRow,
-    describe_row,
-)
+from gxsim.report.failures.impact_rows import ImpactRow, describe_row
 from gxsim.report.failures.impact_table import impact_details
 from gxsim.report.failures.impacts import background_clause
 from gxsim.report.failures.missing_nodes import describe_missing_nodes, with_missing_nodes
@@ -367,7 +359,7 @@ def _list_findings(result: LossAnswer) -> Iterator[str]:
     if webhooks := list(dict.fromkeys([*result.refused_by_webhooks.columns["webhook"], *unanswered])):
         subject = f"Webhook {webhooks[0]} is down and rejects" if len(webhooks) == 1 else ""
         yield f"{subject or f'{len(webhooks)} webhooks are down and reject'} new pods (failurePolicy: Fail)."
-    if broken := sorted({pod["workload"] for pod in result.not_restartable.rows() if pod["stops"]}):
+    if broken := sorted({pod.workload for pod in result.not_restartable.records() if pod.stops}):
         yield Sentence(
             f"{listed(broken, 2)} cannot restart even without the failure; see ", gxsim_command("check"), "."
         )

@@ -164,8 +164,8 @@ def forecast_with_backups(folder: Path, data: str, backup: str = "") -> StorageF
 def test_retention_is_the_most_backups_that_fit(request, tmp_path: Path) -> None:
     """9Gi of data and 10 copies take 99Gi of the 100Gi."""
     result = forecast_with_backups(tmp_path, "perDay: [300Mi, 300Mi], retention: 30d")
-    (retention,) = result.tables["retentions"].rows()
-    assert (retention["backup"], retention["proposed_keep"], retention["p10_full_days"]) == ("dump", 10, np.inf)
+    (retention,) = result.retentions
+    assert (retention.backup.name, retention.keep, retention.full_days[0]) == ("dump", 10, np.inf)
     assert_transcript(request, "forecast-retention", screen(result))
 
 
@@ -201,8 +201,8 @@ def test_only_a_backup_of_the_model_can_move(tmp_path: Path) -> None:
 
 def test_a_retention_that_only_delays_the_full_disk_gives_its_date(tmp_path: Path) -> None:
     """The data and two copies fill 100Gi after 100 / (3 * 0.25) days."""
-    (retention,) = forecast_with_backups(tmp_path, "perDay: [256Mi, 256Mi]").tables["retentions"].rows()
-    assert (retention["proposed_keep"], retention["p50_full_days"]) == (2, 134)
+    (retention,) = forecast_with_backups(tmp_path, "perDay: [256Mi, 256Mi]").retentions
+    assert (retention.keep, retention.full_days[1]) == (2, 134)
 
 
 @pytest.mark.parametrize("backup", ["offNode: true, ", "sizeRatio: [0.01, 0.01], "])
