@@ -205,10 +205,8 @@ def growing_queue_table(traffic: Traffic, queues: Sequence[GrowingQueue]) -> Tab
             GrowingQueueRow(
                 step=stop.name,
                 pod=stop.replica_name(queue.replica),
-                limit=(
-                    limiting_resource(
-                        stop, queue.replica, float(edges_s[queue.slots[-1]]), is_cpu_bound=queue.is_cpu_bound
-                    )
+                limit=limiting_resource(
+                    stop, queue.replica, float(edges_s[queue.slots[-1]]), is_cpu_bound=queue.is_cpu_bound
                 ),
                 phase=PHASES[traffic.slots.phase[queue.slots[0]]],
                 from_s=float(edges_s[queue.slots[0]]),

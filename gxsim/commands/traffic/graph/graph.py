@@ -169,8 +169,8 @@ def graph(
             namespace=workload.namespace,
             workload=format_vertex(workload),
             needs=needs,
-            dependencies=(
-                sum(dependency.origin != FROM_OBJECTS for dependency in full_graph.direct_dependencies(workload))
+            dependencies=sum(
+                dependency.origin != FROM_OBJECTS for dependency in full_graph.direct_dependencies(workload)
             ),
         )
         for workload, needs in known.items()
