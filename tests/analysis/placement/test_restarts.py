@@ -6,9 +6,10 @@ from pathlib import Path
 import pytest
 
 import gxsim
+from gxsim.analysis.inputs.load_options import LoadOptions
 from gxsim.analysis.placement.place import place_case
 from gxsim.analysis.placement.restart_tables import build_not_restartable_table
-from gxsim.commands.changes.check.check import CheckResult
+from gxsim.commands.changes.check.check import CheckResult, load_for_check
 from gxsim.commands.changes.check.rules.pod_security_rules import pod_security_findings, rejected_pod_findings
 from gxsim.commands.changes.check.rules.restart_rules import restart_findings
 from gxsim.commands.changes.review.base.inspection import Inspection
@@ -151,7 +152,7 @@ def findings(checked: CheckResult) -> list[Object]:
 
 def list_unknown_needs(paths):
     """List the running pods with each thing that their replacements need but the input does not show."""
-    case = gxsim.load(paths)
+    case = load_for_check(paths, LoadOptions())
     inspection = Inspection(place_case(case), case.objects)
     return [
         (inspection.state.pod_key(pod), need) for pod, needs in inspection.restarts.unknown.items() for need in needs

@@ -86,7 +86,7 @@ class PlannedMoveRow(Row, frozen=True):
 PLANNED_MOVES = TableSchema.of(PlannedMoveRow, "planned_moves", given_by=GIVEN_BY)
 
 
-class NodeLoadRow(Row, frozen=True):
+class NodeShareRow(Row, frozen=True):
     """What is requested on each node before and after the moves."""
 
     node: Annotated[str, "Name of the node", "Node"]
@@ -99,7 +99,7 @@ class NodeLoadRow(Row, frozen=True):
     currency: Currency
 
 
-NODE_LOADS = TableSchema.of(NodeLoadRow, "node_loads", given_by=GIVEN_BY)
+NODE_LOADS = TableSchema.of(NodeShareRow, "node_loads", given_by=GIVEN_BY)
 
 
 class StayingPodRow(Row, frozen=True):
@@ -139,7 +139,7 @@ class Optimised(CommandResult):
     goals: Table[GoalRow]
     planned_moves: Table[PlannedMoveRow]
     disrupted: Table[DisruptionRow]
-    node_loads: Table[NodeLoadRow]
+    node_loads: Table[NodeShareRow]
     staying: Table[StayingPodRow]
     beginning: InputSummary
     goal: str
@@ -405,7 +405,7 @@ def _move_rows(
         )
 
 
-def _node_rows(layout: PodLayout, places: Ints) -> Iterator[NodeLoadRow]:
+def _node_rows(layout: PodLayout, places: Ints) -> Iterator[NodeShareRow]:
     """Yield a ``NODE_LOADS`` row for each node, comparing the current placement with *places*.
 
     *places* gives the new node of each movable pod.
@@ -418,7 +418,7 @@ def _node_rows(layout: PodLayout, places: Ints) -> Iterator[NodeLoadRow]:
     before, after = ((100 * amounts / layout.allocatable).tolist() for amounts in requested)
     for row in np.flatnonzero(state.node_exists).tolist():
         price = checked_price(state.nodes[row])
-        yield NodeLoadRow(
+        yield NodeShareRow(
             node=state.nodes[row].name,
             is_emptied=bool(emptied[row]),
             cpu_percent=before[row][0],
