@@ -184,7 +184,10 @@ class OutageReasons:
         return self._explain_during_failure(members, row).also(self.explain_after_repair(members, row.none_to_s))
 
     def explain_after_repair(self, members: Sequence[int], recovered_s: float | None) -> Reason | None:
-        """Explain why *members* are still not serving well after the repair. Return None if they are."""
+        """Explain why *members* are still not serving well after the repair. Return None if they are.
+
+        Their downtime ends at *recovered_s*, which is None if it lasts until the end of the run.
+        """
         after_s = self._choose_check_delay_s(recovered_s)
         if after_s is None:
             return None
